@@ -295,7 +295,6 @@ impl Certificate {
             && self.extensions.key_usage.is_none_or(|usage| usage.is_empty() || usage.signs_certificates())
     }
 
-    #[cfg(test)]
     pub(crate) fn tbs_der(&self) -> &[u8] {
         &self.tbs
     }

@@ -4,7 +4,7 @@
 //! `processExtensions` and `buildCertExtensions` of Go's `crypto/x509`. Subject alternative names, usages
 //! and name constraints have modules of their own.
 
-use der::asn1::{AnyRef, ObjectIdentifier, OctetString, OctetStringRef};
+use der::asn1::{ObjectIdentifier, OctetString, OctetStringRef};
 use der::{Decode, Encode, Sequence};
 use thiserror::Error;
 
@@ -214,15 +214,23 @@ impl NewExtensions<'_> {
         if !self.subject_key_id.is_empty() {
             push(oid::SUBJECT_KEY_ID, false, OctetStringRef::new(self.subject_key_id)?.to_der()?)?;
         }
-        if !self.authority_key_id.is_empty() {
-            let id: [AnyRef<'_>; 1] = [crate::asn1::context_primitive(0, self.authority_key_id)?];
-            push(oid::AUTHORITY_KEY_ID, false, id.to_vec().to_der()?)?;
+        if let Some(Extension { id, critical, value }) = authority_key_id(self.authority_key_id)? {
+            push(id, critical, value.as_bytes().to_vec())?;
         }
         if !self.alternative_names.is_empty() {
             push(oid::SUBJECT_ALT_NAME, false, self.alternative_names.to_vec())?;
         }
         Ok(list)
     }
+}
+
+/// The extension that names the issuer's key. `None`: the issuer has no key identifier.
+pub(crate) fn authority_key_id(id: &[u8]) -> Result<Option<Extension>, der::Error> {
+    if id.is_empty() {
+        return Ok(None);
+    }
+    let value = OctetString::new(vec![crate::asn1::context_primitive(0, id)?].to_der()?)?;
+    Ok(Some(Extension { id: oid::AUTHORITY_KEY_ID, critical: false, value }))
 }
 
 #[cfg(test)]

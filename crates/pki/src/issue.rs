@@ -68,6 +68,12 @@ pub enum IssueError {
         /// Its subject.
         issuer: String,
     },
+    /// The issuer has a path length of 0, so nothing would trust a CA that it signs.
+    #[error("the CA {issuer:?} is not allowed to sign other CAs (pathlen:0)")]
+    NoSubordinates {
+        /// Its subject.
+        issuer: String,
+    },
     /// The certificate cannot be written: a name is far too long, or a date is before the year 0.
     #[error("the certificate cannot be encoded")]
     Encoding(#[source] der::Error),
@@ -145,13 +151,7 @@ fn leaf_with_serial(
         return Err(IssueError::NoUsage);
     }
     check_identity(&spec.identity)?;
-    if !ca.matches_key(ca_key) {
-        return Err(IssueError::KeyMismatch { authority: ca.subject().to_string() });
-    }
-    // DIFFERS: the reference signs, and the certificate is refused by whoever it is shown to.
-    if !ca.may_sign() {
-        return Err(IssueError::NotAuthority { issuer: ca.subject().to_string() });
-    }
+    check_signer(ca, ca_key)?;
     let subject = spec.identity.subject()?;
     // The identifier is copied, since tools compute it differently. Whoever bears the name of the issuer
     // counts as signing itself and gets none.
@@ -168,6 +168,18 @@ fn leaf_with_serial(
     let validity = spec.validity;
     Draft { serial, issuer: ca.subject(), subject: &subject, validity, key: subject_key, extensions }
         .sign(ca_key)
+}
+
+/// Checks that a certificate is a CA, and that the key is its own.
+pub(crate) fn check_signer(ca: &Certificate, ca_key: &PrivateKey) -> Result<(), IssueError> {
+    if !ca.matches_key(ca_key) {
+        return Err(IssueError::KeyMismatch { authority: ca.subject().to_string() });
+    }
+    // DIFFERS: kubeadm signs anyway, and every peer refuses the result.
+    if !ca.may_sign() {
+        return Err(IssueError::NotAuthority { issuer: ca.subject().to_string() });
+    }
+    Ok(())
 }
 
 fn check_identity(identity: &Identity) -> Result<(), IssueError> {

@@ -8,6 +8,7 @@
 //! - Keys: [`PrivateKey`], [`PublicKey`], [`PublicKeyPin`].
 //! - Certificates: [`Certificate`], made by [`issue_ca`] and [`issue_leaf`], asked for with
 //!   [`CertificateRequest`], trusted after [`verify_chain`] and [`Certificate::check_host_name`].
+//! - Replacing a CA: [`issue_bridge`], [`reissue`].
 //! - Joining: [`BootstrapToken`], [`jws`], [`CertificateKey`].
 //! - Encrypted files of any size: [`StreamSealer`], [`StreamOpener`].
 //!
@@ -39,6 +40,7 @@ mod pem;
 mod pin;
 mod public_key;
 mod random;
+mod reissue;
 mod request;
 mod sealed;
 mod serial;
@@ -66,6 +68,7 @@ pub use pem::PemFault;
 pub use pin::{NotPinned, PinError, PublicKeyPin};
 pub use public_key::{Curve, KeyType, MalformedPublicKey, PublicKey, PublicKeyError};
 pub use random::RandomnessError;
+pub use reissue::{issue_bridge, reissue};
 pub use request::{CertificateRequest, RequestError};
 pub use sealed::{CertificateKey, CertificateKeyError, SealError};
 pub use serial::SerialNumber;

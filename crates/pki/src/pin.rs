@@ -65,6 +65,11 @@ impl PublicKeyPin {
         Self(pin)
     }
 
+    /// The digest itself.
+    pub fn digest(&self) -> &[u8] {
+        &self.0
+    }
+
     /// Accepts a bundle if the key of any of its certificates is pinned.
     pub fn check_any(pins: &[Self], certificates: &[Certificate]) -> Result<(), NotPinned> {
         let found: Vec<Self> =
