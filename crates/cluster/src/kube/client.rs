@@ -179,6 +179,15 @@ impl Client {
         }
     }
 
+    /// Sets the verbosity of the API server's log until it restarts. Fails if its profiling is off.
+    pub async fn set_verbosity(&self, level: &str) -> Result<(), ApiError> {
+        let mut request = self.build(Method::PUT, "/debug/flags/v", Some("text/plain"), None)?;
+        *request.body_mut() = level.into();
+        let _mutation = Mutation::begin("call", format_args!("PUT /debug/flags/v {level}"));
+        let answer = self.exchange(&request).await?;
+        if answer.status.is_success() { Ok(()) } else { Err(ApiError::refusal(answer.status, &answer.body)) }
+    }
+
     /// The HTTP status and text of a health endpoint such as `/livez`.
     pub async fn health(&self, path: &str) -> Result<(StatusCode, String), ApiError> {
         let answer = self.ask(&self.build(Method::GET, path, None, None)?).await?;

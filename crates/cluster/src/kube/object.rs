@@ -38,7 +38,7 @@ const fn kind(api_version: &'static str, kind: &'static str, plural: &'static st
 }
 
 /// Every kind the program reads or writes.
-const KINDS: [Kind; 29] = [
+const KINDS: [Kind; 30] = [
     kind("v1", "Namespace", "namespaces", false),
     kind("v1", "Node", "nodes", false),
     kind("v1", "Pod", "pods", true),
@@ -51,6 +51,7 @@ const KINDS: [Kind; 29] = [
     kind("v1", "PersistentVolume", "persistentvolumes", false),
     kind("v1", "PersistentVolumeClaim", "persistentvolumeclaims", true),
     kind("apps/v1", "Deployment", "deployments", true),
+    kind("apps/v1", "ReplicaSet", "replicasets", true),
     kind("apps/v1", "StatefulSet", "statefulsets", true),
     kind("apps/v1", "DaemonSet", "daemonsets", true),
     kind("batch/v1", "Job", "jobs", true),
@@ -178,7 +179,7 @@ impl ObjectPath {
 }
 
 /// A name as one part of a path (RFC 3986, `pchar`).
-fn encoded(name: &str) -> String {
+pub(super) fn encoded(name: &str) -> String {
     let mut part = String::with_capacity(name.len());
     for byte in name.bytes() {
         if byte.is_ascii_alphanumeric() || b"-._~!$&'()*+,;=:@".contains(&byte) {
