@@ -43,11 +43,11 @@ pub fn check(input: &[u8]) {
 fn trust(kubeconfig: &Kubeconfig) {
     let Some((_, cluster)) = kubeconfig.current_cluster() else { return };
     let voices = [CalledAs::Kubeadm, CalledAs::Kubewright];
-    assert!(voices.iter().all(|called_as| verify_pins(kubeconfig, &[], *called_as).is_err()));
+    assert!(voices.iter().all(|called_as| verify_pins(kubeconfig.clone(), &[], *called_as).is_err()));
     let Ok(certificates) = Certificate::parse_all_pem(&cluster.ca_data()) else { return };
     let pins: Vec<PublicKeyPin> =
         certificates.iter().map(|certificate| certificate.public_key().pin()).collect();
-    assert!(voices.iter().all(|called_as| verify_pins(kubeconfig, &pins, *called_as).is_ok()));
+    assert!(voices.iter().all(|called_as| verify_pins(kubeconfig.clone(), &pins, *called_as).is_ok()));
     connect(&Kubeconfig::new(
         cluster.server(),
         "kubernetes",

@@ -9,6 +9,8 @@ use host::{Code, Explain, HostError, Observe};
 use pki::Certificate;
 use thiserror::Error;
 
+use crate::observed::certificates::rotation;
+
 /// What a node needs to find and trust a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterAddress {
@@ -64,8 +66,10 @@ pub fn cluster_address(host: &dyn Observe, path: &Path) -> Result<ClusterAddress
         return Err(JoinCommandError::NoAuthority);
     }
     let certificates = Certificate::parse_all_pem(&ca).map_err(JoinCommandError::Authority)?;
+    // The bridge of a rotation has the key of the new CA.
+    let cas = certificates.iter().filter(|ca| Some(*ca) != rotation::bridge(&certificates));
     Ok(ClusterAddress {
         endpoint: cluster.server().replace("https://", ""),
-        pins: certificates.iter().map(|certificate| certificate.public_key().pin().to_string()).collect(),
+        pins: cas.map(|ca| ca.public_key().pin().to_string()).collect(),
     })
 }

@@ -13,6 +13,7 @@ pub mod addons;
 pub mod api_types;
 pub mod arguments;
 pub mod bootstrap_token;
+pub mod ca_rotation;
 pub mod certificates;
 pub mod cluster_info;
 pub mod controllers;

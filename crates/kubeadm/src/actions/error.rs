@@ -173,7 +173,7 @@ impl ChangeError {
     }
 
     /// A certificate or key operation that failed.
-    pub(crate) fn pki<E>(context: impl Into<String>) -> impl FnOnce(E) -> Self
+    pub fn pki<E>(context: impl Into<String>) -> impl FnOnce(E) -> Self
     where
         E: std::error::Error + Send + Sync + 'static,
     {

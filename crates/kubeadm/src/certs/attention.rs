@@ -83,7 +83,7 @@ fn advice(remedy: Remedy) -> &'static str {
         }
         Remedy::ReplaceAuthority => {
             "`certs renew` cannot renew a CA. When a CA expires, all certificates that it signed stop working. \
-             To replace the CA: https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
+             To replace the CA: kubewright certs rotate-ca --help"
         }
         Remedy::RenewKubelet => {
             "The API server rejects this kubelet now. To renew its certificate, run on a node that has the CA key: \

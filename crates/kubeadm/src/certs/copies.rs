@@ -36,7 +36,7 @@ pub(super) fn outdated(context: Context<'_>) -> Option<String> {
 }
 
 /// The copies of a kubeconfig in home directories that are the same to the last byte.
-pub(super) fn exact(context: Context<'_>, path: &Path) -> Vec<PathBuf> {
+pub fn exact(context: Context<'_>, path: &Path) -> Vec<PathBuf> {
     let host = context.host;
     let Ok(Some(content)) = host.read(path) else { return Vec::new() };
     let homes = host.list(Path::new(HOMES)).ok().flatten().unwrap_or_default();
@@ -56,7 +56,7 @@ pub(super) fn exact(context: Context<'_>, path: &Path) -> Vec<PathBuf> {
 }
 
 /// Makes copies what the kubeconfig is now. Their owners and modes stay.
-pub(super) fn replace(host: &dyn Host, path: &Path, copies: &[PathBuf]) -> Result<(), HostError> {
+pub fn replace(host: &dyn Host, path: &Path, copies: &[PathBuf]) -> Result<(), HostError> {
     let content = host.read(path)?.unwrap_or_default();
     copies.iter().try_for_each(|copy| replace_file(host, FileSpec::new(copy, 0o600, &content)))
 }

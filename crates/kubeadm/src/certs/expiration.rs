@@ -13,6 +13,7 @@ use super::{attention, kubelet, names, other_nodes, pairs, stored};
 use crate::observed::certificates::authority::{KeyPlace, key_place_of_expired};
 use crate::observed::certificates::files::PairPaths;
 use crate::observed::certificates::period::PeriodWatch;
+use crate::observed::certificates::rotation::cluster_cas;
 use crate::{Context, Difference, Event};
 
 /// The certificate with which the kubelet calls the API server.
@@ -120,7 +121,7 @@ pub async fn check_expiration(
 
 /// With which certificates the kubelet calls and serves; on a machine that is no node yet, with none.
 fn kubelet_expirations(context: Context<'_>, directory: &Path, now: Timestamp) -> Vec<Expiration> {
-    let authority = stored::load_existing(context.host, directory, "ca").ok();
+    let cas = cluster_cas(context.host, directory);
     // A kubelet whose files are broken is no reason to say nothing of the others.
     let readable = |found: Result<Option<Certificate>, CertsError>| {
         found.unwrap_or_else(|error| {
@@ -132,7 +133,7 @@ fn kubelet_expirations(context: Context<'_>, directory: &Path, now: Timestamp) -
     let known = [(KUBELET_CLIENT, client), (KUBELET_SERVING, kubelet::load_serving(context.host))];
     let expiration = |(name, found)| {
         let certificate = readable(found)?;
-        let is_signed = authority.as_ref().is_some_and(|ca| ca.subject() == certificate.issuer());
+        let is_signed = cas.iter().any(|ca| ca.subject() == certificate.issuer());
         let authority = is_signed.then_some("ca");
         Some(Expiration { name, state: State::of(&certificate, now, authority, false) })
     };

@@ -318,7 +318,7 @@ fn install(host: &dyn Host, config: &InitConfiguration, signed: &Signed) -> Resu
     {
         kubeconfig = present;
     }
-    stored::embed(&mut kubeconfig, &authority, &signed.certificates, &signed.key);
+    stored::embed(&mut kubeconfig, &[authority], &signed.certificates, &signed.key);
     let text = kubeconfig.render();
     Ok(replace_file(host, FileSpec::new(Path::new(&path), PRIVATE_MODE, text.as_bytes()))?)
 }

@@ -8,7 +8,7 @@ mod attention;
 mod catalog;
 mod components;
 mod configuration;
-mod copies;
+pub mod copies;
 mod copy;
 mod delivered;
 pub(crate) mod error;

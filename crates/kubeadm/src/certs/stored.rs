@@ -16,6 +16,7 @@ use crate::actions::certificates::pki_files::{self, PairPaths};
 use crate::actions::host::etcd_user;
 use crate::actions::host::replacement::replace as replace_file;
 use crate::observed::certificates::files::{FileFault, load_chain};
+use crate::observed::certificates::rotation::{RotatingCa, bridged};
 use crate::{CalledAs, Context, Difference};
 
 const KUBECONFIG_MODE: u32 = 0o600;
@@ -73,7 +74,7 @@ impl Stored {
 }
 
 /// The key of a kubeconfig's user; the path is for the message.
-pub(super) fn embedded_key(kubeconfig: &Kubeconfig, path: &Path) -> Result<PrivateKey, KubeconfigFault> {
+pub fn embedded_key(kubeconfig: &Kubeconfig, path: &Path) -> Result<PrivateKey, KubeconfigFault> {
     let data = kubeconfig.current_user().map(|user| user.key_data());
     let key = PrivateKey::from_pem(data.as_ref().map_or(&[], |data| data.expose()));
     key.map_err(|problem| KubeconfigFault::NoKey { path: path.into(), problem })
@@ -177,9 +178,11 @@ pub(super) fn replace(
     chain: &[Certificate],
     key: &PrivateKey,
 ) -> Result<(), CertsError> {
+    let rotating = RotatingCa::observe(host, directory, renewable.authority_base_name);
+    let chain = &bridged(chain, rotating.as_ref());
     match (&renewable.place, stored.kubeconfig) {
         (Place::Kubeconfig(path), Some((mut kubeconfig, authority))) => {
-            embed(&mut kubeconfig, &authority, chain, key);
+            embed(&mut kubeconfig, &rotating.map_or_else(|| vec![authority], |ca| ca.bundle), chain, key);
             let text = kubeconfig.render();
             Ok(replace_file(host, FileSpec::new(Path::new(path), KUBECONFIG_MODE, text.as_bytes()))?)
         }
@@ -188,10 +191,10 @@ pub(super) fn replace(
     }
 }
 
-/// Gives a kubeconfig the certificate of an authority, unless it names a file for that, and a client certificate with its key.
+/// Gives a kubeconfig CA certificates, unless it names a file for them, and a client certificate with its key.
 pub(super) fn embed(
     kubeconfig: &mut Kubeconfig,
-    authority: &Certificate,
+    trusted: &[Certificate],
     chain: &[Certificate],
     key: &PrivateKey,
 ) {
@@ -200,7 +203,7 @@ pub(super) fn embed(
     if let Some(cluster) = cluster.and_then(|name| kubeconfig.clusters.get_mut(&name))
         && (cluster.ca_file().is_empty() || !cluster.ca_data().is_empty())
     {
-        cluster.embed_ca(authority.to_pem().as_bytes());
+        cluster.embed_ca(Certificate::bundle_to_pem(trusted).as_bytes());
     }
     if let Some(user) = kubeconfig.current_user_mut() {
         user.embed_certificate(Certificate::bundle_to_pem(chain).as_bytes(), key.to_pem().as_bytes());

@@ -192,7 +192,7 @@ async fn from_token(
     if pins.is_empty() {
         return Ok(kubeconfig);
     }
-    trust::verify_pins(&kubeconfig, &pins, context.called_as)?;
+    let kubeconfig = trust::verify_pins(kubeconfig, &pins, context.called_as)?;
     // The signature proves who wrote the information, the pin whom the authority belongs to; that the server dialled
     // is the cluster's is proven only by a connection verified with that authority.
     let (_, cluster) = current_cluster(&kubeconfig)?;

@@ -9,6 +9,7 @@ use pki::{BootstrapToken, Certificate, NotPinned, PublicKeyPin};
 use serde_json::Value;
 use thiserror::Error;
 
+use crate::observed::certificates::rotation;
 use crate::{CalledAs, Difference};
 
 /// Why the information is not trusted.
@@ -119,25 +120,39 @@ pub fn verify_signature(
     Ok((text.to_owned(), kubeconfig.essentials()))
 }
 
-/// Checks the authority in a kubeconfig against the pins.
+/// Checks the CAs in a kubeconfig against the pins, and returns the kubeconfig with the CAs to trust.
 ///
-/// DIFFERS: as `kubewright` every certificate must be pinned. The reference is content with one of them, and then
-/// trusts them all: whoever has a stolen token could append an authority of his own.
+/// DIFFERS: as `kubewright` every CA must be pinned. kubeadm is content with one of them, and then trusts them all, so somebody with a
+/// stolen token could append a CA of their own. During a rotation one pin is enough: that of the old CA covers the new one, which the
+/// old one has signed, and with that of the new CA the old one is left out.
 pub fn verify_pins(
-    kubeconfig: &Kubeconfig,
+    mut kubeconfig: Kubeconfig,
     pins: &[PublicKeyPin],
     called_as: CalledAs,
-) -> Result<(), TrustError> {
+) -> Result<Kubeconfig, TrustError> {
     let ca = kubeconfig.current_cluster().map(|(_, cluster)| cluster.ca_data()).unwrap_or_default();
     let certificates = Certificate::parse_all_pem(&ca).map_err(TrustError::Authority)?;
     PublicKeyPin::check_any(pins, &certificates).map_err(TrustError::NotPinned)?;
-    let unpinned: Vec<PublicKeyPin> = certificates
-        .iter()
-        .map(|certificate| certificate.public_key().pin())
-        .filter(|pin| !pins.contains(pin))
-        .collect();
-    if called_as.does(Difference::RequiresAllPins) && !unpinned.is_empty() {
-        return Err(TrustError::PartlyPinned { unpinned });
+    if !called_as.does(Difference::RequiresAllPins) {
+        return Ok(kubeconfig);
     }
-    Ok(())
+    let is_pinned = |ca: &Certificate| pins.contains(&ca.public_key().pin());
+    let bridge = rotation::bridge(&certificates);
+    let vouched =
+        bridge.filter(|bridge| certificates.iter().any(|ca| is_pinned(ca) && bridge.is_signed_by(ca)));
+    let is_trusted =
+        |ca: &&Certificate| is_pinned(ca) || vouched.is_some_and(|it| it.public_key() == ca.public_key());
+    let (trusted, mut others): (Vec<_>, Vec<_>) = certificates.iter().partition(is_trusted);
+    if others.is_empty() {
+        return Ok(kubeconfig);
+    }
+    others.retain(|ca| !bridge.is_some_and(|bridge| bridge.is_signed_by(ca)));
+    if !others.is_empty() {
+        return Err(TrustError::PartlyPinned {
+            unpinned: others.iter().map(|ca| ca.public_key().pin()).collect(),
+        });
+    }
+    let bundle: String = trusted.into_iter().map(Certificate::to_pem).collect();
+    kubeconfig.clusters.values_mut().for_each(|cluster| cluster.embed_ca(bundle.as_bytes()));
+    Ok(kubeconfig)
 }

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use cluster::api::internal::ResetConfiguration;
+use cluster::artifacts::ca_rotation::{FORMER_ROOTS_FILE, SIGNER_FILE, STATE_FILE};
 use cluster::artifacts::layout::{CERTIFICATES_DIR, KUBELET_DIR, KUBERNETES_DIR};
 
 use super::change::ResetChange;
@@ -21,7 +22,7 @@ const FILES: [&str; 6] = [
     "scheduler.conf",
 ];
 
-/// What `init` and `join` put into a certificate directory.
+/// What `init`, `join` and a rotation of CAs put into a certificate directory.
 const CERTIFICATE_NAMES: &[&str] = &[
     "apiserver-etcd-client.crt",
     "apiserver-etcd-client.key",
@@ -29,9 +30,12 @@ const CERTIFICATE_NAMES: &[&str] = &[
     "apiserver-kubelet-client.key",
     "apiserver.crt",
     "apiserver.key",
+    STATE_FILE,
+    SIGNER_FILE,
     "ca.crt",
     "ca.key",
     "etcd",
+    FORMER_ROOTS_FILE,
     "front-proxy-ca.crt",
     "front-proxy-ca.key",
     "front-proxy-client.crt",

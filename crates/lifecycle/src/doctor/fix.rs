@@ -10,7 +10,7 @@ use host::{Code, Explain, HostError, ShellWord};
 use kubeadm::Context;
 use kubeadm::certs::{self, CertsError, CertsRequest, Components, Issuer, RenewRequest, Selection};
 use kubeadm::context::lock;
-use pki::Certificate;
+use kubeadm::observed::certificates::rotation::cluster_pins;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -112,7 +112,7 @@ impl Fix {
 pub async fn apply(context: Context<'_>, fixes: &[Fix]) -> Result<(), FixError> {
     let _lock = lock::host_wide(context, "doctor --fix")?;
     let mut notes = Notes::load(context)?;
-    notes.runs.push(Run { cluster: notes.cluster.clone(), done: Vec::new() });
+    notes.runs.push(Run { cluster: notes.cluster.first().cloned(), done: Vec::new() });
     for fix in fixes {
         context.say(format!("{} ...", fix.sentence()));
         notes.perform(context, fix)?;
@@ -164,16 +164,14 @@ pub enum NodeState {
 struct Notes {
     /// The last one comes last.
     runs: Vec<Run>,
-    /// That of this machine now.
-    cluster: Option<String>,
+    /// The hashes of the CAs of this machine's cluster: the current one, and then those that it has replaced.
+    cluster: Vec<String>,
 }
 
 impl Notes {
     fn load(context: Context<'_>) -> Result<Self, FixError> {
         let path = context.state_directory.join(NOTES);
-        let authority = context.host.read(&Path::new(CERTIFICATES_DIR).join("ca.crt"))?;
-        let authority = authority.and_then(|pem| Certificate::from_pem(&pem).ok());
-        let cluster = authority.map(|certificate| certificate.public_key().pin().to_string());
+        let cluster = cluster_pins(context.host, Path::new(CERTIFICATES_DIR));
         let Some(text) = context.host.read(&path)? else { return Ok(Self { runs: Vec::new(), cluster }) };
         let runs = match serde_json::from_slice(&text) {
             Ok(Stored::Runs(runs)) => runs,
@@ -185,9 +183,9 @@ impl Notes {
 
     /// The last run that counts: what was done to a node of an earlier cluster does not concern this one.
     fn last(&self) -> Option<usize> {
-        self.runs
-            .iter()
-            .rposition(|run| !run.done.is_empty() && (run.cluster.is_none() || run.cluster == self.cluster))
+        self.runs.iter().rposition(|run| {
+            !run.done.is_empty() && run.cluster.as_ref().is_none_or(|ca| self.cluster.contains(ca))
+        })
     }
 
     fn store(&self, context: Context<'_>) -> Result<(), FixError> {

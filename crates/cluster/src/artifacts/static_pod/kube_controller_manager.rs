@@ -7,6 +7,7 @@ use super::pod::{self, PodSpec};
 use super::probes::{Probes, Scheme, bind_address};
 use super::{CaKey, Component, ControlPlaneInput, StaticPod, StaticPodError};
 use crate::artifacts::arguments::{self, DefaultArguments};
+use crate::artifacts::ca_rotation::SIGNER_FILE;
 use crate::artifacts::environment::merge_variables;
 use crate::artifacts::images::kubernetes_image;
 use crate::artifacts::layout::{CONTROLLER_MANAGER_KUBECONFIG, join};
@@ -57,6 +58,7 @@ fn defaults(input: &ControlPlaneInput<'_>) -> DefaultArguments {
     // Without a key to sign with, the signing controller must not start.
     let (signing_certificate, signing_key) = match input.host.ca_key {
         CaKey::Local => (certificate("ca.crt"), certificate("ca.key")),
+        CaKey::Rotating => (certificate(SIGNER_FILE), certificate(SIGNER_FILE)),
         CaKey::External => (String::new(), String::new()),
     };
     let mut defaults = DefaultArguments::from([

@@ -73,6 +73,8 @@ pub enum CaKey {
     /// On this host: the controller manager signs certificates.
     #[default]
     Local,
+    /// On this host, and being rotated: the controller manager signs with a file of its own.
+    Rotating,
     /// Elsewhere: someone else does.
     External,
 }

@@ -17,6 +17,7 @@ use crate::context::event::Notice;
 use crate::observed::certificates::authority::{PairError, load_authority};
 use crate::observed::certificates::files::FileFault;
 use crate::observed::certificates::period::PeriodWatch;
+use crate::observed::certificates::rotation::{RotatingCa, bridged};
 use crate::{Context, Difference};
 
 /// Certificates begin to be valid so long before they are made, for hosts whose clocks are behind.
@@ -139,7 +140,7 @@ impl Issuer<'_> {
         };
         let certificate = pki::issue_ca(&key, &spec)
             .map_err(ChangeError::pki("unable to create self-signed CA certificate"))?;
-        pki_files::write_certificate(self.context.host, &made.certificate, &certificate)?;
+        pki_files::write_certificates(self.context.host, &made.certificate, &[certificate])?;
         Ok(vec![Notice::GeneratingCertificate(name.to_owned())])
     }
 
@@ -181,7 +182,9 @@ impl Issuer<'_> {
         };
         let certificate = pki::issue_leaf(&root, &root_key, key.public_key(), &spec)
             .map_err(ChangeError::pki("unable to sign certificate"))?;
-        pki_files::write_certificate(self.context.host, &made.certificate, &certificate)?;
+        let rotating = RotatingCa::observe(self.context.host, &leaf.directory, leaf.authority);
+        let chain = bridged(std::slice::from_ref(&certificate), rotating.as_ref());
+        pki_files::write_certificates(self.context.host, &made.certificate, &chain)?;
         let mut notices = vec![Notice::GeneratingCertificate(name.clone())];
         if leaf.usages.contains(&ExtendedUsage::ServerAuth) {
             notices.push(Notice::ServingNames {

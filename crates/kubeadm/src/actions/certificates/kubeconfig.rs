@@ -7,7 +7,7 @@ use cluster::artifacts::kubeconfig::{Credentials, Kubeconfig};
 use host::files::FileSpec;
 use host::{Host, Secret};
 use jiff::Timestamp;
-use pki::{ExtendedUsage, Identity, LeafSpec, Validity};
+use pki::{Certificate, ExtendedUsage, Identity, LeafSpec, Validity};
 
 use super::existing_kubeconfig;
 use crate::Event;
@@ -16,6 +16,7 @@ use crate::actions::certificates::key_forge::KeyForge;
 use crate::actions::error::ChangeError;
 use crate::context::event::Notice;
 use crate::observed::certificates::authority::load_authority;
+use crate::observed::certificates::rotation::{RotatingCa, bridged};
 
 /// A kubeconfig to be made.
 #[derive(Clone, Debug)]
@@ -58,12 +59,13 @@ pub(crate) fn ensure(
     let user = &spec.identity.common_name;
     let certificate = pki::issue_leaf(&authority, &authority_key, key.public_key(), &leaf)
         .map_err(ChangeError::pki(format!("failure while creating {user} client certificate")))?;
+    let rotating = RotatingCa::observe(host, &spec.certificates, "ca");
     let credentials = Credentials::Certificate {
-        certificate: certificate.to_pem().into_bytes(),
+        certificate: Certificate::bundle_to_pem(&bridged(&[certificate], rotating.as_ref())).into_bytes(),
         key: Secret::new(key.to_pem().as_bytes().to_vec()),
     };
-    let kubeconfig =
-        Kubeconfig::new(&spec.server, &spec.cluster, user, authority.to_pem().as_bytes(), &credentials);
+    let trusted = Certificate::bundle_to_pem(rotating.as_ref().map_or(trusted, |ca| &ca.bundle));
+    let kubeconfig = Kubeconfig::new(&spec.server, &spec.cluster, user, trusted.as_bytes(), &credentials);
     write(host, &spec.path, &kubeconfig)?;
     Ok(vec![Notice::WritingKubeconfig(spec.file.to_owned()).into()])
 }

@@ -7,4 +7,4 @@ pub(crate) mod kept_pairs;
 pub mod key_forge;
 pub(crate) mod kubeconfig;
 pub(crate) mod pki_files;
-pub(crate) mod signing_request;
+pub mod signing_request;

@@ -18,9 +18,9 @@ pub fn write_key(host: &dyn Host, path: &Path, key: &PrivateKey) -> Result<(), C
     write(host, path, KEY_MODE, key.to_pem().as_bytes())
 }
 
-/// Writes a certificate.
-pub fn write_certificate(host: &dyn Host, path: &Path, certificate: &Certificate) -> Result<(), ChangeError> {
-    write(host, path, CERTIFICATE_MODE, certificate.to_pem().as_bytes())
+/// Writes a certificate, and those that vouch for it.
+pub fn write_certificates(host: &dyn Host, path: &Path, chain: &[Certificate]) -> Result<(), ChangeError> {
+    write(host, path, CERTIFICATE_MODE, Certificate::bundle_to_pem(chain).as_bytes())
 }
 
 /// Writes a certificate, with those that vouch for it, and its key: both are complete before the first takes its place.

@@ -14,7 +14,7 @@ use crate::actions::error::ChangeError;
 const TOKEN_LIMIT: Duration = Duration::from_secs(15);
 
 /// A request for a certificate.
-pub(crate) struct SigningRequest<'a> {
+pub struct SigningRequest<'a> {
     /// The name of the object. One that exists is taken for the same request, made by an earlier run.
     pub name: String,
     /// Who is to sign.
@@ -27,7 +27,7 @@ pub(crate) struct SigningRequest<'a> {
 }
 
 /// Asks, and waits for the certificate, which comes in PEM.
-pub(crate) async fn obtain(
+pub async fn obtain(
     client: &Client,
     wanted: &SigningRequest<'_>,
     deadline: Deadline<'_>,

@@ -89,7 +89,7 @@ impl StaticPodHost {
             files.map(|(path, (_, content))| FileSpec { staging, ..FileSpec::new(path, 0o600, content) });
         context.host.write_files(&files.collect::<Vec<_>>())?;
         let components: Vec<&str> = manifests.iter().map(|(component, _)| *component).collect();
-        self.start_anew(context, api, &components).await
+        self.restart(context, api, &components).await
     }
 
     /// Puts manifests back that were kept in a directory, which takes no space, and waits until the control plane is healthy.
@@ -117,7 +117,7 @@ impl StaticPodHost {
         let begun = match components.as_slice() {
             // A run that was killed here may have been waiting.
             [] => self.wait(context, api).await,
-            _ => self.start_anew(context, api, &components).await,
+            _ => self.restart(context, api, &components).await,
         };
         match host.read(&aside)? {
             // It had led the cluster after all.
@@ -162,7 +162,7 @@ impl StaticPodHost {
     }
 
     /// Ends components, and waits until the kubelet has started them by their manifests.
-    async fn start_anew(
+    pub async fn restart(
         &self,
         context: Context<'_>,
         api: &ApiAccess,
@@ -216,7 +216,9 @@ pub(crate) fn image_tag(manifest: &[u8]) -> Option<String> {
 
 /// Ends components and removes their Pods. The kubelet does the same, and either may be first.
 pub(crate) async fn end(runtime: &Runtime, components: &[&str]) -> Result<(), cri::Error> {
-    let containers = containers(runtime, components).await?;
+    let mut containers = containers(runtime, components).await?;
+    // etcd stops last, so that the API server can answer the requests that it has accepted.
+    containers.sort_by_key(|container| container.name == Component::Etcd.name());
     let _mutation = Mutation::begin("end", components.join(" "));
     for container in containers {
         if container.state == ContainerState::Running {

@@ -8,7 +8,7 @@ pub mod founding;
 pub mod idle_learner;
 pub mod join_etcd;
 pub mod member_host;
-pub(crate) mod membership_lock;
+pub mod membership_lock;
 pub mod pause;
 pub mod space;
 pub mod take;

@@ -23,7 +23,7 @@ pub async fn take_turn(
 
 /// Passes unless other members are down, so that etcd would lose its majority while this node's pauses. Where nobody can be asked,
 /// as with expired certificates, the pause is part of what makes it better.
-pub(crate) async fn require_spare(context: Context<'_>) -> Result<(), GateError> {
+pub async fn require_spare(context: Context<'_>) -> Result<(), GateError> {
     let Ok(Some(member)) = EtcdMemberHost::observe(context.host) else { return Ok(()) };
     match access::connect(context).await {
         Ok(client) => members::pass_to_pause(&client, &member.peer_url).await,

@@ -99,7 +99,7 @@ pub(crate) fn give_data(host: &dyn Host, data: &Path, user: EtcdUser) -> Result<
 }
 
 /// Brings the copies up to date, if there are any, after something in a directory of certificates was replaced.
-pub(crate) fn follow(host: &dyn Host, directory: &Path) -> Result<(), HostError> {
+pub fn follow(host: &dyn Host, directory: &Path) -> Result<(), HostError> {
     match host.info(&Path::new(ETCD_CERTIFICATES).join("server.key"))? {
         Some(copied) if directory.ends_with("etcd") => {
             copy(host, directory, EtcdUser { user: copied.uid, group: copied.gid })

@@ -12,12 +12,12 @@ pub(crate) fn replace(host: &dyn Host, file: FileSpec<'_>) -> Result<(), HostErr
 }
 
 /// Where the file is to which links may lead.
-pub(crate) fn place(host: &dyn Host, path: &Path) -> Result<PathBuf, HostError> {
+pub fn place(host: &dyn Host, path: &Path) -> Result<PathBuf, HostError> {
     Ok(host.canonical(path)?.unwrap_or_else(|| path.into()))
 }
 
 /// The components that read a file may run as other users, and people open files to others: owner, mode and access list stay.
-pub(crate) fn in_place_of<'a>(host: &dyn Host, file: FileSpec<'a>) -> Result<FileSpec<'a>, HostError> {
+pub fn in_place_of<'a>(host: &dyn Host, file: FileSpec<'a>) -> Result<FileSpec<'a>, HostError> {
     Ok(match host.info(file.path)? {
         Some(former) => {
             FileSpec { mode: former.mode, keeps_access_list: true, ..file }.owned_by(former.uid, former.gid)

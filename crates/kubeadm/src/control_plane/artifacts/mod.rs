@@ -13,6 +13,7 @@ use cluster::api::feature_gates::ROOTLESS_CONTROL_PLANE;
 use cluster::api::internal::{Etcd, InitConfiguration};
 use cluster::artifacts::addons::coredns::{self, CoreDnsAddon};
 use cluster::artifacts::addons::kube_proxy;
+use cluster::artifacts::ca_rotation::SIGNER_FILE;
 use cluster::artifacts::certificates::{CERTIFICATES, SubjectError};
 use cluster::artifacts::environment::proxy_variables;
 use cluster::artifacts::kubeconfig_files::KUBECONFIG_FILES;
@@ -104,7 +105,8 @@ pub fn render(
         context,
         config,
         selection,
-        host: host_facts(context, authority_keys).map_err(in_phase("preflight"))?,
+        host: host_facts(context, &config.cluster.certificates_dir, authority_keys)
+            .map_err(in_phase("preflight"))?,
         run_as: etcd_user.map_or(RunAs::Root, RunAs::EtcdUser),
         patches: Patches::default(),
         told: Told::default(),
@@ -361,7 +363,11 @@ fn token_grants(release: &Release) -> Vec<MadeObject> {
     objects
 }
 
-fn host_facts(context: Context<'_>, authority_keys: AuthorityKeys) -> Result<HostFacts, ArtifactError> {
+fn host_facts(
+    context: Context<'_>,
+    certificates_dir: &str,
+    authority_keys: AuthorityKeys,
+) -> Result<HostFacts, ArtifactError> {
     let mut ca_directories = Vec::new();
     for directory in static_pod::EXTRA_CA_DIRECTORIES {
         if context.host.canonical(Path::new(directory))?.is_some() {
@@ -372,6 +378,10 @@ fn host_facts(context: Context<'_>, authority_keys: AuthorityKeys) -> Result<Hos
         ca_directories,
         proxy_environment: proxy_variables(context.environment.proxies.iter().cloned()),
         ca_key: match authority_keys {
+            // DIFFERS: kubeadm names `ca.crt`, with which the controller manager does not start during a rotation.
+            AuthorityKeys::Here if context.host.exists(&Path::new(certificates_dir).join(SIGNER_FILE)) => {
+                CaKey::Rotating
+            }
             AuthorityKeys::Here => CaKey::Local,
             AuthorityKeys::External => CaKey::External,
         },

@@ -3,3 +3,4 @@
 pub(crate) mod authority;
 pub mod files;
 pub(crate) mod period;
+pub mod rotation;

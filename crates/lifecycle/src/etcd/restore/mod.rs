@@ -12,6 +12,7 @@ use std::io::BufRead;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cluster::artifacts::ca_rotation::FORMER_ROOTS_FILE;
 use cluster::artifacts::static_pod::Component;
 use cluster::etcd::{Client, snapshot};
 use kubeadm::Context;
@@ -79,7 +80,10 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
         // A host of an external etcd does not know whose it is.
         if let Some(api_server) = api_server {
             let authority = Path::new(api_server.argument("client-ca-file").unwrap_or_default());
-            let content = context.host.read(authority)?.unwrap_or_default();
+            let mut content = context.host.read(authority)?.unwrap_or_default();
+            // A snapshot from before a rotation has the CA that was replaced.
+            content
+                .extend(context.host.read(&authority.with_file_name(FORMER_ROOTS_FILE))?.unwrap_or_default());
             belongs::same_cluster(&snapshot.contents, authority, &content)?;
         }
         // A cluster that does not answer has nothing to lose but its former data, which stay.
