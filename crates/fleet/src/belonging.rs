@@ -10,7 +10,7 @@ use lifecycle::node::facts::HostFacts;
 
 use crate::file::{ClusterFile, HostSpec, Ssh, State};
 use crate::hosts::Dated;
-use crate::plan::authority;
+use crate::plan::{authority, is_of_cluster};
 use crate::provider::Machine;
 
 const SSH_PORT: u16 = 22;
@@ -112,8 +112,7 @@ impl Evidence {
 
     /// Whether a node is certainly of the cluster of the file.
     pub fn is_ours(&self, found: &HostFacts) -> bool {
-        let own = authority(&self.file, &self.hosts);
-        own.is_some() && found.authority.as_deref() == own
+        is_of_cluster(&self.file, &self.hosts, found)
     }
 
     /// Whether a node is certainly of another one.

@@ -20,6 +20,7 @@ pub mod plan;
 pub mod provider;
 mod reach;
 mod rolling;
+pub mod rotation;
 pub mod run;
 mod session;
 mod step;

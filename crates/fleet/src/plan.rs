@@ -19,8 +19,8 @@ use crate::FleetError;
 use crate::file::{ClusterFile, HostSpec, Role};
 pub use crate::step::{Action, Step};
 pub use overwritten::is_lost_with_upgrades;
-pub(crate) use teardown::authority;
 pub use teardown::teardown;
+pub(crate) use teardown::{authority, is_of_cluster, only_own_nodes};
 pub use versions::oldest;
 use view::View;
 
@@ -133,12 +133,11 @@ impl Plan {
 /// A host that is a control-plane node of the cluster already, so that the cluster can be asked there. What a host says of itself
 /// counts only if the file says the same.
 pub fn member<'f>(file: &'f ClusterFile, hosts: &BTreeMap<String, (HostFacts, i64)>) -> Option<&'f HostSpec> {
-    let is_of_cluster = |found: &HostFacts| {
-        file.ca_cert_hash.as_ref().is_none_or(|hash| found.authority.as_ref() == Some(hash))
-    };
+    let has_authority =
+        |found: &HostFacts| file.ca_cert_hash.as_ref().is_none_or(|hash| found.has_authority(hash));
     // One that has begun to join knows no administrator yet.
     let is_member = |found: &HostFacts| {
-        found.node.is_some() && found.is_control_plane && found.unfinished.is_none() && is_of_cluster(found)
+        found.node.is_some() && found.is_control_plane && found.unfinished.is_none() && has_authority(found)
     };
     let facts = |host: &HostSpec| hosts.get(&host.name).map(|(found, _)| found);
     let members = || file.present(Role::ControlPlane).filter(|host| facts(host).is_some_and(is_member));

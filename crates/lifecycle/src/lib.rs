@@ -11,6 +11,7 @@ pub mod hard_way;
 pub mod kubelet_serving;
 pub mod node;
 pub mod renewal;
+pub mod rotation;
 pub mod selfhosting;
 pub mod status;
 pub mod zones;

@@ -48,6 +48,7 @@ const LIFECYCLE: &[&str] = &[
     "selfhosting",
     "node",
     "hard_way",
+    "rotation",
     "status",
     "renewal",
     "zones",

@@ -11,10 +11,7 @@ use crate::file::{ClusterFile, HostSpec, Role};
 
 /// What is to be done so that no host is a node any more. Nodes of another cluster stay what they are.
 pub fn teardown(file: &ClusterFile, hosts: &BTreeMap<String, (HostFacts, i64)>) -> Result<Plan, FleetError> {
-    let faults = strangers(file, hosts);
-    if !faults.is_empty() {
-        return Err(FleetError::Unfit { faults });
-    }
+    only_own_nodes(file, hosts, "it is not cleaned")?;
     let nodes = hosts.iter().filter(|(_, (found, _))| found.node.is_some());
     Ok(Plan {
         steps: nodes.map(|(name, _)| Step::new(name, Action::Reset)).collect(),
@@ -35,13 +32,29 @@ pub(crate) fn authority<'a>(
     file.ca_cert_hash.as_deref().or_else(|| file.present(Role::ControlPlane).find_map(told))
 }
 
-/// Nodes that are not known as nodes of the cluster of the file, or not by the name that they have there.
-fn strangers(file: &ClusterFile, hosts: &BTreeMap<String, (HostFacts, i64)>) -> Vec<Fault> {
-    let authority = authority(file, hosts);
+/// Whether a node is certainly of the cluster of the file: it has the cluster's CA, or shares one with a control-plane node that has it.
+pub(crate) fn is_of_cluster(
+    file: &ClusterFile,
+    hosts: &BTreeMap<String, (HostFacts, i64)>,
+    found: &HostFacts,
+) -> bool {
+    let Some(known) = authority(file, hosts) else { return false };
+    let mut control_planes = file.present(Role::ControlPlane).filter_map(|host| hosts.get(&host.name));
+    found.has_authority(known)
+        || control_planes.any(|(own, _)| own.has_authority(known) && own.shares_authority(found))
+}
+
+/// Refuses nodes that are not known as nodes of the cluster of the file, or not by the name that they have there. `consequence` says what
+/// is therefore left undone.
+pub(crate) fn only_own_nodes(
+    file: &ClusterFile,
+    hosts: &BTreeMap<String, (HostFacts, i64)>,
+    consequence: &str,
+) -> Result<(), FleetError> {
     let judge = |(name, (found, _)): (&String, &(HostFacts, i64))| {
         let node = found.node.as_ref()?;
-        let message = if authority.is_none() || found.authority.as_deref() != authority {
-            "it is not known as a node of this cluster, so it is not cleaned; take it out of the file".into()
+        let message = if !is_of_cluster(file, hosts, found) {
+            format!("it is not known as a node of this cluster, so {consequence}; take it out of the file")
         } else if node != name {
             format!("the cluster knows it as {node}; correct the name in the file")
         } else {
@@ -49,5 +62,6 @@ fn strangers(file: &ClusterFile, hosts: &BTreeMap<String, (HostFacts, i64)>) -> 
         };
         Some(Fault { place: Some(name.clone()), message, suggestion: None })
     };
-    hosts.iter().filter_map(judge).collect()
+    let faults: Vec<Fault> = hosts.iter().filter_map(judge).collect();
+    if faults.is_empty() { Ok(()) } else { Err(FleetError::Unfit { faults }) }
 }

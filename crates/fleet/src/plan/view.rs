@@ -16,8 +16,8 @@ pub(super) struct View<'a> {
     file: &'a ClusterFile,
     seen: &'a Seen,
     pub(super) member: Option<&'a HostSpec>,
-    /// The digest of the key of the cluster's CA.
-    authority: Option<&'a str>,
+    /// What that node is like.
+    member_facts: Option<&'a HostFacts>,
     /// The host that creates the cluster, if there is none.
     founder: Option<&'a HostSpec>,
     /// The host that upgrades what all have in common, if that is to be done.
@@ -40,7 +40,7 @@ impl<'a> View<'a> {
             file,
             seen,
             member,
-            authority: member.and_then(facts).and_then(|found| found.authority.as_deref()),
+            member_facts: member.and_then(facts),
             founder: begun
                 .or_else(|| file.present(Role::ControlPlane).find(may_found))
                 .filter(|_| member.is_none()),
@@ -112,16 +112,16 @@ impl<'a> View<'a> {
 
     /// Whether the CA on a host is that of the cluster.
     fn is_ours(&self, found: &HostFacts) -> bool {
-        self.authority.is_some() && found.authority.as_deref() == self.authority
+        self.member_facts.is_some_and(|member| member.shares_authority(found))
     }
 
     /// Why a node is not taken for one of this cluster, and what to do. It may be needed, so nobody is told to clean it.
     fn foreign_node(&self, found: &HostFacts) -> String {
         let (known, own) = (authority(self.file, &self.seen.hosts), found.authority.as_deref());
-        if let Some(known) = known.filter(|known| own != Some(*known)) {
+        if let Some(known) = known.filter(|known| !found.has_authority(known)) {
             let own = own.unwrap_or("unknown");
             let replaced = match self.file.ca_cert_hash {
-                Some(_) => "; if you have replaced the CA, delete caCertHash",
+                Some(_) => "; if you have replaced the CA by hand, delete caCertHash",
                 None => "",
             };
             return format!(

@@ -43,6 +43,7 @@ macro_rules! names {
 }
 
 names! {
+    ACCEPT_LOSS: bool = "accept-loss",
     CSR_DIR: str = "csr-dir",
     ADDRESS: str = "address",
     APISERVER_ADVERTISE_ADDRESS: str = "apiserver-advertise-address",
@@ -104,6 +105,7 @@ names! {
     REGISTRIES: str = "registries",
     REPOSITORY: str = "repository",
     REPOSITORY_KEY: str = "repository-key",
+    RESTART_WORKLOADS: bool = "restart-workloads",
     RESULTS: str = "results",
     ROOTFS: str = "rootfs",
     SELINUX: str = "selinux",
@@ -118,6 +120,7 @@ names! {
     SUBNET: str = "subnet",
     TLS_BOOTSTRAP_TOKEN: str = "tls-bootstrap-token",
     TOKEN: str = "token",
+    TRIAL: GoDuration = "trial",
     TRUSTED_ROOT: str = "trusted-root",
     UNIT: str = "unit",
     USER: str = "user",

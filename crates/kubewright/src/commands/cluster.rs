@@ -10,6 +10,7 @@ mod patches;
 mod plan;
 mod record;
 mod reset;
+mod rotate_ca;
 mod sockets;
 mod stages;
 mod status;
@@ -51,6 +52,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         Some("kubeconfig") => kubeconfig::run(command),
         Some("patches") => patches::run(command),
         Some("reset") => reset::run(command),
+        Some("rotate-ca") => rotate_ca::run(command),
         Some("schema") => {
             render::print(&format!("{:#}\n", fleet::file::schema(command.context.release)));
             Ok(())

@@ -189,15 +189,18 @@ impl Command<'_> {
 
     /// Asks before something is changed, unless `--yes` was typed. The code is that of the refusal.
     pub fn confirm(&self, code: Code, question: &str) -> Result<(), Failure> {
-        let (mut people, mut nobody) = (io::stdin().lock(), io::empty());
-        let answers: &mut dyn BufRead = match self.output {
-            Output::Text => &mut people,
-            // A program that reads events does not answer questions.
-            Output::Json => &mut nobody,
-        };
         let is_agreed = self.invocation.flags.bool(names::YES);
-        let outcome = confirm(self.context, &Question::new(question), is_agreed, answers);
+        let outcome = confirm(self.context, &Question::new(question), is_agreed, &mut self.answers());
         outcome.map_err(|e| Failure::refused(code, e.to_string(), &e.help))
+    }
+
+    /// Where answers to questions come from.
+    pub fn answers(&self) -> Box<dyn BufRead> {
+        match self.output {
+            Output::Text => Box::new(io::stdin().lock()),
+            // A program that reads events does not answer questions.
+            Output::Json => Box::new(io::empty()),
+        }
     }
 
     /// Tells what the operation came to: as text, or as the last line of JSON.

@@ -13,7 +13,7 @@ use host::service::{Query, ServiceManager};
 use kubeadm::Context;
 use kubeadm::context::lock;
 use kubeadm::control_plane::certificate_timers;
-use kubeadm::observed::certificates::files::load_certificates;
+use kubeadm::observed::certificates::rotation::cluster_pins;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::this_node;
 use kubeadm::plan::{Record, RunState};
@@ -44,6 +44,9 @@ pub struct HostFacts {
     pub node: Option<String>,
     /// The digest of the key of the cluster's CA: `sha256:...`.
     pub authority: Option<String>,
+    /// The same of CAs that a rotation replaces, or has replaced.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub former_authorities: Vec<String>,
     /// The address by which other nodes reach it.
     pub address: Option<IpAddr>,
     /// Where its API server is reached: `10.0.0.1:6443`.
@@ -86,6 +89,16 @@ impl HostFacts {
         id.filter(|id| !id.is_empty())
     }
 
+    /// Whether the CA with this digest is, or was, that of its cluster.
+    pub fn has_authority(&self, digest: &str) -> bool {
+        self.authority.iter().chain(&self.former_authorities).any(|own| own == digest)
+    }
+
+    /// Whether two nodes are of one cluster. During a rotation they may have different CAs, and after it a new node has no former one.
+    pub fn shares_authority(&self, other: &Self) -> bool {
+        self.authority.iter().chain(&self.former_authorities).any(|own| other.has_authority(own))
+    }
+
     /// Looks at this machine.
     pub fn observe(context: Context<'_>) -> Self {
         let host: &dyn Observe = context.host;
@@ -93,8 +106,7 @@ impl HostFacts {
         let machine = machine.map(|id| format!("{MACHINE_ID}{}", String::from_utf8_lossy(&id).trim()));
         let is_node = host.exists(KUBELET_KUBECONFIG.as_ref());
         let host_name = host.facts().map(|facts| facts.host_name).unwrap_or_default();
-        let authority = load_certificates(host, &Path::new(CERTIFICATES_DIR).join("ca.crt")).ok();
-        let authority = authority.and_then(|all| Some(all.first()?.public_key().pin().to_string()));
+        let mut authorities = cluster_pins(host, Path::new(CERTIFICATES_DIR)).into_iter().filter(|_| is_node);
         let kubelet = host.query(Query::KubeletVersion).ok().filter(|answer| answer.success);
         let kubelet = kubelet.and_then(|answer| Some(answer.stdout.split_whitespace().last()?.to_owned()));
         let is_unfinished = |operation: &&str| {
@@ -107,7 +119,8 @@ impl HostFacts {
             identity: facts::identity(host).into_iter().chain(machine).collect(),
             clock: context.clock.now().as_second(),
             node: is_node.then(|| this_node::name_on_disk(host).unwrap_or_else(|| host_name.to_lowercase())),
-            authority: authority.filter(|_| is_node),
+            authority: authorities.next(),
+            former_authorities: authorities.collect(),
             address: address(host),
             endpoint: this_node::api_server_endpoint(host).map(|endpoint| {
                 cluster::api::endpoint::join_host_port(

@@ -13,6 +13,7 @@ mod remove;
 pub mod settled;
 pub mod shared_settings;
 pub mod turn;
+pub(crate) mod unfinished;
 
 pub use cgroup_driver::{MigrateRequest, Migration, migrate_cgroup_driver};
 pub use error::NodeError;

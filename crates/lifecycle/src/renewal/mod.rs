@@ -17,7 +17,7 @@ use kubeadm::control_plane::certificate_timers;
 use kubeadm::observed::this_node::has_control_plane;
 
 use crate::node::turn::{Reservation, Turn, reserve_cluster};
-use crate::status::unfinished;
+use crate::node::unfinished::unfinished;
 
 pub use error::RenewalError;
 

@@ -19,8 +19,10 @@ use crate::etcd::snapshot::schedule::Backups;
 
 pub use kubeadm::context::lock::Holder;
 pub use members::{Component, Node};
-pub(crate) use this_host::unfinished;
-pub use this_host::{Certificates, Operation};
+pub use this_host::Certificates;
+
+pub use crate::node::unfinished::Operation;
+use crate::node::unfinished::unfinished;
 
 /// What is looked at.
 #[derive(Clone, Debug)]
@@ -97,7 +99,7 @@ pub async fn status(context: Context<'_>, request: &StatusRequest) -> Status {
         certificates,
         backups: this_host::backups(context),
         under_way: lock::under_way(context.host),
-        unfinished: this_host::unfinished(context),
+        unfinished: unfinished(context),
         has_control_plane,
         missing,
         kubelet_runs: this_host::kubelet_runs(context.host),

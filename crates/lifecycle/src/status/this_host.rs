@@ -8,14 +8,11 @@ use host::Observe;
 use host::service::Query;
 use jiff::Timestamp;
 use kubeadm::certs::{CertsRequest, State, Story, check_expiration};
-use kubeadm::plan::{Record, RunState};
 use kubeadm::{Context, Event, Reporter};
 
 use super::StatusRequest;
 use crate::etcd::snapshot::schedule::{self, Backups};
-
-/// What keeps a record, and can be finished by giving the command again.
-const RECORDED: [&str; 4] = ["init", "join", "upgrade", "cgroup-driver"];
+use crate::rotation;
 
 /// What every control plane has.
 const SERVING: [Component; 3] =
@@ -26,16 +23,8 @@ const SERVING: [Component; 3] =
 pub struct Certificates {
     /// The one that ends first, and when.
     pub first: Option<(&'static str, Timestamp)>,
-    /// What `certs check-expiration` warns of.
+    /// What `certs check-expiration` warns of, and a rotation of CAs that is under way.
     pub warnings: Vec<String>,
-}
-
-/// Something that was begun.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Operation {
-    pub name: &'static str,
-    /// When, as the record has it.
-    pub began: String,
 }
 
 /// Keeps warnings, which others print.
@@ -74,6 +63,7 @@ pub(super) async fn certificates(
     let found = check_expiration(quiet, &certs, Story::Untold).await;
     let mut warnings = listener.0.into_inner().unwrap_or_else(PoisonError::into_inner);
     let found = found.inspect_err(|e| warnings.push(host::Diagnostic::of(e).one_line())).unwrap_or_default();
+    warnings.extend(rotation::reminder(context));
     let ends = found.all().filter_map(|one| match one.state {
         State::Present { end, .. } => Some((one.name, end)),
         _ => None,
@@ -83,16 +73,6 @@ pub(super) async fn certificates(
 
 pub(super) fn backups(context: Context<'_>) -> Option<Backups> {
     schedule::observe(context).ok().flatten()
-}
-
-/// Runs that a crash or an error has ended. A record that cannot be read is a matter of the command that keeps it.
-pub(crate) fn unfinished(context: Context<'_>) -> Vec<Operation> {
-    let look = |name: &'static str| {
-        let fold = Record::of(context.state_directory, name).load(context.host).ok()?;
-        (fold.state == RunState::Unfinished)
-            .then(|| Operation { name, began: fold.began.unwrap_or_default() })
-    };
-    RECORDED.into_iter().filter_map(look).collect()
 }
 
 pub(super) fn kubelet_runs(host: &dyn Observe) -> Option<bool> {

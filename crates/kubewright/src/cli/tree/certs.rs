@@ -1,6 +1,7 @@
 //! `certs`: certificates of a cluster.
 
 use super::OURS;
+use super::rotate_ca::ROTATE_CA;
 use super::shared::{CERT_DIR, CONFIG, CSR, KUBECONFIG, KUBECONFIG_DIR, PRINT, STORY};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
@@ -27,6 +28,7 @@ Without such a key "{program} init --upload-certs" generates one itself and prin
         COPY,
         SIGNER_MANIFEST,
         KUBELET_SERVING,
+        ROTATE_CA,
     ],
 )
 .aliases(&["certificates"]);

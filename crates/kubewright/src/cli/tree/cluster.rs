@@ -1,6 +1,7 @@
 //! `cluster`: a whole cluster from one file.
 
 use super::OURS;
+use super::rotate_ca::CLUSTER_ROTATE_CA;
 use super::shared::{PRINT, STORY, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
@@ -16,7 +17,7 @@ const AGREED: Flag = Flag::text(
 pub const CLUSTER: Command = Command::group(
     "cluster",
     "Create and change a whole cluster from one file, over SSH",
-    &[INIT, EXAMPLE, PLAN, APPLY, DRIFT, STATUS, KUBECONFIG, EXEC, RESET, UP, SCALE, DOWN, SCHEMA, AGENT, PATCHES],
+    &[INIT, EXAMPLE, PLAN, APPLY, DRIFT, STATUS, KUBECONFIG, EXEC, CLUSTER_ROTATE_CA, RESET, UP, SCALE, DOWN, SCHEMA, AGENT, PATCHES],
 )
 .long(
     r#"The file names the hosts, and what each of them is. This program copies itself to the hosts and runs there: it makes the same nodes

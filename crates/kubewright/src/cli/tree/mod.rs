@@ -24,6 +24,7 @@ mod node;
 mod pki;
 mod program;
 mod reset;
+mod rotate_ca;
 mod selfhosting;
 pub(super) mod shared;
 mod status;

@@ -8,6 +8,7 @@ mod import;
 mod kubelet_serving;
 mod renew;
 pub mod requests;
+mod rotate_ca;
 mod signer_manifest;
 
 use std::path::PathBuf;
@@ -40,6 +41,11 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         ["certs", "kubelet-serving", "enable"] => kubelet_serving::run_enable(command),
         ["certs", "kubelet-serving", "list"] => kubelet_serving::run_list(command),
         ["certs", "kubelet-serving", "approve"] => kubelet_serving::run_approve(command),
+        ["certs", "rotate-ca", "start"] => rotate_ca::start(command),
+        ["certs", "rotate-ca", "continue"] => rotate_ca::resume(command),
+        ["certs", "rotate-ca", "status"] => rotate_ca::status(command),
+        ["certs", "rotate-ca", "finish"] => rotate_ca::finish(command),
+        ["certs", "rotate-ca", "abort"] => rotate_ca::abort(command),
         other => Err(Failure::unfinished(&other.join(" "))),
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cluster::artifacts::ca_rotation::ANNOTATION;
 use cluster::kube::{ApiError, ObjectPath};
 use kubeadm::Context;
 use kubeadm::observed::this_node;
@@ -30,6 +31,17 @@ fn title(kind: &str, name: &str) -> String {
     format!("{kind} {name}")
 }
 
+/// A rotation of CAs restarts the add-ons by an annotation, which is no setting.
+fn without_rotation_mark(object: &mut Value) {
+    let Some(metadata) = object.pointer_mut("/spec/template/metadata").and_then(Value::as_object_mut) else {
+        return;
+    };
+    let Some(annotations) = metadata.get_mut("annotations").and_then(Value::as_object_mut) else { return };
+    if annotations.remove(ANNOTATION).is_some() && annotations.is_empty() {
+        metadata.remove("annotations");
+    }
+}
+
 /// Reads them; none on a node without a control plane.
 pub(super) async fn read(context: Context<'_>) -> Result<BTreeMap<String, Value>, NodeError> {
     let mut found = BTreeMap::new();
@@ -42,7 +54,8 @@ pub(super) async fn read(context: Context<'_>) -> Result<BTreeMap<String, Value>
     for (api_version, kind, namespace, name, part) in OBJECTS {
         let path =
             ObjectPath::collection(api_version, kind, namespace).map_err(ApiError::from).map_err(failed)?;
-        if let Some(object) = client.find(&path.named(name)).await.map_err(failed)? {
+        if let Some(mut object) = client.find(&path.named(name)).await.map_err(failed)? {
+            without_rotation_mark(&mut object);
             found.insert(title(kind, name), json!({ part: object[part] }));
         }
     }

@@ -1,0 +1,153 @@
+//! A rotation of CAs on all hosts. Each command of `certs rotate-ca` reports which one has to run next and where; that is done here.
+
+use std::collections::BTreeMap;
+
+use lifecycle::rotation::Step;
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::FleetError;
+use crate::connection::Connection;
+use crate::file::Role;
+use crate::hosts::{Dated, Fleet};
+use crate::plan::{member, only_own_nodes};
+use crate::together::together;
+
+const COMMAND: [&str; 2] = ["certs", "rotate-ca"];
+/// So many kubelets restart at once.
+const WORKERS_AT_ONCE: usize = 10;
+/// A rotation takes three rounds of `continue`, one for the workers, and two of `finish`.
+const MOST_ROUNDS: usize = 12;
+
+/// What to do with the rotation.
+#[derive(Clone, Copy, Debug)]
+pub enum RotationOrder<'a> {
+    /// Start it for these roots, or resume it, and do everything before `finish`.
+    Start(&'a [String]),
+    /// Do everything that is left, with these flags for `finish`.
+    Finish(&'a [String]),
+    /// Turn it round, and do everything before `finish`.
+    Abort,
+}
+
+/// Where the rotation has stopped.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RotationEnd {
+    /// None is under way any more.
+    Ended,
+    /// All nodes are ready for `finish`.
+    Ready,
+    /// These worker nodes have to follow, and were not reached.
+    WorkersLeft(Vec<String>),
+}
+
+/// The `next` of a report.
+#[derive(Deserialize)]
+struct Next {
+    step: Step,
+    nodes: Vec<String>,
+}
+
+/// The hosts of a cluster, all of which are known to be its nodes.
+pub struct Rotation<'a> {
+    fleet: &'a Fleet<'a>,
+    /// A control-plane node that has the keys, if a rotation is under way.
+    leader: &'a Connection,
+}
+
+impl<'a> Rotation<'a> {
+    /// Checks that no host is a node of another cluster, and chooses the node that leads.
+    pub fn of(fleet: &'a Fleet<'a>, hosts: &BTreeMap<String, Dated>) -> Result<Self, FleetError> {
+        only_own_nodes(fleet.file, hosts, "nothing is changed")?;
+        let first = member(fleet.file, hosts).and_then(|host| fleet.connections.get(&host.name));
+        let no_cluster = || FleetError::unfit("the file", "none of its hosts is a control-plane node", None);
+        let mut rotation = Self { fleet, leader: first.ok_or_else(no_cluster)? };
+        let status = rotation.status_document()?;
+        let nodes = status["controlPlanes"].as_array().into_iter().flatten();
+        let mut with_keys = nodes.filter(|node| node["phase"].is_string());
+        if let Some(leader) = with_keys.find_map(|node| fleet.connections.get(node["name"].as_str()?)) {
+            rotation.leader = leader;
+        }
+        Ok(rotation)
+    }
+
+    /// What `certs rotate-ca status` prints.
+    pub fn status(&self) -> Result<String, FleetError> {
+        self.leader.ask(&[&COMMAND[..], &["status"]].concat(), &[])
+    }
+
+    /// The same as JSON.
+    pub fn status_document(&self) -> Result<Value, FleetError> {
+        let printed = self.leader.ask(&[&COMMAND[..], &["status", "--output=json"]].concat(), &[])?;
+        Ok(serde_json::from_str(&printed).unwrap_or_default())
+    }
+
+    /// Runs commands until the order is carried out. `on_event` gets their events, by host.
+    pub fn carry_out(
+        &self,
+        order: RotationOrder<'_>,
+        on_event: &(dyn Fn(&str, &Value) + Sync),
+    ) -> Result<RotationEnd, FleetError> {
+        let run = |host: &Connection, words: &[&str], input: &str| {
+            host.operate(&[&COMMAND, words].concat(), input.as_bytes(), |event| on_event(&host.name, event))
+        };
+        let mut report = match order {
+            RotationOrder::Start(roots) => run(self.leader, &words("start", roots), "")?,
+            RotationOrder::Abort => run(self.leader, &words("abort", &[]), "")?,
+            RotationOrder::Finish(_) => run(self.leader, &["continue"], "")?,
+        };
+        let key = report["certificateKey"].as_str().map(str::to_owned);
+        for _ in 0..MOST_ROUNDS {
+            let Ok(Next { step, nodes }) = serde_json::from_value(report["next"].take()) else {
+                return Ok(RotationEnd::Ended);
+            };
+            let reached: Vec<&Connection> =
+                nodes.iter().filter_map(|name| self.fleet.connections.get(name)).collect();
+            let (hosts, words, input) = match (step, order, &key) {
+                (Step::Workers, ..) if !reached.is_empty() => (reached, vec!["continue"], ""),
+                // `finish` decides whether it goes on without them.
+                (Step::Workers, RotationOrder::Finish(flags), _) => {
+                    (self.control_planes(), words("finish", flags), "")
+                }
+                (Step::Workers, ..) => return Ok(RotationEnd::WorkersLeft(nodes)),
+                _ if reached.len() < nodes.len() => return Err(self.not_in_the_file(&nodes)),
+                (Step::Finish, RotationOrder::Finish(flags), _) => {
+                    (self.control_planes(), words("finish", flags), "")
+                }
+                (Step::Finish, ..) => return Ok(RotationEnd::Ready),
+                (_, _, Some(key)) => (reached, vec!["continue", "--certificate-key=-"], key.as_str()),
+                (_, _, None) => (reached, vec!["continue"], ""),
+            };
+            // Control-plane nodes take turns by themselves, and have to hold their trials together.
+            let at_once =
+                if step == Step::Workers && words == ["continue"] { WORKERS_AT_ONCE } else { hosts.len() };
+            let failures = together(&hosts, at_once, |host| run(host, &words, input).err());
+            if let Some(error) = FleetError::join(failures.into_iter().flatten().collect()) {
+                return Err(error);
+            }
+            report = run(self.leader, &["continue"], "")?;
+        }
+        let help = "see what it waits for: kubewright certs rotate-ca status";
+        Err(FleetError::unfit(&self.leader.name, "the rotation makes no progress", Some(help.into())))
+    }
+
+    fn control_planes(&self) -> Vec<&'a Connection> {
+        let hosts = self.fleet.file.present(Role::ControlPlane);
+        hosts.filter_map(|host| self.fleet.connections.get(&host.name)).collect()
+    }
+
+    fn not_in_the_file(&self, nodes: &[String]) -> FleetError {
+        let missing = nodes.iter().find(|name| !self.fleet.connections.contains_key(*name));
+        let reason = format!(
+            "the cluster has the control-plane node {:?}, which the file does not name",
+            missing.map_or("", String::as_str)
+        );
+        let help = "add it to the file, or, if it is gone, run here: kubewright node remove NAME";
+        FleetError::unfit(&self.leader.name, &reason, Some(help.into()))
+    }
+}
+
+/// A command that asks no question.
+fn words<'a>(verb: &'a str, rest: &'a [String]) -> Vec<&'a str> {
+    [verb, "--yes"].into_iter().chain(rest.iter().map(String::as_str)).collect()
+}

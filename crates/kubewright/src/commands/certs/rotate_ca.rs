@@ -1,0 +1,194 @@
+//! `certs rotate-ca`: replacing the CAs of a running cluster, on one node.
+
+use std::io::{self, BufRead};
+
+use host::{Code, Secret};
+use lifecycle::rotation::{
+    self, Dependents, FinishRequest, Next, NodeProgress, Outcome, Phase, Progress, RotationError,
+    StartRequest, Step,
+};
+use pki::CertificateKey;
+use serde_json::{Value, json};
+
+use crate::cli::names;
+use crate::commands::format::format;
+use crate::commands::{Command, Failure, wait};
+use crate::render::{self, document::Document, table};
+
+const COMMAND: &str = "kubewright certs rotate-ca";
+const NOT_UNDER_WAY: &str = "No rotation is under way.\n";
+/// A line names at most this many nodes.
+const MOST_NAMED: usize = 20;
+
+/// Starts a rotation.
+pub fn start(command: &Command<'_>) -> Result<(), Failure> {
+    let roots = command.invocation.positionals.iter().map(|name| name.parse());
+    let request = StartRequest {
+        roots: roots.collect::<Result<_, RotationError>>().map_err(|e| Failure::of(&e))?,
+        key: CertificateKey::generate()
+            .map_err(|e| Failure::plain(Code("host.randomness"), e.to_string(), None))?,
+        is_agreed: command.invocation.flags.bool(names::YES),
+    };
+    let outcome = wait(rotation::start(command.context, &request, &mut command.answers()))?;
+    report(command, outcome, Some(&request.key))
+}
+
+/// Takes the next steps on this node.
+pub fn resume(command: &Command<'_>) -> Result<(), Failure> {
+    let key = certificate_key(command)?;
+    report(command, wait(rotation::resume(command.context, key.as_ref()))?, None)
+}
+
+/// Refuses the old keys, and deletes them.
+pub fn finish(command: &Command<'_>) -> Result<(), Failure> {
+    let flags = &command.invocation.flags;
+    let request = FinishRequest {
+        trial: flags.duration(names::TRIAL).or_zero(),
+        restarts_workloads: flags.bool(names::RESTART_WORKLOADS),
+        accepts_loss: flags.bool(names::ACCEPT_LOSS),
+        is_agreed: flags.bool(names::YES),
+    };
+    report(command, wait(rotation::finish(command.context, &request, &mut command.answers()))?, None)
+}
+
+/// Goes back to the old keys.
+pub fn abort(command: &Command<'_>) -> Result<(), Failure> {
+    let is_agreed = command.invocation.flags.bool(names::YES);
+    report(command, wait(rotation::abort(command.context, is_agreed, &mut command.answers()))?, None)
+}
+
+/// Shows how far the rotation is.
+pub fn status(command: &Command<'_>) -> Result<(), Failure> {
+    let format = format(command)?;
+    let found = wait(rotation::status(command.context))?.map_err(|e| Failure::of(&e))?;
+    let (text, fields) = match &found {
+        Some((progress, dependents)) => {
+            (status_text(progress, dependents), status_fields(progress, dependents))
+        }
+        None => (NOT_UNDER_WAY.into(), Vec::new()),
+    };
+    let fields = [("underWay", Document::Bool(found.is_some()))].into_iter().chain(fields);
+    let rendered = format.render(&[Document::own_kind("CaRotationStatus", fields)]);
+    render::print(&rendered.map_err(|e| Failure::of(&e))?.unwrap_or(text));
+    Ok(())
+}
+
+fn certificate_key(command: &Command<'_>) -> Result<Option<CertificateKey>, Failure> {
+    let digits = Secret::new(match command.invocation.flags.string(names::CERTIFICATE_KEY) {
+        "" => return Ok(None),
+        "-" => io::stdin().lock().lines().next().and_then(Result::ok).unwrap_or_default(),
+        digits => digits.to_owned(),
+    });
+    let help = format!("use the key that `{COMMAND} start` has printed");
+    let key = CertificateKey::from_hex(digits.expose().trim());
+    key.map(Some).map_err(|e| Failure::invalid(Code("rotation.needs-key"), e.to_string(), Some(help)))
+}
+
+fn report(
+    command: &Command<'_>,
+    outcome: Result<Outcome, RotationError>,
+    key: Option<&CertificateKey>,
+) -> Result<(), Failure> {
+    let mut report = json!({ "result": "done" });
+    let (state, text) = match outcome.map_err(|e| Failure::of(&e))? {
+        Outcome::NotUnderWay => ("none", NOT_UNDER_WAY.into()),
+        Outcome::UnderWay(progress) => {
+            let lacks_keys = |node: &NodeProgress| node.phase < Some(Phase::Trust);
+            let key = key
+                .filter(|_| progress.control_planes.iter().any(lacks_keys))
+                .map(CertificateKey::expose_hex);
+            let key = key.as_ref().map(|key| key.as_str());
+            report["next"] = json!({ "step": progress.next.step.name(), "nodes": progress.next.nodes });
+            report["certificateKey"] = key.map_or(Value::Null, Value::from);
+            ("under-way", next_step(&progress, key))
+        }
+        Outcome::Ended { is_aborted: true } => {
+            ("aborted", "The rotation is undone. The cluster trusts its old keys alone.\n".into())
+        }
+        Outcome::Ended { is_aborted: false } => (
+            "finished",
+            "The rotation is finished, and the old keys are deleted.\n\
+             Take a new snapshot of etcd: keys that were backed up before are of no use any more.\n"
+                .into(),
+        ),
+        Outcome::WorkerFollows => ("followed", "This node is ready for the end of the rotation.\n".into()),
+        Outcome::WorkerWaits => (
+            "waiting",
+            format!(
+                "The control-plane nodes are not ready yet, so nothing was changed. See there: {COMMAND} status\n"
+            ),
+        ),
+    };
+    report["state"] = state.into();
+    command.report(&text, report);
+    Ok(())
+}
+
+/// What to run next, and where.
+fn next_step(progress: &Progress, key: Option<&str>) -> String {
+    let Next { step, nodes } = &progress.next;
+    let mut named = nodes.iter().take(MOST_NAMED).cloned().collect::<Vec<_>>().join(", ");
+    if nodes.len() > MOST_NAMED {
+        named += &format!(" and {} more", nodes.len() - MOST_NAMED);
+    }
+    let (when, words) = match (step, key) {
+        (Step::Receive | Step::Continue, Some(key)) => ("", format!("continue --certificate-key {key}")),
+        (Step::Receive, None) => {
+            (", with the key that `start` has printed", "continue --certificate-key KEY".into())
+        }
+        (Step::Continue, None) => ("", "continue".into()),
+        (Step::Workers, _) => (", in any order", "continue".into()),
+        (Step::Finish, _) if progress.control_planes.iter().any(|node| node.phase >= Some(Phase::Refuse)) => {
+            ("", "finish".into())
+        }
+        (Step::Finish, _) => (", when `status` lists nobody that you need", "finish".into()),
+    };
+    format!("Next, on {named}{when}:\n    {COMMAND} {words}\n")
+}
+
+fn status_text(progress: &Progress, dependents: &Dependents) -> String {
+    let Progress { began, is_aborted, workers, workers_behind, .. } = progress;
+    let roots: Vec<&str> = progress.roots.iter().map(|root| root.title()).collect();
+    let row = |NodeProgress { name, phase }: &NodeProgress| match phase {
+        Some(phase) => format!("{}\t{phase}\t{}\n", table::cell(name), phase.describe(*is_aborted)),
+        None => format!("{}\t-\tdoes not have the keys\n", table::cell(name)),
+    };
+    let rows: String = progress.control_planes.iter().map(row).collect();
+    let list = |title: &str, lines: Vec<String>| match lines.as_slice() {
+        [] => String::new(),
+        _ => format!("\n{title}:\n{}", lines.iter().map(|line| format!("  {line}\n")).collect::<String>()),
+    };
+    format!(
+        "Rotation of {}, started {began}{}.\n\n{}\nWorker nodes that are ready: {} of {workers}\n{}{}\n{}",
+        roots.join(", "),
+        if *is_aborted { ", aborted" } else { "" },
+        table::align(&format!("NODE\tPHASE\tSTATE\n{rows}")),
+        workers - workers_behind,
+        list("`finish` waits for", dependents.blocking()),
+        list("Check yourself", dependents.possible()),
+        next_step(progress, None),
+    )
+}
+
+fn status_fields(progress: &Progress, dependents: &Dependents) -> Vec<(&'static str, Document)> {
+    let node = |node: &NodeProgress| {
+        let phase = node.phase.map_or(Document::Null, |phase| Document::text(phase.name()));
+        Document::Object(vec![("name", Document::text(&node.name)), ("phase", phase)])
+    };
+    let Next { step, nodes } = &progress.next;
+    vec![
+        ("started", Document::text(progress.began.to_string())),
+        ("roots", Document::texts(progress.roots.iter().map(|root| root.name()))),
+        ("aborted", Document::Bool(progress.is_aborted)),
+        ("controlPlanes", Document::List(progress.control_planes.iter().map(node).collect())),
+        (
+            "next",
+            Document::Object(vec![("step", Document::text(step.name())), ("nodes", Document::texts(nodes))]),
+        ),
+        ("workers", Document::texts(&dependents.workers)),
+        ("pods", Document::texts(dependents.pods.iter().map(|pod| &pod.name))),
+        ("tokenSecrets", Document::texts(dependents.tokens.iter().map(|(name, _)| name))),
+        ("copies", Document::texts(&dependents.copies)),
+        ("users", Document::texts(&dependents.users)),
+    ]
+}

@@ -1,0 +1,148 @@
+//! `cluster rotate-ca`: replacing the CAs of a cluster, on all hosts of its file.
+
+use fleet::FleetError;
+use fleet::file::{Role, State};
+use fleet::plan::{Seen, member};
+use fleet::rotation::{Rotation, RotationEnd, RotationOrder};
+use host::diagnostic::ExitStatus;
+use host::{Code, Diagnostic, ShellWord};
+use kubeadm::Event;
+use lifecycle::rotation::Root;
+use serde_json::{Value, json};
+
+use super::record::keep_identity;
+use super::{Command, Failure, Output, connect, file, holder, usage};
+use crate::cli::names;
+use crate::render::{self, JsonReporter, table};
+
+const USAGE: &str = "kubewright cluster rotate-ca FILE [start [ROOT...] | status | finish | abort]";
+
+pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
+    let (path, file) = file(command)?;
+    let finish_flags = finish_flags(command);
+    let order = order(command, &finish_flags)?;
+    let failed = |e: FleetError| Failure::of(&e);
+    let arrival = connect(command, &file)?;
+    // A worker that is off can follow later.
+    let (needed, others): (Vec<_>, Vec<_>) = arrival
+        .errors
+        .into_iter()
+        .partition(|(host, _)| host.role == Role::ControlPlane && host.state == State::Present);
+    if let Some(error) = FleetError::join(needed.into_iter().map(|(_, error)| error).collect()) {
+        return Err(failed(error));
+    }
+    for (host, error) in others.iter().filter(|(host, _)| host.state == State::Present) {
+        let reason = Diagnostic::of(error).one_line();
+        command.context.tell(Event::warning(format!("{} is left out: {reason}", host.name)));
+    }
+    let (fleet, seen) = (&arrival.fleet, Seen { hosts: arrival.hosts, ..Seen::default() });
+    let rotation = Rotation::of(fleet, &seen.hosts).map_err(failed)?;
+    let Some((order, question)) = order else {
+        return match command.output {
+            Output::Text => rotation.status().map(|text| render::print(&text)),
+            Output::Json => rotation
+                .status_document()
+                .map(|status| command.report("", json!({ "result": "done", "status": status }))),
+        }
+        .map_err(failed);
+    };
+    command.confirm(Code("cluster.not-confirmed"), question)?;
+    let _hold = fleet.hold(&seen, &holder(command, &path)).map_err(failed)?;
+    let output = command.output;
+    let end = rotation.carry_out(order, &|host, event| show(output, host, event)).map_err(failed)?;
+    if end == RotationEnd::Ended
+        && let Some(hash) = member(&file, &seen.hosts).and_then(|host| fleet.authority(&host.name))
+    {
+        keep_identity(command, &path, &hash);
+    }
+    report(command, &format!("kubewright cluster rotate-ca {}", ShellWord::of(&path)), end)
+}
+
+/// What was typed, and the question before it. `None`: `status`.
+fn order<'a>(
+    command: &'a Command<'_>,
+    finish_flags: &'a [String],
+) -> Result<Option<(RotationOrder<'a>, &'static str)>, Failure> {
+    let (verb, rest) = match command.invocation.positionals.get(1..).unwrap_or_default() {
+        [] => ("start", &[][..]),
+        [verb, rest @ ..] => (verb.as_str(), rest),
+    };
+    if verb != "finish" && !finish_flags.is_empty() {
+        return Err(usage(format!("{} is a flag of finish", finish_flags.join(", ")), USAGE));
+    }
+    Ok(Some(match (verb, rest) {
+        ("start", roots) => {
+            roots.iter().try_for_each(|name| name.parse::<Root>().map(drop)).map_err(|e| Failure::of(&e))?;
+            let question = "All nodes get new keys. API servers restart, one at a time, and the old keys keep working. Continue?";
+            (RotationOrder::Start(roots), question)
+        }
+        ("status", []) => return Ok(None),
+        ("finish", []) => (
+            RotationOrder::Finish(finish_flags),
+            "If the trial turns no client away, the replaced keys are deleted, which cannot be undone. Continue?",
+        ),
+        ("abort", []) => (RotationOrder::Abort, "The cluster goes back to its old keys. Continue?"),
+        _ => {
+            return Err(usage(
+                format!("{:?} is no step of a rotation", [&[verb.to_owned()], rest].concat().join(" ")),
+                USAGE,
+            ));
+        }
+    }))
+}
+
+/// The flags that were typed for `certs rotate-ca finish`.
+fn finish_flags(command: &Command<'_>) -> Vec<String> {
+    let flags = &command.invocation.flags;
+    let trial = flags
+        .changed(names::TRIAL)
+        .then(|| format!("--trial={}s", flags.duration(names::TRIAL).or_zero().as_secs_f64()));
+    let switches =
+        [names::RESTART_WORKLOADS, names::ACCEPT_LOSS].into_iter().filter(|name| flags.bool(*name));
+    switches.map(|name| format!("--{name}")).chain(trial).collect()
+}
+
+/// Shows an event of a host.
+fn show(output: Output, host: &str, event: &Value) {
+    match (output, event["message"].as_str()) {
+        (Output::Json, _) => JsonReporter::new("cluster rotate-ca").on(host, event.clone()),
+        (Output::Text, Some(message)) => {
+            for line in message.lines() {
+                let line = line.strip_prefix(host).and_then(|rest| rest.strip_prefix(": ")).unwrap_or(line);
+                render::print(&format!("{host}  {}\n", table::cell(line)));
+            }
+        }
+        (Output::Text, None) => {}
+    }
+}
+
+fn report(command: &Command<'_>, again: &str, end: RotationEnd) -> Result<(), Failure> {
+    let (state, text) = match end {
+        RotationEnd::Ended => {
+            ("none", "No rotation is under way any more. Take a new snapshot of etcd.\n".to_owned())
+        }
+        RotationEnd::Ready => (
+            "under-way",
+            format!(
+                "All nodes are ready. See who still needs the replaced keys, and then finish:\n    {again} status\n    {again} finish\n"
+            ),
+        ),
+        RotationEnd::WorkersLeft(nodes) => {
+            let message = format!(
+                "worker nodes were not reached, or are not in the file: {}",
+                table::cell(&nodes.join(", "))
+            );
+            let help =
+                "run the same command when they are back, or run there: kubewright certs rotate-ca continue";
+            let mut failure = Failure::plain(Code("rotation.still-needed"), message, Some(help.into()));
+            failure.diagnostic.exit_status = ExitStatus::Partly as u8;
+            return Err(command.report_failed(
+                "",
+                json!({ "state": "under-way", "workers": nodes }),
+                failure,
+            ));
+        }
+    };
+    command.report(&text, json!({ "result": "done", "state": state }));
+    Ok(())
+}

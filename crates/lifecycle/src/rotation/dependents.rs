@@ -1,0 +1,183 @@
+//! Who still needs the keys that `finish` refuses, as far as the cluster can tell.
+
+use std::collections::BTreeSet;
+
+use cluster::kube::{ApiError, Client, ObjectPath};
+use jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
+
+use super::members::Members;
+use super::record::{Record, patiently};
+use super::workloads::{self, Workload};
+use super::{Phase, Root, old_copies, published};
+
+/// A kubelet renews a token after this part of its lifetime, and after a day at the latest.
+const TOKEN_RENEWAL_PERCENT: i64 = 80;
+const LONGEST_TOKEN_AGE: SignedDuration = SignedDuration::from_hours(24);
+const DEFAULT_TOKEN_SECONDS: i64 = 3600;
+/// Time for the kubelet to update the volume, and for the client to read it again.
+const TOKEN_RELOAD_DELAY: SignedDuration = SignedDuration::from_mins(3);
+/// The label with the day on which the token of a Secret was last used.
+const LAST_USED: &str = "kubernetes.io/legacy-token-last-used";
+/// A sentence names at most this many things.
+const MOST_NAMED: usize = 10;
+
+/// Who still needs the replaced keys. Objects are named as `namespace/name`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Dependents {
+    /// Worker nodes that have not followed.
+    pub workers: Vec<String>,
+    /// Pods that may have read only the replaced CA, or a token of the replaced key.
+    pub pods: Vec<StalePod>,
+    /// Secrets with a token of the replaced key, and the day on which it was last used.
+    pub tokens: Vec<(String, Option<String>)>,
+    /// Secrets and ConfigMaps that contain a replaced CA, and not its successor. Whether anybody uses them is unknown.
+    pub copies: Vec<String>,
+    /// Users that have permissions, and may have a certificate of the replaced CA.
+    pub users: BTreeSet<String>,
+}
+
+/// A Pod that was created before the new keys were in use.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StalePod {
+    pub name: String,
+    pub node: String,
+    /// What recreates it, if that can be restarted.
+    pub(super) workload: Option<Workload>,
+}
+
+impl Dependents {
+    pub(super) async fn observe(
+        client: &Client,
+        record: &Record,
+        members: &Members,
+        now: Timestamp,
+    ) -> Result<Self, ApiError> {
+        let observe = async || {
+            let pods = stale_pods(client, record, now).await?;
+            let mut found = Self { workers: members.workers_behind.clone(), pods, ..Self::default() };
+            for kind in ["Secret", "ConfigMap"] {
+                let visit = |object| found.look_at(kind, &object, record);
+                client.for_each(&ObjectPath::collection("v1", kind, "")?, visit).await?;
+            }
+            if record.cas.contains_key(&Root::Cluster) {
+                for kind in ["ClusterRoleBinding", "RoleBinding"] {
+                    let path = ObjectPath::collection("rbac.authorization.k8s.io/v1", kind, "")?;
+                    client.for_each(&path, |binding| found.users.extend(people(&binding))).await?;
+                }
+            }
+            Ok(found)
+        };
+        patiently(observe).await
+    }
+
+    fn look_at(&mut self, kind: &str, object: &Value, record: &Record) {
+        if record.token_keys.as_ref().is_some_and(|ids| published::has_token_of_another_key(object, &ids.to))
+        {
+            let last_used = object["metadata"]["labels"][LAST_USED].as_str().map(str::to_owned);
+            self.tokens.push((name_of(object), last_used));
+        }
+        let mut values =
+            object["data"].as_object().into_iter().flatten().filter_map(|(_, value)| value.as_str());
+        if values.any(|value| old_copies::has_only_replaced_ca(value, kind == "Secret", record)) {
+            self.copies.push(format!("{kind} {}", name_of(object)));
+        }
+    }
+
+    /// Takes out the Pods that `finish` restarts, and returns their workloads: the add-ons of kubeadm, and all others if that is wanted.
+    pub(super) fn take_workloads(&mut self, takes_all: bool) -> BTreeSet<Workload> {
+        let is_taken =
+            |pod: &mut StalePod| pod.workload.as_ref().is_some_and(|it| takes_all || it.is_add_on());
+        self.pods.extract_if(.., is_taken).filter_map(|pod| pod.workload).collect()
+    }
+
+    /// A sentence for each kind of dependent that keeps `finish` from going on.
+    pub fn blocking(&self) -> Vec<String> {
+        let token = |(name, last_used): &(String, Option<String>)| match last_used {
+            Some(day) => format!("{name} (last used {day})"),
+            None => name.clone(),
+        };
+        let sentences = [
+            sentence("worker nodes that have not followed", self.workers.iter().cloned()),
+            sentence("Pods from before the new keys", self.pods.iter().map(|pod| pod.name.clone())),
+            sentence("Secrets with a token of the replaced key", self.tokens.iter().map(token)),
+        ];
+        sentences.into_iter().flatten().collect()
+    }
+
+    /// A sentence for each kind of dependent that may or may not exist.
+    pub fn possible(&self) -> Vec<String> {
+        let sentences = [
+            sentence("objects that contain only a replaced CA", self.copies.iter().cloned()),
+            sentence(
+                "users that may have a certificate of the replaced CA",
+                self.users.iter().map(|it| format!("{it:?}")),
+            ),
+        ];
+        sentences.into_iter().flatten().collect()
+    }
+}
+
+/// `what (N): a, b, and 5 more`. `None`: there is nothing to name.
+pub(super) fn sentence(what: &str, names: impl ExactSizeIterator<Item = String>) -> Option<String> {
+    let count = names.len();
+    let named: Vec<String> = names.take(MOST_NAMED).collect();
+    let more = if count > MOST_NAMED { format!(", and {} more", count - MOST_NAMED) } else { String::new() };
+    (count > 0).then(|| format!("{what} ({count}): {}{more}", named.join(", ")))
+}
+
+/// `namespace/name`, or the name of an object without a namespace.
+pub(super) fn name_of(object: &Value) -> String {
+    let parts = ["namespace", "name"].map(|field| object["metadata"][field].as_str());
+    parts.into_iter().flatten().collect::<Vec<_>>().join("/")
+}
+
+/// The Pods that may still need the replaced keys.
+pub(super) async fn stale_pods(
+    client: &Client,
+    record: &Record,
+    now: Timestamp,
+) -> Result<Vec<StalePod>, ApiError> {
+    let deployments = workloads::deployments_by_replica_set(client).await?;
+    let mut pods = Vec::new();
+    let visit = |pod: Value| {
+        if is_stale(&pod, record, now) {
+            let node = pod["spec"]["nodeName"].as_str().unwrap_or_default().to_owned();
+            pods.push(StalePod { name: name_of(&pod), node, workload: Workload::of(&pod, &deployments) });
+        }
+    };
+    client.for_each(&ObjectPath::collection("v1", "Pod", "")?, visit).await?;
+    Ok(pods)
+}
+
+/// Many clients read the CA only when they start, while all that work at all read their token again.
+pub(super) fn is_stale(pod: &Value, record: &Record, now: Timestamp) -> bool {
+    let volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
+    let sources = volumes.flat_map(|volume| volume["projected"]["sources"].as_array()).flatten();
+    let lifetimes = sources.filter_map(|source| source.get("serviceAccountToken"));
+    let lifetimes =
+        lifetimes.map(|token| token["expirationSeconds"].as_i64().unwrap_or(DEFAULT_TOKEN_SECONDS));
+    let Some(lifetime) = lifetimes.max() else { return false };
+    let signed_at = record.signed_at.unwrap_or(now);
+    let created =
+        pod["metadata"]["creationTimestamp"].as_str().and_then(|text| text.parse::<Timestamp>().ok());
+    let has_ended = matches!(pod["status"]["phase"].as_str(), Some("Succeeded" | "Failed"));
+    if has_ended || record.has_marked(pod) || created.is_some_and(|created| created > signed_at) {
+        return false;
+    }
+    // After an abort, Pods lack the old CA only if a controller manager has published the new one alone.
+    let may_lack_ca =
+        record.cas.contains_key(&Root::Cluster) && (!record.is_aborted || record.furthest >= Phase::Refuse);
+    let age = SignedDuration::from_secs(lifetime / 100 * TOKEN_RENEWAL_PERCENT).min(LONGEST_TOKEN_AGE);
+    may_lack_ca || (record.token_keys.is_some() && now.duration_since(signed_at) < age + TOKEN_RELOAD_DELAY)
+}
+
+/// The users of a binding that are no components.
+fn people(binding: &Value) -> impl Iterator<Item = String> {
+    let subjects =
+        binding["subjects"].as_array().into_iter().flatten().filter(|subject| subject["kind"] == "User");
+    let names = subjects.filter_map(|subject| subject["name"].as_str());
+    names
+        .filter(|name| !name.starts_with("system:") && *name != "kube-apiserver-kubelet-client")
+        .map(str::to_owned)
+}

@@ -1,0 +1,36 @@
+//! Keeps `cluster drift` from reporting, and from reverting, the files that a rotation changes.
+
+use std::collections::BTreeSet;
+
+use host::Diagnostic;
+use kubeadm::actions::node::settled_notes;
+use kubeadm::{Context, Event};
+
+use crate::node::NodeError;
+use crate::node::settled::{self, Edit};
+
+/// Notes what others have changed so far. `None`: `cluster apply` does not manage this node.
+pub(super) async fn begin(context: Context<'_>) -> Option<BTreeSet<Edit>> {
+    if !context.host.exists(&settled_notes::path(context)) {
+        return None;
+    }
+    let noted = async {
+        let edits = settled::edits(context).await?.into_iter().collect();
+        settled::begin(context, &edits).await.map(|()| edits)
+    };
+    noted.await.inspect_err(|e| warn(context, e)).ok()
+}
+
+/// Accepts all changes but those that [`begin`] has found.
+pub(super) async fn end(context: Context<'_>, edits_of_others: Option<BTreeSet<Edit>>) {
+    if let Some(edits) = edits_of_others
+        && let Err(e) = settled::settle(context, &edits).await
+    {
+        warn(context, &e);
+    }
+}
+
+fn warn(context: Context<'_>, error: &NodeError) {
+    let reason = Diagnostic::of(error).one_line();
+    context.tell(Event::warning(format!("cluster drift may report the changes of this rotation: {reason}")));
+}

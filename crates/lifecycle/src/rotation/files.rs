@@ -1,0 +1,300 @@
+//! What the files of a control-plane node have to contain in each phase, and what has to restart to read them. Nothing is changed here.
+//!
+//! With the old CA A, the new CA B, and the bridge X:
+//!
+//! | file | trust | sign | refuse | done |
+//! |---|---|---|---|---|
+//! | a CA's certificate file | B X A | B X A | B X | B |
+//! | certificates that it signs | by B, X | by B, X | by B, X; the API server's without X | by B |
+//! | CAs in kubeconfigs | B X A | B X A | B X A | B |
+//! | the controller manager's signer | as before | B | B | `ca.crt` again |
+//! | `sa.pub` | both | both | new | new |
+//! | `sa.key` | as before | new | new | new |
+
+use std::collections::{BTreeSet, HashSet};
+use std::path::{Path, PathBuf};
+
+use cluster::artifacts::ca_rotation::{FORMER_ROOTS_FILE, SIGNER_FILE};
+use cluster::artifacts::certificates::{API_SERVER, CERTIFICATES};
+use cluster::artifacts::kubeconfig_files::KUBECONFIG_FILES;
+use cluster::artifacts::layout::{KUBELET_KUBECONFIG, KUBERNETES_DIR};
+use cluster::artifacts::static_pod::Component;
+use host::{Observe, Secret};
+use kubeadm::observed::certificates::files::{PairPaths, load_certificates, load_key};
+use kubeadm::observed::manifest::Manifest;
+use pki::{Certificate, PrivateKey, PublicKey};
+
+use super::credential::{Credential, Trusted};
+use super::keys::{CaChange, Keys, Succession, TOKEN_KEY, TOKEN_PUBLIC_KEYS, TokenKeyChange};
+use super::new_file::NewFile;
+use super::root::SIGNER_ARGUMENTS;
+use super::state::Process;
+use super::{Phase, Root, RotationError};
+
+/// What a node lacks to be in a phase.
+#[derive(Default)]
+pub(super) struct Changes {
+    /// In an order in which the node works after each of them, should it lose power.
+    pub files: Vec<NewFile>,
+    pub restarts: BTreeSet<Process>,
+    /// Certificates that another CA has signed. They stay.
+    pub foreign: Vec<PathBuf>,
+}
+
+/// Compares the files of this node with those of a phase.
+pub(super) fn changes(
+    host: &dyn Observe,
+    directory: &Path,
+    keys: &Keys,
+    phase: Phase,
+) -> Result<Changes, RotationError> {
+    let mut files =
+        Files { host, directory, phase, is_aborted: keys.is_aborted, changes: Changes::default() };
+    if phase == Phase::Received {
+        return Ok(files.changes);
+    }
+    for ca in &keys.cas {
+        match (ca.root, phase) {
+            (Root::Cluster, Phase::Done) => {
+                files.changes.files.extend(former_root(host, &directory.join("ca.crt"), &ca.certificates)?);
+                files.ca(ca)?;
+                files.signer_arguments()?;
+            }
+            (Root::Cluster, _) => {
+                files.signer(ca)?;
+                files.signer_arguments()?;
+                files.ca(ca)?;
+            }
+            _ => files.ca(ca)?,
+        }
+        files.credentials(ca)?;
+    }
+    if let Some(tokens) = &keys.tokens {
+        files.token_keys(tokens)?;
+    }
+    Ok(files.changes)
+}
+
+/// The CAs that clients trust in a phase.
+pub(super) fn trusted_by_clients(succession: &Succession, phase: Phase) -> Trusted<'_> {
+    let Succession { from, to, bridge } = succession;
+    Trusted { succession, cas: if phase == Phase::Done { vec![to] } else { vec![to, bridge, from] } }
+}
+
+/// The list of replaced cluster CAs beside the file of the current one, with a further entry. `None`: it has the entry.
+pub(super) fn former_root(
+    host: &dyn Observe,
+    ca_file: &Path,
+    ca: &Succession,
+) -> Result<Option<NewFile>, RotationError> {
+    let path = ca_file.with_file_name(FORMER_ROOTS_FILE);
+    let mut former = if host.exists(&path) { load_certificates(host, &path)? } else { Vec::new() };
+    if former.contains(&ca.from) {
+        return Ok(None);
+    }
+    former.push(ca.from.clone());
+    Ok(Some(NewFile { path, content: text(Certificate::bundle_to_pem(&former)), like: ca_file.into() }))
+}
+
+struct Files<'a> {
+    host: &'a dyn Observe,
+    directory: &'a Path,
+    phase: Phase,
+    is_aborted: bool,
+    changes: Changes,
+}
+
+impl Files<'_> {
+    fn put(&mut self, file: NewFile, readers: &[Process]) {
+        self.changes.files.push(file);
+        self.changes.restarts.extend(readers);
+    }
+
+    /// The certificate file and the key of a CA.
+    fn ca(&mut self, ca: &CaChange) -> Result<(), RotationError> {
+        let Some((spec, _)) = ca.root.ca() else { return Ok(()) };
+        let paths = PairPaths::of(self.directory, spec.base_name);
+        let mut trusted = trusted_by_clients(&ca.certificates, self.phase);
+        if self.phase == Phase::Refuse {
+            // The bridge stays, so that a certificate that is renewed meanwhile gets it: other nodes may not have restarted yet.
+            trusted.cas.retain(|certificate| **certificate != ca.certificates.from);
+        }
+        let existing = load_certificates(self.host, &paths.certificate)?;
+        let bundle = trusted.replacing(&existing);
+        if bundle != existing {
+            let readers = self.readers_of_ca(ca, &paths.certificate, &existing, &bundle)?;
+            self.put(NewFile::new(&paths.certificate, text(Certificate::bundle_to_pem(&bundle))), &readers);
+        }
+        self.private_key(&paths.key, &ca.to_key, &[]);
+        Ok(())
+    }
+
+    /// Who has to restart when a CA's certificate file changes. API servers reload the cluster and front-proxy CAs for clients by themselves.
+    fn readers_of_ca(
+        &self,
+        ca: &CaChange,
+        path: &Path,
+        before: &[Certificate],
+        after: &[Certificate],
+    ) -> Result<Vec<Process>, RotationError> {
+        let keys = |bundle: &[Certificate]| -> HashSet<PublicKey> {
+            bundle.iter().map(|certificate| certificate.public_key().clone()).collect()
+        };
+        let (before, after) = (keys(before), keys(after));
+        let original = if self.is_aborted { &ca.certificates.to } else { &ca.certificates.from };
+        // A process that has loaded the original CA accepts the new one's certificates by the bridge.
+        let is_bridged = before.contains(original.public_key()) && after.is_superset(&before);
+        let verifies_kubelets = || -> Result<bool, RotationError> {
+            let manifest = Manifest::read(self.host, Component::KubeApiServer)?;
+            let named = manifest.as_ref().and_then(|it| it.argument("kubelet-certificate-authority"));
+            Ok(named.is_some_and(|named| Path::new(named) == path))
+        };
+        Ok(match ca.root {
+            _ if before == after => Vec::new(),
+            Root::Etcd if !is_bridged => vec![Process::Etcd, Process::ApiServer],
+            // Open connections would hide clients that know only the old CA. The controller manager goes on giving both CAs to Pods.
+            Root::Cluster if self.phase == Phase::Refuse => vec![Process::ApiServer],
+            // Certificates that the cluster signs for kubelets have no bridge.
+            Root::Cluster if verifies_kubelets()? => vec![Process::ControllerManager, Process::ApiServer],
+            Root::Cluster => vec![Process::ControllerManager],
+            _ => Vec::new(),
+        })
+    }
+
+    /// Every file with a certificate that a CA signs.
+    fn credentials(&mut self, ca: &CaChange) -> Result<(), RotationError> {
+        let Some((authority, _)) = ca.root.ca() else { return Ok(()) };
+        for spec in CERTIFICATES.iter().filter(|spec| spec.authority == Some(authority.name)) {
+            let paths = PairPaths::of(self.directory, spec.base_name);
+            let Some(credential) = Credential::pem(self.host, &paths.certificate, &paths.key)? else {
+                continue;
+            };
+            let cuts_off = self.phase == Phase::Refuse && spec.name == API_SERVER.name;
+            self.credential(ca, &credential, self.phase != Phase::Done && !cuts_off, &[])?;
+        }
+        if ca.root != Root::Cluster {
+            return Ok(());
+        }
+        for spec in &KUBECONFIG_FILES {
+            let path = Path::new(KUBERNETES_DIR).join(spec.file);
+            let (credentials, readers): (_, &[Process]) = match spec.component {
+                _ if path == Path::new(KUBELET_KUBECONFIG) => {
+                    (Credential::of_kubelet(self.host)?, &[Process::Kubelet])
+                }
+                Some(Component::KubeScheduler) => {
+                    (Credential::kubeconfig(self.host, &path)?, &[Process::Scheduler])
+                }
+                Some(_) => (Credential::kubeconfig(self.host, &path)?, &[Process::ControllerManager]),
+                None => (Credential::kubeconfig(self.host, &path)?, &[]),
+            };
+            for credential in credentials {
+                self.credential(ca, &credential, self.phase != Phase::Done, readers)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn credential(
+        &mut self,
+        ca: &CaChange,
+        credential: &Credential,
+        has_bridge: bool,
+        readers: &[Process],
+    ) -> Result<(), RotationError> {
+        let Succession { from, to, bridge } = &ca.certificates;
+        let chain_of = |leaf| [leaf].into_iter().chain(has_bridge.then(|| bridge.clone())).collect();
+        let chain: Vec<Certificate> = match credential.chain.first() {
+            None => Vec::new(),
+            Some(leaf) if leaf.is_signed_by(to) => chain_of(leaf.clone()),
+            Some(leaf) if leaf.is_signed_by(from) => chain_of(pki::reissue(leaf, to, &ca.to_key)?),
+            Some(_) => {
+                self.changes.foreign.push(credential.path.clone());
+                credential.chain.clone()
+            }
+        };
+        let trusted = trusted_by_clients(&ca.certificates, self.phase);
+        if let Some(file) = credential.with(self.host, &chain, &trusted)? {
+            self.put(file, readers);
+        }
+        Ok(())
+    }
+
+    /// The CA with which the controller manager signs. It reloads this file by itself.
+    fn signer(&mut self, ca: &CaChange) -> Result<(), RotationError> {
+        let path = self.directory.join(SIGNER_FILE);
+        let existing = self.host.read(&path)?.map(Secret::new);
+        let (certificate, key) = match self.phase {
+            // Some API server may not know the other CA yet.
+            Phase::Trust if existing.is_some() => return Ok(()),
+            Phase::Trust if !self.is_aborted => (&ca.certificates.from, &ca.from_key),
+            _ => (&ca.certificates.to, &ca.to_key),
+        };
+        let content = text(certificate.to_pem() + &key.to_pem());
+        if existing.as_ref() != Some(&content) {
+            self.put(NewFile { path, content, like: self.directory.join("ca.key") }, &[]);
+        }
+        Ok(())
+    }
+
+    /// The controller manager's manifest. Only the two values change, so comments and edits stay.
+    fn signer_arguments(&mut self) -> Result<(), RotationError> {
+        let component = Component::KubeControllerManager;
+        let path = PathBuf::from(component.manifest());
+        let existing = String::from_utf8_lossy(&self.host.read(&path)?.unwrap_or_default()).into_owned();
+        let parse = |text: &str| Manifest::parse(text, component);
+        let mut edited = existing.clone();
+        for (argument, usual) in SIGNER_ARGUMENTS {
+            let file = self.directory.join(if self.phase == Phase::Done { usual } else { SIGNER_FILE });
+            let manifest = parse(&edited);
+            let value = manifest.as_ref().and_then(|it| it.argument(argument)).unwrap_or_default();
+            let known = [usual, SIGNER_FILE].map(|name| self.directory.join(name));
+            if known.iter().any(|known| known == Path::new(value)) {
+                edited =
+                    edited.replace(&format!("{argument}={value}"), &format!("{argument}={}", file.display()));
+            }
+            if parse(&edited).is_none_or(|it| it.argument(argument).map(Path::new) != Some(&file)) {
+                let reason =
+                    format!("--{argument} in {} does not name {}", path.display(), known[0].display());
+                return Err(RotationError::Unsupported { root: Root::Cluster, reason });
+            }
+        }
+        if edited != existing {
+            self.put(NewFile::new(&path, text(edited)), &[Process::ControllerManager]);
+        }
+        Ok(())
+    }
+
+    /// `sa.pub` and `sa.key`. Further public keys that somebody has added stay.
+    fn token_keys(&mut self, change: &TokenKeyChange) -> Result<(), RotationError> {
+        let path = self.directory.join(TOKEN_PUBLIC_KEYS);
+        let existing = PublicKey::parse_all_pem(&self.host.read(&path)?.unwrap_or_default());
+        let unreadable = |e: pki::PublicKeyError| RotationError::Unreadable {
+            place: path.display().to_string(),
+            reason: e.to_string(),
+        };
+        let existing = existing.map_err(unreadable)?;
+        let (from, to) = (change.from.public_key(), change.to.public_key());
+        let others = existing.iter().filter(|key| ![from, to].contains(key));
+        let accepted = [to].into_iter().chain((self.phase < Phase::Refuse).then_some(from)).chain(others);
+        let accepted: Vec<&PublicKey> = accepted.collect();
+        if accepted.iter().copied().collect::<HashSet<_>>() != existing.iter().collect() {
+            let content = text(accepted.iter().map(|key| key.to_pem()).collect());
+            self.put(NewFile::new(&path, content), &[Process::ApiServer]);
+        }
+        if self.phase >= Phase::Sign {
+            let readers = [Process::ApiServer, Process::ControllerManager];
+            self.private_key(&self.directory.join(TOKEN_KEY), &change.to, &readers);
+        }
+        Ok(())
+    }
+
+    fn private_key(&mut self, path: &Path, key: &PrivateKey, readers: &[Process]) {
+        if !load_key(self.host, path).is_ok_and(|existing| existing.public_key() == key.public_key()) {
+            self.put(NewFile::new(path, Secret::new(key.to_pem().as_bytes().to_vec())), readers);
+        }
+    }
+}
+
+fn text(content: String) -> Secret<Vec<u8>> {
+    Secret::new(content.into_bytes())
+}

@@ -1,0 +1,95 @@
+//! `certs rotate-ca`: replaces the CAs and the service account key of a running cluster.
+//!
+//! The old CA signs a *bridge*: a certificate with the name and the key of the new CA. The control plane shows the bridge behind all its
+//! certificates, so a client that knows either CA accepts them. Nodes can therefore follow in any order, and each worker is visited once.
+//!
+//! Each control-plane node goes through the [`Phase`]s. `files.rs` says what its files contain in each of them, `run.rs` when it may take
+//! the next step. An aborted rotation is the same rotation with old and new exchanged.
+
+mod credential;
+mod dependents;
+mod drift;
+mod error;
+mod files;
+mod finish;
+mod keys;
+mod members;
+mod new_file;
+mod node;
+mod old_copies;
+mod pem;
+mod progress;
+mod proof;
+mod published;
+mod record;
+mod root;
+mod run;
+mod start;
+mod state;
+mod transfer;
+mod trial;
+mod turned_away;
+mod worker;
+mod workloads;
+
+#[cfg(test)]
+mod tests;
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+pub use dependents::{Dependents, StalePod};
+pub use error::RotationError;
+pub use finish::{FinishRequest, finish};
+pub use progress::{Next, NodeProgress, Outcome, Progress, Step, reminder, status};
+pub use root::Root;
+pub use run::{abort, resume};
+pub use start::{StartRequest, start};
+
+/// How far a control-plane node is. "Old" and "new" change places if the rotation is aborted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Phase {
+    /// The node has the new keys, and nothing uses them.
+    Received,
+    /// It accepts the old and the new keys. Its own certificates are signed by the new CAs.
+    Trust,
+    /// It signs tokens and the certificates of kubelets with the new keys. All other control-plane nodes accept them.
+    Sign,
+    /// It refuses the old keys, and still has them.
+    Refuse,
+    /// It has deleted the old keys.
+    Done,
+}
+
+impl Phase {
+    /// Its name in output.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Received => "received",
+            Self::Trust => "trust",
+            Self::Sign => "sign",
+            Self::Refuse => "refuse",
+            Self::Done => "done",
+        }
+    }
+
+    /// What a node does in it.
+    pub fn describe(self, is_aborted: bool) -> String {
+        let (stays, goes) = if is_aborted { ("old", "new") } else { ("new", "old") };
+        match self {
+            Self::Received => "has the keys".into(),
+            Self::Trust => "accepts the old and the new keys".into(),
+            Self::Sign => format!("accepts the old and the new keys, and signs with the {stays} ones"),
+            Self::Refuse => format!("refuses the {goes} keys"),
+            Self::Done => format!("uses the {stays} keys alone"),
+        }
+    }
+}
+
+impl fmt::Display for Phase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}

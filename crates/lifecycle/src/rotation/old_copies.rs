@@ -1,0 +1,68 @@
+//! Finds copies of a replaced CA that others have made. A rotation names them and does not change them.
+
+use std::path::{Path, PathBuf};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use cluster::artifacts::layout::CNI_CONFIG_DIR;
+use host::{FileKind, Observe};
+use kubeadm::{Context, Event};
+use pki::Certificate;
+
+use super::record::Record;
+
+/// `-----BEGIN` in base64, as a kubeconfig embeds it.
+const ENCODED_PEM: &str = "LS0tLS1CRUdJTi";
+/// Larger files are no kubeconfigs.
+const LARGEST_FILE: u64 = 1 << 20;
+
+/// Whether a text contains a replaced CA and not its successor: as PEM, or embedded as in a kubeconfig.
+pub(super) fn has_only_replaced_ca(text: &str, is_base64: bool, record: &Record) -> bool {
+    let decode =
+        |text: &str| String::from_utf8_lossy(&STANDARD.decode(text).unwrap_or_default()).into_owned();
+    let text = if is_base64 { decode(text) } else { text.to_owned() };
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"+/=".contains(c));
+    let embedded: String = words.filter(|word| word.starts_with(ENCODED_PEM)).map(decode).collect();
+    let has = |ca: &Certificate| {
+        let line = line_of_signature(ca);
+        text.contains(&line) || embedded.contains(&line)
+    };
+    record.cas.values().any(|ca| has(&ca.from) && !has(&ca.to))
+}
+
+/// The last whole line of a certificate's PEM. It is part of the signature, so no other certificate has it, and it is found however the
+/// text is indented or its lines end.
+fn line_of_signature(certificate: &Certificate) -> String {
+    certificate.to_pem().lines().rev().nth(2).unwrap_or_default().to_owned()
+}
+
+/// Warns of the kubeconfigs of Pod networks, and of the user's own, that know only a replaced CA.
+pub(super) fn warn_of_files(context: Context<'_>, record: &Record) {
+    let host: &dyn Observe = context.host;
+    let below = |directory: &Path| -> Vec<PathBuf> {
+        host.list(directory)
+            .ok()
+            .flatten()
+            .unwrap_or_default()
+            .iter()
+            .map(|name| directory.join(name))
+            .collect()
+    };
+    let of_networks =
+        below(Path::new(CNI_CONFIG_DIR)).into_iter().flat_map(|path| [below(&path), vec![path]].concat());
+    let own = context.environment.home.as_ref().map(|home| home.join(".kube/config"));
+    for path in of_networks.chain(own) {
+        let info = host.info(&path).ok().flatten();
+        let is_small = info.is_some_and(|info| info.kind == FileKind::File && info.size <= LARGEST_FILE);
+        let content = if is_small { host.read_text(&path).ok().flatten() } else { None };
+        if content
+            .is_some_and(|content| has_only_replaced_ca(&String::from_utf8_lossy(&content), false, record))
+        {
+            let message = format!(
+                "{} knows only the replaced CA, and stops working at `finish` unless it is renewed",
+                path.display()
+            );
+            context.tell(Event::warning(message));
+        }
+    }
+}

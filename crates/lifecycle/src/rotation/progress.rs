@@ -1,0 +1,154 @@
+//! How far a rotation is, and what has to be run next on which node.
+
+use jiff::Timestamp;
+use kubeadm::Context;
+use serde::Deserialize;
+
+use super::dependents::Dependents;
+use super::members::Members;
+use super::node::ControlPlaneNode;
+use super::record::Record;
+use super::{Phase, Root, RotationError};
+
+/// What a command has come to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    NotUnderWay,
+    UnderWay(Progress),
+    /// The rotation has just ended on all nodes.
+    Ended {
+        is_aborted: bool,
+    },
+    /// This worker node needs the replaced CA no more.
+    WorkerFollows,
+    /// This worker node cannot follow before all control-plane nodes sign with the new CA.
+    WorkerWaits,
+}
+
+/// A rotation that is under way.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Progress {
+    pub began: Timestamp,
+    pub roots: Vec<Root>,
+    pub is_aborted: bool,
+    pub control_planes: Vec<NodeProgress>,
+    /// How many worker nodes there are.
+    pub workers: usize,
+    /// How many of them still have to follow.
+    pub workers_behind: usize,
+    pub next: Next,
+}
+
+/// A control-plane node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeProgress {
+    pub name: String,
+    /// `None`: it does not have the keys yet.
+    pub phase: Option<Phase>,
+}
+
+/// What has to be run next, and on which nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Next {
+    pub step: Step,
+    pub nodes: Vec<String>,
+}
+
+/// A command of a rotation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Step {
+    /// `continue --certificate-key` on control-plane nodes.
+    Receive,
+    /// `continue` on control-plane nodes.
+    Continue,
+    /// `continue` on worker nodes.
+    Workers,
+    /// `finish` on control-plane nodes.
+    Finish,
+}
+
+impl Step {
+    /// Its name in JSON.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Receive => "receive",
+            Self::Continue => "continue",
+            Self::Workers => "workers",
+            Self::Finish => "finish",
+        }
+    }
+}
+
+impl Progress {
+    pub(super) fn of(record: &Record, members: &Members) -> Self {
+        let node =
+            |name: &String| NodeProgress { name: name.clone(), phase: record.nodes.get(name).copied() };
+        Self {
+            began: record.began,
+            roots: record.roots.clone(),
+            is_aborted: record.is_aborted,
+            control_planes: members.control_planes.iter().map(node).collect(),
+            workers: members.workers,
+            workers_behind: members.workers_behind.len(),
+            next: Next::of(record, members),
+        }
+    }
+}
+
+impl Next {
+    fn of(record: &Record, members: &Members) -> Self {
+        let all = || members.control_planes.iter().cloned().collect();
+        let before = |phase| members.before(phase, record);
+        let withdrawn = record.withdrawn.intersection(&members.control_planes).cloned().collect();
+        let is_cut_begun = !record.trying.is_empty();
+        let steps = [
+            (Step::Receive, before(Phase::Received)),
+            (Step::Continue, if record.is_final { before(Phase::Done) } else { withdrawn }),
+            (Step::Continue, before(Phase::Trust)),
+            (Step::Continue, before(Phase::Sign)),
+            // The node that the others waited for has been removed.
+            (Step::Continue, if record.is_final || record.signed_at.is_none() { all() } else { Vec::new() }),
+            (Step::Workers, if is_cut_begun { Vec::new() } else { members.workers_behind.clone() }),
+            (Step::Finish, members.untried(record)),
+        ];
+        let first = steps.into_iter().find(|(_, nodes)| !nodes.is_empty());
+        let (step, nodes) = first.unwrap_or_else(|| (Step::Finish, all()));
+        Self { step, nodes }
+    }
+}
+
+/// How far the rotation is, and who still needs the replaced keys. `None`: no rotation is under way.
+pub async fn status(context: Context<'_>) -> Result<Option<(Progress, Dependents)>, RotationError> {
+    let node = ControlPlaneNode::observe(context)?.ok_or(RotationError::NoControlPlane)?;
+    let client = node.client().await?;
+    let record = match (Record::read(&client).await?, node.state()?) {
+        (Some(record), _) => record,
+        (None, Some(state)) => Record::of(&state, &node.name),
+        (None, None) => return Ok(None),
+    };
+    let members = Members::observe(&client, &record).await?;
+    let mut dependents = Dependents::default();
+    if !record.is_final {
+        dependents = Dependents::observe(&client, &record, &members, context.clock.now()).await?;
+        dependents.take_workloads(false);
+    }
+    Ok(Some((Progress::of(&record, &members), dependents)))
+}
+
+/// A sentence for `status` and `doctor` if this node is in a rotation. It also says if files are not those of its phase, as after
+/// kubeadm has renewed certificates or upgraded the node.
+pub fn reminder(context: Context<'_>) -> Option<String> {
+    let node = ControlPlaneNode::observe(context).ok()??;
+    let state = node.state().ok()??;
+    let differing = node.changes(&state, state.phase).map(|changes| changes.files).unwrap_or_default();
+    let paths = differing.iter().map(|file| file.path.display().to_string());
+    let begun = format!("a rotation of CAs is under way since {}", state.keys.began);
+    Some(match super::dependents::sentence("files do not fit it", paths) {
+        Some(files) => format!("{begun}, and {files}; repair them: kubewright certs rotate-ca continue"),
+        None if state.restarts.is_empty() => format!("{begun}; see: kubewright certs rotate-ca status"),
+        None => {
+            format!("{begun}, and was interrupted on this node; run: kubewright certs rotate-ca continue")
+        }
+    })
+}

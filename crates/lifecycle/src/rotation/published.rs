@@ -1,0 +1,120 @@
+//! The objects in which a cluster publishes its CAs, and the tokens that it stores.
+
+use std::path::Path;
+
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use cluster::artifacts::cluster_info::{CLUSTER_INFO, KUBECONFIG_KEY};
+use cluster::artifacts::kubeconfig::Kubeconfig;
+use cluster::artifacts::object::{KUBE_PUBLIC, KUBE_SYSTEM};
+use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
+use host::Observe;
+use kubeadm::observed::certificates::rotation::{bridge, cluster_cas};
+use pki::Certificate;
+use serde_json::{Value, json};
+
+use super::Root;
+use super::credential::{Trusted, trust};
+use super::record::{API_TIMEOUT, Record, patiently};
+
+/// Aggregated API servers read their CAs there. API servers only ever add to it (kubernetes/kubernetes#82429).
+const AUTHENTICATION: &str = "extension-apiserver-authentication";
+const AUTHENTICATION_KEYS: [(Root, &str); 2] =
+    [(Root::Cluster, "client-ca-file"), (Root::FrontProxy, "requestheader-client-ca-file")];
+const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
+
+/// Publishes the CAs that joining nodes trust. The controller manager signs the new content by itself.
+pub(super) async fn cluster_info(client: &Client, trusted: &Trusted<'_>) -> Result<(), ApiError> {
+    let edit = |text: &str| {
+        let mut kubeconfig = Kubeconfig::parse(text).ok()?;
+        trust(&mut kubeconfig, trusted).then(|| kubeconfig.render())
+    };
+    edit_config_map(client, KUBE_PUBLIC, CLUSTER_INFO, KUBECONFIG_KEY, edit).await
+}
+
+/// Publishes the current cluster CA in the place of replaced ones, which come back when an older snapshot is restored.
+pub(super) async fn repair_cluster_info(
+    client: &Client,
+    host: &dyn Observe,
+    directory: &Path,
+) -> Result<(), ApiError> {
+    let cas = cluster_cas(host, directory);
+    let Some((current, former)) = cas.split_first().filter(|_| bridge(&cas).is_none()) else { return Ok(()) };
+    let edit = |text: &str| {
+        let mut kubeconfig = Kubeconfig::parse(text).ok()?;
+        let cluster = kubeconfig.clusters.values_mut().next()?;
+        let published = Certificate::parse_all_pem(&cluster.ca_data()).ok()?;
+        published.iter().any(|ca| former.contains(ca) && ca != current).then_some(())?;
+        cluster.embed_ca(current.to_pem().as_bytes());
+        Some(kubeconfig.render())
+    };
+    edit_config_map(client, KUBE_PUBLIC, CLUSTER_INFO, KUBECONFIG_KEY, edit).await
+}
+
+/// Removes the replaced CAs, the bridges and the tokens of the replaced key from the cluster. No API server may accept them any more.
+pub(super) async fn remove_replaced(client: &Client, record: &Record) -> Result<(), ApiError> {
+    if let Some(ca) = record.cas.get(&Root::Cluster) {
+        cluster_info(client, &Trusted { succession: ca, cas: vec![&ca.to] }).await?;
+    }
+    if let Some(ids) = &record.token_keys {
+        renew_tokens(client, &ids.to).await?;
+    }
+    for (root, key) in AUTHENTICATION_KEYS {
+        let Some(ca) = record.cas.get(&root) else { continue };
+        let trusted = Trusted { succession: ca, cas: vec![&ca.to] };
+        let edit = |text: &str| {
+            let existing = Certificate::parse_all_pem(text.as_bytes()).ok()?;
+            let bundle = trusted.replacing(&existing);
+            (bundle != existing).then(|| Certificate::bundle_to_pem(&bundle))
+        };
+        edit_config_map(client, KUBE_SYSTEM, AUTHENTICATION, key, edit).await?;
+    }
+    Ok(())
+}
+
+/// Lets the controller manager put new tokens into the Secrets whose tokens the replaced key has signed. That invalidates the old
+/// token at once, so it is done only when API servers refuse it anyway.
+async fn renew_tokens(client: &Client, key_id: &str) -> Result<(), ApiError> {
+    let secrets = ObjectPath::collection("v1", "Secret", "")?;
+    let selector = format!("fieldSelector=type={TOKEN_TYPE}");
+    for secret in patiently(async || client.list(&secrets, Some(&selector)).await).await? {
+        if has_token_of_another_key(&secret, key_id) {
+            let text = |field: &str| secret["metadata"][field].as_str().unwrap_or_default();
+            let path = ObjectPath::collection("v1", "Secret", text("namespace"))?.named(text("name"));
+            let patch = json!({ "data": { "token": null } });
+            match patiently(async || client.patch_strategic(&path, &patch).await).await {
+                Err(e) if !e.is_not_found() => return Err(e),
+                _ => {}
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Whether a Secret has a service account token that the key with this ID has not signed.
+pub(super) fn has_token_of_another_key(secret: &Value, key_id: &str) -> bool {
+    let header = || {
+        let token = STANDARD.decode(secret["data"]["token"].as_str()?).ok()?;
+        let header = URL_SAFE_NO_PAD.decode(token.split(|byte| *byte == b'.').next()?).ok()?;
+        serde_json::from_slice::<Value>(&header).ok()
+    };
+    secret["type"] == TOKEN_TYPE && header().is_some_and(|header| header["kid"] != key_id)
+}
+
+/// Changes one entry of a ConfigMap, if it exists and `edit` returns a new text.
+async fn edit_config_map(
+    client: &Client,
+    namespace: &str,
+    name: &str,
+    key: &str,
+    edit: impl Fn(&str) -> Option<String>,
+) -> Result<(), ApiError> {
+    let path = ObjectPath::collection("v1", "ConfigMap", namespace)?.named(name);
+    let attempt = async || {
+        let Some(mut object) = client.find(&path).await? else { return Ok(()) };
+        let Some(edited) = object["data"][key].as_str().and_then(&edit) else { return Ok(()) };
+        object["data"][key] = edited.into();
+        client.replace(&object).await.map(drop)
+    };
+    Poll::shared().retry(Deadline::after(API_TIMEOUT), attempt).await
+}

@@ -1,0 +1,270 @@
+//! The progress of a rotation in the whole cluster: a ConfigMap without secrets, which nodes may read too.
+//!
+//! A control-plane node adds its phase only after it has seen that its processes are in it. Every change is conditional on the
+//! ConfigMap's version, so that of `abort` and the point of no return only one can happen.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use cluster::artifacts::ca_rotation::{ANNOTATION, OBJECT_NAME, readers};
+use cluster::artifacts::object::KUBE_SYSTEM;
+use cluster::kube::{self, ApiError, Client, Deadline, ObjectPath, Poll};
+use host::Observe;
+use jiff::Timestamp;
+use kubeadm::observed::certificates::files::{PairPaths, load_certificates};
+use pki::{PrivateKey, PublicKey};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::keys::{Keys, Succession, TOKEN_PUBLIC_KEYS};
+use super::state::{NodeState, VERSION, parse};
+use super::{Phase, Root, RotationError};
+
+/// Timeout for a request that is repeated while API servers and etcd members restart.
+pub(super) const API_TIMEOUT: Duration = Duration::from_secs(90);
+
+const KEY: &str = "rotation.json";
+
+/// The content of the ConfigMap.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Record {
+    version: u32,
+    /// Identifies the rotation.
+    pub began: Timestamp,
+    pub roots: Vec<Root>,
+    pub cas: BTreeMap<Root, Succession>,
+    pub token_keys: Option<TokenKeyIds>,
+    /// The rotation leads back to the old keys.
+    pub is_aborted: bool,
+    /// The latest phase that any node has begun on the way to the new keys.
+    pub furthest: Phase,
+    /// The phase that each control-plane node has completed.
+    pub nodes: BTreeMap<String, Phase>,
+    /// When the last control-plane node began to sign with the keys that stay.
+    pub signed_at: Option<Timestamp>,
+    /// The nodes that have begun to refuse the replaced keys.
+    pub trying: BTreeSet<String>,
+    /// Those of them that have turned nobody away.
+    pub passed: BTreeSet<String>,
+    /// The nodes that have to accept the replaced keys again, because a trial has failed.
+    pub withdrawn: BTreeSet<String>,
+    /// The point of no return is passed: nodes delete the replaced keys.
+    pub is_final: bool,
+}
+
+/// The IDs by which tokens name the replaced service account key and its successor.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct TokenKeyIds {
+    pub from: String,
+    pub to: String,
+}
+
+impl Record {
+    /// The record of a rotation that only one node knows of.
+    pub fn of(state: &NodeState, node: &str) -> Self {
+        let NodeState { keys, phase, .. } = state;
+        // After an abort, the node does not know how far others had come.
+        let furthest = if keys.is_aborted { Phase::Refuse } else { *phase };
+        Self { furthest, nodes: [(node.to_owned(), Phase::Received)].into(), ..Self::of_keys(keys) }
+    }
+
+    fn of_keys(keys: &Keys) -> Self {
+        let id = |key: &PrivateKey| key_id(key.public_key());
+        Self {
+            version: VERSION,
+            began: keys.began,
+            roots: keys.roots(),
+            cas: keys.cas.iter().map(|ca| (ca.root, ca.certificates.clone())).collect(),
+            token_keys: keys
+                .tokens
+                .as_ref()
+                .map(|change| TokenKeyIds { from: id(&change.from), to: id(&change.to) }),
+            is_aborted: keys.is_aborted,
+            furthest: Phase::Received,
+            nodes: BTreeMap::new(),
+            signed_at: None,
+            trying: BTreeSet::new(),
+            passed: BTreeSet::new(),
+            withdrawn: BTreeSet::new(),
+            is_final: false,
+        }
+    }
+
+    /// Records that a node is about to enter a phase.
+    pub fn announce(&mut self, node: &str, phase: Phase) -> Result<(), RotationError> {
+        if !self.is_aborted {
+            self.furthest = self.furthest.max(phase);
+        }
+        if phase == Phase::Refuse && !self.withdrawn.contains(node) {
+            self.trying.insert(node.to_owned());
+        }
+        Ok(())
+    }
+
+    /// Records that a node has completed a phase.
+    pub fn note(&mut self, node: &str, phase: Phase) -> Result<(), RotationError> {
+        self.nodes.insert(node.to_owned(), phase);
+        if phase < Phase::Refuse {
+            for nodes in [&mut self.trying, &mut self.passed, &mut self.withdrawn] {
+                nodes.remove(node);
+            }
+        }
+        Ok(())
+    }
+
+    /// Records whether a node has passed its trial. Fails if another node's trial has failed.
+    pub fn report_trial(&mut self, node: &str, has_passed: bool) -> Result<(), RotationError> {
+        if self.withdrawn.contains(node) {
+            return Err(RotationError::Withdrawn);
+        }
+        self.passed.extend(has_passed.then(|| node.to_owned()));
+        Ok(())
+    }
+
+    /// Records that a trial has failed: no node has passed, and all that refuse have to go back.
+    pub fn withdraw(&mut self) -> Result<(), RotationError> {
+        if self.is_final {
+            return Err(RotationError::Final);
+        }
+        self.withdrawn.append(&mut self.trying);
+        self.passed.clear();
+        Ok(())
+    }
+
+    /// Turns the record round, by keys that have been turned round. All nodes begin again.
+    pub fn abort(&mut self, keys: &Keys) -> Result<(), RotationError> {
+        if self.is_final {
+            return Err(RotationError::Final);
+        }
+        let nodes = self.nodes.keys().map(|name| (name.clone(), Phase::Received)).collect();
+        *self = Self { furthest: self.furthest, nodes, ..Self::of_keys(keys) };
+        self.is_final = self.is_aborted_early();
+        Ok(())
+    }
+
+    /// Whether the files of a node have the keys that stay, and none that go.
+    pub fn is_complete_on(&self, host: &dyn Observe, directory: &Path) -> bool {
+        let has_ca = |(root, ca): (&Root, &Succession)| {
+            let path = root.ca().map(|(spec, _)| PairPaths::of(directory, spec.base_name).certificate);
+            let found = path.and_then(|path| load_certificates(host, &path).ok()).unwrap_or_default();
+            found.iter().filter(|found| ca.includes(found)).eq([&ca.to])
+        };
+        let has_token_key = |ids: &TokenKeyIds| {
+            let content = host.read(&directory.join(TOKEN_PUBLIC_KEYS)).ok().flatten().unwrap_or_default();
+            let found: Vec<String> =
+                PublicKey::parse_all_pem(&content).unwrap_or_default().iter().map(key_id).collect();
+            found.contains(&ids.to) && !found.contains(&ids.from)
+        };
+        self.cas.iter().all(has_ca) && self.token_keys.as_ref().is_none_or(has_token_key)
+    }
+
+    /// Whether the rotation was aborted before a new key signed anything for a worker or a Pod. Then everybody accepts the old keys,
+    /// and the control-plane nodes that have begun go back in one step.
+    pub fn is_aborted_early(&self) -> bool {
+        self.is_aborted && self.furthest < Phase::Sign
+    }
+
+    /// The value of [`ANNOTATION`].
+    pub fn mark(&self) -> String {
+        format!("{}{}", self.began, if self.is_aborted { "/aborted" } else { "" })
+    }
+
+    /// Whether an object, or a Pod template, has [`ANNOTATION`] of this rotation.
+    pub fn has_marked(&self, object: &Value) -> bool {
+        object["metadata"]["annotations"][ANNOTATION].as_str() == Some(&self.mark())
+    }
+
+    /// Reads it. `None`: no rotation is under way.
+    pub async fn read(client: &Client) -> Result<Option<Self>, RotationError> {
+        let path = path("ConfigMap")?;
+        patiently(async || client.find(&path).await).await?.as_ref().map(Self::of_object).transpose()
+    }
+
+    /// Stores a new record, unless another one exists. Returns the one that is stored.
+    pub async fn create(&self, client: &Client) -> Result<Self, RotationError> {
+        let metadata = json!({ "name": OBJECT_NAME, "namespace": KUBE_SYSTEM });
+        let object =
+            json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": self.data() });
+        for reader in readers() {
+            kube::apply(client, &reader, Deadline::after(API_TIMEOUT)).await?;
+        }
+        match patiently(async || client.create(&object).await).await {
+            Err(e) if !e.is_already_exists() => Err(e.into()),
+            _ => Self::read(client).await?.ok_or(RotationError::NotUnderWay),
+        }
+    }
+
+    /// Changes the stored record, and then this one. Fails if the rotation was aborted or has ended meanwhile.
+    pub async fn update(
+        &mut self,
+        client: &Client,
+        change: impl Fn(&mut Self) -> Result<(), RotationError>,
+    ) -> Result<(), RotationError> {
+        let (deadline, mut poll) = (Deadline::after(API_TIMEOUT), Poll::shared());
+        let path = path("ConfigMap")?;
+        loop {
+            let mut object =
+                patiently(async || client.find(&path).await).await?.ok_or(RotationError::Overtaken)?;
+            let stored = Self::of_object(&object)?;
+            if stored.mark() != self.mark() {
+                return Err(RotationError::Overtaken);
+            }
+            let mut changed = stored.clone();
+            self.clone_from(&stored);
+            change(&mut changed)?;
+            object["data"] = changed.data();
+            let written = if changed == stored { Ok(()) } else { client.replace(&object).await.map(drop) };
+            match written {
+                Ok(()) => {
+                    *self = changed;
+                    return Ok(());
+                }
+                Err(e) if !poll.pause(deadline).await => return Err(e.into()),
+                Err(_) => {}
+            }
+        }
+    }
+
+    /// Deletes the record, and the permission to read it.
+    pub async fn delete(client: &Client) -> Result<(), RotationError> {
+        let mut paths = vec![path("Secret")?];
+        for reader in readers() {
+            paths.push(ObjectPath::of(&reader.document).map_err(ApiError::from)?);
+        }
+        paths.push(path("ConfigMap")?);
+        for path in paths {
+            patiently(async || client.delete(&path).await).await?;
+        }
+        Ok(())
+    }
+
+    fn of_object(object: &Value) -> Result<Self, RotationError> {
+        let text = object["data"][KEY].as_str().unwrap_or_default();
+        parse(text.as_bytes(), &format!("the ConfigMap {KUBE_SYSTEM}/{OBJECT_NAME}"))
+    }
+
+    fn data(&self) -> Value {
+        json!({ KEY: serde_json::to_string_pretty(self).unwrap_or_default() })
+    }
+}
+
+/// The ConfigMap or the Secret of a rotation.
+pub(super) fn path(kind: &str) -> Result<ObjectPath, ApiError> {
+    Ok(ObjectPath::collection("v1", kind, KUBE_SYSTEM)?.named(OBJECT_NAME))
+}
+
+/// Repeats a request while the API server is unreachable or fails, as it does while an etcd member restarts.
+pub(super) async fn patiently<T>(request: impl AsyncFnMut() -> Result<T, ApiError>) -> Result<T, ApiError> {
+    let may_pass =
+        |e: &ApiError| matches!(e, ApiError::Unreachable { .. } | ApiError::Status { code: 429 | 500.., .. });
+    Poll::shared().retry_while(Deadline::after(API_TIMEOUT), may_pass, request).await
+}
+
+/// The ID by which tokens name the key that has signed them.
+pub(super) fn key_id(key: &PublicKey) -> String {
+    URL_SAFE_NO_PAD.encode(key.pin().digest())
+}

@@ -1,0 +1,116 @@
+//! `start`: checks that the cluster can be rotated, makes the new keys, and takes the first step on this node.
+
+use std::io::BufRead;
+
+use cluster::api::internal::{ClusterConfiguration, Timeouts};
+use cluster::kube::Client;
+use kubeadm::Context;
+use kubeadm::config::load;
+use kubeadm::config::stored_config::StoredMaps;
+use kubeadm::context::question::{Question, confirm};
+use pki::CertificateKey;
+
+use super::keys::Keys;
+use super::members::Members;
+use super::node::ControlPlaneNode;
+use super::record::Record;
+use super::run::{Run, begin};
+use super::state::NodeState;
+use super::{Outcome, Phase, Root, RotationError, transfer};
+
+/// What to rotate.
+pub struct StartRequest {
+    /// Empty: everything that this cluster has on its control-plane nodes.
+    pub roots: Vec<Root>,
+    /// Encrypts the new keys for the other control-plane nodes.
+    pub key: CertificateKey,
+    /// `--yes`.
+    pub is_agreed: bool,
+}
+
+/// Starts a rotation. If one is under way, resumes it, and uploads its keys again for nodes that lack them.
+pub async fn start(
+    context: Context<'_>,
+    request: &StartRequest,
+    answers: &mut dyn BufRead,
+) -> Result<Outcome, RotationError> {
+    let _lock = begin(context)?;
+    let node = ControlPlaneNode::observe(context)?.ok_or(RotationError::NoControlPlane)?;
+    node.complete_interrupted_step().await?;
+    let client = node.client().await?;
+    let is_new = node.state()?.is_none_or(|state| state.phase == Phase::Done);
+    if is_new && Record::read(&client).await?.is_none() {
+        let state = prepare(&node, &client, &request.roots).await?;
+        let members = Members::observe(&client, &Record::of(&state, &node.name)).await?;
+        context.say(announcement(&state.keys.roots(), &members));
+        confirm(context, &Question::new("Start the rotation?"), request.is_agreed, answers)?;
+        node.save(&state)?;
+    }
+    let mut run = Run::open(node, None).await?.ok_or(RotationError::Overtaken)?;
+    let is_named = |root: &Root| request.roots.contains(root);
+    let has_other_roots = !run.record.roots.iter().all(is_named)
+        || !request.roots.iter().all(|it| run.record.roots.contains(it));
+    if !request.roots.is_empty() && has_other_roots {
+        return Err(RotationError::Other { began: run.record.began });
+    }
+    let members = Members::observe(&run.client, &run.record).await?;
+    let others_lack_keys =
+        members.before(Phase::Trust, &run.record).iter().any(|name| *name != run.node.name);
+    if let Some(state) = run.state.as_ref().filter(|_| others_lack_keys) {
+        transfer::upload(&run.client, &state.keys, &request.key).await?;
+    }
+    run.advance().await
+}
+
+/// Makes the new keys and checks that this node can use them. Nothing is written.
+async fn prepare(
+    node: &ControlPlaneNode<'_>,
+    client: &Client,
+    named: &[Root],
+) -> Result<NodeState, RotationError> {
+    let is_wanted = |root: &Root| match named {
+        [] => *root != Root::Etcd || node.has_etcd(),
+        _ => named.contains(root),
+    };
+    let roots: Vec<Root> = Root::ALL.into_iter().filter(is_wanted).collect();
+    node.check_arguments(&roots)?;
+    let (context, cluster) = (node.context, configuration(node.context, client).await?);
+    let state =
+        NodeState::new(Keys::generate(context.host, &node.directory, &roots, &cluster, context.clock.now())?);
+    node.check(&state)?;
+    Ok(state)
+}
+
+async fn configuration(context: Context<'_>, client: &Client) -> Result<ClusterConfiguration, RotationError> {
+    let (mut warnings, timeout) = (Vec::new(), Timeouts::default().kubernetes_api_call);
+    let stored =
+        StoredMaps::read(client, timeout, &context.reporter, &mut warnings).await?.configuration()?;
+    Ok(load::stored(context, &stored, &mut warnings)?.cluster)
+}
+
+/// What the rotation will do to this cluster.
+fn announcement(roots: &[Root], members: &Members) -> String {
+    let titles: Vec<&str> = roots.iter().map(|root| root.title()).collect();
+    let has = |root| roots.contains(&root);
+    let control_planes = members.control_planes.len();
+    let api_restarts = match (has(Root::ServiceAccounts), has(Root::Cluster) || has(Root::Etcd)) {
+        (true, _) => Some("API servers restart up to twice now, and once at `finish`, one node at a time."),
+        (false, true) => Some(
+            "API servers restart at `finish`, one node at a time; those that verify kubelets also restart now.",
+        ),
+        (false, false) => None,
+    };
+    let lines = [
+        Some(format!("To be replaced: {}.", titles.join(", "))),
+        Some(format!("Control-plane nodes: {control_planes}. Worker nodes to visit: {}.", members.workers_behind.len())),
+        api_restarts.map(str::to_owned),
+        api_restarts.filter(|_| control_planes == 1).map(|_| "Requests fail while the only API server restarts.".into()),
+        has(Root::Cluster).then(|| {
+            "Until the rotation has ended, no control-plane node can join, and only Kubewright may upgrade nodes or renew \
+             certificates, not kubeadm."
+                .into()
+        }),
+        Some("Until `finish`, old certificates, kubeconfigs, tokens and join commands keep working.".into()),
+    ];
+    lines.into_iter().flatten().collect::<Vec<_>>().join("\n")
+}

@@ -1,0 +1,167 @@
+//! `continue` on a worker node: the kubelet gets certificates of the new CA, and trusts this CA alone.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use cluster::api::defaults::CA_CERT_PATH;
+use cluster::artifacts::ca_rotation::ANNOTATION;
+use cluster::artifacts::layout::{KUBELET_CONFIG, KUBELET_KUBECONFIG};
+use cluster::kube::{ApiError, Client, Connection, Deadline, ObjectPath};
+use host::{Observe, Secret, mutation};
+use kubeadm::Context;
+use kubeadm::actions::certificates::signing_request::{self, SigningRequest};
+use kubeadm::actions::error::ChangeError;
+use kubeadm::actions::kubelet::service::restart_kubelet;
+use kubeadm::certs::stored::load_kubeconfig;
+use kubeadm::observed::certificates::files::load_certificates;
+use kubeadm::observed::this_node;
+use pki::{Certificate, CertificateRequest, ExtendedUsage, PrivateKey};
+use serde_json::json;
+
+use super::credential::{Credential, Trusted, trust};
+use super::files::former_root;
+use super::keys::Succession;
+use super::new_file::{self, NewFile};
+use super::node::RESTART_TIMEOUT;
+use super::record::{Record, patiently};
+use super::{Outcome, Root, RotationError, drift, old_copies};
+
+/// Timeout for a certificate to be approved and signed. The approver of serving certificates runs every 20 s.
+const SIGNING_TIMEOUT: Duration = Duration::from_secs(120);
+/// A controller manager notices its new signer within a minute. Until then it may sign with the replaced CA.
+const SIGNING_ATTEMPTS: usize = 5;
+const SIGNING_INTERVAL: Duration = Duration::from_secs(15);
+
+/// Moves this worker node to the CA that stays, if all control-plane nodes sign with it.
+pub(super) async fn follow(context: Context<'_>) -> Result<Outcome, RotationError> {
+    let host = context.host;
+    let name = this_node::name_on_disk(host).ok_or(RotationError::NoNode)?;
+    let client = kubelet_client(host, None).await?;
+    let record = match Record::read(&client).await {
+        // Nodes have the permission only during a rotation.
+        Err(RotationError::Api(e)) if e.is_forbidden() => None,
+        other => other?,
+    };
+    let Some(record) = record else { return Ok(Outcome::NotUnderWay) };
+    let Some(ca) = record.cas.get(&Root::Cluster).filter(|_| !record.is_aborted_early()) else {
+        return Ok(Outcome::WorkerFollows);
+    };
+    if record.signed_at.is_none() {
+        return Ok(Outcome::WorkerWaits);
+    }
+    mutation::enter("rotate/worker");
+    let files = changes(context, &client, &record, ca).await?;
+    let node = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from)?.named(&name);
+    if !files.is_empty() || !record.has_marked(&patiently(async || client.get(&node).await).await?) {
+        let edits_of_others = drift::begin(context).await;
+        new_file::write(host, &files)?;
+        restart_kubelet(context, RESTART_TIMEOUT).await?;
+        drift::end(context, edits_of_others).await;
+        // Written with the new credentials, the annotation also shows that they work.
+        let client = kubelet_client(host, None).await?;
+        let patch = json!({ "metadata": { "annotations": { ANNOTATION: record.mark() } } });
+        patiently(async || client.patch_strategic(&node, &patch).await).await?;
+    }
+    old_copies::warn_of_files(context, &record);
+    Ok(Outcome::WorkerFollows)
+}
+
+/// Checks the new CA, obtains certificates from it, and returns the files to write.
+async fn changes(
+    context: Context<'_>,
+    client: &Client,
+    record: &Record,
+    ca: &Succession,
+) -> Result<Vec<NewFile>, RotationError> {
+    let host: &dyn Observe = context.host;
+    let ca_file = client_ca_file(host);
+    let existing = load_certificates(host, &ca_file)?;
+    if !is_vouched_for(ca, &existing) {
+        return Err(RotationError::Unverified {
+            reason: format!("no CA in {} has signed it", ca_file.display()),
+        });
+    }
+    let trusted = Trusted { succession: ca, cas: vec![&ca.to] };
+    // A load balancer may show a certificate of its own.
+    let trial = kubelet_client(host, Some(&trusted)).await?;
+    if let Err(e) = patiently(async || trial.health("/livez").await).await {
+        return Err(RotationError::Unverified {
+            reason: format!("with it alone, the kubelet would not reach the API server: {e}"),
+        });
+    }
+    let mut files: Vec<NewFile> = former_root(host, &ca_file, ca)?.into_iter().collect();
+    for credential in Credential::of_kubelet(host)? {
+        let chain = match credential.chain.first() {
+            Some(leaf) if leaf.is_signed_by(&ca.from) => {
+                vec![request(context, client, record, ca, leaf, &credential.key(host)?).await?]
+            }
+            _ => credential.chain.clone(),
+        };
+        files.extend(credential.with(host, &chain, &trusted)?);
+    }
+    let bundle = trusted.replacing(&existing);
+    if bundle != existing {
+        files.push(NewFile::new(&ca_file, Secret::new(Certificate::bundle_to_pem(&bundle).into_bytes())));
+    }
+    Ok(files)
+}
+
+/// Whether a node that trusts these CAs may trust the new one. Permission to edit a ConfigMap must not be enough to install a CA.
+pub(super) fn is_vouched_for(ca: &Succession, trusted: &[Certificate]) -> bool {
+    let is_bridged = |known: &Certificate| ca.bridge.is_bridge_to(&ca.to) && ca.bridge.is_signed_by(known);
+    trusted.iter().any(|known| *known == ca.to || is_bridged(known))
+}
+
+/// Requests the successor of one of the kubelet's certificates, with the kubelet's own identity.
+async fn request(
+    context: Context<'_>,
+    client: &Client,
+    record: &Record,
+    ca: &Succession,
+    leaf: &Certificate,
+    key: &PrivateKey,
+) -> Result<Certificate, RotationError> {
+    const FAILURE: &str = "cannot obtain a certificate of the new CA for the kubelet";
+    let (signer, usage) = if leaf.extended_usages().contains(&ExtendedUsage::ServerAuth) {
+        ("kubernetes.io/kubelet-serving", "server auth")
+    } else {
+        ("kubernetes.io/kube-apiserver-client-kubelet", "client auth")
+    };
+    let request = CertificateRequest::new(key, &leaf.identity()).map_err(ChangeError::pki(FAILURE))?;
+    for attempt in 0..SIGNING_ATTEMPTS {
+        // The same name finds the request of an interrupted run, which somebody may have approved since.
+        let pin = key.public_key().pin().to_string().replace(':', "-");
+        let name = format!("rotation-{}-{pin}-{attempt}", record.signed_at.unwrap_or_default().as_second());
+        let usages = vec!["digital signature", usage];
+        let asked = SigningRequest { name, signer, usages, request: &request, context: FAILURE };
+        let deadline = Deadline::after(SIGNING_TIMEOUT).told_to(&context.reporter);
+        let issued = signing_request::obtain(client, &asked, deadline).await?;
+        let issued = Certificate::from_pem(&issued).map_err(ChangeError::pki(FAILURE))?;
+        if issued.is_signed_by(&ca.to) && issued.matches_key(key) && issued.identity() == leaf.identity() {
+            return Ok(issued);
+        }
+        tokio::time::sleep(SIGNING_INTERVAL).await;
+    }
+    Err(RotationError::Unverified { reason: "the controller manager does not sign with it".into() })
+}
+
+/// A client with the kubelet's identity, and with other CAs if some are given.
+async fn kubelet_client(host: &dyn Observe, trusted: Option<&Trusted<'_>>) -> Result<Client, RotationError> {
+    let mut kubeconfig = load_kubeconfig(host, Path::new(KUBELET_KUBECONFIG))?;
+    if let Some(trusted) = trusted {
+        trust(&mut kubeconfig, trusted);
+    }
+    Ok(Client::from_kubeconfig(&kubeconfig.render(), &Connection::default()).await?)
+}
+
+/// The file with the CAs of the kubelet's clients.
+fn client_ca_file(host: &dyn Observe) -> PathBuf {
+    let config = host.read_text(Path::new(KUBELET_CONFIG)).ok().flatten().unwrap_or_default();
+    let config =
+        yaml::parse(&String::from_utf8_lossy(&config)).map(|it| it.root.to_json()).unwrap_or_default();
+    config["authentication"]["x509"]["clientCAFile"]
+        .as_str()
+        .filter(|path| !path.is_empty())
+        .unwrap_or(CA_CERT_PATH)
+        .into()
+}
