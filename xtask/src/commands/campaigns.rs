@@ -52,6 +52,12 @@ pub const CAMPAIGNS: &[Command] = &[
         .time("100 min; 12 min with `--short`")
         .results("high-availability.md")
         .example("--short"),
+    Command::campaign("rotate-ca", rotate_ca::FLAGS, rotate_ca::run)
+        .about("all CAs and the service account key are replaced while clients ask; rotations are aborted, and killed at every change")
+        .time("20 min for `rotation`")
+        .results("high-availability.md")
+        .takes("[rotation | aborts | kills]...")
+        .example("kills --control-planes 1"),
     Command::campaign("external-etcd", external_etcd::FLAGS, external_etcd::run)
         .about("etcd on three separate machines, and a control plane that uses it")
         .time("10 min")

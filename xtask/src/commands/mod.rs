@@ -37,6 +37,7 @@ mod pod_network;
 mod power_cuts;
 mod proxied;
 mod release;
+mod rotate_ca;
 mod runtimes;
 mod selfhosting;
 pub mod table;

@@ -23,17 +23,26 @@ pub enum KillPoint {
     After(u64),
     /// When this step is entered.
     Entering(String),
+    /// After the first mutation that this file does not list, which is then added to it. Repeated runs so die at one mutation after the other.
+    AfterNew(PathBuf),
 }
 
 impl FromStr for KillPoint {
     type Err = String;
 
-    /// Reads `before:17`, `after:17` or `entering:certs/ca`.
+    /// Reads `before:17`, `after:17`, `entering:certs/ca` or `after-new:/root/killed-at`.
     fn from_str(text: &str) -> Result<Self, String> {
-        let refused = || format!("{text:?} is no point to kill at: write before:N, after:N or entering:STEP");
+        let refused = || {
+            format!(
+                "{text:?} is no point to kill at: write before:N, after:N, entering:STEP or after-new:FILE"
+            )
+        };
         let (side, number) = text.split_once(':').ok_or_else(refused)?;
         if side == "entering" {
             return Ok(Self::Entering(number.to_owned()));
+        }
+        if side == "after-new" {
+            return Ok(Self::AfterNew(number.into()));
         }
         let number = number.parse().map_err(|_| refused())?;
         match side {
@@ -63,6 +72,9 @@ struct Armed {
 
 static ARMED: OnceLock<Armed> = OnceLock::new();
 static COUNT: AtomicU64 = AtomicU64::new(0);
+/// The number of the mutation that [`KillPoint::AfterNew`] has chosen, and the mutations that it has seen.
+static LAST: AtomicU64 = AtomicU64::new(0);
+static MADE: Mutex<Vec<String>> = Mutex::new(Vec::new());
 static PAUSED: AtomicBool = AtomicBool::new(false);
 static STEP: Mutex<String> = Mutex::new(String::new());
 
@@ -94,12 +106,32 @@ pub(super) fn begun(kind: &str, what: &dyn Display) -> u64 {
     let step = STEP.lock().unwrap_or_else(PoisonError::into_inner).clone();
     let step = if step.is_empty() { "begin" } else { &step };
     // A line that is missing in the trace is found by the campaign.
-    let _ = (&armed.trace).write_all(format!("{step}\t{kind}\t{what}\n").as_bytes());
+    let line = format!("{step}\t{kind}\t{what}\n");
+    let _ = (&armed.trace).write_all(line.as_bytes());
+    if let Some(KillPoint::AfterNew(list)) = &armed.kill
+        && is_new(list, line)
+    {
+        LAST.store(number, Ordering::SeqCst);
+    }
     number
 }
 
+/// Whether this run has made a mutation more often than the file lists it. If so, it is listed once more.
+#[allow(clippy::disallowed_methods, reason = "a campaign's file, which must be no mutation itself")]
+fn is_new(list: &Path, line: String) -> bool {
+    let listed = std::fs::read_to_string(list).unwrap_or_default();
+    let mut made = MADE.lock().unwrap_or_else(PoisonError::into_inner);
+    let earlier = made.iter().filter(|other| **other == line).count();
+    let is_new = listed.split_inclusive('\n').filter(|other| *other == line).count() <= earlier;
+    if is_new {
+        let _ = std::fs::write(list, listed + &line);
+    }
+    made.push(line);
+    is_new
+}
+
 pub(super) fn ended(number: u64) {
-    if ends_at(&KillPoint::After(number)) {
+    if ends_at(&KillPoint::After(number)) || LAST.load(Ordering::SeqCst) == number {
         end_process();
     }
 }
@@ -140,6 +172,7 @@ mod tests {
         check("before:1", Some(KillPoint::Before(1)));
         check("after:20", Some(KillPoint::After(20)));
         check("entering:certs/ca", Some(KillPoint::Entering("certs/ca".into())));
+        check("after-new:/list", Some(KillPoint::AfterNew("/list".into())));
         check("20", None);
         check("after:x", None);
         check("amid:1", None);

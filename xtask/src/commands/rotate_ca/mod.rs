@@ -1,0 +1,75 @@
+//! `cargo xtask campaign rotate-ca`: the CAs and the service account key of running clusters are replaced.
+
+mod aborts;
+mod clients;
+mod kills;
+mod rotation;
+mod stage;
+mod traces;
+
+use std::process::ExitCode;
+
+use dev::cluster::{Cluster, ClusterSpec, Kubeadm};
+
+use super::{BUILD, Ground, VERSION, build};
+use crate::arguments::{Arguments, Flag};
+use crate::documents::results::{HIGH_AVAILABILITY, Section, WRITE, publish};
+use crate::error::Error;
+use crate::story::Story;
+use stage::Stage;
+
+const CONTROL_PLANES: Flag =
+    Flag { name: "--control-planes", value: Some("N"), help: "how many control-plane nodes (default: 3)" };
+const HARDENED: Flag = Flag { name: "--hardened", value: None, help: "create the nodes with --hardened" };
+pub const FLAGS: &[Flag] = &[CONTROL_PLANES, HARDENED, VERSION, WRITE, BUILD];
+
+type Scenario = fn(&Stage<'_>, &mut Story<'_>) -> Result<(), Error>;
+
+/// They run one after the other on one cluster. The first also lets the last worker join.
+const SCENARIOS: [(&str, Scenario); 3] =
+    [("rotation", rotation::run), ("aborts", aborts::run), ("kills", kills::run)];
+
+pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
+    let words = &arguments.words;
+    if let Some(word) = words.iter().find(|word| SCENARIOS.iter().all(|(name, _)| name != *word)) {
+        return Err(Error::UnexpectedWord { word: word.clone() });
+    }
+    let is_selected =
+        |name: &str| words.iter().any(|word| word == name) || (words.is_empty() && name == "rotation");
+    let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
+    let program = match arguments.text(BUILD.name) {
+        None if is_selected("kills") => build::for_this_machine(&["failpoints"])?,
+        _ => build::chosen(&arguments)?,
+    };
+    let (control_planes, is_hardened) =
+        (arguments.number(CONTROL_PLANES.name, 3)?, arguments.has(HARDENED.name));
+    let spec = ClusterSpec {
+        control_planes,
+        workers: if is_selected("rotation") { 2 } else { 1 },
+        ..ClusterSpec::new(format!("rotate-ca-{control_planes}").parse()?, Kubeadm::Program(program.clone()))
+    };
+    let stage = Stage { cluster: Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?, is_hardened };
+    stage.make_nodes(&program)?;
+    let mut story = Story::begin(&progress);
+    let selected: Vec<_> = SCENARIOS.into_iter().filter(|(name, _)| is_selected(name)).collect();
+    for (name, scenario) in &selected {
+        progress.tell(name);
+        scenario(&stage, &mut story)?;
+    }
+    drop(stage);
+    lab.down(&spec.name)?;
+    let names = selected.iter().map(|(name, _)| *name).collect::<Vec<_>>().join("-");
+    let kind = if is_hardened { "hardened" } else { "plain" };
+    let name = format!("rotate-ca-{names}-{control_planes}-{kind}-{}", set.version);
+    let title = format!("Rotation of CAs: {}, {kind}, control-plane nodes: {control_planes}", set.version);
+    let body = format!("| what happens | result |\n|---|---|\n{}", story.rows());
+    let section = Section {
+        page: &HIGH_AVAILABILITY,
+        name: &name,
+        title: Some(&title),
+        command: "rotate-ca",
+        body: &body,
+    };
+    publish(&arguments, &section)?;
+    Ok(ExitCode::SUCCESS)
+}
