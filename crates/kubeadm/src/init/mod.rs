@@ -33,7 +33,8 @@ use crate::change::{Change, Run, forge_for};
 use crate::config::selection::{MissingPhases, Selection};
 use crate::context::event::Notice;
 use crate::context::lock;
-use crate::control_plane::{artifacts, certificate_timers, hardened};
+use crate::control_plane::artifacts::{self, Artifacts};
+use crate::control_plane::{certificate_timers, hardened};
 use crate::join_command::{ClusterAddress, cluster_address};
 use crate::plan::overlay::Overlay;
 use crate::plan::{Plan, RunError, RunState, dry_run, run as carry_out};
@@ -41,6 +42,7 @@ use crate::preflight::{Exemptions, run_checks};
 use crate::{Context, Difference, Event, network};
 
 use crate::config::intent::Intent;
+use config::Loaded;
 use position::Position;
 
 /// What `init` came to.
@@ -83,9 +85,35 @@ pub enum ShownKey {
     Withheld,
 }
 
-/// Makes a control plane, or runs one phase of that.
+/// Sets up a control plane, or runs one phase of `init`.
 pub async fn run(context: Context<'_>, request: &InitRequest) -> Result<InitReport, InitError> {
-    // Only a phase alone can be judged before the configuration, which may skip phases as well.
+    let mut loaded = resolve(context, request).await?;
+    let selection = select(request, &mut loaded.config);
+    let config = &loaded.config;
+    let overlay = Overlay::over(context.host);
+    // A dry run sees only the overlay, so no step can change the real host.
+    let host = if config.dry_run { &overlay } else { context.host };
+    let init = Init::new(Context { host, ..context }, request, config, selection)?;
+    let artifacts = init.render().await?;
+    let plan = init.plan(&artifacts, &loaded.generated_tokens)?;
+    if request.print_manifest {
+        init.print_addons()
+    } else if config.dry_run {
+        let report = init.rehearse(&overlay, &plan).await?;
+        if let Some(directory) = &init.layout.dry_run_directory {
+            overlay.write_out(context.host, directory)?;
+        }
+        Ok(report)
+    } else if init.selection.is_whole() {
+        init.whole(&plan, &artifacts, &loaded.intent).await
+    } else {
+        init.phase(&plan).await
+    }
+}
+
+/// Loads the configuration, and applies `--hardened` and `--network` to it.
+async fn resolve(context: Context<'_>, request: &InitRequest) -> Result<Loaded, InitError> {
+    // A single phase can be checked now. A full run is checked later, because the configuration may skip phases too.
     if let Some(phase) = &request.phase {
         require_dependencies(&Selection::only(phase))?;
     }
@@ -96,65 +124,7 @@ pub async fn run(context: Context<'_>, request: &InitRequest) -> Result<InitRepo
     if let Some(network) = &request.network {
         network::require(context, network, &loaded.config.cluster.networking.pod_subnet).await?;
     }
-    let selection = select(request, &mut loaded.config);
-    let config = &loaded.config;
-    let real_host = context.host;
-    let overlay = Overlay::over(real_host);
-    // A dry run has no other host, whatever its plan says.
-    let context = if config.dry_run { Context { host: &overlay, ..context } } else { context };
-    let layout = layout(context, request, config);
-    let owners = external_ca::detect(context, config, &request.kubeconfig_directory)?;
-    let authority_keys = owners.cluster;
-    if request.upload_certs && [owners.cluster, owners.front_proxy].contains(&AuthorityKeys::External) {
-        return Err(InitError::UploadOfExternal);
-    }
-    let upload = upload(request, config)?;
-    if request.phase.is_none() {
-        context.tell(Notice::KubernetesVersion(config.cluster.kubernetes_version.clone()).into());
-    }
-    // As in the reference, a phase that does not exist is refused only after that line.
-    let selection = selection?;
-    if selection.is_whole() {
-        require_dependencies(&selection)?;
-    }
-    let etcd_user = request.hardened.then(|| artifacts::plan_etcd_user(context)).transpose()?;
-    let mut artifacts = artifacts::render(context, config, authority_keys, &selection, etcd_user)?;
-    if let Some(manifest) = artifacts.etcd.take() {
-        artifacts.etcd = Some(keep_from_founding(context.host, manifest).await?);
-    }
-    let inputs = InitInputs {
-        layout: &layout,
-        artifacts: &artifacts,
-        authority_keys,
-        upload: &upload,
-        generated_tokens: &loaded.generated_tokens,
-        show_tokens: request.show_tokens,
-        selection: &selection,
-        trial: trial::plan(context, config, &artifacts),
-        hardened: request.hardened.then(|| hardened::plan(context.host, true)).transpose()?,
-    };
-    let run = Init { context, request, config, layout: &layout, selection: &selection };
-    if request.print_manifest {
-        return run.print_addons();
-    }
-    let plan = plan_init(config, &inputs);
-    let with_key = |joinable| Joinable { certificate_key: shown(&upload), ..joinable };
-    let report = if config.dry_run {
-        let report = run.rehearse(&overlay, &plan).await?;
-        if let Some(directory) = &layout.dry_run_directory {
-            overlay.write_out(real_host, directory)?;
-        }
-        Ok(report)
-    } else if selection.is_whole() {
-        run.whole(&plan, &artifacts, &loaded.intent).await
-    } else {
-        run.phase(&plan).await
-    };
-    report.map(|report| match report {
-        InitReport::Joinable(joinable) => InitReport::Joinable(with_key(joinable)),
-        InitReport::DryRun(joinable) => InitReport::DryRun(joinable.map(with_key)),
-        other => other,
-    })
+    Ok(loaded)
 }
 
 /// Where the intent has the version of the control plane.
@@ -227,16 +197,74 @@ struct Init<'a> {
     context: Context<'a>,
     request: &'a InitRequest,
     config: &'a InitConfiguration,
-    layout: &'a Layout,
-    selection: &'a Selection,
+    layout: Layout,
+    selection: Selection,
+    authority_keys: AuthorityKeys,
+    upload: Upload,
 }
 
-impl Init<'_> {
+impl<'a> Init<'a> {
+    /// Decides where files go, who holds the CA keys, and whether certificates are uploaded.
+    ///
+    /// `selection` is still a `Result` because kubeadm rejects an unknown phase only after it has printed the Kubernetes version.
+    fn new(
+        context: Context<'a>,
+        request: &'a InitRequest,
+        config: &'a InitConfiguration,
+        selection: Result<Selection, InitError>,
+    ) -> Result<Self, InitError> {
+        let layout = layout(context, request, config);
+        let owners = external_ca::detect(context, config, &request.kubeconfig_directory)?;
+        if request.upload_certs && [owners.cluster, owners.front_proxy].contains(&AuthorityKeys::External) {
+            return Err(InitError::UploadOfExternal);
+        }
+        let upload = upload(request, config)?;
+        if request.phase.is_none() {
+            context.tell(Notice::KubernetesVersion(config.cluster.kubernetes_version.clone()).into());
+        }
+        let selection = selection?;
+        if selection.is_whole() {
+            require_dependencies(&selection)?;
+        }
+        Ok(Self { context, request, config, layout, selection, authority_keys: owners.cluster, upload })
+    }
+
+    /// Renders all files and objects before anything is changed.
+    async fn render(&self) -> Result<Artifacts, InitError> {
+        let context = self.context;
+        let etcd_user = self.request.hardened.then(|| artifacts::plan_etcd_user(context)).transpose()?;
+        let mut artifacts =
+            artifacts::render(context, self.config, self.authority_keys, &self.selection, etcd_user)?;
+        if let Some(manifest) = artifacts.etcd.take() {
+            artifacts.etcd = Some(keep_from_founding(context.host, manifest).await?);
+        }
+        Ok(artifacts)
+    }
+
+    fn plan(
+        &self,
+        artifacts: &Artifacts,
+        generated_tokens: &[BootstrapTokenString],
+    ) -> Result<Plan<Change>, InitError> {
+        let inputs = InitInputs {
+            layout: &self.layout,
+            artifacts,
+            authority_keys: self.authority_keys,
+            upload: &self.upload,
+            generated_tokens,
+            show_tokens: self.request.show_tokens,
+            selection: &self.selection,
+            trial: trial::plan(self.context, self.config, artifacts),
+            hardened: self.request.hardened.then(|| hardened::plan(self.context.host, true)).transpose()?,
+        };
+        Ok(plan_init(self.config, &inputs))
+    }
+
     /// The whole operation, recorded.
     async fn whole(
         &self,
         plan: &Plan<Change>,
-        artifacts: &artifacts::Artifacts,
+        artifacts: &Artifacts,
         intent: &Intent,
     ) -> Result<InitReport, InitError> {
         let context = self.context;
@@ -244,7 +272,7 @@ impl Init<'_> {
         let earlier = &run.earlier;
         let mut api = self.api();
         let position =
-            position::observe(context.host, &mut api, self.config, self.layout, artifacts, earlier).await?;
+            position::observe(context.host, &mut api, self.config, &self.layout, artifacts, earlier).await?;
         let mut recorded = earlier.intent.clone();
         if position == Position::Finished {
             // The control plane has been upgraded since, if the record has another version than its manifests.
@@ -284,6 +312,7 @@ impl Init<'_> {
         };
         run.note_before(&[&self.layout.certificates, data])?;
         run.begin(intent.recorded())?;
+        // No control plane of an earlier cluster may start again at the next boot.
         former_control_plane::forget(context)?;
         let mut executor = self.executor(keys).beginning(beginning);
         let outcome = run.carry_out(&mut executor, plan).await;
@@ -335,7 +364,7 @@ impl Init<'_> {
     }
 
     fn print_addons(&self) -> Result<InitReport, InitError> {
-        let printed = artifacts::print_addons(self.context, self.config, self.selection)?;
+        let printed = artifacts::print_addons(self.context, self.config, &self.selection)?;
         for text in printed {
             self.context.tell(Notice::AddonManifests(text).into());
         }
@@ -374,7 +403,7 @@ impl Init<'_> {
             kubeconfig: self.layout.admin_kubeconfig.clone(),
             tokens: tokens.into_iter().map(show).collect(),
             shared_endpoint: !self.config.cluster.control_plane_endpoint.is_empty(),
-            certificate_key: None,
+            certificate_key: shown(&self.upload),
             hardened: self.request.hardened,
             has_network: network::is_set_up(self.context.host)?,
         }))
