@@ -38,10 +38,11 @@ use crate::actions::rehearsal;
 use crate::change::{Change, Run, forge_for};
 use crate::config::selection::Selection;
 use crate::context::lock;
+use crate::control_plane::artifacts::kubelet::KubeletArtifacts;
 use crate::control_plane::{artifacts, certificate_timers, hardened};
 use crate::observed::administrator_flags;
 use crate::plan::overlay::Overlay;
-use crate::plan::{Plan, dry_run, run as carry_out};
+use crate::plan::{Plan, Step, dry_run, run as carry_out};
 use crate::preflight::checks::SharedCertificates;
 use crate::preflight::run_checks;
 use crate::{Context, Difference, joining_machine};
@@ -86,18 +87,24 @@ pub async fn run(context: Context<'_>, request: &JoinRequest) -> Result<JoinRepo
     let Some(phase) = phases.iter().copied().find(|phase| selection.includes(phase)) else {
         return Ok(if whole { JoinReport::Joined } else { JoinReport::Phase });
     };
-    let real_host = context.host;
-    let overlay = Overlay::over(real_host);
-    // A dry run has no other host, whatever its plan says.
-    let context = if config.dry_run { Context { host: &overlay, ..context } } else { context };
-    let directories = &directories(context, config);
-    let (hardened, certificate_timers) = (request.hardened, request.certificate_timers && whole);
-    let join =
-        Join { context, config, selection: &selection, phase, hardened, certificate_timers, directories };
+    let overlay = Overlay::over(context.host);
+    // A dry run sees only the overlay, so no step can change the real host.
+    let host = if config.dry_run { &overlay } else { context.host };
+    let run_context = Context { host, ..context };
+    let directories = &directories(run_context, config);
+    let join = Join {
+        context: run_context,
+        config,
+        selection: &selection,
+        phase,
+        hardened: request.hardened,
+        certificate_timers: request.certificate_timers && whole,
+        directories,
+    };
     if config.dry_run {
         let report = join.rehearse(&overlay).await?;
         if let Some(directory) = &directories.dry_run {
-            overlay.write_out(real_host, directory)?;
+            overlay.write_out(context.host, directory)?;
         }
         return Ok(report);
     }
@@ -115,6 +122,7 @@ pub async fn run(context: Context<'_>, request: &JoinRequest) -> Result<JoinRepo
     if whole {
         run.note_before(&[Path::new(&config.ca_cert_path).parent().unwrap_or(Path::new("/"))])?;
         run.begin(loaded.intent.recorded())?;
+        // No control plane of an earlier cluster may start again at the next boot.
         former_control_plane::forget(context)?;
     }
     let api = ApiAccess::new(ADMIN_KUBECONFIG.into(), None, config.timeouts.kubernetes_api_call);
@@ -169,83 +177,143 @@ struct Join<'a> {
     directories: &'a Directories,
 }
 
-impl Join<'_> {
-    /// Checks the host, finds the cluster, learns from it what the plan needs, and makes the plan.
+/// The cluster that discovery has found, and this node's identity in it.
+struct Discovered<'a> {
+    /// The context of the run, acting as the kubeadm release of the cluster unless the user chose another one.
+    context: Context<'a>,
+    bootstrap: Kubeconfig,
+    cluster: InitConfiguration,
+    host_name: String,
+    node_name: String,
+}
+
+impl<'a> Join<'a> {
+    /// Checks the host, discovers the cluster, and plans the join.
     async fn prepare(&self, position: &Position) -> Result<Prepared, JoinError> {
-        let Join { context, config, selection, phase, directories, .. } = *self;
+        let Join { context, config, selection, .. } = *self;
         if selection.includes("preflight") {
             run_checks::join(context, config, position.exempt()).await?;
         }
+        let discovered = self.discover().await?;
+        // A resumed run may have registered the Node already, but only if the kubelet has its kubeconfig.
+        if *position == Position::Fresh || !context.host.exists(Path::new(KUBELET_KUBECONFIG)) {
+            self.check_new_node(&discovered).await?;
+        }
+        let is_control_plane = config.control_plane.is_some();
+        let hardening = self.hardened.then(|| hardened::plan(context.host, is_control_plane)).transpose()?;
+        match &config.control_plane {
+            Some(node) => {
+                if selection.includes("preflight") {
+                    self.check_control_plane(node, &discovered.cluster, position).await?;
+                }
+                self.prepare_control_plane(node, &discovered, hardening.as_ref())
+            }
+            None => self.prepare_worker(&discovered, hardening.as_ref()),
+        }
+    }
+
+    /// Finds the cluster, and fetches its configuration.
+    async fn discover(&self) -> Result<Discovered<'a>, JoinError> {
+        let Join { context, config, phase, .. } = *self;
         let bootstrap = discovery::discover(context, config)
             .await
             .map_err(|source| JoinError::Discovery { phase, source })?;
         let mut cluster = cluster_state::fetch(context, &bootstrap, config)
             .await
             .map_err(|source| JoinError::ClusterState { phase, source })?;
-        // From here on it is the kubeadm of the cluster, unless somebody has chosen another.
-        let context = Context { release: cluster.cluster.release, ..context };
         let host_name = context.host.facts()?.host_name;
-        let name = administrator_flags::node_name(context.host, &config.node_registration, &host_name)?;
+        let node_name = administrator_flags::node_name(context.host, &config.node_registration, &host_name)?;
         if config.control_plane.is_some() {
-            // It is marked, and its member of etcd is called, as it registers.
-            cluster.node_registration.name.clone_from(&name);
+            // The Node that gets the control-plane label, and the etcd member, have the name that the kubelet registers.
+            cluster.node_registration.name.clone_from(&node_name);
         }
-        // A run that goes on may have brought the node up already, but not without an identity.
-        let is_new = *position == Position::Fresh || !context.host.exists(Path::new(KUBELET_KUBECONFIG));
-        if selection.includes("kubelet-start") && is_new {
-            if config.dry_run {
-                rehearsal::found_no_node(&name, context.release)
-                    .into_iter()
-                    .for_each(|notice| context.tell(notice.into()));
+        let release = cluster.cluster.release;
+        Ok(Discovered { context: Context { release, ..context }, bootstrap, cluster, host_name, node_name })
+    }
+
+    /// Checks that the node's name is free, and compares the machine with the other nodes.
+    async fn check_new_node(&self, discovered: &Discovered<'_>) -> Result<(), JoinError> {
+        let Discovered { context, bootstrap, node_name, .. } = discovered;
+        if self.selection.includes("kubelet-start") {
+            if self.config.dry_run {
+                for notice in rehearsal::found_no_node(node_name, context.release) {
+                    context.tell(notice.into());
+                }
             }
-            cluster_state::check_name(&bootstrap, &name)
+            cluster_state::check_name(bootstrap, node_name)
                 .await
                 .map_err(|source| JoinError::ClusterState { phase: "kubelet-start", source })?;
         }
-        if is_new && selection.includes("preflight") && context.does(Difference::ComparesWithOtherNodes) {
-            let ignored = &config.node_registration.ignore_preflight_errors;
-            joining_machine::warn(context, &bootstrap, &name, ignored).await?;
+        if self.selection.includes("preflight") && context.does(Difference::ComparesWithOtherNodes) {
+            let ignored = &self.config.node_registration.ignore_preflight_errors;
+            joining_machine::warn(*context, bootstrap, node_name, ignored).await?;
         }
-        let hardened = self.hardened.then(|| hardened::plan(context.host, config.control_plane.is_some()));
-        let hardened = hardened.transpose()?;
-        let inputs = |kubelet, write_ca| JoinInputs {
-            cluster: &cluster.cluster,
-            bootstrap: &bootstrap,
-            kubelet,
-            node: &name,
-            write_ca,
-            directories,
-            selection,
-            hardened: hardened.as_ref(),
-        };
-        if let Some(node) = &config.control_plane {
-            if selection.includes("preflight") {
-                self.check_control_plane(node, &cluster, position).await?;
-            }
-            let etcd_user = self.hardened.then(|| artifacts::plan_etcd_user(context)).transpose()?;
-            let control_plane =
-                ControlPlane::render(context, config, node, &cluster, directories, selection, etcd_user)?;
-            let inputs = inputs(&control_plane.artifacts().kubelet, false);
-            let plan = plan_control_plane(config, &control_plane, &inputs);
-            let changes = plan.steps.iter().flat_map(|step| &step.changes);
-            let keys = forge_for(context.host, cluster.cluster.key_algorithm(), changes);
-            let stacked_etcd = matches!(cluster.cluster.etcd, Etcd::Local(_));
-            let report = JoinReport::ControlPlaneJoined { stacked_etcd };
-            let timers = || certificate_timers::plan("join", &cluster.cluster.certificates_dir);
-            return Ok(Prepared { plan, keys, report, timers: self.certificate_timers.then(timers) });
-        }
+        Ok(())
+    }
+
+    fn prepare_worker(
+        &self,
+        discovered: &Discovered<'_>,
+        hardening: Option<&Step<Change>>,
+    ) -> Result<Prepared, JoinError> {
+        let Discovered { context, bootstrap, cluster, host_name, .. } = discovered;
         let keys = KeyForge::on_demand(KeyAlgorithm::EcdsaP256);
-        if phase == "preflight" && !selection.is_whole() {
+        if self.phase == "preflight" && !self.selection.is_whole() {
             let plan = Plan { operation: "join", steps: Vec::new() };
             return Ok(Prepared { plan, keys, report: JoinReport::Phase, timers: None });
         }
-        let (patches, told) = artifacts::load_patches(context, config.patches_directory.as_deref())?;
+        let (patches, told) = artifacts::load_patches(*context, self.config.patches_directory.as_deref())?;
         let mut kubelet =
-            artifacts::kubelet_artifacts(context, &cluster, &host_name, TaintedBy::Kubelet, &patches)?;
+            artifacts::kubelet_artifacts(*context, cluster, host_name, TaintedBy::Kubelet, &patches)?;
         kubelet.told.splice(..0, told);
-        let write_ca = authority_is_missing(context, &directories.authority, &bootstrap)?;
-        let plan = plan_worker(config, &inputs(&kubelet, write_ca));
-        Ok(Prepared { plan, keys, report: JoinReport::Joined, timers: None })
+        let write_ca = authority_is_missing(*context, &self.directories.authority, bootstrap)?;
+        let inputs = JoinInputs { write_ca, ..self.inputs(discovered, &kubelet, hardening) };
+        Ok(Prepared {
+            plan: plan_worker(self.config, &inputs),
+            keys,
+            report: JoinReport::Joined,
+            timers: None,
+        })
+    }
+
+    fn prepare_control_plane(
+        &self,
+        node: &JoinControlPlane,
+        discovered: &Discovered<'_>,
+        hardening: Option<&Step<Change>>,
+    ) -> Result<Prepared, JoinError> {
+        let Join { config, selection, directories, .. } = *self;
+        let (context, cluster) = (discovered.context, &discovered.cluster);
+        let etcd_user = self.hardened.then(|| artifacts::plan_etcd_user(context)).transpose()?;
+        let control_plane =
+            ControlPlane::render(context, config, node, cluster, directories, selection, etcd_user)?;
+        let inputs = self.inputs(discovered, &control_plane.artifacts().kubelet, hardening);
+        let plan = plan_control_plane(config, &control_plane, &inputs);
+        let changes = plan.steps.iter().flat_map(|step| &step.changes);
+        let keys = forge_for(context.host, cluster.cluster.key_algorithm(), changes);
+        let stacked_etcd = matches!(cluster.cluster.etcd, Etcd::Local(_));
+        let report = JoinReport::ControlPlaneJoined { stacked_etcd };
+        let timers = || certificate_timers::plan("join", &cluster.cluster.certificates_dir);
+        Ok(Prepared { plan, keys, report, timers: self.certificate_timers.then(timers) })
+    }
+
+    /// The inputs that the plans of both kinds of node share.
+    fn inputs<'b>(
+        &'b self,
+        discovered: &'b Discovered<'_>,
+        kubelet: &'b KubeletArtifacts,
+        hardening: Option<&'b Step<Change>>,
+    ) -> JoinInputs<'b> {
+        JoinInputs {
+            cluster: &discovered.cluster.cluster,
+            bootstrap: &discovered.bootstrap,
+            kubelet,
+            node: &discovered.node_name,
+            write_ca: false,
+            directories: self.directories,
+            selection: self.selection,
+            hardened: hardening,
+        }
     }
 
     /// Checks what only a control-plane node needs.
