@@ -180,20 +180,17 @@ async fn restart(
     let mut waiting = Vec::new();
     for stale in here {
         let component = stale.component;
-        let turn = match component {
-            Component::Etcd => match turn_to_pause(context, config).await? {
-                Ok(turn) => turn,
-                Err(source) => {
-                    let why = Diagnostic::of(&source).one_line();
-                    leave(
-                        context,
-                        stale,
-                        &format!("the cluster needs it, and it reads new certificates by itself ({why})"),
-                    );
-                    continue;
-                }
-            },
-            _ => None,
+        let pause =
+            if component == Component::Etcd { pause_etcd(context, config).await? } else { Pause::Free };
+        let lock = match pause {
+            Pause::Free => None,
+            Pause::Locked(lock) => Some(lock),
+            Pause::Refused(source) => {
+                let why = Diagnostic::of(&source).one_line();
+                let reason = format!("the cluster needs it, and it reads new certificates by itself ({why})");
+                leave(context, stale, &reason);
+                continue;
+            }
         };
         let certificates = stale.certificates.clone();
         context.tell(Notice::RestartingComponent { name: component.name(), certificates }.into());
@@ -209,35 +206,39 @@ async fn restart(
         // Where the certificates of all members have expired, they find each other when most of them have new ones. Whoever was given a
         // turn had a majority until then: its member has a fault of its own.
         let may_lack_others =
-            component == Component::Etcd && turn.is_none() && has_other_members(context.host)?;
+            component == Component::Etcd && lock.is_none() && has_other_members(context.host)?;
         let limit = config.timeouts.control_plane_component_health_check;
         let limit = if may_lack_others { limit.min(ELECTION) } else { limit };
         match wait_until_healthy(context, config, component, limit).await {
             Err(_) if may_lack_others => waiting.push(component.name()),
             healthy => healthy?,
         }
-        if let Some(turn) = turn {
-            turn.resume().await;
+        if let Some(lock) = lock {
+            lock.resume().await;
         }
     }
     if waiting.is_empty() { Ok(Vec::new()) } else { Err(CertsError::NoQuorum { waiting }) }
 }
 
-/// Lets this node's etcd member pause, with its turn where somebody could give one. The inner error is why it may not: others are down, or
-/// nobody can connect to them any more because their certificates have expired, and what is left of the majority needs it. It reads new
-/// certificates for each new connection, so that nothing is lost if it goes on.
-async fn turn_to_pause(
-    context: Context<'_>,
-    config: &InitConfiguration,
-) -> Result<Result<Option<MembershipLock>, GateError>, CertsError> {
-    let Some(turn) = take_turn(context, &mut api(context, config)).await? else {
-        return Ok(Ok(None));
-    };
+/// Whether a component may stop for a restart.
+enum Pause {
+    /// The component may stop without a lock: it is not etcd, or no API server can grant the lock.
+    Free,
+    /// The etcd member may stop while this lock keeps the other members from stopping.
+    Locked(Box<MembershipLock>),
+    /// The quorum needs this etcd member: others are down, or accept no new connections because their certificates have expired.
+    /// Nothing is lost if the member keeps running, because etcd reads its certificates for each new connection.
+    Refused(GateError),
+}
+
+/// Takes the membership lock, and checks that etcd keeps its quorum without this node's member.
+async fn pause_etcd(context: Context<'_>, config: &InitConfiguration) -> Result<Pause, CertsError> {
+    let Some(lock) = take_turn(context, &mut api(context, config)).await? else { return Ok(Pause::Free) };
     match require_spare(context).await {
-        Ok(()) => Ok(Ok(Some(turn))),
+        Ok(()) => Ok(Pause::Locked(Box::new(lock))),
         Err(source) => {
-            turn.resume().await;
-            Ok(Err(source))
+            lock.resume().await;
+            Ok(Pause::Refused(source))
         }
     }
 }
