@@ -1,11 +1,12 @@
 //! Makes the changes of a reset.
 
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use cri::Limits;
 use host::os_text::os_text;
 use host::service::ServiceAction;
-use host::{Diagnostic, FileKind, Host, HostError, KeepTop};
+use host::{Diagnostic, FileKind, Host, HostError, KeepTop, UnmountFlags};
 
 use super::change::{ResetChange, ResetError, show};
 use super::cluster_state::ClusterState;
@@ -76,86 +77,44 @@ impl Interpreter for Cleaner<'_> {
             ResetChange::Tell(event) => self.context.tell(event.clone()),
             ResetChange::Say(notice) => self.context.tell(notice.clone().into()),
             ResetChange::RemoveEtcdMember { data } => self.remove_etcd_member(data).await?,
-            ResetChange::EmptyEtcd { directory } => {
-                self.leave_unaided(directory).await?;
-                // The reference says that it empties a directory even where there is none.
-                if !host.list(directory).is_ok_and(|names| names.is_some_and(|names| names.is_empty())) {
-                    self.empty_etcd(directory, "removeetcdmember.go:85");
-                }
-            }
+            ResetChange::EmptyEtcd { directory } => self.remove_etcd_data(directory).await?,
             ResetChange::StopKubelet => self.stop_kubelet(host),
-            ResetChange::UnmountBelow { directory, flags } => {
-                let context = self.context;
-                let warn = |message| context.tell(warning("unmount_linux.go:75", message).into());
-                match unmount::everything_below(host, directory, *flags, self.before.as_ref(), warn) {
-                    // DIFFERS: as `kubewright` the rest goes nevertheless, since nothing is removed through a mount.
-                    Err(e) if context.does(Difference::ContinuesAfterMounts) => self.mounted = Some(e),
-                    unmounted => unmounted?,
-                }
-            }
+            ResetChange::UnmountBelow { directory, flags } => self.unmount_below(directory, *flags)?,
             ResetChange::RemovePods { cri_socket } => {
-                if let Err(e) = sandboxes::remove_all(cri_socket, Limits::default(), Needed::End).await {
-                    self.warn("cleanupnode.go:105", format!("Failed to remove containers: {e}"));
-                }
+                let failure = sandboxes::remove_all(cri_socket, Limits::default(), Needed::End).await.err();
+                self.warn_of("cleanupnode.go:105", "Failed to remove containers", failure);
             }
             ResetChange::Empty { directory, only } => {
-                if let Err(reason) = self.empty(directory, *only) {
-                    let message = format!("Failed to delete contents of {directory:?} directory: {reason}");
-                    self.warn("cleanupnode.go:157", message);
-                }
+                let failure = self.empty(directory, *only).err();
+                let what = format!("Failed to delete contents of {directory:?} directory");
+                self.warn_of("cleanupnode.go:157", &what, failure);
             }
             ResetChange::Remove(path) => {
-                if let Err(e) = host.remove_file(path) {
-                    let cause = reason(self.context.called_as, &e);
-                    let message = format!("Failed to remove file: {path:?} [{cause}]");
-                    self.warn("cleanupnode.go:177", message);
-                }
+                let failure = host.remove_file(path).err();
+                let cause = failure.map(|e| format!("{path:?} [{}]", reason(self.context.called_as, &e)));
+                self.warn_of("cleanupnode.go:177", "Failed to remove file", cause);
             }
             ResetChange::Sweep(directory) => {
-                if let Err(e) = restore::sweep(host, directory) {
-                    let reason = Diagnostic::of(&e).one_line();
-                    self.warn(OWN, format!("Failed to remove incomplete files from {directory:?}: {reason}"));
-                }
+                let failure = restore::sweep(host, directory).err().map(|e| Diagnostic::of(&e).one_line());
+                self.warn_of(OWN, &format!("Failed to remove incomplete files from {directory:?}"), failure);
             }
             ResetChange::RemoveUsers => {
-                if let Err(e) = system_users::remove(host) {
-                    let message = format!("Failed to remove users and groups: {e}");
-                    self.warn("cleanupnode.go:127", message);
-                }
+                let failure = system_users::remove(host).err();
+                self.warn_of("cleanupnode.go:127", "Failed to remove users and groups", failure);
             }
             ResetChange::RemoveRules => {
-                for reason in rules::remove(host) {
-                    self.warn(OWN, format!("Failed to remove firewall rules: {reason}"));
-                }
-                for left in ipvs::remove(host) {
-                    self.warn(OWN, format!("kube-proxy in IPVS mode left these behind: {left}"));
-                }
+                self.warn_of(OWN, "Failed to remove firewall rules", rules::remove(host));
+                self.warn_of(OWN, "kube-proxy in IPVS mode left these behind", ipvs::remove(host));
             }
             ResetChange::RemoveCgroups => {
-                for reason in cgroups::remove(host) {
-                    self.warn(OWN, format!("Failed to remove cgroups of Pods: {reason}"));
-                }
+                self.warn_of(OWN, "Failed to remove cgroups of Pods", cgroups::remove(host));
             }
             ResetChange::RemoveAdditions => {
                 let restored = host.remove_file(Path::new(restored::CONFIGURATION)).map(drop);
-                if let Err(e) = hardened::remove(host).and(restored.map_err(Into::into)) {
-                    self.warn(OWN, format!("Failed to remove something that Kubewright added: {e}"));
-                }
+                let failure = hardened::remove(host).and(restored.map_err(Into::into)).err();
+                self.warn_of(OWN, "Failed to remove something that Kubewright added", failure);
             }
-            ResetChange::BringBack => {
-                let Some(before) = &self.before else { return Ok(()) };
-                let (kept, failures) = restore::bring_back(host, before);
-                if !kept.is_empty() {
-                    self.context.tell(Notice::Kept(kept.into_iter().collect()).into());
-                }
-                for e in failures {
-                    let reason = Diagnostic::of(&e).one_line();
-                    self.warn(
-                        OWN,
-                        format!("Failed to restore the host's earlier state completely: {reason}"),
-                    );
-                }
-            }
+            ResetChange::BringBack => self.restore_host(),
         }
         Ok(())
     }
@@ -177,6 +136,44 @@ impl Cleaner<'_> {
         let warning = warning(source, message);
         self.left.push(warning.reference_text());
         self.context.tell(warning.into());
+    }
+
+    /// Warns once for each cause, as `{what}: {cause}`. Without a cause, the change has succeeded.
+    fn warn_of(&mut self, source: &'static str, what: &str, causes: impl IntoIterator<Item: Display>) {
+        for cause in causes {
+            self.warn(source, format!("{what}: {cause}"));
+        }
+    }
+
+    fn unmount_below(&mut self, directory: &Path, flags: UnmountFlags) -> Result<(), UnmountError> {
+        let context = self.context;
+        let warn = |message| context.tell(warning("unmount_linux.go:75", message).into());
+        match unmount::everything_below(context.host, directory, flags, self.before.as_ref(), warn) {
+            // DIFFERS: `kubewright` continues with the rest, because it never removes anything through a mount.
+            Err(e) if context.does(Difference::ContinuesAfterMounts) => self.mounted = Some(e),
+            unmounted => unmounted?,
+        }
+        Ok(())
+    }
+
+    /// Restores the state that the record of `init` or `join` describes, if there is a record.
+    fn restore_host(&mut self) {
+        let Some(before) = &self.before else { return };
+        let (kept, failures) = restore::bring_back(self.context.host, before);
+        if !kept.is_empty() {
+            self.context.tell(Notice::Kept(kept.into_iter().collect()).into());
+        }
+        let causes = failures.iter().map(|e| Diagnostic::of(e).one_line());
+        self.warn_of(OWN, "Failed to restore the host's earlier state completely", causes);
+    }
+
+    async fn remove_etcd_data(&mut self, directory: &Path) -> Result<(), ResetError> {
+        self.leave_unaided(directory).await?;
+        // kubeadm reports that it empties the directory even if the directory does not exist.
+        if !self.context.host.list(directory).is_ok_and(|names| names.is_some_and(|names| names.is_empty())) {
+            self.empty_etcd(directory, "removeetcdmember.go:85");
+        }
+        Ok(())
     }
 
     async fn remove_etcd_member(&mut self, data: &Path) -> Result<(), ResetError> {

@@ -124,6 +124,7 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
     }
     // As long as something is left, the command can be given again.
     if selection.is_whole() && !(cleaner.incomplete && context.does(Difference::FailsIfIncomplete)) {
+        // No control plane of this cluster may start again at the next boot.
         former_control_plane::forget(context)?;
         settled_notes::forget(context)?;
         // What the records tell about is gone.
