@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath, PathError};
 use jiff::Timestamp;
+use kubeadm::Context;
 use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
@@ -32,11 +33,11 @@ pub struct Claim {
 impl Claim {
     /// Takes it. What an earlier run has left is removed first, and returned.
     pub async fn take(
+        context: Context<'_>,
         client: &Client,
         holder: &str,
-        tell: &mut dyn FnMut(&str),
     ) -> Result<(Self, Vec<String>), ConformanceError> {
-        let removed = clean_up(client, tell).await?;
+        let removed = clean_up(context, client).await?;
         let nodes = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from)?;
         let before = Before::of(&client.list(&nodes, None).await?);
         let lease = json!({
@@ -59,8 +60,8 @@ impl Claim {
     }
 
     /// Removes what the tests have left, and gives the cluster free.
-    pub async fn release(self, tell: &mut dyn FnMut(&str)) -> Result<Vec<String>, ApiError> {
-        let removed = remove(&self.client, (self.begun, None), &self.before, tell).await?;
+    pub async fn release(self, context: Context<'_>) -> Result<Vec<String>, ApiError> {
+        let removed = remove(context, &self.client, (self.begun, None), &self.before).await?;
         self.renewal.abort();
         self.client.delete(&path()?).await?;
         Ok(removed)
@@ -74,11 +75,11 @@ impl Drop for Claim {
 }
 
 /// Removes what a killed run has left, and returns what it was. One that goes on is an error.
-pub async fn clean_up(client: &Client, tell: &mut dyn FnMut(&str)) -> Result<Vec<String>, ConformanceError> {
+pub async fn clean_up(context: Context<'_>, client: &Client) -> Result<Vec<String>, ConformanceError> {
     let path = path().map_err(ApiError::from)?;
     let Some(lease) = client.find(&path).await? else { return Ok(Vec::new()) };
     let holder = lease.pointer("/spec/holderIdentity").and_then(Value::as_str).unwrap_or_default();
-    tell(&format!("{holder} has tested this cluster; finding out whether that goes on"));
+    context.say(format!("{holder} has tested this cluster; finding out whether that goes on"));
     let begin = Instant::now();
     while begin.elapsed() < DURATION {
         sleep(RENEWAL).await;
@@ -90,22 +91,22 @@ pub async fn clean_up(client: &Client, tell: &mut dyn FnMut(&str)) -> Result<Vec
             Some(_) => {}
         }
     }
-    tell("removing what that run has left");
+    context.say("removing what that run has left");
     let before = lease.pointer("/metadata/annotations").and_then(|annotations| annotations[NODES].as_str());
     let before = Before::from_annotation(before.unwrap_or_default());
     let begun = created(&lease);
     let renewed = lease.pointer("/spec/renewTime").and_then(Value::as_str);
     let ended = renewed.and_then(|time| time.parse().ok()).unwrap_or(begun);
-    let removed = remove(client, (begun, Some(ended)), &before, tell).await?;
+    let removed = remove(context, client, (begun, Some(ended)), &before).await?;
     client.delete(&path).await?;
     Ok(removed)
 }
 
 async fn remove(
+    context: Context<'_>,
     client: &Client,
     (begun, ended): (Timestamp, Option<Timestamp>),
     before: &Before,
-    tell: &mut dyn FnMut(&str),
 ) -> Result<Vec<String>, ApiError> {
     let mut removed = nodes::restore(client, before).await?;
     // That of this program itself, in which it tries nodes.
@@ -113,7 +114,7 @@ async fn remove(
     if client.delete(&own).await? {
         removed.push(own.display());
     }
-    removed.extend(leftovers::remove(client, begun, ended, tell).await?);
+    removed.extend(leftovers::remove(context, client, begun, ended).await?);
     Ok(removed)
 }
 

@@ -12,7 +12,7 @@ use kubeadm::actions::bundled::Pin;
 use serde_json::Value;
 
 use crate::claim::{Claim, clean_up};
-use crate::follow::{Told, follow};
+use crate::follow::follow;
 use crate::ginkgo::{Ending, Suite};
 use crate::outcome::{Outcome, Skipped};
 use crate::programs::{E2E, Programs, conformance_tests};
@@ -65,24 +65,16 @@ async fn client(context: Context<'_>, kubeconfig: &Path) -> Result<Client, Confo
 }
 
 /// Removes what a killed run has left in a cluster, and returns what it was.
-pub async fn clean(
-    context: Context<'_>,
-    kubeconfig: &Path,
-    told: &mut dyn FnMut(&str),
-) -> Result<Vec<String>, ConformanceError> {
-    clean_up(&client(context, kubeconfig).await?, told).await
+pub async fn clean(context: Context<'_>, kubeconfig: &Path) -> Result<Vec<String>, ConformanceError> {
+    clean_up(context, &client(context, kubeconfig).await?).await
 }
 
 /// Tests a cluster. Whoever interrupts this program ends the tests, and what they have made is removed all the same.
-pub async fn test(
-    context: Context<'_>,
-    request: &ClusterRequest,
-    told: &mut dyn FnMut(Told<'_>),
-) -> Result<ClusterReport, ConformanceError> {
+pub async fn test(context: Context<'_>, request: &ClusterRequest) -> Result<ClusterReport, ConformanceError> {
     let client = client(context, &request.kubeconfig).await?;
     let version = client.get_raw("/version").await?;
     let cluster_version = version["gitVersion"].as_str().unwrap_or_default().to_owned();
-    told(Told::Step("reading the bundle"));
+    context.say("reading the bundle");
     let bundle = (request.bundle.as_path(), &request.pin);
     let programs = Programs::open(context, bundle, &cluster_version, &request.cache)?;
     let program = programs.test_program(context, E2E)?;
@@ -98,14 +90,13 @@ pub async fn test(
 
     let begun = context.clock.now();
     let begin = Instant::now();
-    let mut tell = |step: &str| told(Told::Step(step));
-    let (claim, mut removed) = Claim::take(&client, &holder(context)?, &mut tell).await?;
-    told(Told::Step("checking nodes, images and DNS"));
+    let (claim, mut removed) = Claim::take(context, &client, &holder(context)?).await?;
+    context.say("checking nodes, images and DNS");
     let ready = readiness::check(&client, &images, request.downloads).await;
     let nodes = match ready {
         Ok(nodes) => nodes,
         Err(e) => {
-            claim.release(&mut |step| told(Told::Step(step))).await?;
+            claim.release(context).await?;
             return Err(e);
         }
     };
@@ -120,10 +111,10 @@ pub async fn test(
         log: &log,
         processes: request.processes,
     };
-    told(Told::Step(&format!("running {} tests", selected.len())));
-    let followed = follow(&suite, &request.results, selected.len(), told).await;
-    told(Told::Step("removing what the tests have left"));
-    removed.extend(claim.release(&mut |step| told(Told::Step(step))).await?);
+    context.say(format!("running {} tests", selected.len()));
+    let followed = follow(context, &suite, &request.results, selected.len()).await;
+    context.say("removing what the tests have left");
+    removed.extend(claim.release(context).await?);
     context.host.remove_tree(&scratch, KeepTop::Remove)?;
     let (mut outcome, ending) = followed?;
     if outcome.is_empty() && ending != Ending::Stopped {

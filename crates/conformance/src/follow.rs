@@ -3,26 +3,25 @@
 use std::path::Path;
 
 use host::HostError;
+use kubeadm::Context;
+use kubeadm::context::event::Item;
 
-use crate::ConformanceError;
 use crate::course::Course;
 use crate::ginkgo::{Ending, News, Suite, run};
 use crate::outcome::{Log, Outcome};
+use crate::{ConformanceError, NAME};
 
-/// What whoever waits is told.
-pub enum Told<'a> {
-    /// Something begins.
-    Step(&'a str),
-    /// Tests are running.
-    Course(&'a Course),
+/// Reports the progress of the suite, as an [`Item`]. Each such item supersedes the previous one.
+pub(crate) fn report_progress(context: Context<'_>, line: String) {
+    context.tell(Item::new("suite", NAME, "running", line).into());
 }
 
-/// Runs a suite until it ends or somebody interrupts this program, and notes what becomes of each test.
+/// Runs a suite until it ends or the user presses Ctrl-C, and records the result of each test.
 pub async fn follow(
+    context: Context<'_>,
     suite: &Suite<'_>,
     results: &Path,
     total: usize,
-    told: &mut dyn FnMut(Told<'_>),
 ) -> Result<(Outcome, Ending), ConformanceError> {
     let path = results.join("e2e.log");
     let failed = |source| HostError::file("write", &path, source);
@@ -38,7 +37,7 @@ pub async fn follow(
             }
         }
         if course.take(&news) {
-            told(Told::Course(&course));
+            report_progress(context, course.to_string());
         }
     };
     let interrupted = async {

@@ -10,6 +10,7 @@ use std::time::Duration;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll, ServedKind};
 use jiff::Timestamp;
+use kubeadm::Context;
 use serde_json::Value;
 
 use crate::managed::{is_marked, is_of_others, is_of_tests};
@@ -66,12 +67,12 @@ fn is_since(object: &Value, begun: Timestamp) -> bool {
 }
 
 /// Removes what tests have made since they began, waits until it is gone, and returns what it was. `ended` says when, unless that was just now.
-/// `tell` hears of what stays.
+/// Objects that stay are reported.
 pub async fn remove(
+    context: Context<'_>,
     client: &Client,
     begun: Timestamp,
     ended: Option<Timestamp>,
-    tell: &mut dyn FnMut(&str),
 ) -> Result<Vec<String>, ApiError> {
     let in_use = match ended {
         Some(ended) => in_use(client, begun, ended).await?,
@@ -79,7 +80,7 @@ pub async fn remove(
     };
     for (namespace, objects) in &in_use {
         let objects = objects.join(", ");
-        tell(&format!(
+        context.say(format!(
             "{namespace} is of tests, but others have put something into it; delete it yourself if nobody needs {objects}"
         ));
     }
@@ -99,7 +100,7 @@ pub async fn remove(
         if found.own.is_empty() || !poll.pause(deadline).await {
             if !found.shared.is_empty() {
                 let shared = found.shared.join(", ");
-                tell(&format!(
+                context.say(format!(
                     "tests and others have changed these; delete them yourself if nobody needs them: {shared}"
                 ));
             }
@@ -190,14 +191,29 @@ fn rank(kind: &str) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Mutex;
+
     use cluster::kube::Connection;
+    use kubeadm::context::event::Notice;
     use kubeadm::testbed::Testbed;
     use kubeadm::testbed::api::Api;
     use kubeadm::testbed::fake_host::FakeHost;
+    use kubeadm::{Event, Reporter};
     use serde_json::json;
 
     use super::*;
     use crate::NAME;
+
+    #[derive(Default)]
+    struct Lines(Mutex<Vec<String>>);
+
+    impl Reporter for Lines {
+        fn event(&self, event: &Event) {
+            if let Event::Notice(Notice::Line(line)) = event {
+                self.0.lock().unwrap().push(line.clone());
+            }
+        }
+    }
 
     #[test]
     fn only_what_tests_have_made_is_theirs() {
@@ -250,13 +266,14 @@ mod tests {
             };
             (200, json!({ "items": items }))
         });
-        let mut told = Vec::new();
-        let (removed, _) = Testbed::new(FakeHost::ready()).run(async |_| {
+        let lines = Lines::default();
+        let (removed, _) = Testbed::new(FakeHost::ready()).run(async |context| {
             let client = Client::from_kubeconfig(&api.kubeconfig(""), &Connection::default()).await.unwrap();
             let [begun, ended]: [Timestamp; 2] = [BEGUN, ENDED].map(|time| time.parse().unwrap());
-            remove(&client, begun, Some(ended), &mut |line| told.push(line.to_owned())).await.unwrap()
+            remove(Context { reporter: &lines, ..context }, &client, begun, Some(ended)).await.unwrap()
         });
         assert_eq!(removed, ["Namespace e2e-left"]);
+        let told = lines.0.into_inner().unwrap();
         assert!(told.len() == 1 && told[0].starts_with("Namespace e2e-used"), "{told:?}");
         assert!(told[0].ends_with("ConfigMap e2e-used/notes"), "{told:?}");
     }

@@ -2,29 +2,48 @@
 
 use std::path::Path;
 
-use kubeadm::Context;
+use kubeadm::context::event::Notice;
+use kubeadm::{Context, Event, Reporter};
 use serde_json::json;
 
 use super::{Line, Order};
 use crate::ConformanceError;
-use crate::follow::{Told, follow};
+use crate::follow::follow;
 use crate::ginkgo::{Ending, Suite};
 use crate::selection::expression;
 
 const SOCKET: &str = "unix:///run/containerd/containerd.sock";
 
-/// Runs the tests that a directory asks for, and tells what happens, a line of JSON each.
-pub async fn run_inside(context: Context<'_>, directory: &Path, mut tell: impl FnMut(&str)) {
-    let mut say = |line: &Line| tell(&format!("{}\n", json!(line)));
-    let ended = run(context, directory, &mut say).await;
-    say(&ended.unwrap_or_else(|e| Line::Failed(host::Diagnostic::of(&e).one_line())));
+/// Sends events to the process outside the namespaces, as one line of JSON each.
+struct Relay {
+    print: fn(&str),
 }
 
-async fn run(
-    context: Context<'_>,
-    directory: &Path,
-    say: &mut dyn FnMut(&Line),
-) -> Result<Line, ConformanceError> {
+impl Relay {
+    fn send(&self, line: &Line) {
+        (self.print)(&format!("{}\n", json!(line)));
+    }
+}
+
+impl Reporter for Relay {
+    fn event(&self, event: &Event) {
+        match event {
+            Event::Notice(Notice::Line(step)) => self.send(&Line::Step(step.clone())),
+            Event::Item(progress) => self.send(&Line::Course(progress.message.clone())),
+            // Running a suite reports nothing else.
+            _ => {}
+        }
+    }
+}
+
+/// Runs the tests that `order.json` in the directory lists. `print` writes to standard output, which the outer process reads.
+pub async fn run_inside(context: Context<'_>, directory: &Path, print: fn(&str)) {
+    let relay = Relay { print };
+    let ended = run(Context { reporter: &relay, ..context }, directory).await;
+    relay.send(&ended.unwrap_or_else(|e| Line::Failed(host::Diagnostic::of(&e).one_line())));
+}
+
+async fn run(context: Context<'_>, directory: &Path) -> Result<Line, ConformanceError> {
     let path = directory.join("order.json");
     let order = context.host.read(&path)?.unwrap_or_default();
     let order: Order = serde_json::from_slice(&order)
@@ -52,12 +71,8 @@ async fn run(
         // Some of them change the kubelet.
         processes: 1,
     };
-    say(&Line::Step(format!("running {} tests", order.selected.len())));
-    let mut told = |told: Told<'_>| match told {
-        Told::Step(step) => say(&Line::Step(step.to_owned())),
-        Told::Course(course) => say(&Line::Course(course.to_string())),
-    };
-    let (mut outcome, ending) = follow(&suite, &order.results, order.selected.len(), &mut told).await?;
+    context.say(format!("running {} tests", order.selected.len()));
+    let (mut outcome, ending) = follow(context, &suite, &order.results, order.selected.len()).await?;
     if outcome.is_empty() && ending != Ending::Stopped {
         return Err(ConformanceError::NotBegun { log });
     }

@@ -20,6 +20,7 @@ use kubeadm::actions::node::containerd;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::follow::report_progress;
 use crate::outcome::{Outcome, Skipped};
 use crate::programs::{E2E, E2E_NODE, Programs, conformance_tests};
 use crate::selection::Wanted;
@@ -105,13 +106,12 @@ pub fn test(
     context: Context<'_>,
     request: &NodeRequest,
     words: &[&str],
-    told: &mut dyn FnMut(&str, bool),
 ) -> Result<NodeReport, ConformanceError> {
     let host = context.host;
     if host.info(Path::new(containerd::CONFIG))?.is_none() {
         return Err(ConformanceError::Runtime { reason: format!("{} does not exist", containerd::CONFIG) });
     }
-    told("reading the bundle", false);
+    context.say("reading the bundle");
     let bundle = (request.bundle.as_path(), &request.pin);
     let programs = Programs::open_own(context, bundle, &request.cache)?;
     let tests = conformance_tests(&programs.test_program(context, E2E)?)?;
@@ -126,10 +126,10 @@ pub fn test(
     write(context, &scratch.join("order.json"), order.to_string().as_bytes())?;
 
     let (begun, begin) = (context.clock.now(), Instant::now());
-    told("starting a kubelet and a container runtime for the tests", false);
+    context.say("starting a kubelet and a container runtime for the tests");
     let new: Vec<&Path> =
         PLACES.iter().chain([&STAGE]).map(Path::new).filter(|place| !host.exists(place)).collect();
-    let ended = isolate(&scratch, words, told);
+    let ended = isolate(context, &scratch, words);
     collect(context, &scratch, &request.results)?;
     // Mounts and processes are gone with their namespaces.
     host.remove_tree(&scratch, KeepTop::Remove)?;
@@ -225,9 +225,9 @@ fn lay_out(
 
 /// Runs the tests in their namespaces, and returns what has come of them and whether they were interrupted.
 fn isolate(
+    context: Context<'_>,
     scratch: &Path,
     words: &[&str],
-    told: &mut dyn FnMut(&str, bool),
 ) -> Result<(Outcome, bool), ConformanceError> {
     const UNSHARE: [&str; 7] = ["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "sh"];
     let failed = |source| ConformanceError::Program { program: "unshare".into(), source };
@@ -248,8 +248,8 @@ fn isolate(
     let mut settled = None;
     for line in child.stdout.take().into_iter().flat_map(|output| BufReader::new(output).lines()) {
         match serde_json::from_str(&line.map_err(failed)?) {
-            Ok(Line::Step(step)) => told(&step, false),
-            Ok(Line::Course(course)) => told(&course, true),
+            Ok(Line::Step(step)) => context.say(step),
+            Ok(Line::Course(course)) => report_progress(context, course),
             Ok(Line::Ended { outcome, is_interrupted }) => settled = Some(Ok((outcome, is_interrupted))),
             Ok(Line::Failed(reason)) => settled = Some(Err(ConformanceError::Runtime { reason })),
             Err(_) => {}

@@ -1,18 +1,19 @@
 //! `conformance`: what upstream's tests say of a cluster, as text, as JSON, and as files.
 
 mod node;
+mod progress;
 mod report;
 
 use std::path::{Path, PathBuf};
 
 use conformance::ConformanceError;
 use conformance::cluster::{ClusterReport, ClusterRequest, clean, test};
-use conformance::follow::Told;
 use conformance::node::run_inside;
 use conformance::readiness::{Downloads, Node};
 use conformance::selection::{Mode, Wanted, pattern};
 use host::{Code, HostError};
 use kubeadm::token::find_kubeconfig;
+use progress::with_progress;
 use report::{save, seconds, tests, text, verdict};
 
 use super::format::format;
@@ -57,10 +58,9 @@ fn kubeconfig(command: &Command<'_>) -> PathBuf {
 }
 
 fn run_cleanup(command: &Command<'_>) -> Result<(), Failure> {
-    let mut progress = command.progress();
     let kubeconfig = kubeconfig(command);
-    let mut told = |step: &str| progress.announce(step);
-    let removed = wait(clean(command.context, &kubeconfig, &mut told))?.map_err(failed)?;
+    let removed =
+        with_progress(command.context, |context| wait(clean(context, &kubeconfig)))?.map_err(failed)?;
     render::print(&match removed.as_slice() {
         [] => "Nothing is left of earlier runs.\n".to_owned(),
         removed => format!("Removed: {}\n", indent(&removed.join("\n"))),
@@ -71,13 +71,7 @@ fn run_cleanup(command: &Command<'_>) -> Result<(), Failure> {
 fn run_cluster(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let request = request(command)?;
-    let mut progress = command.progress();
-    let report = wait(test(command.context, &request, &mut |told| match told {
-        Told::Step(step) => progress.announce(step),
-        Told::Course(course) => progress.advance(&course.to_string()),
-    }))?;
-    progress.advance("");
-    let report = report.map_err(failed)?;
+    let report = with_progress(command.context, |context| wait(test(context, &request)))?.map_err(failed)?;
     let document = document(&request, &report);
     save(command, &request.results, &document)?;
     let rendered = format.render(&[document]).map_err(|e| Failure::of(&e))?;

@@ -3,7 +3,9 @@
 use std::path::Path;
 
 use conformance::node::{NodeRequest, test as test_node};
+use kubeadm::Context;
 
+use super::progress::with_progress;
 use super::report::{save, seconds, tests, text, verdict};
 use super::{bundle_path, failed, results, wanted};
 use crate::cli::names;
@@ -27,12 +29,8 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         cache: private_cache(command.context)?,
         results: results(command)?,
     };
-    let mut progress = command.progress();
-    let mut told =
-        |text: &str, goes_on: bool| if goes_on { progress.advance(text) } else { progress.announce(text) };
-    let report = test_node(command.context, &request, &["conformance", "inside"], &mut told);
-    progress.advance("");
-    let report = report.map_err(failed)?;
+    let test = |context: Context<'_>| test_node(context, &request, &["conformance", "inside"]);
+    let report = with_progress(command.context, test).map_err(failed)?;
     let outcome = &report.outcome;
     let [failures, skipped, passed] = tests(outcome);
     let document = Document::own_kind(
