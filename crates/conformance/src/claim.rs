@@ -1,7 +1,7 @@
-//! One run at a time tests a cluster, and a killed one is cleaned up after.
+//! Lets only one run at a time test a cluster, and cleans up after a killed run.
 //!
-//! A Lease says that tests run, since when, and what nodes were like before. Whoever holds it renews it. Others watch whether it
-//! changes, by their own clocks.
+//! A Lease records that tests are running, since when, and the earlier state of the nodes. The holder renews the Lease.
+//! Other runs watch whether it changes, and measure the time with their own clocks.
 
 use std::time::{Duration, Instant};
 
@@ -18,9 +18,9 @@ use crate::{ConformanceError, NAME, leftovers};
 
 const API_VERSION: &str = "coordination.k8s.io/v1";
 const NODES: &str = "kubewright.dev/nodes";
-const RENEWAL: Duration = Duration::from_secs(5);
-/// Who has not said anything for so long is gone.
-const DURATION: Duration = Duration::from_secs(20);
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(5);
+/// A holder that has not renewed the Lease for this long counts as dead.
+const LEASE_DURATION: Duration = Duration::from_secs(20);
 
 /// The right to test a cluster.
 pub struct Claim {
@@ -31,7 +31,7 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// Takes it. What an earlier run has left is removed first, and returned.
+    /// Takes the Lease. First removes what an earlier run has left, and returns the names of those objects.
     pub async fn take(
         context: Context<'_>,
         client: &Client,
@@ -50,7 +50,7 @@ impl Claim {
             },
             "spec": {
                 "holderIdentity": holder,
-                "leaseDurationSeconds": DURATION.as_secs(),
+                "leaseDurationSeconds": LEASE_DURATION.as_secs(),
                 "renewTime": now(),
             },
         });
@@ -59,7 +59,7 @@ impl Claim {
         Ok((Self { client: client.clone(), begun: created(&lease), before, renewal }, removed))
     }
 
-    /// Removes what the tests have left, and gives the cluster free.
+    /// Removes what the tests have left, and deletes the Lease.
     pub async fn release(self, context: Context<'_>) -> Result<Vec<String>, ApiError> {
         let removed = remove(context, &self.client, (self.begun, None), &self.before).await?;
         self.renewal.abort();
@@ -74,15 +74,15 @@ impl Drop for Claim {
     }
 }
 
-/// Removes what a killed run has left, and returns what it was. One that goes on is an error.
+/// Removes what a killed run has left, and returns the names of those objects. Fails if that run is still active.
 pub async fn clean_up(context: Context<'_>, client: &Client) -> Result<Vec<String>, ConformanceError> {
     let path = path().map_err(ApiError::from)?;
     let Some(lease) = client.find(&path).await? else { return Ok(Vec::new()) };
     let holder = lease.pointer("/spec/holderIdentity").and_then(Value::as_str).unwrap_or_default();
     context.say(format!("{holder} has tested this cluster; finding out whether that goes on"));
     let begin = Instant::now();
-    while begin.elapsed() < DURATION {
-        sleep(RENEWAL).await;
+    while begin.elapsed() < LEASE_DURATION {
+        sleep(RENEWAL_INTERVAL).await;
         match client.find(&path).await? {
             None => return Ok(Vec::new()),
             Some(seen) if seen["spec"] != lease["spec"] => {
@@ -109,7 +109,7 @@ async fn remove(
     before: &Before,
 ) -> Result<Vec<String>, ApiError> {
     let mut removed = nodes::restore(client, before).await?;
-    // That of this program itself, in which it tries nodes.
+    // This is the namespace of Kubewright's own readiness Pods.
     let own = ObjectPath::collection("v1", "Namespace", "")?.named(NAME);
     if client.delete(&own).await? {
         removed.push(own.display());
@@ -121,8 +121,8 @@ async fn remove(
 async fn renew(client: Client) {
     let Ok(path) = path() else { return };
     loop {
-        sleep(RENEWAL).await;
-        // Whoever watches bears a failure now and then.
+        sleep(RENEWAL_INTERVAL).await;
+        // Other runs tolerate an occasional missed renewal.
         let _ = client.patch_strategic(&path, &json!({ "spec": { "renewTime": now() } })).await;
     }
 }
@@ -131,14 +131,14 @@ fn path() -> Result<ObjectPath, PathError> {
     Ok(ObjectPath::collection(API_VERSION, "Lease", KUBE_SYSTEM)?.named(NAME))
 }
 
-/// When the server has stored an object, by its own clock.
+/// The creation time of an object, by the API server's clock.
 fn created(object: &Value) -> Timestamp {
     let created = object.pointer("/metadata/creationTimestamp").and_then(Value::as_str);
-    // Without it nothing counts as made by tests.
+    // Without a creation time, no object counts as created by the tests.
     created.and_then(|created| created.parse().ok()).unwrap_or(Timestamp::MAX)
 }
 
-/// As the API server wants it, with exactly six digits behind the point.
+/// The current time as a Kubernetes `MicroTime`, which requires exactly six decimal places.
 fn now() -> String {
     Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S.%6fZ").to_string()
 }

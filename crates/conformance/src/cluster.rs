@@ -17,33 +17,31 @@ use crate::ginkgo::{Ending, Suite};
 use crate::outcome::{Outcome, Skipped};
 use crate::programs::{E2E, Programs, conformance_tests};
 use crate::readiness::{self, Downloads, Node};
-use crate::selection::{Wanted, expression};
+use crate::selection::{TestFilter, expression};
 use crate::{ConformanceError, NAME, scratch};
 
 const KUBECTL: &str = "usr/bin/kubectl";
 const USUAL_DOMAIN: &str = "cluster.local";
 
-/// How a cluster is to be tested.
+/// The options of `conformance cluster`.
 #[derive(Clone, Debug)]
 pub struct ClusterRequest {
     pub kubeconfig: PathBuf,
     /// The bundle that has the tests.
     pub bundle: PathBuf,
     pub pin: Pin,
-    pub wanted: Wanted,
+    pub filter: TestFilter,
     /// How many tests run at the same time.
     pub processes: usize,
     pub downloads: Downloads,
-    /// Where programs of the tests are kept.
+    /// The directory that caches the test programs.
     pub cache: PathBuf,
-    /// Where results go.
     pub results: PathBuf,
 }
 
-/// What has come of it.
+/// The result of testing a cluster.
 #[derive(Clone, Debug)]
 pub struct ClusterReport {
-    /// The version of the cluster, and that of the tests.
     pub cluster_version: String,
     pub tests_version: String,
     /// The digest of the bundle.
@@ -52,9 +50,9 @@ pub struct ClusterReport {
     pub begun: Timestamp,
     pub took: Duration,
     pub outcome: Outcome,
-    /// What the tests had left in the cluster, and is gone.
+    /// The objects that the tests left behind and that were removed.
     pub removed: Vec<String>,
-    /// Somebody has ended the run before its time.
+    /// The user interrupted the run.
     pub is_interrupted: bool,
 }
 
@@ -64,12 +62,12 @@ async fn client(context: Context<'_>, kubeconfig: &Path) -> Result<Client, Confo
     Ok(Client::from_kubeconfig(&String::from_utf8_lossy(&text), &Connection::default()).await?)
 }
 
-/// Removes what a killed run has left in a cluster, and returns what it was.
+/// Removes what a killed run has left in a cluster, and returns the names of those objects.
 pub async fn clean(context: Context<'_>, kubeconfig: &Path) -> Result<Vec<String>, ConformanceError> {
     clean_up(context, &client(context, kubeconfig).await?).await
 }
 
-/// Tests a cluster. Whoever interrupts this program ends the tests, and what they have made is removed all the same.
+/// Tests a cluster. Ctrl-C stops the tests; the objects that they created are still removed.
 pub async fn test(context: Context<'_>, request: &ClusterRequest) -> Result<ClusterReport, ConformanceError> {
     let client = client(context, &request.kubeconfig).await?;
     let version = client.get_raw("/version").await?;
@@ -80,7 +78,7 @@ pub async fn test(context: Context<'_>, request: &ClusterRequest) -> Result<Clus
     let program = programs.test_program(context, E2E)?;
     let kubectl = programs.node_program(context, KUBECTL)?;
     let images = programs.images(context)?;
-    let (selected, left_out) = request.wanted.select(&conformance_tests(&program)?);
+    let (selected, left_out) = request.filter.select(&conformance_tests(&program)?);
     if selected.is_empty() {
         return Err(ConformanceError::NothingSelected);
     }
@@ -155,13 +153,13 @@ async fn dns_domain(client: &Client) -> Result<String, ConformanceError> {
     let path = ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM).map_err(ApiError::from)?;
     let config = client.find(&path.named("kubeadm-config")).await?.unwrap_or_default();
     let text = config.pointer("/data/ClusterConfiguration").and_then(Value::as_str).unwrap_or_default();
-    // Clusters that others have made usually have the usual one.
+    // A cluster that kubeadm did not create has no such ConfigMap, and usually has the default domain.
     let config = yaml::parse(text).map(|document| document.root.to_json()).unwrap_or_default();
     let domain = config.pointer("/networking/dnsDomain").and_then(Value::as_str);
     Ok(domain.filter(|domain| !domain.is_empty()).unwrap_or(USUAL_DOMAIN).to_owned())
 }
 
-/// Who tests, for others who want to.
+/// The identity of this run in the Lease, which a competing run shows to its user.
 fn holder(context: Context<'_>) -> Result<String, ConformanceError> {
     Ok(format!("{}, pid {}", context.host.facts()?.host_name, std::process::id()))
 }

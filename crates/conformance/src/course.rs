@@ -1,4 +1,4 @@
-//! How far a run is.
+//! The progress of a test run.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
@@ -6,19 +6,18 @@ use std::time::{Duration, Instant};
 
 use crate::ginkgo::News;
 
-/// So many tests have to be done before they say how long the rest takes.
-const ENOUGH: usize = 3;
+/// The remaining time is estimated only after this many tests have finished.
+const TESTS_FOR_ESTIMATE: usize = 3;
 
-/// How far a run is.
+/// Counts of finished and failed tests, and the tests that are running.
 #[derive(Clone, Debug)]
 pub struct Course {
-    /// How many tests there are.
     pub total: usize,
-    /// How many have ended.
+    /// The number of finished tests.
     pub done: usize,
-    /// How many of these have not passed.
+    /// The number of finished tests that did not pass.
     pub failed: usize,
-    /// What each process does, if that takes long.
+    /// The current test of each process. Only slow tests appear here.
     pub running: BTreeMap<usize, String>,
     begun: Instant,
 }
@@ -28,16 +27,16 @@ impl Course {
         Self { total, done: 0, failed: 0, running: BTreeMap::new(), begun: Instant::now() }
     }
 
-    /// Takes what a process tells, and reports whether it says anything new.
+    /// Applies a report of a test process. Returns whether the progress has changed.
     pub fn take(&mut self, news: &News) -> bool {
         match news {
-            // Somebody who selects by marks learns only here how many there are.
+            // If tests are selected by tags, their number is known only now.
             News::Selected(total) => std::mem::replace(&mut self.total, *total) != *total,
             News::Running(progress) => {
                 self.running.insert(progress.parallel_process, progress.name());
                 true
             }
-            // Tests that nobody has selected are reported, too.
+            // Ginkgo also reports the tests that were not selected.
             News::Ended(spec) if !spec.is_test() || spec.is_unselected() => false,
             News::Ended(spec) => {
                 self.running.remove(&spec.parallel_process);
@@ -48,14 +47,14 @@ impl Course {
         }
     }
 
-    /// The time that the rest takes, if it takes as long as what is done.
+    /// The estimated remaining time, from the average duration of the finished tests.
     pub fn left(&self) -> Option<Duration> {
         self.left_after(self.begun.elapsed())
     }
 
     fn left_after(&self, elapsed: Duration) -> Option<Duration> {
         let left = self.total.saturating_sub(self.done);
-        (self.done >= ENOUGH).then(|| elapsed.mul_f64(left as f64 / self.done as f64))
+        (self.done >= TESTS_FOR_ESTIMATE).then(|| elapsed.mul_f64(left as f64 / self.done as f64))
     }
 }
 
@@ -75,7 +74,7 @@ impl Display for Course {
     }
 }
 
-/// A time as people say it.
+/// Formats a duration in rounded seconds, minutes or hours.
 pub fn in_words(time: Duration) -> String {
     match (time.as_secs(), (time.as_secs() + 30) / 60) {
         (seconds @ 0..90, _) => format!("{seconds} s"),

@@ -20,36 +20,35 @@ pub enum ConformanceError {
     Connect(#[from] ConnectError),
     #[error(transparent)]
     Api(#[from] ApiError),
-    /// There is no kubeconfig.
     #[error("there is no kubeconfig {path}")]
     NoKubeconfig { path: PathBuf },
-    /// It was made without them.
+    /// The bundle was created without the tests.
     #[error("{path} contains no conformance tests")]
     NoTests { path: PathBuf },
     #[error("--{flag} {text:?} is not a regular expression: {reason}")]
     Pattern { flag: &'static str, text: String, reason: String },
-    /// What was given leaves nothing over.
+    /// The mode, `--focus` and `--skip` leave no test to run.
     #[error("no conformance test matches")]
     NothingSelected,
-    /// A program of the tests cannot be run.
+    /// A test program cannot be started.
     #[error("cannot run {program}")]
     Program { program: PathBuf, source: io::Error },
-    /// There is no second kubelet and runtime for the tests.
+    /// The separate kubelet and container runtime for node tests are not available.
     #[error("this machine cannot run Pods for the tests: {reason}")]
     Runtime { reason: String },
-    /// It does not say what it should.
+    /// The output of a test program, or an input file, cannot be understood.
     #[error("{program} cannot be used: {reason}")]
     Answer { program: PathBuf, reason: String },
-    /// Somebody tests the cluster already.
+    /// Another run is testing the cluster.
     #[error("{holder} is testing this cluster")]
     Busy { holder: String },
-    /// Tests would fail, or wait for ever.
+    /// The cluster is in a state in which tests would fail or hang.
     #[error("this cluster is not ready for tests")]
     Unready { faults: Vec<Fault> },
-    /// No test was begun.
+    /// The suite ended before any test started.
     #[error("the tests did not begin")]
     NotBegun {
-        /// What their processes have printed.
+        /// The file with the output of the test processes.
         log: PathBuf,
     },
 }

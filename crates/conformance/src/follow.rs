@@ -1,4 +1,4 @@
-//! Running a suite while somebody waits: noting what becomes of each test, and telling how far all of them are.
+//! Runs a suite, records the result of each test, and reports the progress.
 
 use std::path::Path;
 
@@ -41,7 +41,7 @@ pub async fn follow(
         }
     };
     let interrupted = async {
-        // Where no signal can be heard, none ends the tests.
+        // If the signal handler cannot be installed, the tests run to their end.
         if tokio::signal::ctrl_c().await.is_err() {
             std::future::pending::<()>().await;
         }

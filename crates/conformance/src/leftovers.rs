@@ -1,8 +1,8 @@
-//! What tests have left in a cluster: finding it, and removing it.
+//! Finds and removes the objects that tests have left in a cluster.
 //!
-//! The API server notes for every object which program has set its fields. Tests run under a name of their own, so whatever has come
-//! since they began, and has this name and no other in it, is theirs. What others have changed since is named, and stays. So does a
-//! namespace into which they have put something.
+//! The API server records the manager of each field in `managedFields`, and the tests run under a manager name of their
+//! own. An object belongs to the tests if it was created after they began and has no other manager. An object that others
+//! have changed since is reported and kept, as is a test namespace in which others have created objects.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,12 +15,12 @@ use serde_json::Value;
 
 use crate::managed::{is_marked, is_of_others, is_of_tests};
 
-/// Namespaces that were there before all tests. Others go with all that is in them.
+/// The namespaces that predate the tests and are searched object by object. Test namespaces are deleted whole.
 const LASTING: [&str; 2] = [KUBE_SYSTEM, "default"];
 const NAMESPACE: &str = "Namespace";
-/// Nodes are there before any test. Events go by themselves.
+/// Kinds that need no cleanup: Nodes predate the tests, and Events expire.
 const IGNORED: [&str; 2] = ["Node", "Event"];
-/// As long as these are there, they may keep others from going.
+/// Kinds that are deleted first, because they can block the deletion of other objects.
 const FIRST: [&str; 5] = [
     "ValidatingWebhookConfiguration",
     "MutatingWebhookConfiguration",
@@ -28,29 +28,29 @@ const FIRST: [&str; 5] = [
     "MutatingAdmissionPolicyBinding",
     "APIService",
 ];
-/// What is in a namespace may need a while to end.
-const PATIENCE: Duration = Duration::from_secs(180);
+/// How long to wait until deleted objects are gone. A namespace may take a while to terminate.
+const DELETION_TIMEOUT: Duration = Duration::from_secs(180);
 
-/// What there is of tests.
+/// The objects that carry the tests' field manager.
 #[derive(Default)]
-struct Found {
-    /// What they have made, in the order in which it can go.
+struct Leftovers {
+    /// The objects that only tests have touched, each with its rank in the order of deletion.
     own: Vec<(usize, ObjectPath)>,
-    /// What others have changed as well.
+    /// The objects that others have changed too.
     shared: Vec<String>,
 }
 
-/// Whose an object is.
+/// Who an object belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Owner {
     Tests,
-    /// Tests have changed it, or others have changed what tests have made.
+    /// Both the tests and somebody else have set fields.
     Several,
     Others,
 }
 
 impl Owner {
-    /// Of tests that began then.
+    /// Finds the owner of an object, for tests that began at `begun`.
     fn of(object: &Value, begun: Timestamp) -> Self {
         match is_marked(object) && is_since(object, begun) {
             true if is_of_tests(object) => Self::Tests,
@@ -60,14 +60,16 @@ impl Owner {
     }
 }
 
-/// Whether an object has come since then.
+/// Whether an object was created at or after `begun`.
 fn is_since(object: &Value, begun: Timestamp) -> bool {
     let created = object.pointer("/metadata/creationTimestamp").and_then(Value::as_str);
     created.and_then(|created| created.parse::<Timestamp>().ok()).is_some_and(|created| created >= begun)
 }
 
-/// Removes what tests have made since they began, waits until it is gone, and returns what it was. `ended` says when, unless that was just now.
-/// Objects that stay are reported.
+/// Deletes the objects that tests have created since `begun`, waits until they are gone, and returns their names. Objects
+/// that are kept are reported.
+///
+/// `ended` is the end of a killed run, or `None` if the tests have just finished.
 pub async fn remove(
     context: Context<'_>,
     client: &Client,
@@ -84,7 +86,7 @@ pub async fn remove(
             "{namespace} is of tests, but others have put something into it; delete it yourself if nobody needs {objects}"
         ));
     }
-    let deadline = Deadline::after(PATIENCE);
+    let deadline = Deadline::after(DELETION_TIMEOUT);
     let mut poll = Poll::patient();
     let mut removed: Vec<String> = Vec::new();
     loop {
@@ -109,15 +111,15 @@ pub async fn remove(
     }
 }
 
-async fn find(client: &Client, begun: Timestamp) -> Result<Found, ApiError> {
-    let mut found = Found::default();
+async fn find(client: &Client, begun: Timestamp) -> Result<Leftovers, ApiError> {
+    let mut found = Leftovers::default();
     let [system, usual] = LASTING;
     look(client, &["", system, usual], |object, kind| found.add(object, kind, begun)).await?;
     found.own.sort_by_key(|(rank, _)| *rank);
     Ok(found)
 }
 
-/// The namespaces of tests into which others have put something since the tests ended, and what that is.
+/// The test namespaces in which others have created objects since the tests ended, with the names of those objects.
 async fn in_use(
     client: &Client,
     begun: Timestamp,
@@ -139,21 +141,21 @@ async fn in_use(
     Ok(in_use)
 }
 
-/// Whether others have made an object in a namespace of tests that had ended by then. Before, it may be of a test that has run `kubectl`. What
-/// belongs to another object goes with it.
+/// Whether somebody else created an object in a test namespace after the tests ended. An earlier object may come from a
+/// test that ran `kubectl`. An object with an owner reference shares the fate of its owner.
 fn is_guest(object: &Value, ended: Timestamp) -> bool {
     let is_owned = object.pointer("/metadata/ownerReferences").is_some();
     is_since(object, ended) && !is_owned && is_of_others(object)
 }
 
-/// Looks at all objects in some namespaces; the empty one has those that are in none.
+/// Calls `see` for every object in the namespaces. The empty name stands for cluster-scoped objects.
 async fn look(
     client: &Client,
     namespaces: &[&str],
     mut see: impl FnMut(&Value, &ServedKind),
 ) -> Result<(), ApiError> {
     for version in client.served_versions().await? {
-        // A group of a test's own server may have gone meanwhile.
+        // The API group of a test's aggregated server may have disappeared in the meantime.
         let kinds = match client.served_kinds(&version).await {
             Err(e) if !e.is_forbidden() && matches!(e, ApiError::Status { .. }) => continue,
             kinds => kinds?,
@@ -171,7 +173,7 @@ async fn look(
     Ok(())
 }
 
-impl Found {
+impl Leftovers {
     fn add(&mut self, object: &Value, kind: &ServedKind, begun: Timestamp) {
         let Ok(path) = ObjectPath::served(object, kind) else { return };
         match Owner::of(object, begun) {
@@ -226,7 +228,7 @@ mod tests {
         check(&["kubelet", NAME], "2026-12-21T04:00:00Z", Owner::Tests);
         check(&[NAME], "2026-12-21T03:59:59Z", Owner::Others);
         check(&["kubectl"], "2026-12-21T04:00:01Z", Owner::Others);
-        // Somebody has made it, or uses it.
+        // Somebody else created or uses the object.
         check(&["kubectl-create", NAME], "2026-12-21T04:00:01Z", Owner::Several);
     }
 

@@ -1,6 +1,6 @@
-//! Proving a cluster or a node by upstream's own tests, which come from a bundle.
+//! Tests a cluster or a node with upstream's conformance tests, which come from a bundle.
 //!
-//! Tests are selected, run and followed here. What they have found out becomes a value, and files in a directory of results.
+//! This crate selects and runs the tests. It returns their results as a value, and writes them to a results directory.
 #![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
 
 pub mod claim;
@@ -21,6 +21,6 @@ pub mod selection;
 
 pub use error::ConformanceError;
 
-/// The name under which tests run. The API server notes it with everything that they create or change, which is how that is found
-/// again.
+/// The name under which tests run. The API server records it as the field manager of everything that they create or change,
+/// which is how cleanup finds those objects.
 pub const NAME: &str = "kubewright-conformance";

@@ -1,4 +1,4 @@
-//! Who has set which fields of an object, as the API server notes it.
+//! Reads from `managedFields` who has set which fields of an object.
 
 use std::collections::BTreeSet;
 
@@ -6,11 +6,12 @@ use serde_json::Value;
 
 use crate::NAME;
 
-/// Programs of Kubernetes that complete whatever others make.
+/// The Kubernetes components that add fields to any object.
 const COMPONENTS: [&str; 4] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet"];
-/// A label by which tests know their namespaces. Policies and meshes put labels of their own on every namespace.
+/// The label that marks test namespaces. Policy engines and service meshes add their own labels to every namespace, so
+/// other managers alone do not protect such a namespace.
 const RUN: &str = "e2e-run";
-/// How programs are called by which people change objects. Whoever has labelled a namespace may need it.
+/// The prefix of field managers that stand for manual changes. A user who has labelled a namespace may still need it.
 const BY_HAND: &str = "kubectl";
 
 fn entries(object: &Value) -> impl Iterator<Item = &Value> {
@@ -22,14 +23,14 @@ pub fn is_marked(object: &Value) -> bool {
     entries(object).any(|entry| entry["manager"] == NAME)
 }
 
-/// Whether tests have made an object, and nobody else has had a hand in it.
+/// Whether tests created an object and nobody else has changed it.
 pub fn is_of_tests(object: &Value) -> bool {
     let is_of_run = || set_by_tests(object, "/metadata/labels").contains(RUN);
     let is_changed_by_hand = || managers(object).any(|manager| manager.starts_with(BY_HAND));
     is_marked(object) && (!is_of_others(object) || is_of_run() && !is_changed_by_hand())
 }
 
-/// Whether somebody has set a field of an object who is neither a test nor a part of Kubernetes.
+/// Whether an object has a field manager that is neither the tests nor a Kubernetes component.
 pub fn is_of_others(object: &Value) -> bool {
     managers(object).any(|manager| manager != NAME && !COMPONENTS.contains(&manager))
 }
@@ -38,7 +39,7 @@ fn managers(object: &Value) -> impl Iterator<Item = &str> {
     entries(object).map(|entry| entry["manager"].as_str().unwrap_or_default())
 }
 
-/// The names below a place that tests have set, and nobody else.
+/// The keys below the JSON pointer `place` that only the tests have set.
 pub fn set_by_tests(object: &Value, place: &str) -> BTreeSet<String> {
     let place = place.replace('/', "/f:");
     let names = |is_of_tests: bool| -> BTreeSet<&String> {

@@ -1,7 +1,7 @@
-//! What tests change of nodes: labels, taints, and resources that they make up.
+//! Reverts what tests change on Nodes: labels, taints and fake extended resources.
 //!
-//! A killed test leaves them. What a node was like before stands in the claim of the run. What was not there is taken away if tests have
-//! set it: others may have changed the node since.
+//! A killed test leaves these changes behind. The Lease of the run records the earlier state of each Node. A new entry is
+//! removed only if tests have set it, because others may have changed the Node since.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,16 +11,17 @@ use serde_json::Value;
 
 use crate::managed::{is_marked, set_by_tests};
 
-/// An annotation has no room for more.
+/// The size limit for the recorded state, which has to fit into an annotation.
 const LARGEST: usize = 200 << 10;
 
 const LABELS: &str = "/metadata/labels";
 const TAINTS: &str = "/spec/taints";
 const RESOURCES: [&str; 2] = ["/status/capacity", "/status/allocatable"];
-/// How the keys of tests' taints begin. All taints of a node are one field, so nobody notes who has set which.
+/// The key prefixes of the tests' taints. All taints of a Node are one field, so `managedFields` does not show who set
+/// which.
 const TAINT_KEYS: [&str; 2] = ["kubernetes.io/e2e-", "foo-"];
 
-/// The names of what nodes have, by their own names.
+/// The keys of each Node's labels, taints and resources, by node name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Before(BTreeMap<String, Had>);
 
@@ -32,7 +33,7 @@ struct Had {
 }
 
 impl Before {
-    /// What these nodes have.
+    /// Records the current state of the Nodes.
     pub fn of(nodes: &[Value]) -> Self {
         let had = |node: &Value| {
             let name = node.pointer("/metadata/name")?.as_str()?.to_owned();
@@ -43,7 +44,7 @@ impl Before {
         Self(nodes.iter().filter_map(had).collect())
     }
 
-    /// As a text for an annotation; of very many nodes nothing is kept.
+    /// Serializes the state for an annotation. The text is empty if the cluster has too many nodes.
     pub fn to_annotation(&self) -> String {
         let text = serde_json::to_string(self).unwrap_or_default();
         if text.len() <= LARGEST { text } else { String::new() }
@@ -54,7 +55,7 @@ impl Before {
     }
 }
 
-/// Makes nodes what they were, and tells which ones were not.
+/// Reverts the tests' changes on all Nodes, and returns a line for each Node that had any.
 pub async fn restore(client: &Client, before: &Before) -> Result<Vec<String>, ApiError> {
     let mut restored = Vec::new();
     for mut node in client.list(&ObjectPath::collection("v1", "Node", "")?, None).await? {
@@ -77,7 +78,7 @@ pub async fn restore(client: &Client, before: &Before) -> Result<Vec<String>, Ap
     Ok(restored)
 }
 
-/// Takes away what tests have given a node. Reports whether the object itself, and its status, are others now.
+/// Removes what tests have added to a Node. Returns whether the object changed, and whether its status changed.
 fn take_away(node: &mut Value, had: &Had) -> (bool, bool) {
     let has_lost_labels = drop_keys(node, LABELS, &had.labels);
     let has_lost_taints = match node.pointer_mut(TAINTS).and_then(Value::as_array_mut) {
@@ -108,7 +109,7 @@ fn keys(node: &Value, place: &str) -> BTreeSet<String> {
     node.pointer(place).and_then(Value::as_object).into_iter().flatten().map(|(key, _)| key.clone()).collect()
 }
 
-/// Two taints with the same key may differ in their effects.
+/// The identity of a taint. Two taints with the same key may differ in their effects.
 fn taint(taint: &Value) -> String {
     let text = |field: &str| taint.get(field).and_then(Value::as_str).unwrap_or_default();
     format!("{}:{}", text("key"), text("effect"))

@@ -1,4 +1,4 @@
-//! What tests have found out.
+//! The results of a test run.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::ginkgo::{Ending, Spec, State};
 
-/// So much of a failure tells what it is about.
+/// How many lines of a failure message the summary shows.
 const LINES: usize = 3;
-/// No line is longer.
+/// The summary cuts lines to this many characters.
 const WIDTH: usize = 240;
 
-/// What has come of the tests that were selected.
+/// The results of the selected tests.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Outcome {
     pub passed: Vec<Passed>,
@@ -32,9 +32,9 @@ pub struct Passed {
 pub struct Failed {
     pub name: String,
     pub took: Duration,
-    /// Why, as the test says.
+    /// The failure message of the test.
     pub message: String,
-    /// The line of upstream's source that has found it.
+    /// The file and line in upstream's source at which the test failed.
     pub place: String,
 }
 
@@ -46,7 +46,7 @@ pub struct Skipped {
 }
 
 impl Outcome {
-    /// Takes a test that has ended.
+    /// Records a finished test.
     pub fn take(&mut self, spec: &Spec) {
         let (name, took) = (spec.name(), spec.took());
         let failure = spec.failure.clone().unwrap_or_default();
@@ -63,12 +63,12 @@ impl Outcome {
         }
     }
 
-    /// Whether no test has said anything.
+    /// Whether no test has reported a result.
     pub fn is_empty(&self) -> bool {
         self.passed.is_empty() && self.failed.is_empty() && self.skipped.is_empty()
     }
 
-    /// Adds the tests of which nothing was heard until all processes had ended. Unless somebody wanted that, they count as failed.
+    /// Adds the selected tests that never reported a result. They count as failed, unless the user interrupted the run.
     pub fn complete(&mut self, selected: &[String], ending: &Ending) {
         let is_known = |name: &String| {
             self.passed.iter().any(|test| test.name == *name)
@@ -91,7 +91,7 @@ impl Outcome {
         self.failed.extend(missing.into_iter().map(failed));
     }
 
-    /// By name, whatever the order in which tests ended.
+    /// Sorts the tests by name, so that the report does not depend on the order in which they finished.
     pub fn sort(&mut self) {
         self.passed.sort_by(|a, b| a.name.cmp(&b.name));
         self.failed.sort_by(|a, b| a.name.cmp(&b.name));
@@ -105,7 +105,7 @@ pub fn beginning(message: &str) -> String {
     lines.map(|line| line.chars().take(WIDTH).collect::<String>()).collect::<Vec<_>>().join("\n")
 }
 
-/// The file with all that tests say.
+/// The log file with the output of all tests.
 pub struct Log(File);
 
 impl Log {
@@ -114,7 +114,7 @@ impl Log {
         OpenOptions::new().create(true).append(true).open(path).map(Self)
     }
 
-    /// Adds a test that has ended.
+    /// Appends a finished test.
     pub fn add(&mut self, spec: &Spec) -> io::Result<()> {
         if spec.is_unselected() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! The programs of the tests, taken out of a bundle.
+//! Extracts the test programs from a bundle.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -11,18 +11,18 @@ use kubeadm::actions::bundled::{Package, Pin, Wanted, read};
 
 use crate::ConformanceError;
 
-/// Names of files in the folder of a bundle that tests have.
+/// The file names in the bundle's conformance directory.
 pub const E2E: &str = "e2e.test";
 pub const E2E_NODE: &str = "e2e_node.test";
 pub const IMAGES: &str = "images.tar";
 pub const IMAGE_LIST: &str = "images.txt";
 
-/// A bundle with tests, and where its programs are put.
+/// A bundle with tests, and the cache for its programs.
 #[derive(Clone, Debug)]
 pub struct Programs {
     path: PathBuf,
     package: Package,
-    /// Where they stay, so that the next run with the same bundle has them.
+    /// The directory of the extracted programs, which the next run with the same bundle reuses.
     directory: PathBuf,
 }
 
@@ -52,7 +52,7 @@ impl Programs {
         Ok(Self { path: path.to_owned(), package, directory: cache.join("conformance").join(digest) })
     }
 
-    /// The archives with the images of tests, and of Pods themselves.
+    /// The image archives for the tests, including the pause image.
     pub fn archives(&self, context: Context<'_>) -> Result<Vec<Vec<u8>>, ConformanceError> {
         let files = &self.package.verified().manifest.files;
         let own = files.iter().map(|entry| entry.path.as_str()).filter(|path| {
@@ -73,12 +73,12 @@ impl Programs {
         &self.package.verified().digest
     }
 
-    /// A program of the tests, ready to be run.
+    /// Extracts a test program, and returns its path.
     pub fn test_program(&self, context: Context<'_>, name: &str) -> Result<PathBuf, ConformanceError> {
         self.take_out(context, &format!("{CONFORMANCE}{name}"))
     }
 
-    /// A program that nodes have as well.
+    /// Extracts a node program, such as the kubelet, and returns its path.
     pub fn node_program(&self, context: Context<'_>, path: &str) -> Result<PathBuf, ConformanceError> {
         self.take_out(context, &format!("{ROOT}{path}"))
     }
@@ -113,7 +113,7 @@ impl Programs {
     }
 }
 
-/// The names of all conformance tests, as the program of the tests lists them.
+/// The names of all conformance tests, as the test program lists them.
 pub fn conformance_tests(program: &Path) -> Result<Vec<String>, ConformanceError> {
     let unusable = |reason: String| ConformanceError::Answer { program: program.to_owned(), reason };
     #[allow(clippy::disallowed_methods, reason = "it is no program of this host")]

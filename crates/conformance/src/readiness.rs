@@ -1,4 +1,4 @@
-//! What would let tests fail, or wait for ever: found before the first one.
+//! Checks, before the first test, for problems that would make tests fail or hang.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,17 +11,17 @@ use serde_json::{Value, json};
 
 use crate::{ConformanceError, NAME};
 
-/// How long containers that do nothing may need to begin and to end.
-const PATIENCE: Duration = Duration::from_secs(90);
-/// How long downloads may take.
-const PATIENCE_FOR_DOWNLOADS: Duration = Duration::from_secs(900);
-/// The container that asks the cluster's DNS.
+/// How long the trial containers may take to start and exit.
+const TRIAL_TIMEOUT: Duration = Duration::from_secs(90);
+/// How long the trial containers may take if nodes have to pull the images.
+const TRIAL_WITH_PULL_TIMEOUT: Duration = Duration::from_secs(900);
+/// The name of the container that queries the cluster DNS.
 const DNS: &str = "dns";
-/// Asks until there is an answer, for a while: a new Pod may be faster than its network.
+/// Queries DNS up to eight times, because a new Pod may start before its network works.
 const ASK_DNS: &str =
     "for i in 1 2 3 4 5 6 7 8; do nslookup kubernetes.default && exit 0; sleep 1; done; exit 1";
 
-/// A node, as reports name it.
+/// A node as it appears in the report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
     pub name: String,
@@ -29,7 +29,7 @@ pub struct Node {
     pub system: String,
     pub kernel: String,
     pub runtime: String,
-    /// Whether tests run Pods there.
+    /// Whether tests schedule Pods on this node.
     pub is_tested: bool,
 }
 
@@ -40,7 +40,7 @@ pub enum Downloads {
     Forbidden,
 }
 
-/// Makes sure that tests can run, with these images on all nodes that they use.
+/// Checks that tests can run, and that every node that they use has the images.
 pub async fn check(
     client: &Client,
     images: &[String],
@@ -100,7 +100,7 @@ fn describe(node: &Value) -> Node {
     }
 }
 
-/// Why upstream's tests would wait for a node instead of beginning.
+/// The reason why upstream's tests would wait for a node instead of starting.
 fn blocked(node: &Value) -> Option<Fault> {
     let name = text(node, "/metadata/name");
     if !has_condition(node, "Ready") {
@@ -109,13 +109,13 @@ fn blocked(node: &Value) -> Option<Fault> {
     if node.pointer("/spec/unschedulable") == Some(&Value::Bool(true)) {
         return Some(fault(format!("node {name} is cordoned; run: kubectl uncordon {name}")));
     }
-    // Upstream's tests use nodes with no taint but this one.
+    // Upstream's tests tolerate only the control-plane taint.
     let other = taints(node).find(|taint| taint["key"] != CONTROL_PLANE_LABEL)?;
     let key = other["key"].as_str().unwrap_or_default();
     Some(fault(format!("node {name} has a taint; run: kubectl taint nodes {name} {key}-")))
 }
 
-/// Why upstream's tests would wait for a Pod of the system.
+/// The reason why upstream's tests would wait for a Pod in `kube-system`.
 fn unready(pod: &Value) -> Option<Fault> {
     let is_done = text(pod, "/status/phase") == "Succeeded";
     let is_going = pod.pointer("/metadata/deletionTimestamp").is_some();
@@ -124,7 +124,7 @@ fn unready(pod: &Value) -> Option<Fault> {
         .then(|| fault(format!("Pod {KUBE_SYSTEM}/{name} is not Ready")))
 }
 
-/// Lets each node begin a container of each image, and ask the cluster's DNS.
+/// Starts a container of each image on each node, and queries the cluster DNS from there.
 async fn try_out(
     client: &Client,
     nodes: &[&str],
@@ -141,8 +141,8 @@ async fn try_out(
         create(client, &trial(node, images, downloads)).await?;
     }
     let deadline = Deadline::after(match downloads {
-        Downloads::Allowed => PATIENCE_FOR_DOWNLOADS,
-        Downloads::Forbidden => PATIENCE,
+        Downloads::Allowed => TRIAL_WITH_PULL_TIMEOUT,
+        Downloads::Forbidden => TRIAL_TIMEOUT,
     });
     let mut poll = Poll::shared();
     let found = loop {
@@ -156,13 +156,14 @@ async fn try_out(
     Ok(explain(&found))
 }
 
-/// A namespace gets the account that Pods need a moment after it was made.
+/// Creates a Pod, and retries while it is forbidden: a new namespace gets its default ServiceAccount only after a moment.
 async fn create(client: &Client, pod: &Value) -> Result<Value, ApiError> {
     let create = async |client: &Client| client.create(pod).await;
-    client.persist(Deadline::after(PATIENCE), Poll::shared(), |e| !e.is_forbidden(), create).await
+    client.persist(Deadline::after(TRIAL_TIMEOUT), Poll::shared(), |e| !e.is_forbidden(), create).await
 }
 
-/// A Pod with a container for each image. None has the program that it is to run, so that each ends at once if its image is there.
+/// A Pod with a container for each image. The command does not exist, so each container exits at once if its image is
+/// present.
 fn trial(node: &str, images: &[String], downloads: Downloads) -> Value {
     let policy = match downloads {
         Downloads::Allowed => "IfNotPresent",
@@ -188,13 +189,13 @@ fn trial(node: &str, images: &[String], downloads: Downloads) -> Value {
     })
 }
 
-/// What has come of a Pod that tries a node.
+/// The result of the trial Pod on one node.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Trial {
     node: String,
     missing: Vec<String>,
     is_over: bool,
-    /// The network of Pods and the cluster's DNS work; `None`: nobody could ask.
+    /// Whether the Pod network and the cluster DNS work; `None` if the query did not run.
     has_dns: Option<bool>,
 }
 

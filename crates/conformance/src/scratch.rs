@@ -1,13 +1,13 @@
-//! Where tests keep what nobody needs afterwards. Directories beside it may be anybody's, and stay.
+//! The temporary directory of the tests. Other entries of the results directory may belong to the user, and are kept.
 
 use std::path::{Path, PathBuf};
 
 use host::{Host, HostError, KeepTop};
 
-/// No directory of somebody else has this name.
+/// A name that no directory of the user is expected to have.
 const NAME: &str = ".kubewright-conformance";
 
-/// Makes an empty directory beside the results. A killed run may have left one.
+/// Creates an empty scratch directory in the results directory, replacing one that a killed run has left.
 pub(crate) fn make(host: &dyn Host, results: &Path) -> Result<PathBuf, HostError> {
     let scratch = results.join(NAME);
     host.remove_tree(&scratch, KeepTop::Remove)?;
@@ -15,7 +15,7 @@ pub(crate) fn make(host: &dyn Host, results: &Path) -> Result<PathBuf, HostError
     Ok(scratch)
 }
 
-/// Removes directories that were made to be hidden, unless somebody uses them by now.
+/// Removes the directories that were created only as mount points, unless they have content by now.
 pub(crate) fn remove_unused(host: &dyn Host, places: &[&Path]) -> Result<(), HostError> {
     for place in places {
         if host.list(place)?.is_some_and(|names| names.is_empty()) {

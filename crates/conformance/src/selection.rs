@@ -15,13 +15,13 @@ pub enum Mode {
     Full,
 }
 
-/// What somebody wants to be tested.
+/// The user's choice of tests.
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct TestFilter {
     pub mode: Mode,
-    /// Only tests whose name matches.
+    /// Run only tests whose name matches.
     pub focus: Option<Regex>,
-    /// No tests whose name matches.
+    /// Skip tests whose name matches.
     pub skip: Option<Regex>,
 }
 
@@ -31,7 +31,7 @@ pub fn pattern(flag: &'static str, text: &str) -> Result<Option<Regex>, Conforma
         "" => Ok(None),
         text => match Regex::new(text) {
             Ok(pattern) => Ok(Some(pattern)),
-            // The first lines repeat the expression, with a mark below it.
+            // Keep only the last line: the others repeat the expression and point at the mistake.
             Err(e) => {
                 let reason = e.to_string();
                 let reason =
@@ -42,8 +42,8 @@ pub fn pattern(flag: &'static str, text: &str) -> Result<Option<Regex>, Conforma
     }
 }
 
-impl Wanted {
-    /// Those of the conformance tests that are wanted, and those that only `skip` leaves out.
+impl TestFilter {
+    /// Returns the tests to run, and the tests that only `skip` excludes.
     pub fn select(&self, tests: &[String]) -> (Vec<String>, Vec<String>) {
         let quick: Vec<&str> = quick().collect();
         let matches =
@@ -60,7 +60,7 @@ fn quick() -> impl Iterator<Item = &'static str> {
     QUICK.lines().filter(|line| line.starts_with('['))
 }
 
-/// A name without words in brackets, but for the area at its beginning.
+/// Removes the bracketed tags from a test name, except for the leading `[sig-...]`.
 fn without_marks(name: &str) -> String {
     let (area, rest) = name.split_once(']').unwrap_or(("", name));
     let mut plain = if area.is_empty() { String::new() } else { format!("{area}]") };
@@ -97,7 +97,7 @@ mod tests {
             "[sig-node] Pods should be submitted and removed [Conformance] [NodeConformance]",
         ]);
         let check = |mode, focus: &str, skip: &str, expected: (&[usize], &[usize])| {
-            let wanted = Wanted {
+            let wanted = TestFilter {
                 mode,
                 focus: pattern("focus", focus).unwrap(),
                 skip: pattern("skip", skip).unwrap(),

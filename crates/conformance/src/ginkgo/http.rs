@@ -1,16 +1,16 @@
-//! As much of HTTP as the processes of a suite speak: requests with a length, one after the other on a connection.
+//! The subset of HTTP that Ginkgo processes use: sequential requests with a `Content-Length`.
 
 use std::io;
 
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 
-/// No process has more to say before a body.
+/// The size limit for the request line and the headers.
 const LONGEST_HEAD: usize = 16 << 10;
 const MOST_HEADERS: usize = 32;
-/// The reports of all tests have some hundred megabytes.
+/// The size limit for a body. The report of a full suite has several hundred megabytes.
 const LONGEST_BODY: u64 = 2 << 30;
 
-/// What a process wants.
+/// A request of a test process.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Request {
     pub is_post: bool,
@@ -18,20 +18,20 @@ pub struct Request {
     pub body: Vec<u8>,
 }
 
-/// How a request went.
+/// The HTTP statuses of Ginkgo's protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
     Done = 200,
-    /// It cannot be read.
+    /// The request body cannot be parsed.
     Unreadable = 400,
     Unknown = 404,
-    /// Nobody will ever say it.
+    /// The requested data will never be available.
     Gone = 410,
-    /// Ask again in a moment.
+    /// The requested data is not available yet; the process retries.
     Early = 425,
 }
 
-/// What a process is answered.
+/// The response to a test process.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Answer {
     pub status: Status,
@@ -45,7 +45,7 @@ impl From<Status> for Answer {
 }
 
 impl Request {
-    /// Reads the next one. `None`: the process is done with this connection.
+    /// Reads the next request. Returns `None` if the process has closed the connection.
     pub async fn read(stream: &mut BufReader<impl AsyncRead + Unpin>) -> io::Result<Option<Self>> {
         let mut head = Vec::new();
         while !head.ends_with(b"\r\n\r\n") {
@@ -68,7 +68,7 @@ impl Request {
         if length > LONGEST_BODY {
             return Err(io::ErrorKind::InvalidData.into());
         }
-        // Memory grows only with what is really there.
+        // The buffer grows with the bytes that arrive, not with the announced length.
         stream.take(length).read_to_end(&mut request.body).await?;
         let is_whole = request.body.len() as u64 == length;
         if is_whole { Ok(Some(request)) } else { Err(io::ErrorKind::UnexpectedEof.into()) }

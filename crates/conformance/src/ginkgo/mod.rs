@@ -1,7 +1,8 @@
-//! Upstream's tests are run by ginkgo, a part of them, which several processes share.
+//! Runs upstream's test programs, which have the Ginkgo framework built in and share the tests among several processes.
 //!
-//! Its command-line tool is a server that the processes ask for the next test, and tell what became of it. This program plays
-//! that server. So it needs no tool of the right version, and knows of each test at once, as data.
+//! Ginkgo's command-line tool is a server from which the processes get the next test, and to which they report results.
+//! Kubewright implements that server. It therefore needs no `ginkgo` of a matching version, and gets each result at once,
+//! as data.
 
 mod http;
 mod peer;

@@ -1,4 +1,4 @@
-//! Who is at the other end of a connection on this machine.
+//! Finds the user at the other end of a loopback connection.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -6,10 +6,11 @@ use std::net::SocketAddr;
 
 use rustix::process::getuid;
 
-/// What the kernel tells of connections over IPv4, a line each.
+/// The kernel's table of IPv4 TCP sockets, one per line.
 const CONNECTIONS: &str = "/proc/net/tcp";
 
-/// Whether a process of this program's user has made a connection. Arguments, which would have to hold a password, are no secret.
+/// Whether a process of the current user opened the connection. A password is no alternative: it would have to be in the
+/// arguments, which every user can read.
 pub(super) fn is_own(peer: SocketAddr) -> bool {
     #[allow(clippy::disallowed_methods, reason = "a table of the kernel, and no file of the host")]
     let table = File::open(CONNECTIONS);
@@ -17,13 +18,13 @@ pub(super) fn is_own(peer: SocketAddr) -> bool {
     lines.filter_map(|line| owner(&line, peer)).any(|user| user == getuid().as_raw())
 }
 
-/// The user of the connection that begins there, if a line is about that one.
+/// The user that owns the socket in a line of the table, if the socket's local address is `begin`.
 fn owner(line: &str, begin: SocketAddr) -> Option<u32> {
     let SocketAddr::V4(begin) = begin else { return None };
     let place = format!("{:08X}:{:04X}", u32::from_ne_bytes(begin.ip().octets()), begin.port());
     let mut fields = line.split_ascii_whitespace();
     let user = (fields.nth(1)? == place).then(|| fields.nth(5)?.parse().ok())?;
-    // A connection that its process has closed is said to be root's.
+    // The kernel lists a closed socket as owned by root, with inode 0.
     user.filter(|_| fields.nth(1).is_some_and(|inode| inode != "0"))
 }
 

@@ -15,13 +15,13 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use super::server::{Meeting, News, Server};
 
-/// How often processes are looked at.
-const PAUSE: Duration = Duration::from_millis(50);
-/// With a single process the suite would not speak to anybody.
+/// How often to check whether a process has exited.
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Ginkgo contacts the server only if it expects at least two processes.
 const FEWEST: usize = 2;
 
-/// Tests may take longer than the hour that is usual. Nothing keeps what is printed, which is of no test. A test that takes longer than
-/// a second is named once.
+/// The flags for every process. The suite may exceed Ginkgo's default timeout of one hour, output outside of tests is not
+/// captured, and a test that takes more than a second is reported once.
 const COMMON: [&str; 4] = [
     "--ginkgo.timeout=24h",
     "--ginkgo.output-interceptor-mode=none",
@@ -29,52 +29,52 @@ const COMMON: [&str; 4] = [
     "--ginkgo.poll-progress-interval=0s",
 ];
 
-/// A suite to be run.
+/// A test program, and how to run it.
 #[derive(Clone, Copy, Debug)]
 pub struct Suite<'a> {
     pub program: &'a Path,
-    /// The name that its processes have, and under which they speak to API servers.
+    /// `argv[0]` of the processes, which the API server records as their field manager.
     pub name: &'a str,
-    /// Where they find other programs; `None`: in the usual places.
+    /// The `PATH` of the processes; `None` for the default.
     pub search: Option<&'a Path>,
-    /// Those that are the same for all processes.
+    /// The arguments that all processes share.
     pub arguments: &'a [String],
-    /// Where processes keep what they need for themselves.
+    /// The working, home and temporary directory of the processes.
     pub scratch: &'a Path,
-    /// Where they write what they print.
+    /// The file for standard output and standard error.
     pub log: &'a Path,
-    /// How many there are.
+    /// The number of parallel processes.
     pub processes: usize,
 }
 
 /// How a suite has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ending {
-    /// By itself. Processes that were killed by somebody, or have crashed, with how they ended.
+    /// All processes have exited. `crashed` has the exit status of each one that crashed or was killed.
     Itself { crashed: Vec<String> },
-    /// Somebody did not want to wait any longer.
+    /// The user interrupted the suite.
     Stopped,
 }
 
-/// Processes that end with this value, and all that they have started.
+/// The running processes. Dropping this value kills them and their children.
 struct Processes(Vec<(usize, Child)>);
 
-/// Runs a suite until it ends, or `stop` does, and tells what happens meanwhile.
+/// Runs a suite until it ends or `stop` completes, and passes each report of a process to `on_news`.
 pub async fn run(
     suite: &Suite<'_>,
-    mut told: impl FnMut(News),
+    mut on_news: impl FnMut(News),
     stop: impl Future<Output = ()>,
 ) -> io::Result<Ending> {
     let (sender, mut news) = unbounded_channel();
     let server = Server::begin(Meeting::new(suite.processes, sender)).await?;
     let mut processes = Processes::start(suite, &format!("http://{}", server.address))?;
     let mut crashed = Vec::new();
-    let mut ticks = interval(PAUSE);
+    let mut ticks = interval(EXIT_POLL_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut stop = std::pin::pin!(stop);
     while !processes.0.is_empty() {
         tokio::select! {
-            Some(news) = news.recv() => told(news),
+            Some(news) = news.recv() => on_news(news),
             () = &mut stop => {
                 server.with(Meeting::abort);
                 return Ok(Ending::Stopped);
@@ -91,7 +91,7 @@ pub async fn run(
         }
     }
     while let Ok(news) = news.try_recv() {
-        told(news);
+        on_news(news);
     }
     Ok(Ending::Itself { crashed })
 }
@@ -99,7 +99,7 @@ pub async fn run(
 impl Processes {
     fn start(suite: &Suite<'_>, server: &str) -> io::Result<Self> {
         let log = open(suite.log)?;
-        // The order of tests follows from it, which has to be the same for all processes.
+        // The seed determines the order of tests, so all processes need the same one.
         let seed = Timestamp::now().as_second();
         let mut processes = Self(Vec::new());
         for process in 1..=suite.processes {
@@ -120,7 +120,8 @@ impl Processes {
                 .stdin(Stdio::null())
                 .stdout(log.try_clone()?)
                 .stderr(log.try_clone()?)
-                // So that it can be ended with all that it has started, and by nobody else who interrupts this program.
+                // In its own process group, the process can be killed with its children, and does not get the terminal's
+                // Ctrl-C.
                 .process_group(0)
                 .spawn()?;
             processes.0.push((process, child));
@@ -128,7 +129,7 @@ impl Processes {
         Ok(processes)
     }
 
-    /// Those that have ended since they were looked at last.
+    /// Returns the processes that have exited since the last call.
     fn ended(&mut self) -> io::Result<Vec<(usize, ExitStatus)>> {
         let mut ended = Vec::new();
         for (process, child) in &mut self.0 {
@@ -144,7 +145,7 @@ impl Processes {
 impl Drop for Processes {
     fn drop(&mut self) {
         for (_, child) in &mut self.0 {
-            // One that has ended meanwhile is what is wanted.
+            // An error means that the process has exited already.
             let _ = kill_process_group(Pid::from_child(child), Signal::KILL);
             let _ = child.wait();
         }
@@ -163,7 +164,7 @@ mod tests {
 
     use super::*;
 
-    /// Runs a script of the shell as a suite.
+    /// Runs a shell script as a suite.
     fn run_script(script: &str, stop_after: Option<Duration>) -> Ending {
         let directory = tempfile::tempdir().unwrap();
         let program = directory.path().join("suite");

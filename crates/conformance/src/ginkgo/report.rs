@@ -1,18 +1,18 @@
-//! What a process tells of tests. Answers to ginkgo's `types.SpecReport` and `types.ProgressReport`.
+//! The reports of a test process. Corresponds to Ginkgo's `types.SpecReport` and `types.ProgressReport`.
 
 use std::time::Duration;
 
 use serde::Deserialize;
 
-/// The kind of a part of a suite that is a test, and no preparation of tests.
+/// The node type of a test, as opposed to setup and teardown.
 const TEST: &str = "It";
 
-/// What became of a test.
+/// The result of a test.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum State {
     Passed,
-    /// It was not selected, or has found out that it cannot run here.
+    /// The test was not selected, or skipped itself because it cannot run here.
     Skipped,
     Pending,
     Failed,
@@ -25,7 +25,7 @@ pub enum State {
     Unknown,
 }
 
-/// A test that has ended, or something that is done for all tests.
+/// A finished test, or a finished setup or teardown step of the suite.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Spec {
@@ -33,10 +33,10 @@ pub struct Spec {
     leaf_node_type: String,
     leaf_node_text: String,
     pub state: State,
-    /// Nanoseconds.
+    /// The duration in nanoseconds.
     run_time: u64,
     pub parallel_process: usize,
-    /// Why it failed, or was skipped.
+    /// Why the test failed or was skipped.
     pub failure: Option<Failure>,
     #[serde(rename = "CapturedGinkgoWriterOutput")]
     pub output: String,
@@ -58,7 +58,7 @@ pub struct Location {
     pub line_number: u64,
 }
 
-/// What a process is doing.
+/// The test that a process is running.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Progress {
@@ -68,24 +68,24 @@ pub struct Progress {
 }
 
 impl State {
-    /// Whether a test with this end has not passed although it ran.
+    /// Whether the test ran and did not pass.
     pub fn is_failure(self) -> bool {
         !matches!(self, Self::Passed | Self::Skipped | Self::Pending)
     }
 }
 
 impl Spec {
-    /// The name by which a test is known.
+    /// The full name of the test.
     pub fn name(&self) -> String {
         name(self.container_hierarchy_texts.as_deref(), &self.leaf_node_text, &self.leaf_node_type)
     }
 
-    /// Whether it is a test, and not something that is done for all of them.
+    /// Whether this is a test rather than setup or teardown.
     pub fn is_test(&self) -> bool {
         self.leaf_node_type == TEST
     }
 
-    /// Whether it is a test that nobody wanted to run. One that has found out that it cannot run here says why.
+    /// Whether the test was not selected. A test that skipped itself gives a reason instead.
     pub fn is_unselected(&self) -> bool {
         self.state == State::Skipped && self.failure.is_none()
     }
@@ -96,7 +96,6 @@ impl Spec {
 }
 
 impl Progress {
-    /// The name of the test that runs.
     pub fn name(&self) -> String {
         name(self.container_hierarchy_texts.as_deref(), &self.leaf_node_text, "")
     }

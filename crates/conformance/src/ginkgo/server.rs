@@ -1,6 +1,6 @@
-//! The server that processes of a suite talk to, over HTTP on this machine alone.
+//! The HTTP server, on loopback only, that coordinates the processes of a suite.
 //!
-//! Answers to ginkgo's `internal/parallel_support`: paths, statuses and JSON are the same in all releases from 2.21 on.
+//! Corresponds to Ginkgo's `internal/parallel_support`. Paths, statuses and JSON are the same in all releases from 2.21 on.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -19,13 +19,13 @@ use super::http::{Answer, Request, Status, write};
 use super::peer::is_own;
 use super::report::{Progress, Spec};
 
-/// The process that does what is done once for all.
+/// The number of the process that runs the suite's setup and teardown.
 const FIRST: usize = 1;
 
-/// What processes tell.
+/// A report of a test process.
 #[derive(Debug)]
 pub enum News {
-    /// So many tests are going to run.
+    /// The number of tests that will run.
     Selected(usize),
     /// A process has been busy with a test for a while.
     Running(Progress),
@@ -33,16 +33,16 @@ pub enum News {
     Ended(Box<Spec>),
 }
 
-/// What the processes know of one another.
+/// The state that the processes of a suite share.
 pub struct Meeting {
-    /// How many processes were started.
+    /// The number of started processes.
     started: usize,
-    /// The number of the test that is given away next.
+    /// The index of the next test to hand out.
     next: usize,
-    /// What the first process has said once it had done what comes before all reports, and before all tests.
+    /// What the first process posted after `ReportBeforeSuite`, and after `BeforeSuite`.
     before_reports: Option<Vec<u8>>,
     before_tests: Option<Vec<u8>>,
-    /// The last word of every process but the first.
+    /// The final reports of all processes but the first.
     last_words: Vec<Vec<u8>>,
     ended: BTreeSet<usize>,
     is_aborted: bool,
@@ -62,7 +62,7 @@ struct Statistics {
     specs_that_will_run: usize,
 }
 
-/// The reports of several processes as one.
+/// The merged report of several processes.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Whole {
@@ -74,7 +74,7 @@ struct Whole {
 }
 
 impl Meeting {
-    /// A meeting of so many processes, of which somebody is told.
+    /// Creates the state for `started` processes. Their reports are sent to `news`.
     pub fn new(started: usize, news: UnboundedSender<News>) -> Self {
         Self {
             started,
@@ -88,12 +88,12 @@ impl Meeting {
         }
     }
 
-    /// A process is gone.
+    /// Records that a process has exited.
     pub fn end(&mut self, process: usize) {
         self.ended.insert(process);
     }
 
-    /// No further test begins.
+    /// Keeps further tests from starting.
     pub fn abort(&mut self) {
         self.is_aborted = true;
     }
@@ -147,7 +147,7 @@ impl Meeting {
     }
 
     fn tell(&self, news: News) -> Answer {
-        // Whoever listens does so until all processes are gone.
+        // The receiver lives until all processes have exited.
         let _ = self.news.send(news);
         Status::Done.into()
     }
@@ -164,13 +164,13 @@ impl Meeting {
         (FIRST + 1..=self.started).all(|process| self.ended.contains(&process))
     }
 
-    /// What all processes but the first have reported. The first makes files of it.
+    /// Merges the reports of all processes but the first, which writes the report files.
     fn whole(&self) -> Answer {
         if !self.are_others_gone() {
             return Status::Early.into();
         }
         let now = Timestamp::now();
-        // A suite of one process has nothing to add to its own report.
+        // With a single process, the merged report stays empty.
         let mut whole = Whole {
             suite_succeeded: true,
             start_time: now,
@@ -201,13 +201,12 @@ impl Meeting {
 /// A server that stops when it is dropped.
 pub struct Server {
     meeting: Arc<Mutex<Meeting>>,
-    /// Where it listens.
     pub address: SocketAddr,
     accepting: JoinHandle<()>,
 }
 
 impl Server {
-    /// Listens on a port of this machine that nobody else has.
+    /// Listens on a free loopback port.
     pub async fn begin(meeting: Meeting) -> io::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let address = listener.local_addr()?;
@@ -216,7 +215,7 @@ impl Server {
         Ok(Self { meeting, address, accepting })
     }
 
-    /// Looks at the meeting, or changes it.
+    /// Runs `work` with the shared state locked.
     pub fn with<T>(&self, work: impl FnOnce(&mut Meeting) -> T) -> T {
         work(&mut self.meeting.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -230,16 +229,16 @@ impl Drop for Server {
 
 async fn accept(listener: TcpListener, meeting: Arc<Mutex<Meeting>>) {
     loop {
-        // Whoever could not be heard asks again.
+        // A process whose connection failed retries.
         let Ok((stream, peer)) = listener.accept().await else { continue };
-        // Everybody on this machine gets to this port.
+        // Every local user can connect to this port.
         if !is_own(peer) {
             continue;
         }
         let meeting = Arc::clone(&meeting);
         tokio::spawn(async move {
             let mut stream = BufReader::new(stream);
-            // A process that is gone hears no answer.
+            // Errors mean that the process has exited and needs no response.
             while let Ok(Some(request)) = Request::read(&mut stream).await {
                 let answer = meeting.lock().unwrap_or_else(PoisonError::into_inner).answer(request);
                 if write(stream.get_mut(), answer).await.is_err() {
@@ -285,7 +284,7 @@ mod tests {
         post(&mut meeting, "/before-suite-completed", r#"{"Data":"eA==","State":"passed"}"#);
         let expected = (200, r#"{"Data":"eA==","State":"passed"}"#.to_owned());
         assert_eq!(get(&mut meeting, "/before-suite-state"), expected);
-        // One that has died before it said anything keeps nobody waiting.
+        // If the first process dies before it posts its state, the others do not wait.
         assert_eq!(get(&mut meeting, "/report-before-suite-state").0, 425);
         meeting.end(1);
         assert_eq!(get(&mut meeting, "/report-before-suite-state").0, 410);

@@ -1,4 +1,4 @@
-//! The part of a run that happens in its namespaces.
+//! The part of a node test that runs inside the Linux namespaces.
 
 use std::path::Path;
 
@@ -56,19 +56,19 @@ async fn run(context: Context<'_>, directory: &Path) -> Result<Line, Conformance
         format!("--container-runtime-endpoint={SOCKET}"),
         format!("--kubelet-config-file={}", directory.join("kubelet.yaml").display()),
         "--node-name=conformance".into(),
-        // They are there.
+        // The images were imported from the bundle.
         "--prepull-images=false".into(),
     ];
     let search = directory.join("bin");
     let suite = Suite {
         program: &program,
-        // The tests look for the kubelet beside themselves.
+        // The tests look for the kubelet in the directory of their `argv[0]`.
         name: &program.to_string_lossy(),
         search: Some(&search),
         arguments: &arguments,
         scratch: &order.results,
         log: &log,
-        // Some of them change the kubelet.
+        // Some tests reconfigure the kubelet, so they cannot run in parallel.
         processes: 1,
     };
     context.say(format!("running {} tests", order.selected.len()));

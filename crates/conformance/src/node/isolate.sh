@@ -1,10 +1,11 @@
-# Makes a second node beside the one that may run here, and gives a command to it. It runs in namespaces of its own for mounts, network and
-# processes, so nothing of it is left when it ends. Arguments: a directory, and the command. `$places` are directories that are empty there.
+# Sets up a second node beside any that runs on this machine, and runs a command in it. The script runs in its own mount,
+# network and PID namespaces, so nothing is left when it exits.
+# Arguments: the scratch directory, and the command. `$places` lists the directories to hide behind empty ones.
 set -eu
 cd "$1"
 shift
 mount --make-rprivate /
-# The directory itself may be below one that is hidden.
+# Mount the scratch directory elsewhere, because it may be below a hidden one.
 mkdir -p /run/kubewright-conformance
 mount --bind . /run/kubewright-conformance
 cd /run/kubewright-conformance
@@ -13,7 +14,7 @@ for path in $places; do
     mount --bind "hidden$path" "$path"
 done
 
-# A kubelet wants an address and a default route. Pods reach each other and this node, and nobody else.
+# A kubelet needs an address and a default route. Pods can reach only each other and this node.
 ip link set lo up
 ip link add eth0 type veth peer name gateway
 ip address add 10.99.0.1/24 dev eth0
@@ -22,7 +23,7 @@ ip link set gateway up
 ip route add default via 10.99.0.2 dev eth0
 cp cni.conflist /etc/cni/net.d/10-conformance.conflist
 
-# Limits of Pods are cgroups below one of our own.
+# The cgroups of Pods are created below a separate one.
 for mount in $(awk '$3 ~ /^cgroup2?$/ { print $2 }' /proc/mounts); do
     mkdir -p "$mount/kubewright-conformance"
 done
@@ -37,7 +38,7 @@ for program in kubelet e2e_node.test; do
     ln -f -s "$PWD/programs/$program" "bin/$program"
 done
 
-# systemd knows nothing of cgroups that are made here.
+# Use the cgroupfs driver, because systemd does not know the cgroups that are created here.
 sed 's/\(SystemdCgroup *= *\)true/\1false/' /etc/containerd/config.toml >containerd.toml
 containerd --config containerd.toml >containerd.log 2>&1 &
 tries=0

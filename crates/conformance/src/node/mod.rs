@@ -1,7 +1,9 @@
-//! Testing this machine as a node, also if it is one: a second kubelet and runtime run beside those that may be there.
+//! Runs the node conformance tests on this machine, even if it is a node already: the tests get a second kubelet and
+//! container runtime.
 //!
-//! The tests know fixed places: ports, `/var/lib/kubelet`, the socket of containerd. So they run in namespaces where these are empty. This
-//! program runs there as well, since it speaks to the tests over the network.
+//! The tests use fixed ports and paths, such as `/var/lib/kubelet` and the containerd socket, so they run in Linux
+//! namespaces in which these are free. Kubewright runs in those namespaces too, because it talks to the tests over
+//! loopback.
 
 mod inside;
 
@@ -23,13 +25,13 @@ use serde_json::{Value, json};
 use crate::follow::report_progress;
 use crate::outcome::{Outcome, Skipped};
 use crate::programs::{E2E, E2E_NODE, Programs, conformance_tests};
-use crate::selection::Wanted;
+use crate::selection::TestFilter;
 use crate::{ConformanceError, scratch};
 
 pub use inside::run_inside;
 
 const ISOLATE: &str = include_str!("isolate.sh");
-/// Where the namespaces show the directory with everything that the tests need.
+/// The mount point, inside the namespaces, of the directory with everything that the tests need.
 const STAGE: &str = "/run/kubewright-conformance";
 /// Directories of kubelet and runtime, which are empty in the namespaces.
 const PLACES: [&str; 7] = [
@@ -42,32 +44,31 @@ const PLACES: [&str; 7] = [
     "/var/lib/cni",
 ];
 const KUBELET: &str = "usr/bin/kubelet";
-/// What tests for nodes are marked with.
+/// The tag in the names of node tests.
 const MARK: &str = "[NodeConformance]";
-/// The range of Pods, which nobody sees outside.
+/// The Pod CIDR, which is visible only inside the network namespace.
 const PODS: &str = "10.98.0.0/24";
 const CGROUP: &str = "kubewright-conformance";
-/// Whether a kubelet refuses machines with the first version of cgroups.
+/// The kubelet setting that makes it refuse to start on cgroup v1.
 const CGROUP_V1: &str = "failCgroupV1";
-/// What the tests do before the first of them.
+/// The name of the suite's setup step.
 const BEGINNING: &str = "SynchronizedBeforeSuite";
 
-/// How this machine is to be tested.
+/// The options of `conformance node`.
 #[derive(Clone, Debug)]
 pub struct NodeRequest {
     /// The bundle that has the tests.
     pub bundle: PathBuf,
     pub pin: Pin,
-    pub wanted: Wanted,
-    /// Settings of the kubelet: a KubeletConfiguration.
+    pub filter: TestFilter,
+    /// A file with a KubeletConfiguration for the kubelet under test.
     pub config: Option<PathBuf>,
-    /// Where programs of the tests are kept.
+    /// The directory that caches the test programs.
     pub cache: PathBuf,
-    /// Where results go.
     pub results: PathBuf,
 }
 
-/// What has come of it.
+/// The result of testing a node.
 #[derive(Clone, Debug)]
 pub struct NodeReport {
     pub tests_version: String,
@@ -79,20 +80,20 @@ pub struct NodeReport {
     pub is_interrupted: bool,
 }
 
-/// What is to be done in the namespaces.
+/// The instructions for the process inside the namespaces.
 #[derive(Debug, Deserialize, Serialize)]
 struct Order {
     selected: Vec<String>,
     results: PathBuf,
 }
 
-/// What is told from there, a line each.
+/// One line of JSON that the process inside the namespaces sends to the outer one.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 enum Line {
-    /// Something begins.
+    /// A step begins.
     Step(String),
-    /// How far the tests are.
+    /// The progress of the tests.
     Course(String),
     Ended {
         outcome: Outcome,
@@ -101,7 +102,7 @@ enum Line {
     Failed(String),
 }
 
-/// Tests this machine. `words` let this program run the tests of a directory: see [`run_inside`].
+/// Tests this machine. `words` is the subcommand that makes Kubewright call [`run_inside`].
 pub fn test(
     context: Context<'_>,
     request: &NodeRequest,
@@ -116,7 +117,7 @@ pub fn test(
     let programs = Programs::open_own(context, bundle, &request.cache)?;
     let tests = conformance_tests(&programs.test_program(context, E2E)?)?;
     let tests: Vec<String> = tests.into_iter().filter(|name| name.contains(MARK)).collect();
-    let (selected, left_out) = request.wanted.select(&tests);
+    let (selected, left_out) = request.filter.select(&tests);
     if selected.is_empty() {
         return Err(ConformanceError::NothingSelected);
     }
@@ -137,7 +138,7 @@ pub fn test(
     scratch::remove_unused(host, &new)?;
     let (mut outcome, is_interrupted) = ended?;
     if let Some(failure) = outcome.failed.iter_mut().find(|failed| failed.name == BEGINNING) {
-        // The tests do not say why their kubelet has ended.
+        // The tests do not report why their kubelet exited.
         let log = host.read(&request.results.join("kubelet.log"))?.unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
         if let Some(line) = log.lines().rfind(|line| !line.trim().is_empty()) {
@@ -161,7 +162,7 @@ fn write(context: Context<'_>, path: &Path, content: &[u8]) -> Result<(), HostEr
     context.host.write_file(&FileSpec::new(path, 0o600, content))
 }
 
-/// Puts everything into a directory that the namespaces need.
+/// Fills the scratch directory with everything that is needed inside the namespaces.
 fn lay_out(
     context: Context<'_>,
     request: &NodeRequest,
@@ -199,7 +200,7 @@ fn lay_out(
     write(context, &scratch.join("cni.conflist"), network.to_string().as_bytes())?;
     let mut kubelet =
         json!({ "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration" });
-    // Kubelets refuse some machines unless this is false, as it is on their nodes.
+    // On cgroup v1, a kubelet starts only if this setting is false, as it then is in the node's own configuration.
     let own = host.read_text(Path::new(KUBELET_CONFIG))?.unwrap_or_default();
     if let Ok(own) = yaml::parse(&String::from_utf8_lossy(&own))
         && let Some(value) = own.root.to_json().get(CGROUP_V1)
@@ -216,14 +217,14 @@ fn lay_out(
         kubelet.as_object_mut().into_iter().for_each(|all| all.extend(fields.clone()));
     }
     kubelet["cgroupRoot"] = format!("/{CGROUP}").into();
-    // Nobody else tells systemd of a cgroup of ours.
+    // systemd does not know the cgroup of the tests, so the systemd driver would not work.
     kubelet["cgroupDriver"] = "cgroupfs".into();
     kubelet["podCIDR"] = PODS.into();
     write(context, &scratch.join("kubelet.yaml"), yaml::to_string(&kubelet).as_bytes())?;
     Ok(write(context, &scratch.join("isolate.sh"), ISOLATE.as_bytes())?)
 }
 
-/// Runs the tests in their namespaces, and returns what has come of them and whether they were interrupted.
+/// Runs the tests in their namespaces. Returns the results, and whether the run was interrupted.
 fn isolate(
     context: Context<'_>,
     scratch: &Path,
@@ -263,7 +264,7 @@ fn isolate(
     })
 }
 
-/// Keeps what was written in the namespaces, as far as somebody may want to read it.
+/// Copies the logs and XML reports from the scratch directory to the results.
 fn collect(context: Context<'_>, scratch: &Path, results: &Path) -> Result<(), ConformanceError> {
     let host = context.host;
     let made = scratch.join("results");

@@ -1,4 +1,4 @@
-//! `conformance`: what upstream's tests say of a cluster, as text, as JSON, and as files.
+//! `conformance`: runs upstream's tests, and shows the results as text or JSON.
 
 mod node;
 mod progress;
@@ -10,7 +10,7 @@ use conformance::ConformanceError;
 use conformance::cluster::{ClusterReport, ClusterRequest, clean, test};
 use conformance::node::run_inside;
 use conformance::readiness::{Downloads, Node};
-use conformance::selection::{Mode, Wanted, pattern};
+use conformance::selection::{Mode, TestFilter, pattern};
 use host::{Code, HostError};
 use kubeadm::token::find_kubeconfig;
 use progress::with_progress;
@@ -24,10 +24,10 @@ use crate::render;
 use crate::render::document::Document;
 use crate::render::own_voice::indent;
 
-/// So many at once are more than any cluster is asked for.
-const MOST: i32 = 100;
+/// The upper limit for `--parallel`.
+const MAX_PARALLEL: i32 = 100;
 
-/// Runs a command of the group.
+/// Dispatches the subcommands of `conformance`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     match command.invocation.command.get(1).copied() {
         Some("cluster") if command.invocation.flags.bool(names::CLEANUP) => run_cleanup(command),
@@ -83,13 +83,13 @@ fn run_cluster(command: &Command<'_>) -> Result<(), Failure> {
 fn request(command: &Command<'_>) -> Result<ClusterRequest, Failure> {
     let flags = &command.invocation.flags;
     let processes = flags.int32(names::PARALLEL);
-    let processes = usize::try_from(processes).ok().filter(|_| (1..=MOST).contains(&processes));
-    let processes = processes.ok_or_else(|| usage(format!("--parallel must be from 1 to {MOST}")))?;
+    let processes = usize::try_from(processes).ok().filter(|_| (1..=MAX_PARALLEL).contains(&processes));
+    let processes = processes.ok_or_else(|| usage(format!("--parallel must be from 1 to {MAX_PARALLEL}")))?;
     Ok(ClusterRequest {
         kubeconfig: kubeconfig(command),
         bundle: bundle_path(command)?,
         pin: bundle::pin(flags)?,
-        wanted: wanted(command)?,
+        filter: test_filter(command)?,
         processes,
         downloads: if flags.bool(names::PULL) { Downloads::Allowed } else { Downloads::Forbidden },
         cache: private_cache(command.context)?,
@@ -108,7 +108,7 @@ fn bundle_path(command: &Command<'_>) -> Result<PathBuf, Failure> {
     }
 }
 
-fn wanted(command: &Command<'_>) -> Result<Wanted, Failure> {
+fn test_filter(command: &Command<'_>) -> Result<TestFilter, Failure> {
     let flags = &command.invocation.flags;
     let mode = match flags.string(names::MODE) {
         "full" => Mode::Full,
@@ -116,10 +116,10 @@ fn wanted(command: &Command<'_>) -> Result<Wanted, Failure> {
     };
     let focus = pattern(names::FOCUS.text(), flags.string(names::FOCUS)).map_err(failed)?;
     let skip = pattern(names::SKIP.text(), flags.string(names::SKIP)).map_err(failed)?;
-    Ok(Wanted { mode, focus, skip })
+    Ok(TestFilter { mode, focus, skip })
 }
 
-/// The directory for results, which exists from now on.
+/// Creates the results directory, and returns its absolute path.
 fn results(command: &Command<'_>) -> Result<PathBuf, Failure> {
     let named = match command.invocation.flags.string(names::RESULTS) {
         "" => command.context.clock.now().strftime("conformance-%Y%m%d-%H%M%S").to_string(),
@@ -146,7 +146,7 @@ fn document(request: &ClusterRequest, report: &ClusterReport) -> Document {
             ("tested", Document::Bool(node.is_tested)),
         ])
     };
-    let mode = match request.wanted.mode {
+    let mode = match request.filter.mode {
         Mode::Quick => "quick",
         Mode::Full => "full",
     };
@@ -163,8 +163,8 @@ fn document(request: &ClusterRequest, report: &ClusterReport) -> Document {
             ("bundle", Document::text(format!("sha256:{}", report.bundle))),
             ("nodes", Document::List(report.nodes.iter().map(node).collect())),
             ("mode", Document::text(mode)),
-            ("focus", pattern(&request.wanted.focus)),
-            ("skip", pattern(&request.wanted.skip)),
+            ("focus", pattern(&request.filter.focus)),
+            ("skip", pattern(&request.filter.skip)),
             ("parallel", number(request.processes)),
             ("started", Document::text(report.begun.strftime("%Y-%m-%dT%H:%M:%SZ").to_string())),
             ("seconds", seconds(report.took)),

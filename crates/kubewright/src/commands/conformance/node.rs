@@ -7,7 +7,7 @@ use kubeadm::Context;
 
 use super::progress::with_progress;
 use super::report::{save, seconds, tests, text, verdict};
-use super::{bundle_path, failed, results, wanted};
+use super::{bundle_path, failed, results, test_filter};
 use crate::cli::names;
 use crate::commands::format::format;
 use crate::commands::private_cache::private_cache;
@@ -15,7 +15,6 @@ use crate::commands::{Command, Failure, bundle};
 use crate::render;
 use crate::render::document::Document;
 
-/// Runs the command.
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let flags = &command.invocation.flags;
@@ -24,7 +23,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let request = NodeRequest {
         bundle: bundle_path(command)?,
         pin: bundle::pin(flags)?,
-        wanted: wanted(command)?,
+        filter: test_filter(command)?,
         config,
         cache: private_cache(command.context)?,
         results: results(command)?,

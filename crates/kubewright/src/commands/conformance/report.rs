@@ -1,4 +1,4 @@
-//! What becomes of tests, as text, as JSON, and as an exit status.
+//! Test results as text, as JSON, and as an exit status.
 
 use std::path::Path;
 use std::time::Duration;
@@ -16,7 +16,7 @@ pub(super) fn seconds(time: Duration) -> Document {
     Document::Number(i64::try_from(time.as_secs()).unwrap_or(i64::MAX))
 }
 
-/// For people. `title` says what was tested.
+/// The summary for the terminal. `title` says what was tested.
 pub(super) fn text(title: &str, results: &Path, outcome: &Outcome, took: Duration) -> String {
     let mut text = String::new();
     for Failed { name, message, place, .. } in &outcome.failed {
@@ -47,7 +47,7 @@ pub(super) fn text(title: &str, results: &Path, outcome: &Outcome, took: Duratio
     text
 }
 
-/// Each test by its end: failed, skipped, passed.
+/// The JSON fields `failed`, `skipped` and `passed`, each with its tests.
 pub(super) fn tests(outcome: &Outcome) -> [(&'static str, Document); 3] {
     let passed = |Passed { name, took }: &Passed| {
         Document::Object(vec![("name", Document::text(name.as_str())), ("seconds", seconds(*took))])
@@ -71,14 +71,14 @@ pub(super) fn tests(outcome: &Outcome) -> [(&'static str, Document); 3] {
     ]
 }
 
-/// Keeps the report beside the other results.
+/// Writes `report.json` to the results directory.
 pub(super) fn save(command: &Command<'_>, results: &Path, report: &Document) -> Result<(), Failure> {
     let (path, json) = (results.join("report.json"), format!("{}\n", report.to_json(2)));
     let written = command.context.host.write_file(&FileSpec::new(&path, 0o644, json.as_bytes()));
     written.map_err(|e| Failure::of(&e))
 }
 
-/// A test that failed is a failure of the command.
+/// Fails the command if a test failed or the run was interrupted.
 pub(super) fn verdict(outcome: &Outcome, is_interrupted: bool, results: &Path) -> Result<(), Failure> {
     match outcome.failed.len() {
         _ if is_interrupted => Err(Failure::plain(
