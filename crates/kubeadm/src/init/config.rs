@@ -1,4 +1,4 @@
-//! From a request to a configuration that can be acted on.
+//! Turns an `init` request into a validated configuration.
 
 use cluster::api::defaults::KUBERNETES_VERSION;
 use cluster::api::internal::InitConfiguration;
@@ -16,19 +16,19 @@ use crate::network::choose_range;
 use crate::observed::manifest::Manifest;
 use crate::{Context, Difference};
 
-/// Where nobody has chosen a range for Services.
+/// The default Service CIDR.
 const DEFAULT_SERVICES: &str = "10.96.0.0/12";
 
-/// A configuration, and the intent it stands for.
+/// A validated configuration, and the settings that identify the run.
 pub struct Loaded {
     pub config: InitConfiguration,
-    /// The bootstrap tokens that nobody chose.
+    /// The bootstrap tokens that were generated because the user gave none.
     pub generated_tokens: Vec<BootstrapTokenString>,
-    /// The intent, for the record.
+    /// The settings that the record keeps, to recognize a repeated run.
     pub intent: Intent,
 }
 
-/// Loads, resolves and validates.
+/// Loads, defaults and validates the configuration.
 pub async fn load(context: Context<'_>, request: &InitRequest) -> Result<Loaded, LoadError> {
     let of_flags = InitDraft::new(context.release, request.init.clone(), request.cluster.clone());
     let mut draft = load::draft(context, request.config.as_deref(), of_flags, InitDraft::load)?;
@@ -42,7 +42,7 @@ pub async fn load(context: Context<'_>, request: &InitRequest) -> Result<Loaded,
     }
     let mut facts = load::resolve_facts(context.host, request.runtimes.sockets(context.host))?;
     facts.new_tokens = load::new_tokens(&draft)?;
-    // A wrong version is reported together with everything else that is wrong.
+    // An invalid version is reported later, together with all other validation errors.
     if let Ok(wanted) = draft.version_request() {
         facts.kubernetes_version = match present_version(context, request, &wanted)? {
             Some(present) => Some(present),
@@ -55,7 +55,7 @@ pub async fn load(context: Context<'_>, request: &InitRequest) -> Result<Loaded,
     let mut warnings = Vec::new();
     let completed = load::complete(context, draft, &facts, &mut warnings);
     let addressed = match &completed {
-        Ok(completed) if tells_address(request) || !context.does(Difference::NeedsAddressOnlyToWriteIt) => {
+        Ok(completed) if writes_address(request) || !context.does(Difference::NeedsAddressOnlyToWriteIt) => {
             load::require_address(context, &completed.draft().init.local_api_endpoint, &mut warnings)
         }
         _ => Ok(()),
@@ -88,8 +88,8 @@ pub async fn load(context: Context<'_>, request: &InitRequest) -> Result<Loaded,
     Ok(Loaded { config, generated_tokens: facts.new_tokens, intent })
 }
 
-/// The version that this host's control plane has, where nobody asks for another one: what is newest may have changed since an earlier
-/// run, and to run `init` once more is no way to upgrade.
+/// The version of this host's existing control plane, if the user asked for no particular version. The latest version may
+/// have changed since the earlier run, and repeating `init` must not upgrade.
 fn present_version(
     context: Context<'_>,
     request: &InitRequest,
@@ -104,8 +104,8 @@ fn present_version(
     Ok(tag.filter(|tag| tag.parse::<KubernetesVersion>().is_ok()).map(str::to_owned))
 }
 
-/// The phases that write down the address of this node. Others alone can do without.
-const TELLING_ADDRESS: [&str; 17] = [
+/// The phases that write the node's address somewhere. Any other phase can run alone without an address.
+const PHASES_WITH_ADDRESS: [&str; 17] = [
     "preflight",
     "certs",
     "certs/apiserver",
@@ -125,8 +125,8 @@ const TELLING_ADDRESS: [&str; 17] = [
     "addon/kube-proxy",
 ];
 
-fn tells_address(request: &InitRequest) -> bool {
-    request.phase.as_deref().is_none_or(|phase| TELLING_ADDRESS.contains(&phase))
+fn writes_address(request: &InitRequest) -> bool {
+    request.phase.as_deref().is_none_or(|phase| PHASES_WITH_ADDRESS.contains(&phase))
 }
 
 #[cfg(test)]

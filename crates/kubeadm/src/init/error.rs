@@ -17,54 +17,48 @@ use crate::preflight::PreflightError;
 /// Why `init` ended early.
 #[derive(Debug, Error)]
 pub enum InitError {
-    /// There is no configuration to act on.
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// A phase does not exist.
     #[error(transparent)]
     Phase(#[from] UnknownPhase),
-    /// A phase takes part without phases that it needs.
+    /// A selected phase depends on phases that are skipped.
     #[error(transparent)]
     MissingPhases(#[from] MissingPhases),
-    /// Somebody else holds the authority, and something it must provide is missing.
+    /// The CA is external, and a file that it must sign is missing or invalid.
     #[error(transparent)]
     ExternalCa(#[from] ExternalCaError),
     #[error("")]
     Artifacts {
-        /// The first phase that needs it.
+        /// The first phase that needs the artifact.
         phase: &'static str,
         source: ArtifactError,
     },
-    /// The host is not ready.
+    /// A preflight check failed.
     #[error(transparent)]
     Preflight(#[from] PreflightError),
-    /// The host cannot be observed, or another run is at work.
+    /// The host cannot be inspected, or another run holds the lock.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// The record cannot be used.
     #[error(transparent)]
     Record(#[from] RecordError),
     #[error("")]
     Change { phase: &'static str, step: String, source: ChangeError },
-    /// The certificate key is malformed.
     #[error("error decoding certificate key")]
     CertificateKey(#[from] pki::CertificateKeyError),
     #[error(transparent)]
     Randomness(#[from] pki::RandomnessError),
-    /// Certificates of an external authority cannot be uploaded.
     #[error("can't use upload-certs with an external CA or an external front-proxy CA")]
     UploadOfExternal,
-    /// An unfinished run meant something else.
+    /// An unfinished run had other settings.
     #[error("an earlier `init` on this host ({began}) did not finish, and used different settings:\n  {}", .differences.join("\n  "))]
     OtherIntent {
         began: String,
-        /// Field, earlier value, value now.
+        /// One line for each field, with the earlier and the current value.
         differences: Vec<String>,
     },
-    /// The cluster could not get the network that is wanted for it.
+    /// The requested Pod network cannot be installed.
     #[error(transparent)]
     Network(#[from] NetworkError),
-    /// The join command cannot be made.
     #[error("failed to print join command")]
     JoinCommand(#[from] JoinCommandError),
 }

@@ -1,6 +1,6 @@
-//! External CA mode: `ca.crt` is there and `ca.key` is not, so everything it signs must be there too.
+//! External CA mode: `ca.crt` exists and `ca.key` does not, so everything that the CA signs must exist already.
 //!
-//! Answers to `UsingExternalCA` and `ValidateKubeconfigsForExternalCA` upstream.
+//! Corresponds to upstream's `UsingExternalCA` and `ValidateKubeconfigsForExternalCA`.
 
 use std::path::{Path, PathBuf};
 
@@ -19,10 +19,10 @@ use crate::observed::certificates::files::{PairPaths, load_chain};
 use crate::observed::certificates::period::PeriodWatch;
 use crate::{Context, Difference};
 
-/// Something that the owner of an authority must provide is missing or wrong.
+/// A file that the owner of an external CA must provide is missing or invalid.
 #[derive(Debug, Error)]
 pub enum ExternalCaError {
-    /// A certificate or key.
+    /// A certificate or key is missing or invalid.
     #[error("invalid or incomplete {mode}")]
     Incomplete {
         /// `external CA` or `external front-proxy CA`.
@@ -31,13 +31,12 @@ pub enum ExternalCaError {
     },
     #[error("the {file} file does not exists or it is not valid")]
     Kubeconfig { file: &'static str, source: ExistingKubeconfigError },
-    /// A kubeconfig that is not there.
     #[error("the {file} file does not exists or it is not valid: stat {path}: no such file or directory")]
     NoKubeconfig { file: &'static str, path: PathBuf },
-    /// Nothing that an authority signs is trusted now.
+    /// The CA certificate has expired or is not valid yet.
     #[error("the CA certificate {path} cannot be used")]
     Period { path: PathBuf, source: PeriodError },
-    /// The endpoint that kubeconfigs should have.
+    /// The server address that the kubeconfigs should have cannot be determined.
     #[error(transparent)]
     Endpoint(#[from] EndpointError),
 }
@@ -77,15 +76,15 @@ impl Explain for ExternalCaError {
     }
 }
 
-/// Whose the keys of the authorities are.
+/// Whether the key of each CA is on this host or external.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Owners {
     pub cluster: AuthorityKeys,
-    /// That of the front proxy alone changes nothing but what may be missing.
+    /// An external front-proxy CA affects only which files may be missing.
     pub front_proxy: AuthorityKeys,
 }
 
-/// Finds out; an error if they are somebody else's and something they sign is missing.
+/// Detects external CAs. Fails if a CA is external and a file that it signs is missing.
 pub fn detect(
     context: Context<'_>,
     config: &InitConfiguration,
@@ -109,11 +108,11 @@ fn whose_key(
 ) -> Result<AuthorityKeys, ExternalCaError> {
     let directory = Path::new(&config.cluster.certificates_dir);
     let root = PairPaths::of(directory, authority).certificate;
-    // Without an authority there is nothing to be external. One that is damaged shows when it is used.
+    // A missing CA is not external. A damaged one is reported when it is used.
     let Some((found, _)) = load_chain(context.host, &root).ok().filter(|(root, _)| root.is_ca()) else {
         return Ok(AuthorityKeys::Here);
     };
-    // The reference warns, makes everything, and waits in vain for components that trust nobody.
+    // kubeadm only warns, writes everything, and then times out because the components trust no certificate.
     if context.does(Difference::RefusesInvalidCas)
         && let Err(source) = found.validity().check(context.clock.now())
     {
@@ -126,7 +125,7 @@ fn whose_key(
     }
 }
 
-/// What the reference checks first comes first.
+/// The kubeconfigs, in the order in which kubeadm checks them.
 const FILES: [&str; 5] = ["controller-manager", "scheduler", "admin", "super-admin", "kubelet"];
 
 fn check_kubeconfigs(

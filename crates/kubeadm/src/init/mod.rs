@@ -1,7 +1,7 @@
-//! The first control-plane node of a cluster.
+//! `init`: sets up the first control-plane node of a cluster.
 //!
-//! [`run`] reads like the flow: configuration, facts, position, preflight, plan, interpreter, report. Answers to
-//! upstream `cmd/kubeadm/app/cmd/init.go` and its phases.
+//! [`run`] resolves the configuration, renders all files, makes a plan, and executes it. Corresponds to upstream's
+//! `cmd/kubeadm/app/cmd/init.go` and its phases.
 
 mod config;
 mod error;
@@ -45,43 +45,41 @@ use crate::config::intent::Intent;
 use config::Loaded;
 use position::Position;
 
-/// What `init` came to.
+/// The result of `init`.
 #[derive(Debug)]
 pub enum InitReport {
     /// One phase was run.
     Phase,
-    /// The control plane was there already; nothing was changed.
+    /// The control plane existed already; nothing was changed.
     AlreadyDone,
-    /// The control plane is there, and this is how others join.
+    /// The control plane is running, and other nodes can join.
     Joinable(Joinable),
-    /// Nothing was changed, and everything that would be was shown; how others would join is a part of that.
+    /// A dry run has shown all changes, including how other nodes would join.
     DryRun(Option<Joinable>),
 }
 
-/// How others join a new cluster.
+/// What other nodes need to join the new cluster.
 #[derive(Debug)]
 pub struct Joinable {
-    /// Where it is and whom to trust.
+    /// The endpoint and the CA hashes.
     pub cluster: ClusterAddress,
     pub kubeconfig: PathBuf,
-    /// One join command each; `None`: not to be shown.
+    /// The bootstrap tokens, one for each join command. `None` stands for a token that must not be printed.
     pub tokens: Vec<Option<Secret<String>>>,
-    /// The endpoint is shared, so that further control-plane nodes can join.
+    /// The cluster has a control-plane endpoint, so more control-plane nodes can join.
     pub shared_endpoint: bool,
     /// The key of uploaded certificates, if they were uploaded.
     pub certificate_key: Option<ShownKey>,
-    /// Others should join with `--hardened` as well.
+    /// Other nodes should join with `--hardened` too.
     pub hardened: bool,
-    /// The Pods of this node have a network.
+    /// A Pod network is set up on this node.
     pub has_network: bool,
 }
 
-/// A certificate key, or that it is not to be shown.
+/// The certificate key, unless the user asked not to print it.
 #[derive(Debug)]
 pub enum ShownKey {
-    /// It may be shown.
     Shown(Secret<String>),
-    /// It may not.
     Withheld,
 }
 
@@ -127,10 +125,10 @@ async fn resolve(context: Context<'_>, request: &InitRequest) -> Result<Loaded, 
     Ok(loaded)
 }
 
-/// Where the intent has the version of the control plane.
+/// The key of the Kubernetes version in the recorded intent.
 const VERSION: &str = "ClusterConfiguration.kubernetesVersion";
 
-/// The closing words tell a token and, if they were uploaded, the key of the certificates.
+/// The join command contains a token and, if certificates were uploaded, their key, so it depends on those phases.
 fn require_dependencies(selection: &Selection) -> Result<(), MissingPhases> {
     selection.require("show-join-command", &["bootstrap-token", "upload-certs"])
 }
@@ -151,7 +149,7 @@ fn select(request: &InitRequest, config: &mut InitConfiguration) -> Result<Selec
     let (all, dns, proxy) = (skips("addon"), skips("addon/coredns"), skips("addon/kube-proxy"));
     config.cluster.dns.disabled |= all || dns;
     config.cluster.proxy_disabled |= all || proxy;
-    // A phase that is run alone is run, whatever the configuration skips.
+    // A phase that is named explicitly runs even if the configuration skips it.
     if let Some(phase) = &request.phase {
         return Ok(Selection::only(phase));
     }
@@ -164,7 +162,7 @@ fn select(request: &InitRequest, config: &mut InitConfiguration) -> Result<Selec
     Ok(Selection::all_but(&skipped, &PHASES)?)
 }
 
-/// A dry-run that leaves files has one directory for all of them, as with the reference.
+/// Where files go. As with kubeadm, a dry run that leaves files puts all of them into one directory.
 fn layout(context: Context<'_>, request: &InitRequest, config: &InitConfiguration) -> Layout {
     if config.dry_run
         && let Some(directory) = dry_run::directory(context, dry_run::Operation::Init)
@@ -192,7 +190,7 @@ fn upload(request: &InitRequest, config: &InitConfiguration) -> Result<Upload, I
     Ok(Upload::Yes { key, show: request.show_certificate_key })
 }
 
-/// One run, with everything that was decided before.
+/// One run of `init`, with its resolved settings.
 struct Init<'a> {
     context: Context<'a>,
     request: &'a InitRequest,
@@ -260,7 +258,7 @@ impl<'a> Init<'a> {
         Ok(plan_init(self.config, &inputs))
     }
 
-    /// The whole operation, recorded.
+    /// Runs the full operation with a record, resuming an unfinished run if there is one.
     async fn whole(
         &self,
         plan: &Plan<Change>,
@@ -275,11 +273,12 @@ impl<'a> Init<'a> {
             position::observe(context.host, &mut api, self.config, &self.layout, artifacts, earlier).await?;
         let mut recorded = earlier.intent.clone();
         if position == Position::Finished {
-            // The control plane has been upgraded since, if the record has another version than its manifests.
+            // If the record has another version than the manifests, the control plane was upgraded since. That is no
+            // conflict.
             recorded.insert(VERSION.to_owned(), self.config.cluster.kubernetes_version.clone());
         }
         let differences = match earlier.state {
-            // Without a record it was the manifests that told whose intent the earlier run had.
+            // Without a record, the manifests have already shown whether the earlier run had the same settings.
             RunState::None => Vec::new(),
             RunState::Unfinished | RunState::Finished => intent.differences(&recorded),
         };
@@ -298,10 +297,10 @@ impl<'a> Init<'a> {
                 context.tell(Event::detail(1, "[init] resuming an earlier run with the same settings"));
                 (Beginning::GoingOn, exempt)
             }
-            // As `kubeadm` a run of other intent is judged by the reference's checks.
+            // Called `kubeadm`, a run with other settings is left to kubeadm's preflight checks.
             _ => (Beginning::Anew, Exemptions::none()),
         };
-        // Keys take long to make, and the checks mostly wait.
+        // Start generating keys now: that is slow, and the checks mostly wait for I/O.
         let keys = self.forge(plan);
         if self.selection.includes("preflight") {
             run_checks::init(context, self.config, &exempt).await?;
@@ -316,7 +315,8 @@ impl<'a> Init<'a> {
         former_control_plane::forget(context)?;
         let mut executor = self.executor(keys).beginning(beginning);
         let outcome = run.carry_out(&mut executor, plan).await;
-        // Images and arguments are checked before anything is made, so that other settings can follow at once.
+        // Images and arguments are checked before anything is written. Drop the record, so that the user can retry with
+        // other settings.
         if earlier.state == RunState::None
             && matches!(&outcome, Err(RunError::Step { source: ChangeError::Preflight(_), .. }))
         {
@@ -330,7 +330,7 @@ impl<'a> Init<'a> {
         Ok(self.joinable(executor.tokens())?.map_or(InitReport::Phase, InitReport::Joinable))
     }
 
-    /// One phase. Phases run alone are the administrator's own order of things, so nothing is resumed or refused.
+    /// Runs one phase. The administrator decides the order of single phases, so nothing is resumed or refused.
     async fn phase(&self, plan: &Plan<Change>) -> Result<InitReport, InitError> {
         let _lock = lock::of_parts(self.context, "init phase")?;
         if self.selection.includes("preflight") {
@@ -341,7 +341,7 @@ impl<'a> Init<'a> {
         Ok(self.joinable(executor.tokens())?.map_or(InitReport::Phase, InitReport::Joinable))
     }
 
-    /// Everything, on an overlay that exists only in memory.
+    /// Performs a dry run on an in-memory overlay of the host.
     async fn rehearse(&self, overlay: &Overlay<'_>, plan: &Plan<Change>) -> Result<InitReport, InitError> {
         if self.selection.includes("preflight") {
             run_checks::init(self.context, self.config, &Default::default()).await?;
@@ -382,7 +382,7 @@ impl<'a> Init<'a> {
         Executor::new(self.context, keys, self.api(), self.config.node_registration.cri_socket.clone())
     }
 
-    /// Keys for everything that needs one, on all processors.
+    /// Starts generating all keys that the plan needs, on all processors.
     fn forge(&self, plan: &Plan<Change>) -> KeyForge {
         let changes = plan.steps.iter().flat_map(|step| &step.changes);
         forge_for(self.context.host, self.config.cluster.key_algorithm(), changes)
@@ -392,7 +392,7 @@ impl<'a> Init<'a> {
         if !self.selection.includes("show-join-command") {
             return Ok(None);
         }
-        // Where the phase that makes them does not take part, those that were asked for count.
+        // If the `bootstrap-token` phase did not run, show the tokens from the configuration.
         let asked = self.config.bootstrap_tokens.iter().map(|token| &token.token);
         let tokens: Vec<_> = if made.is_empty() { asked.collect() } else { made.iter().collect() };
         let show = |token: &BootstrapTokenString| {

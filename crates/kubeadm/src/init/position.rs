@@ -1,4 +1,4 @@
-//! How far an earlier `init` came, derived from the real state of host and cluster.
+//! How far an earlier `init` got, derived from the actual state of the host and the cluster.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -22,26 +22,26 @@ const COMPONENT_PORTS: [u16; 5] =
     [KUBELET_PORT, CONTROLLER_MANAGER_PORT, SCHEDULER_PORT, ETCD_CLIENT_PORT, ETCD_PEER_PORT];
 
 const RBAC: &str = "rbac.authorization.k8s.io/v1";
-/// What publishing the cluster's information leaves.
+/// The objects in `kube-public` that publishing `cluster-info` creates.
 const PUBLIC_OBJECTS: [(&str, &str, &str); 3] = [
     ("v1", "ConfigMap", "cluster-info"),
     (RBAC, "Role", "kubeadm:bootstrap-signer-clusterinfo"),
     (RBAC, "RoleBinding", "kubeadm:bootstrap-signer-clusterinfo"),
 ];
 
-/// How far an earlier run came.
+/// How far an earlier run got.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Position {
-    /// There is nothing, or nothing of ours: preflight decides.
+    /// No earlier run with these settings has left anything. Preflight checks judge whatever else exists.
     Fresh,
-    /// An unfinished run of the same intent left exactly these.
+    /// An unfinished run with the same settings left these paths and ports in use.
     Unfinished(Exemptions),
-    /// A run of the same intent came to its end.
+    /// A run with the same settings has finished.
     Finished,
 }
 
-/// Looks at what is there. A manifest that is byte for byte what this run would write is an earlier run's of the same
-/// intent; one that differs is somebody else's, and preflight will say so.
+/// Inspects the host. A manifest that equals what this run would write comes from an earlier run with the same settings. A
+/// different manifest is foreign, and preflight checks will report it.
 pub async fn observe(
     host: &dyn Observe,
     api: &mut ApiAccess,
@@ -86,7 +86,7 @@ pub async fn observe(
     Ok(Position::Unfinished(Exemptions { paths, ports }))
 }
 
-/// Whether the last phases left all their objects: without a record, only the cluster can tell.
+/// Whether all objects of the last phases exist. Without a record, this is the only sign that a run has finished.
 async fn last_objects_exist(host: &dyn Observe, api: &mut ApiAccess, artifacts: &Artifacts) -> bool {
     let Ok(client) = api.client(host).await else { return false };
     let public = PUBLIC_OBJECTS.iter().map(|(api_version, kind, name)| {

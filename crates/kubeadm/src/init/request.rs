@@ -1,4 +1,4 @@
-//! What a user asked of `init`.
+//! The options of `init`.
 
 use std::path::PathBuf;
 
@@ -7,21 +7,21 @@ use cluster::api::v1beta4::{ClusterConfiguration, InitConfiguration};
 use crate::config::settings::Runtimes;
 use crate::network::Source;
 
-/// What a user asked of `init`, or of one of its phases.
+/// The options of `init`, or of one of its phases.
 #[derive(Clone, Debug)]
 pub struct InitRequest {
     pub config: Option<PathBuf>,
-    /// What flags say about this node, used unless there is a file.
+    /// The node's settings from flags. Used only without `--config`.
     pub init: InitConfiguration,
-    /// What flags say about the cluster, used unless there is a file.
+    /// The cluster's settings from flags. Used only without `--config`.
     pub cluster: ClusterConfiguration,
-    /// `--node-name`, which counts beside a file too.
+    /// `--node-name`, which also overrides `--config`.
     pub node_name: Option<String>,
     /// `--ignore-preflight-errors`.
     pub ignore_preflight_errors: Vec<String>,
     /// `--dry-run`, if it was given.
     pub dry_run: Option<bool>,
-    /// `--patches`, which counts beside a file too.
+    /// `--patches`, which also overrides `--config`.
     pub patches: Option<PathBuf>,
     /// `--upload-certs`.
     pub upload_certs: bool,
@@ -35,16 +35,16 @@ pub struct InitRequest {
     pub kubeconfig_directory: PathBuf,
     /// `--skip-phases`.
     pub skip_phases: Vec<String>,
-    /// One phase alone, as `certs/ca` or `certs`.
+    /// The single phase to run, such as `certs/ca` or `certs`.
     pub phase: Option<String>,
-    /// Whether the runtime's socket matters.
+    /// Whether to detect the container runtime's socket.
     pub runtimes: Runtimes,
-    /// Meet the demands of the CIS benchmark.
+    /// Meet the requirements of the CIS benchmark.
     pub hardened: bool,
-    /// Timers renew certificates and approve those of kubelets, so that nobody has to.
+    /// Install timers that renew certificates and approve the kubelets' CSRs.
     pub certificate_timers: bool,
     /// Addon manifests are printed instead of applied.
     pub print_manifest: bool,
-    /// The Pod network that the cluster gets afterwards, so that it needs a range for Pods.
+    /// The Pod network to install afterwards, for which the cluster needs a Pod CIDR.
     pub network: Option<Source>,
 }

@@ -1,4 +1,4 @@
-//! Components that somebody has given arguments start for a moment, before anything is made.
+//! Starts customized control-plane components briefly, to test their arguments before anything is written.
 
 use cluster::api::internal::InitConfiguration;
 use cri::CgroupDriver;
@@ -11,7 +11,7 @@ use crate::plan::Step;
 use crate::preflight::IgnoredChecks;
 use crate::{Context, Difference};
 
-/// What a component does not understand shows before anything is made. As the reference makes it, nobody is asked.
+/// Plans the trial, which finds arguments that a component rejects. Without `extraArgs` and patches, no trial is needed.
 pub(super) fn plan(
     context: Context<'_>,
     config: &InitConfiguration,
