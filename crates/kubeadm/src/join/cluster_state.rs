@@ -1,6 +1,6 @@
-//! What the cluster tells a joining node: its configuration, and whether the node's name is free.
+//! What a joining node reads from the cluster: the configuration, and whether its name is free.
 //!
-//! Answers to `FetchInitConfigurationFromCluster` upstream.
+//! Corresponds to upstream's `FetchInitConfigurationFromCluster`.
 
 use cluster::api::internal::{InitConfiguration, JoinConfiguration};
 use cluster::artifacts::kubeconfig::Kubeconfig;
@@ -16,23 +16,21 @@ use crate::config::stored_config::{StoredError, StoredMaps};
 use crate::context::event::Notice;
 use crate::observed::node_object::is_ready;
 
-/// Clusters that older releases have made lack the right.
+/// The help for clusters of older releases, which do not grant joining nodes this permission.
 const GRANT: &str = "joining nodes may not read Nodes in this cluster; on a control-plane node, `kubeadm init phase bootstrap-token` \
                      of this version lets them";
 
-/// Why the cluster's configuration is unknown.
+/// Why the cluster's configuration cannot be read, or the node's name cannot be used.
 #[derive(Debug, Error)]
 pub enum ClusterStateError {
-    /// No client can be made.
     #[error("unable to access the cluster")]
     Connect(#[from] ConnectError),
-    /// The ConfigMaps cannot be read.
     #[error("unable to fetch the kubeadm-config ConfigMap")]
     Stored(#[from] StoredError),
-    /// The API server does not tell whether there is such a node.
+    /// The API server did not say whether a Node of this name exists.
     #[error("unable to fetch the kubeadm-config ConfigMap: failed to get Node {name:?}")]
     Node { name: String, source: ApiError },
-    /// What is stored is wrong.
+    /// The stored configuration is invalid.
     #[error(transparent)]
     Load(#[from] LoadError),
     /// Another node has this name and is Ready.
@@ -94,7 +92,7 @@ pub async fn fetch(
     let limit = join.timeouts.kubernetes_api_call;
     let maps = StoredMaps::read(&client, limit, &context.reporter, &mut warnings).await?;
     if join.dry_run {
-        // The reference reads through its dry-run client, which shows what it was given.
+        // kubeadm reads through its dry-run client, which prints each object that it gets.
         maps.all().for_each(|found| context.tell(rehearsal::found(found).into()));
     }
     let configuration = maps.configuration()?;
@@ -111,7 +109,7 @@ pub async fn fetch(
     Ok(config)
 }
 
-/// Makes sure that no Ready node has the name: two kubelets of one name would fight over its Pods.
+/// Fails if a Ready node has the name: two kubelets with one name would fight over its Pods.
 pub async fn check_name(bootstrap: &Kubeconfig, name: &str) -> Result<(), ClusterStateError> {
     let client = Client::from_kubeconfig(&bootstrap.render(), &Connection::default()).await?;
     let failed = |source| ClusterStateError::Node { name: name.to_owned(), source };

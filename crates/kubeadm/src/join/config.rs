@@ -1,4 +1,4 @@
-//! From a request to a configuration that can be acted on.
+//! Turns a `join` request into a validated configuration.
 
 use std::path::Path;
 
@@ -11,14 +11,14 @@ use crate::config::intent::Intent;
 use crate::config::limits::fit_to_processor;
 use crate::config::load::{self, LoadError};
 
-/// A configuration, and the intent it stands for.
+/// A validated configuration, and the settings that identify the run.
 pub struct Loaded {
     pub config: JoinConfiguration,
-    /// The intent, for the record.
+    /// The settings that the record keeps, to recognize a repeated run.
     pub intent: Intent,
 }
 
-/// Loads, resolves and validates.
+/// Loads, defaults and validates the configuration.
 pub fn load(context: Context<'_>, request: &JoinRequest) -> Result<Loaded, LoadError> {
     let of_flags = JoinDraft::new(request.join.clone());
     let draft = load::draft(context, request.config.as_deref(), of_flags, JoinDraft::load)?;

@@ -1,5 +1,5 @@
-//! What a joining control-plane node does besides a worker: the steps of `init` that make a control plane, under the
-//! names that `join` has for them, and a further member of etcd.
+//! The extra steps of a joining control-plane node: the control-plane steps of `init` under the phase names of `join`, and
+//! a new etcd member.
 
 use std::path::{Path, PathBuf};
 
@@ -29,27 +29,27 @@ use crate::control_plane::artifacts::{self, Artifacts};
 use crate::control_plane::plan::{AuthorityKeys, InitInputs, Layout, Planner, Upload};
 use crate::plan::Step;
 
-/// The kubeconfigs that a further control-plane node has.
+/// The steps of `init` that write the kubeconfigs of an additional control-plane node.
 const KUBECONFIGS: [&str; 4] =
     ["kubeconfig/directory", "kubeconfig/admin", "kubeconfig/controller-manager", "kubeconfig/scheduler"];
 
-/// Everything that a control-plane node needs besides a worker.
+/// What a control-plane node needs in addition to what a worker needs.
 pub struct ControlPlane<'a> {
-    /// The cluster, with this node's part.
+    /// The cluster's configuration, with this node's settings filled in.
     config: &'a InitConfiguration,
     layout: Layout,
     artifacts: Artifacts,
     authority_keys: AuthorityKeys,
-    /// Opens the certificates that other nodes have uploaded; none: they were copied here.
+    /// The key that decrypts the uploaded certificates; `None` if the user copied them to this host.
     certificate_key: Option<CertificateKey>,
     patches: Patches,
     selection: Selection,
-    /// This run adds a member of etcd.
+    /// This run adds an etcd member.
     joins_etcd: bool,
 }
 
 impl<'a> ControlPlane<'a> {
-    /// Renders what is written.
+    /// Renders all files that the node will get.
     pub fn render(
         context: Context<'a>,
         join: &JoinConfiguration,
@@ -90,12 +90,12 @@ impl<'a> ControlPlane<'a> {
         &self.artifacts
     }
 
-    /// What comes before the kubelet's start.
+    /// The steps before the kubelet starts.
     pub fn before_kubelet(&self, join: &JoinConfiguration, bootstrap: &Kubeconfig) -> Vec<Step<Change>> {
         self.with_planner(|planner| {
             let mut steps = planner.preflight();
             if let Some(key) = &self.certificate_key {
-                // A dry-run has a directory of its own for them.
+                // A dry run keeps certificates in its own directory.
                 let mut cluster = self.config.cluster.clone();
                 cluster.certificates_dir = self.layout.certificates.display().to_string();
                 let download = DownloadCerts {
@@ -125,10 +125,10 @@ impl<'a> ControlPlane<'a> {
         })
     }
 
-    /// The authorities are the cluster's and are there by now. One that is not must never be made here; a dry-run takes
-    /// copies of those that are.
+    /// The certificate steps. The cluster's CAs must be on the host by now, and a missing CA is never generated here. A dry
+    /// run copies the existing CAs.
     ///
-    /// DIFFERS: the reference, phase by phase and without them, makes authorities that the cluster does not know.
+    /// DIFFERS: if kubeadm runs this phase alone without the CAs, it generates new ones that the cluster does not trust.
     fn certificates(&self, planner: &Planner<'_>) -> Vec<Step<Change>> {
         let copies_authorities = self.config.dry_run && self.certificate_key.is_none();
         let is_made = |change: &Change| match change {
@@ -156,7 +156,7 @@ impl<'a> ControlPlane<'a> {
         steps
     }
 
-    /// A member joins only a cluster of etcd that can bear the change.
+    /// Checks that the etcd cluster can tolerate a membership change.
     fn check_etcd(&self, join: &JoinConfiguration) -> Step<Change> {
         const PHASE: &str = "check-etcd";
         let change = match &self.config.cluster.etcd {
@@ -175,7 +175,7 @@ impl<'a> ControlPlane<'a> {
         }
     }
 
-    /// The further member of etcd. The kubelet runs by then, so that the member starts right after it was announced.
+    /// Adds the etcd member. The kubelet is running by then, so the member starts right after it was added.
     pub fn join_etcd(&self, join: &JoinConfiguration, phase: &'static str) -> Step<Change> {
         let id = format!("{phase}/member");
         let Etcd::Local(etcd) = &self.config.cluster.etcd else {
@@ -204,7 +204,7 @@ impl<'a> ControlPlane<'a> {
         Step { id, phase, changes }
     }
 
-    /// What comes once the kubelet has its identity.
+    /// The steps after the kubelet has its credentials.
     pub fn after_kubelet(&self, join: &JoinConfiguration) -> Vec<Step<Change>> {
         const WAIT: &str = "wait-control-plane";
         let mut steps = if join.dry_run {
@@ -255,13 +255,13 @@ impl<'a> ControlPlane<'a> {
     }
 }
 
-/// The same steps as parts of a phase of `join`.
+/// Moves steps of `init` into a phase of `join`.
 fn under(phase: &'static str, steps: Vec<Step<Change>>) -> Vec<Step<Change>> {
     let parent = phase.split('/').next().unwrap_or(phase);
     steps.into_iter().map(|step| Step { id: format!("{parent}/{}", step.id), phase, ..step }).collect()
 }
 
-/// The phases of `init` that stand for those of `join`: which of them takes part decides which patches are read.
+/// Maps the selected phases of `join` to those of `init`. The selection decides which patches are read.
 fn as_init(join: &Selection) -> Result<Selection, JoinError> {
     const COUNTERPARTS: [(&str, &str); 2] =
         [("control-plane", "control-plane-prepare/control-plane"), ("kubelet-start", "kubelet-start")];

@@ -1,6 +1,6 @@
-//! Finding the cluster and making sure that it is the right one.
+//! Finds the cluster and verifies its identity.
 //!
-//! Answers to upstream `cmd/kubeadm/app/discovery`.
+//! Corresponds to upstream's `cmd/kubeadm/app/discovery`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -24,32 +24,30 @@ use crate::actions::error::NEW_TOKEN;
 use crate::context::told::Told;
 use crate::{Context, Event};
 
-/// The user of requests that need no identity.
+/// The kubeconfig user name for anonymous requests.
 const ANONYMOUS_USER: &str = "token-bootstrap-client";
 const DEFAULT_CLUSTER: &str = "kubernetes";
 
 /// Why the cluster could not be found, or is not trusted.
 #[derive(Debug, Error)]
 pub enum DiscoveryError {
-    /// It is not the right one, or cannot prove that it is.
+    /// The server is not the expected cluster, or cannot prove that it is.
     #[error(transparent)]
     Trust(#[from] TrustError),
-    /// It did not answer in time.
+    /// The API server did not respond in time.
     #[error("failed to request the cluster-info ConfigMap")]
     Unreachable(#[source] ApiError),
-    /// The cluster of a discovery file did not answer in time.
+    /// The API server in the discovery file did not respond in time.
     #[error("Abort reading the cluster-info ConfigMap after timeout of {}", GoDuration::from(*.limit))]
     Aborted { limit: Duration, source: ApiError },
-    /// It answered, but has no signature for the token.
+    /// `cluster-info` has no signature for the token.
     #[error("could not find a JWS signature in the cluster-info ConfigMap for token ID {id:?}")]
     Unsigned { id: String },
-    /// A pin is malformed.
+    /// A CA certificate hash is malformed.
     #[error("invalid discovery token CA certificate hash")]
     Pin(#[source] PinError),
-    /// The token is malformed.
     #[error(transparent)]
     Token(#[from] InvalidToken),
-    /// No client can be made.
     #[error(transparent)]
     Connect(#[from] ConnectError),
     /// The discovery file cannot be read.
@@ -61,7 +59,7 @@ pub enum DiscoveryError {
     /// The discovery file cannot be fetched.
     #[error(transparent)]
     Fetch(#[from] FetchError),
-    /// The discovery file leads nowhere.
+    /// The discovery file names no cluster.
     #[error("the provided kubeconfig file must have at least one Cluster defined")]
     NoCluster,
     /// The discovery file is not usable.
@@ -70,10 +68,10 @@ pub enum DiscoveryError {
     /// The discovery file would run a program as root.
     #[error("the discovery file would run a program ({program}) to get credentials")]
     Exec { program: String },
-    /// The discovery file wants a plug-in of former clients.
+    /// The discovery file requires a legacy `auth-provider` plugin.
     #[error("failed to create API client: no Auth Provider found for name {name:?}")]
     AuthProvider { name: String },
-    /// Nothing to authenticate with.
+    /// There are no credentials for the TLS bootstrap.
     #[error(
         "could not find authentication credentials for the TLS bootstrap process. Please use Token discovery, a \
          discovery file with embedded authentication credentials or a discovery file without authentication \
@@ -193,8 +191,8 @@ async fn from_token(
         return Ok(kubeconfig);
     }
     let kubeconfig = trust::verify_pins(kubeconfig, &pins, context.called_as)?;
-    // The signature proves who wrote the information, the pin whom the authority belongs to; that the server dialled
-    // is the cluster's is proven only by a connection verified with that authority.
+    // The signature proves who wrote `cluster-info`, and the hash proves that the CA is the expected one. Only a connection
+    // that is verified with this CA proves that the server belongs to the cluster.
     let (_, cluster) = current_cluster(&kubeconfig)?;
     detail(format!("Requesting info from {endpoint:?} again to validate TLS against the pinned public key"));
     let verified = anonymous(&server, &cluster.ca_data(), Trust::Verified).await?;
@@ -205,8 +203,8 @@ async fn from_token(
     Ok(kubeconfig)
 }
 
-/// Asks until `cluster-info` has a signature for the token: right after `init`, or after `token create`, the
-/// signature appears a moment later than the information.
+/// Polls until `cluster-info` has a signature for the token. Right after `init` or `token create`, the signature appears
+/// with a short delay.
 async fn signed_cluster_info(
     client: &Client,
     id: &str,

@@ -1,6 +1,6 @@
-//! Finding the cluster by a kubeconfig that was made elsewhere.
+//! Finds the cluster through a kubeconfig that the user provides.
 //!
-//! Answers to upstream `cmd/kubeadm/app/discovery/file` and `https`.
+//! Corresponds to upstream's `cmd/kubeadm/app/discovery/file` and `https`.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ use crate::context::event::{Warning, WarningPrefix};
 use crate::context::told::Told;
 use crate::{Context, Difference, Event};
 
-/// Reads the file, from a path or by https, and makes sure that it leads to a cluster.
+/// Reads the discovery file from a path or an HTTPS URL, and checks that it leads to a cluster.
 pub(super) async fn use_file(
     context: Context<'_>,
     file: &str,
@@ -48,10 +48,10 @@ fn malformed(reason: impl Into<String>) -> DiscoveryError {
     DiscoveryError::File { reason: reason.into() }
 }
 
-/// What the file says of the cluster, and nothing that acts on this host.
+/// Keeps only what describes the cluster, and refuses anything that would act on this host.
 ///
-/// DIFFERS: the reference does whatever the file says: it runs its programs as root, believes a server that proves nothing, and
-/// sends it what files of this host hold.
+/// DIFFERS: kubeadm does whatever the file says: it runs exec plugins as root, trusts an unverified server, and sends it
+/// the content of local files.
 fn trusted_part(kubeconfig: &Kubeconfig, is_fetched: bool) -> Result<Kubeconfig, DiscoveryError> {
     if let Some(program) = kubeconfig.program() {
         return Err(DiscoveryError::Exec { program: program.to_owned() });
@@ -73,10 +73,10 @@ fn trusted_part(kubeconfig: &Kubeconfig, is_fetched: bool) -> Result<Kubeconfig,
     Ok(essentials)
 }
 
-/// Programs run as with the reference: whoever writes the file chooses the cluster, and that cluster may run what it likes here
-/// anyway.
+/// Allows exec plugins, as kubeadm does: the author of the file chooses the cluster, and that cluster can run anything on
+/// this node anyway.
 ///
-/// DIFFERS: not in a dry-run, which changes nothing.
+/// DIFFERS: a dry run refuses them, because it must change nothing.
 fn as_the_reference(kubeconfig: Kubeconfig, dry_run: bool) -> Result<Kubeconfig, DiscoveryError> {
     let user = kubeconfig.current_user();
     if let Some(name) = user.and_then(|user| user.auth_provider()) {
@@ -88,7 +88,7 @@ fn as_the_reference(kubeconfig: Kubeconfig, dry_run: bool) -> Result<Kubeconfig,
     }
 }
 
-/// What the file names is needed after this host has forgotten it.
+/// Embeds the files that the kubeconfig refers to, because their content is still needed when they are gone.
 fn embed_files(host: &dyn Observe, kubeconfig: &mut Kubeconfig) -> Result<(), DiscoveryError> {
     let load = |path: &str| -> Result<Vec<u8>, DiscoveryError> {
         host.read_text(Path::new(path))?.ok_or_else(|| DiscoveryError::NoFile { path: path.into() })
@@ -114,7 +114,7 @@ fn embed_files(host: &dyn Observe, kubeconfig: &mut Kubeconfig) -> Result<(), Di
     Ok(())
 }
 
-/// Proves the connection, and takes over the authority that the cluster publishes if the file has none.
+/// Tests the connection. If the file has no CA, takes the one from `cluster-info`.
 async fn refresh(
     context: Context<'_>,
     kubeconfig: &mut Kubeconfig,
@@ -188,7 +188,7 @@ mod tests {
             Self { api: Api::start(|_| (200, json!({}))), called_as, dry_run }
         }
 
-        /// Joins by a file with these fields of its user.
+        /// Joins with a discovery file whose user has these fields.
         fn join(&self, user: &str) -> Result<Kubeconfig, String> {
             self.join_by(&self.api.kubeconfig(user), Duration::from_secs(5))
         }

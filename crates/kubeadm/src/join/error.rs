@@ -20,62 +20,59 @@ use crate::preflight::PreflightError;
 /// Why `join` ended early.
 #[derive(Debug, Error)]
 pub enum JoinError {
-    /// There is no configuration to act on.
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// A phase does not exist.
     #[error(transparent)]
     Phase(#[from] UnknownPhase),
-    /// The host is not ready.
+    /// A preflight check failed.
     #[error(transparent)]
     Preflight(#[from] PreflightError),
     /// The cluster was not found, or is not trusted.
     #[error("couldn't validate the identity of the API Server")]
     Discovery { phase: &'static str, source: DiscoveryError },
-    /// The cluster's configuration is unknown.
+    /// The cluster's configuration cannot be read, or the node's name is taken.
     #[error("")]
     ClusterState { phase: &'static str, source: ClusterStateError },
     #[error("")]
     Artifacts(#[from] ArtifactError),
-    /// The host cannot be observed, or another run is at work.
+    /// The host cannot be inspected, or another run holds the lock.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// The record cannot be used.
     #[error(transparent)]
     Record(#[from] RecordError),
     #[error("{}", task(.phase))]
     Change { phase: &'static str, step: String, source: ChangeError },
-    /// The CA on this host is another cluster's.
+    /// The CA certificate on this host belongs to another cluster.
     #[error("{path} is not the CA certificate of the cluster that you join")]
     ForeignAuthority { path: PathBuf },
-    /// An unfinished run meant something else.
+    /// An unfinished run had other settings.
     #[error("an earlier `join` on this host ({began}) did not finish, and used different settings:\n  {}", .differences.join("\n  "))]
     OtherIntent {
         began: String,
-        /// Field, earlier value, value now.
+        /// One line for each field, with the earlier and the current value.
         differences: Vec<String>,
     },
-    /// The cluster cannot take a further control-plane node, or this host lacks what they share.
+    /// The cluster cannot accept another control-plane node, or this host lacks the shared certificates.
     #[error(
         "\nOne or more conditions for hosting a new control plane instance is not \
          satisfied.\n\n{0}\n\nPlease ensure that:\n* The cluster has a stable controlPlaneEndpoint address.\n* The \
          certificates that must be shared among control plane instances are provided.\n\n"
     )]
     NotReady(NotReady),
-    /// The key of uploaded certificates is none.
+    /// The certificate key is malformed.
     #[error("error downloading certs")]
     CertificateKey(#[from] CertificateKeyError),
-    /// Something of the control plane cannot be rendered.
+    /// A file of the control plane cannot be rendered.
     #[error("")]
     Unrendered { phase: &'static str, source: ArtifactError },
-    /// A phase that needs the administrator's kubeconfig.
+    /// The phase needs `admin.conf`, which does not exist.
     #[error(
         "File {path} does not exists. Please use 'kubeadm join phase control-plane-prepare' subcommands to generate it."
     )]
     NoAdminKubeconfig { path: PathBuf },
 }
 
-/// What the reference says of some phases besides their names.
+/// The text that kubeadm adds to errors of some phases.
 const TASKS: [(&str, &str); 5] = [
     ("control-plane-prepare/certs", "error creating PKI assets"),
     ("control-plane-prepare/kubeconfig", "error generating kubeconfig files"),
@@ -98,7 +95,7 @@ impl From<RunError<ChangeError>> for JoinError {
 }
 
 impl From<NotReady> for JoinError {
-    /// It is told in the midst of the message, so it is no cause besides.
+    /// Not derived with `#[from]`: the reason is part of the message, and must not be repeated as its source.
     fn from(reason: NotReady) -> Self {
         Self::NotReady(reason)
     }

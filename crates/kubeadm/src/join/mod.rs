@@ -1,7 +1,7 @@
-//! A node joins a cluster.
+//! `join`: adds this host to a cluster, as a worker or a control-plane node.
 //!
-//! [`run`] reads like the flow: configuration, preflight, discovery, the cluster's configuration, plan, interpreter,
-//! report. Answers to upstream `cmd/kubeadm/app/cmd/join.go` and its phases.
+//! [`run`] loads the configuration, runs preflight checks, discovers the cluster, makes a plan, and executes it.
+//! Corresponds to upstream's `cmd/kubeadm/app/cmd/join.go` and its phases.
 
 mod cluster_state;
 mod config;
@@ -51,28 +51,28 @@ use control_plane::ControlPlane;
 use plan::{Directories, JoinInputs, plan_control_plane, plan_worker};
 use position::Position;
 
-/// What `join` came to.
+/// The result of `join`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JoinReport {
     /// The node has joined.
     Joined,
     /// The node has joined, and runs a control plane.
     ControlPlaneJoined {
-        /// etcd runs on control-plane nodes, so it has a further member.
+        /// etcd runs on the control-plane nodes, so this node has added a member.
         stacked_etcd: bool,
     },
-    /// It had joined before; nothing was changed.
+    /// The node had joined before; nothing was changed.
     AlreadyDone,
     /// One phase was run.
     Phase,
-    /// Nothing was changed, and everything that would be was shown.
+    /// A dry run has shown all changes.
     DryRun,
 }
 
 /// The phases in which a worker does anything; the others are for control-plane nodes.
 const WORKER_PHASES: [&str; 3] = ["preflight", "kubelet-start", "kubelet-wait-bootstrap"];
 
-/// Joins a cluster, or runs one phase of that.
+/// Joins a cluster, or runs one phase of `join`.
 pub async fn run(context: Context<'_>, request: &JoinRequest) -> Result<JoinReport, JoinError> {
     let request = with_cluster_source(context, request)?;
     let loaded = config::load(context, &request)?;
@@ -109,7 +109,7 @@ pub async fn run(context: Context<'_>, request: &JoinRequest) -> Result<JoinRepo
         return Ok(report);
     }
     let run = Run::open(context, "join", lock::host_wide(context, "join")?)?;
-    // Phases run alone are the administrator's own order of things, so nothing is resumed or refused.
+    // The administrator decides the order of single phases, so nothing is resumed or refused.
     let position = if whole {
         position::observe(context, config, &run.earlier, &loaded.intent)?
     } else {
@@ -139,7 +139,7 @@ pub async fn run(context: Context<'_>, request: &JoinRequest) -> Result<JoinRepo
     Ok(report)
 }
 
-/// Phases without flags for discovery go by the administrator's kubeconfig.
+/// Makes phases that have no discovery flags use `admin.conf` as their discovery file.
 fn with_cluster_source<'a>(
     context: Context<'_>,
     request: &'a JoinRequest,
@@ -156,21 +156,21 @@ fn with_cluster_source<'a>(
     Ok(Cow::Owned(request))
 }
 
-/// What is left to be done, and what it will come to.
+/// The plan, and the report to return once it has been executed.
 struct Prepared {
     plan: Plan<Change>,
     keys: KeyForge,
     report: JoinReport,
-    /// What a control-plane node gets once it has joined.
+    /// The plan for the certificate timers, which a control-plane node gets after it has joined.
     timers: Option<Plan<Change>>,
 }
 
-/// One run, with everything that was decided before.
+/// One run of `join`, with its resolved settings.
 struct Join<'a> {
     context: Context<'a>,
     config: &'a JoinConfiguration,
     selection: &'a Selection,
-    /// The first phase that takes part, which therefore is the one to look for the cluster.
+    /// The first selected phase. Discovery errors are attributed to it.
     phase: &'static str,
     hardened: bool,
     certificate_timers: bool,
@@ -332,7 +332,7 @@ impl<'a> Join<'a> {
         Ok(run_checks::join_control_plane(self.context, cluster, certificates, &exempt).await?)
     }
 
-    /// Everything, on an overlay that exists only in memory.
+    /// Performs a dry run on an in-memory overlay of the host.
     async fn rehearse(&self, overlay: &Overlay<'_>) -> Result<JoinReport, JoinError> {
         let Prepared { plan, keys, timers, .. } = self.prepare(&Position::Fresh).await?;
         let mut dry_run = DryRun::new(self.context, overlay, keys);
@@ -343,7 +343,7 @@ impl<'a> Join<'a> {
     }
 }
 
-/// A dry-run that leaves files has one directory for all of them, as with the reference.
+/// Where files go. As with kubeadm, a dry run that leaves files puts all of them into one directory.
 fn directories(context: Context<'_>, config: &JoinConfiguration) -> Directories {
     let left = || dry_run::directory(context, dry_run::Operation::Join);
     match config.dry_run.then(left).flatten() {
@@ -360,7 +360,9 @@ fn directories(context: Context<'_>, config: &JoinConfiguration) -> Directories 
     }
 }
 
-/// DIFFERS: as `kubewright` a CA that is already on the host must be the cluster's. The reference keeps any.
+/// Whether the CA certificate has to be written.
+///
+/// DIFFERS: `kubewright` requires an existing CA certificate to be the cluster's. kubeadm keeps whichever it finds.
 fn authority_is_missing(
     context: Context<'_>,
     path: &Path,

@@ -1,4 +1,4 @@
-//! What joining does, in order.
+//! The steps of `join`, in order.
 
 use std::path::{Path, PathBuf};
 
@@ -44,46 +44,44 @@ pub const PHASES: &[&str] = &[
 /// Where files go.
 pub struct Directories {
     pub kubelet: PathBuf,
-    /// The file of the cluster's authority.
+    /// The path of the cluster's CA certificate.
     pub authority: PathBuf,
-    /// The one in which a dry-run leaves its files, if it leaves any.
+    /// The directory in which a dry run leaves its files, if it leaves any.
     pub dry_run: Option<PathBuf>,
 }
 
 /// What a plan is made from, besides the configuration.
 pub struct JoinInputs<'a> {
     pub cluster: &'a ClusterConfiguration,
-    /// Finds, trusts and authenticates.
+    /// The bootstrap kubeconfig: the API server's address, the CA, and the credentials for the TLS bootstrap.
     pub bootstrap: &'a Kubeconfig,
     pub kubelet: &'a KubeletArtifacts,
     /// The name under which the kubelet registers.
     pub node: &'a str,
-    /// Where files go.
     pub directories: &'a Directories,
     /// The cluster's CA is not on this host yet.
     pub write_ca: bool,
-    /// Which phases take part.
     pub selection: &'a Selection,
-    /// What `--hardened` does to the host, whichever phases take part.
+    /// The step for `--hardened`, which runs whatever phases are selected.
     pub hardened: Option<&'a Step<Change>>,
 }
 
 impl JoinInputs<'_> {
-    /// Whether the kubelet of a control-plane node talks to the API server of that node. Where it does not, it is also
-    /// waited for as it starts, not in a phase of its own.
+    /// Whether the kubelet of a control-plane node talks to its local API server. If it does not, `kubelet-start` also
+    /// waits for the TLS bootstrap, which otherwise has its own phase.
     fn has_local_mode(&self) -> bool {
         !self.cluster.is_switched_off(CONTROL_PLANE_KUBELET_LOCAL_MODE)
     }
 }
 
-/// Plans the joining of a worker.
+/// Plans the join of a worker node.
 pub fn plan_worker(config: &JoinConfiguration, inputs: &JoinInputs<'_>) -> Plan<Change> {
     let mut steps = kubelet_start(config, inputs);
     steps.extend(wait(config, inputs));
     selected(steps, inputs)
 }
 
-/// Plans the joining of a control-plane node.
+/// Plans the join of a control-plane node.
 pub fn plan_control_plane(
     config: &JoinConfiguration,
     control_plane: &ControlPlane<'_>,
@@ -139,7 +137,7 @@ fn kubelet_start(config: &JoinConfiguration, inputs: &JoinInputs<'_>) -> Vec<Ste
         node: inputs.node.to_owned(),
         bootstrap: inputs.bootstrap.clone(),
         directory: inputs.kubelet.certificate_directory.clone(),
-        // A kubelet must not be newer than the API server it talks to, and on its own node it never is.
+        // A kubelet must not be newer than its API server. With the local API server, that always holds.
         server: config
             .control_plane
             .as_ref()
@@ -199,7 +197,7 @@ fn wait(config: &JoinConfiguration, inputs: &JoinInputs<'_>) -> Option<Step<Chan
             kubeconfig: KUBELET_KUBECONFIG.into(),
             limit: config.timeouts.tls_bootstrap,
         }),
-        // An earlier, killed run of the reference may have left it.
+        // A killed run of kubeadm may have left this file.
         Change::Host(HostChange::RemoveFile { path: BOOTSTRAP_KUBECONFIG.into() }),
     ];
     changes.extend(runtime_annotation(

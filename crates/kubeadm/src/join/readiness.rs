@@ -1,6 +1,6 @@
-//! Whether a cluster can take a further control-plane node, and this host has what such nodes share.
+//! Checks that the cluster can accept another control-plane node, and that this host has the shared certificates.
 //!
-//! Answers to `checkIfReadyForAdditionalControlPlane` upstream.
+//! Corresponds to upstream's `checkIfReadyForAdditionalControlPlane`.
 
 use std::path::Path;
 
@@ -13,10 +13,10 @@ use crate::Context;
 use crate::observed::certificates::authority::{StackedEtcd, missing_of_shared};
 use crate::preflight::checks::SharedCertificates;
 
-/// A condition that does not hold.
+/// Why this host cannot join as a control-plane node.
 #[derive(Debug, Error)]
 pub enum NotReady {
-    /// All control-plane nodes need one address.
+    /// The cluster has no control-plane endpoint.
     #[error(
         "unable to add a new control plane instance to a cluster that doesn't have a stable controlPlaneEndpoint \
          address"
@@ -49,7 +49,7 @@ impl Explain for NotReady {
     }
 }
 
-/// Looks at the cluster's configuration and at this host.
+/// Checks the cluster's configuration and the certificates on this host.
 pub fn check(
     context: Context<'_>,
     config: &InitConfiguration,

@@ -1,4 +1,4 @@
-//! What a user asked of `join`.
+//! The options of `join`.
 
 use std::path::PathBuf;
 
@@ -6,41 +6,40 @@ use cluster::api::v1beta4::JoinConfiguration;
 
 use crate::config::settings::Runtimes;
 
-/// What a user asked of `join`, or of one of its phases.
+/// The options of `join`, or of one of its phases.
 #[derive(Clone, Debug)]
 pub struct JoinRequest {
     pub config: Option<PathBuf>,
-    /// What flags say, used unless there is a file.
+    /// The settings from flags. Used only without `--config`.
     pub join: JoinConfiguration,
-    /// `--node-name`, which counts beside a file too.
+    /// `--node-name`, which also overrides `--config`.
     pub node_name: Option<String>,
-    /// `--cri-socket`, which counts beside a file too.
+    /// `--cri-socket`, which also overrides `--config`.
     pub cri_socket: Option<String>,
     /// `--ignore-preflight-errors`.
     pub ignore_preflight_errors: Vec<String>,
     /// `--dry-run`, if it was given.
     pub dry_run: Option<bool>,
-    /// `--patches`, which counts beside a file too.
+    /// `--patches`, which also overrides `--config`.
     pub patches: Option<PathBuf>,
     /// `--skip-phases`.
     pub skip_phases: Vec<String>,
-    /// One phase alone.
+    /// The single phase to run.
     pub phase: Option<String>,
-    /// Meet the demands of the CIS benchmark.
+    /// Meet the requirements of the CIS benchmark.
     pub hardened: bool,
-    /// On a control-plane node, timers renew certificates and approve those of kubelets, so that nobody has to.
+    /// On a control-plane node, install timers that renew certificates and approve the kubelets' CSRs.
     pub certificate_timers: bool,
-    /// Whether the runtime's socket matters.
+    /// Whether to detect the container runtime's socket.
     pub runtimes: Runtimes,
-    /// Where a phase learns of the cluster if no file says it.
     pub cluster_source: ClusterSource,
 }
 
-/// Where a phase learns of the cluster if no file says it.
+/// How a phase finds the cluster without `--config`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClusterSource {
-    /// From the flags for discovery.
+    /// The phase has discovery flags.
     Flags,
-    /// It has no such flags, because the administrator's kubeconfig must be there by then.
+    /// The phase has no discovery flags, and uses `admin.conf`, which an earlier phase has written.
     AdminKubeconfig,
 }
