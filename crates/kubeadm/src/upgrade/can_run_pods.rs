@@ -1,7 +1,7 @@
-//! Whether a cluster is seen to run Pods, without one being run.
+//! Checks that a cluster could run a Job, without running one.
 //!
-//! DIFFERS: `upgrade plan` of the reference runs a Job, as `upgrade apply` does, which takes seconds and leaves it in a cluster that was
-//! only to be looked at. Here it does so only if something speaks against its success.
+//! DIFFERS: kubeadm's `upgrade plan` always runs a Job, as `upgrade apply` does. That takes seconds, and leaves an object
+//! in a cluster that the user only wanted to inspect. Kubewright runs the Job only if this check fails.
 
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
@@ -10,16 +10,17 @@ use serde_json::Value;
 
 use crate::observed::node_object::is_ready;
 
-/// Those that make Pods of a Job and find nodes for them. Each renews a Lease of its name every other second.
-const AT_WORK: [&str; 2] = ["kube-controller-manager", "kube-scheduler"];
-/// Who has not renewed it for so long has lost it; clocks of machines differ a little.
-const SILENCE: SignedDuration = SignedDuration::from_secs(20);
+/// The components that create and schedule the Pod of a Job. Each renews a Lease of its name every two seconds.
+const LEASE_HOLDERS: [&str; 2] = ["kube-controller-manager", "kube-scheduler"];
+/// A Lease that is older than this counts as lost. The margin allows for clock skew.
+const MAX_LEASE_AGE: SignedDuration = SignedDuration::from_secs(20);
 
-/// Whether the API server takes the Job, who acts on it is at work, and some node is there for its Pod.
+/// Whether the API server accepts the Job in a dry run, controller manager and scheduler are active, and a schedulable node
+/// is Ready.
 pub(super) async fn is_seen(client: &Client, job: &Value) -> bool {
     let (accepted, leases, nodes) = tokio::join!(client.rehearse(job), leases(client), nodes(client));
     accepted.is_ok()
-        && leases.is_ok_and(|leases| is_at_work(&leases, Timestamp::now()))
+        && leases.is_ok_and(|leases| are_leases_held(&leases, Timestamp::now()))
         && nodes.is_ok_and(|nodes| nodes.iter().any(is_ready))
 }
 
@@ -33,12 +34,14 @@ async fn nodes(client: &Client) -> Result<Vec<Value>, ApiError> {
         .await
 }
 
-fn is_at_work(leases: &[Value], now: Timestamp) -> bool {
+fn are_leases_held(leases: &[Value], now: Timestamp) -> bool {
     let renewed = |name: &str| {
         let lease = leases.iter().find(|lease| lease["metadata"]["name"] == name)?;
         lease.pointer("/spec/renewTime")?.as_str()?.parse::<Timestamp>().ok()
     };
-    AT_WORK.iter().all(|name| renewed(name).is_some_and(|time| now.duration_since(time).abs() < SILENCE))
+    LEASE_HOLDERS
+        .iter()
+        .all(|name| renewed(name).is_some_and(|time| now.duration_since(time).abs() < MAX_LEASE_AGE))
 }
 
 #[cfg(test)]
@@ -53,10 +56,10 @@ mod tests {
             |name: &str, time: &str| json!({ "metadata": { "name": name }, "spec": { "renewTime": time } });
         let manager = lease("kube-controller-manager", "2026-01-01T00:00:00.000000Z");
         let at = |scheduler: &str, now: &str| {
-            is_at_work(&[manager.clone(), lease("kube-scheduler", scheduler)], now.parse().unwrap())
+            are_leases_held(&[manager.clone(), lease("kube-scheduler", scheduler)], now.parse().unwrap())
         };
         assert!(at("2026-01-01T00:00:02.000000Z", "2026-01-01T00:00:03Z"));
         assert!(!at("2025-12-31T23:59:00.000000Z", "2026-01-01T00:00:03Z"));
-        assert!(!is_at_work(std::slice::from_ref(&manager), "2026-01-01T00:00:03Z".parse().unwrap()));
+        assert!(!are_leases_held(std::slice::from_ref(&manager), "2026-01-01T00:00:03Z".parse().unwrap()));
     }
 }

@@ -1,4 +1,4 @@
-//! What is looked at before an upgrade changes anything.
+//! The checks that run before an upgrade changes anything.
 
 use cluster::api::version::KubernetesVersion;
 
@@ -20,7 +20,7 @@ use crate::preflight::{PreflightError, run_checks};
 use crate::{Difference, Event};
 
 impl Upgrade<'_> {
-    /// Checks the host and the cluster, and asks a person.
+    /// Checks the host and the cluster, and asks the user to confirm.
     pub async fn check(&self, request: &mut UpgradeRequest<'_>) -> Result<(), UpgradeError> {
         let Self { context, client, settings, config, .. } = self;
         self.tell(UpgradeNotice::Preflight(request.scope));
@@ -35,7 +35,7 @@ impl Upgrade<'_> {
         }
         corefile::check(*context, client, &settings.ignored).await?;
         if context.does(Difference::ChecksBeforeUpgrade) {
-            // A cluster that cannot run a Job says so after a minute, and the gates say at once why.
+            // The gates go first: they name a cause at once, while the health check's Job takes a minute to fail.
             let from = self.check_version().await?;
             self.look_through_gates(from, request.edits).await?;
             self.check_health().await?;
@@ -47,13 +47,13 @@ impl Upgrade<'_> {
         Ok(confirm(*context, &question, !settings.ask, request.answers)?)
     }
 
-    /// Whether the cluster runs what it is given.
+    /// Checks that the cluster is healthy and can run a Job.
     async fn check_health(&self) -> Result<(), PreflightError> {
         self.tell(UpgradeNotice::CheckingHealth);
         health::check(self.context, &self.client, &self.config, &self.settings.ignored, Proof::Job).await
     }
 
-    /// Whether something is in the way that the reference does not look at.
+    /// Runs the checks that kubeadm does not have.
     async fn look_through_gates(&self, from: KubernetesVersion, edits: Edits) -> Result<(), UpgradeError> {
         let Self { context, client, settings, config, .. } = self;
         let to = config.cluster.kubernetes_version.parse()?;
@@ -71,14 +71,14 @@ impl Upgrade<'_> {
         Ok(health::report_findings(*context, findings, &settings.ignored)?)
     }
 
-    /// Whether nobody has said what becomes of changes that somebody has made in the manifests of this node.
+    /// Whether the upgrade would overwrite manual edits of this node's manifests without a decision by the user.
     fn loses(&self, edits: Edits) -> bool {
         let replaced =
             self.selection.includes("control-plane") && this_node::has_control_plane(self.context.host);
         edits == Edits::Stop && self.context.does(Difference::AsksAboutManifestEdits) && replaced
     }
 
-    /// Returns the version that there is.
+    /// Checks that the cluster can go to the target version, and returns its current version.
     async fn check_version(&self) -> Result<KubernetesVersion, UpgradeError> {
         let phase = Some("preflight");
         let stage = "Unable to fetch cluster version";

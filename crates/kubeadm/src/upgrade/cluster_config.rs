@@ -1,6 +1,6 @@
-//! The cluster that is upgraded, with this node's part of its configuration.
+//! Fetches the configuration of the cluster to upgrade, including this node's part.
 //!
-//! Answers to `FetchInitConfigurationFromCluster` upstream.
+//! Corresponds to upstream's `FetchInitConfigurationFromCluster`.
 
 use std::path::{Path, PathBuf};
 
@@ -16,7 +16,7 @@ use crate::config::stored_config::StoredMaps;
 use crate::context::event::Notice;
 use crate::observed::this_node;
 
-/// The kubeconfig that a command uses: the one that was named, the administrator's, or on workers the kubelet's.
+/// The kubeconfig to use: the one that the user named, else `admin.conf`, or `kubelet.conf` on a worker node.
 pub(super) fn kubeconfig(context: Context<'_>, named: Option<&Path>) -> PathBuf {
     match named {
         Some(path) => path.to_owned(),
@@ -25,7 +25,6 @@ pub(super) fn kubeconfig(context: Context<'_>, named: Option<&Path>) -> PathBuf 
     }
 }
 
-/// A client from a kubeconfig.
 pub(super) async fn connect(context: Context<'_>, kubeconfig: &Path) -> Result<Client, UpgradeError> {
     let unusable = |reason: String| UpgradeError::Client { kubeconfig: kubeconfig.to_owned(), reason };
     let missing = || {
@@ -38,14 +37,14 @@ pub(super) async fn connect(context: Context<'_>, kubeconfig: &Path) -> Result<C
     client.map_err(|e| unusable(host::Diagnostic::of(&e).one_line()))
 }
 
-/// What a cluster stores, with this node's part filled in.
+/// The configuration that the cluster stores, with this node's part filled in.
 pub(super) struct Fetched {
     pub config: InitConfiguration,
-    /// Whether there is one of kube-proxy.
+    /// Whether the cluster stores a kube-proxy configuration.
     pub has_kube_proxy: bool,
 }
 
-/// Reads the configuration of the cluster, and what is this node's own. `phase` is how the story calls that.
+/// Reads the cluster's configuration and this node's settings. `phase` is the prefix of the progress lines.
 pub(super) async fn fetch(
     context: Context<'_>,
     client: &Client,

@@ -1,6 +1,6 @@
-//! Whether CoreDNS can be upgraded with the Corefile that it has.
+//! Checks that CoreDNS can be upgraded with its current Corefile.
 //!
-//! Answers to `RunCoreDNSMigrationCheck` of upstream `phases/upgrade/preflight.go`.
+//! Corresponds to `RunCoreDNSMigrationCheck` in upstream's `phases/upgrade/preflight.go`.
 
 use std::time::Duration;
 
@@ -16,16 +16,16 @@ use crate::context::event::upgrade::UpgradeNotice;
 use crate::preflight::PreflightError;
 use crate::preflight::upgrade_check::UpgradeCheck;
 
-/// So long the API server may take to tell.
-const LIMIT: Duration = Duration::from_secs(10);
+/// The timeout for reading the CoreDNS objects from the API server.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Runs the checks; what is ignored is a warning.
+/// Runs both checks. An error that is listed in `ignored` becomes a warning.
 pub(super) async fn check(
     context: Context<'_>,
     client: &Client,
     ignored: &[String],
 ) -> Result<(), PreflightError> {
-    let (plugins, migration) = match coredns::look_up(client, Deadline::after(LIMIT)).await {
+    let (plugins, migration) = match coredns::look_up(client, Deadline::after(LOOKUP_TIMEOUT)).await {
         Err(e) => {
             let message = host::Diagnostic::of(&e).one_line();
             (Some(message.clone()), Some(message))
@@ -37,7 +37,7 @@ pub(super) async fn check(
     report_findings(context, plugins.into_iter().chain(migration).collect(), ignored)
 }
 
-/// What speaks against the plugins of a CoreDNS, and against its Corefile.
+/// Returns the problem with the installed plugins, and the problem with migrating the Corefile.
 fn judge(context: Context<'_>, installed: &Installed) -> (Option<String>, Option<String>) {
     let (version, target) = (installed.version(), context.release.coredns);
     let existing = installed.corefile.as_deref().map(|corefile| ExistingCoreDns { corefile, version });

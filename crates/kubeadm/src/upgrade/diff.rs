@@ -15,30 +15,28 @@ use crate::control_plane::plan::{AuthorityKeys, PHASES};
 
 const COMPONENTS: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 
-/// What is to be compared.
+/// The options of `upgrade diff`.
 #[derive(Clone, Debug, Default)]
 pub struct DiffRequest {
     pub config: Option<PathBuf>,
-    /// The version that was typed.
+    /// The version from the command line.
     pub version: Option<String>,
     pub kubeconfig: PathBuf,
-    /// Lines of context that were typed.
+    /// `--context-lines`, if it was given.
     pub context_lines: Option<usize>,
 }
 
-/// A manifest as it is, and as it would be.
+/// The current and the new content of a manifest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ManifestDiff {
     pub path: String,
-    /// What is there.
     pub current: String,
-    /// What would be there.
     pub new: String,
     /// Lines of context around a difference.
     pub context_lines: usize,
 }
 
-/// Renders the manifests of another version beside those that are there.
+/// Renders the manifests for the target version, and pairs them with the current ones.
 pub async fn diff(context: Context<'_>, request: &DiffRequest) -> Result<Vec<ManifestDiff>, UpgradeError> {
     for component in COMPONENTS {
         read(context, &layout::manifest(component))?;
@@ -57,7 +55,7 @@ pub async fn diff(context: Context<'_>, request: &DiffRequest) -> Result<Vec<Man
     let context_lines =
         request.context_lines.or(usize::try_from(settings.diff.context_lines).ok()).unwrap_or(3);
     let keys = AuthorityKeys::observe(context.host, Path::new(&config.cluster.certificates_dir))?;
-    // Nothing else is rendered with patches, and these are not asked for.
+    // Skip the addons: they are not compared, and their patches are not needed.
     let nothing_patched = Selection::all_but(&["addon".to_owned()], &PHASES)?;
     let rendered = artifacts::render(context, &config, keys, &nothing_patched, None)?;
     let compare = |(component, new): &(&'static str, String)| {

@@ -1,6 +1,6 @@
-//! What can be done around the upgrade of a node: the node is emptied first, and its programs are replaced.
+//! Optional steps around a node upgrade: draining the node, and replacing its binaries.
 //!
-//! With kubeadm people do that by hand: see "Upgrading Linux nodes" in Kubernetes' documentation.
+//! With kubeadm, administrators do this by hand: see "Upgrading Linux nodes" in the Kubernetes documentation.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -31,20 +31,21 @@ use crate::plan::Step;
 const PHASE: &str = "kubelet-config";
 /// The step during which the kubelet does not run.
 const STANDSTILL: &str = "kubelet-config/programs";
-/// Programs and units, but for this program: whoever upgrades has chosen it. What is in `/etc` belongs to whoever cares for the node.
+/// The parts of a bundle that replace files on the node: binaries and units. Kubewright itself is excluded, because the
+/// user chose its version. `/etc` belongs to the administrator.
 const REPLACED: [&str; 2] = ["usr/", "opt/"];
 
-/// What is to be done around the upgrade of a node.
+/// The optional steps that the user requested.
 #[derive(Clone, Debug, Default)]
 pub struct Care {
-    /// Pods that can run elsewhere go first; what may be lost, and how long they may take.
+    /// Drain the node first. The values are the data that may be lost, and the timeout.
     pub drain: Option<(Losses, Duration)>,
-    /// The programs of the new version, and their images: a bundle, and which one it has to be.
+    /// The bundle with the binaries and images of the new version, and its expected digest.
     pub bundle: Option<(PathBuf, Pin)>,
 }
 
 impl Care {
-    /// Opens the bundle, before anything is done that it would be missing for.
+    /// Opens and verifies the bundle, so that a bad one stops the upgrade before any change.
     pub(super) fn open(
         &self,
         context: Context<'_>,
@@ -56,7 +57,7 @@ impl Care {
         Ok(self.bundle.as_ref().map(open).transpose()?.map(Arc::new))
     }
 
-    /// The words by which an upgrade is asked for again should it be interrupted. Nobody looks on then, so it has to be the same bundle.
+    /// The command line that resumes an interrupted upgrade. It pins the bundle's digest, because it runs unattended.
     pub(super) fn words(&self, words: &[String], package: Option<&Arc<Package>>) -> Vec<String> {
         let pinned = match (&self.bundle, package) {
             (Some((_, Pin::Unpinned)), Some(package)) => {
@@ -68,16 +69,16 @@ impl Care {
     }
 }
 
-/// The steps for that.
+/// The planned steps for [`Care`].
 #[derive(Clone, Debug, Default)]
 pub(super) struct Around {
-    /// Before the kubelet changes.
+    /// The drain, which runs before the kubelet is changed.
     pub drain: Option<Step<Change>>,
-    /// At the end.
+    /// The steps at the end of the upgrade.
     pub after: Vec<Step<Change>>,
 }
 
-/// Plans them. The limit is that of the kubelet's health.
+/// Plans the optional steps. `limit` is the timeout for the kubelet's health check.
 pub(super) async fn plan(
     context: Context<'_>,
     care: &Care,
@@ -108,8 +109,8 @@ pub(super) async fn plan(
     Ok(Around { drain, after })
 }
 
-/// Starts the kubelet if a step has failed that had stopped it: the node goes on with the programs that it has by now, and its Pods need
-/// not leave.
+/// Starts the kubelet again if the step that stopped it has failed. The node then runs with the binaries that it has so
+/// far, and its Pods are not evicted.
 pub(super) fn start_kubelet_after(context: Context<'_>, failed: &str) {
     if failed == STANDSTILL {
         let started = service::perform(context.host, ServiceAction::Start, context.called_as);
@@ -117,7 +118,7 @@ pub(super) fn start_kubelet_after(context: Context<'_>, failed: &str) {
     }
 }
 
-/// The kubelet is away while its program is replaced; containers go on.
+/// The changes that import images and replace binaries. The kubelet is stopped meanwhile; containers keep running.
 async fn programs(
     context: Context<'_>,
     package: &Arc<Package>,
@@ -127,17 +128,17 @@ async fn programs(
     let mut changes = Vec::new();
     let mut restarts_runtime = false;
     let settings = KubeletSettings::observe(host);
-    // While none responds, it counts as the one that bundles bring.
+    // If no container runtime responds, assume containerd, which bundles contain.
     let runtime = KnownRuntime::on(&settings.cri_socket(host)).await.unwrap_or(Some(&CONTAINERD));
     let is_containerd = runtime.is_some_and(|runtime| runtime.name == CONTAINERD.name);
     let takes_images = runtime.filter(|runtime| runtime.takes_archives(host));
     let with_images = takes_images.map(|runtime| Arc::new(Package::clone(package).with_runtime(runtime)));
-    // A runtime that somebody else has installed is theirs to upgrade.
+    // A container runtime that was not installed from a bundle is left to the administrator to upgrade.
     let brings_runtime = match package.place_of_runtime() {
         Some(program) if is_containerd => host.info(&program)?.is_some(),
         _ => false,
     };
-    // Others pull their images.
+    // A runtime that cannot import archives pulls its images instead.
     for (package, entry) in
         with_images.iter().flat_map(|package| package.images().map(move |it| (package, it)))
     {

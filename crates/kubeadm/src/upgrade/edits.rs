@@ -1,4 +1,4 @@
-//! Manifests of this node that somebody has changed, and what becomes of that.
+//! Detects manual edits of this node's manifests, and keeps or drops them.
 
 use std::path::Path;
 
@@ -18,29 +18,29 @@ use crate::control_plane::artifacts::{self, Artifacts};
 use crate::control_plane::plan::{AuthorityKeys, PHASES};
 use crate::preflight::upgrade_check::UpgradeCheck;
 
-/// What becomes of what somebody has changed in a manifest.
+/// What an upgrade does with manual edits of a manifest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Edits {
-    /// The upgrade does not begin.
+    /// Refuse to upgrade.
     #[default]
     Stop,
-    /// The new manifest has it, too.
+    /// Carry the edits over to the new manifest.
     Keep,
-    /// The new manifest is as the configuration says, as with the reference.
+    /// Render the new manifest from the configuration alone, as kubeadm does.
     Drop,
 }
 
-/// A manifest that somebody has changed.
+/// A manifest with manual edits.
 pub(super) struct Edited {
     component: &'static str,
     edits: Vec<Edit>,
-    /// The new manifest with the changes.
+    /// The new manifest with the edits applied.
     merged: String,
-    /// Nothing but the configuration changes with this upgrade.
+    /// The upgrade changes only the configuration, not the version.
     reconfigures: bool,
 }
 
-/// What an upgrade would take away that somebody has changed in manifests of this node.
+/// One finding for each manifest whose manual edits an upgrade would drop.
 pub(super) fn findings(
     context: Context<'_>,
     wanted: &InitConfiguration,
@@ -49,8 +49,8 @@ pub(super) fn findings(
     Ok(find(context, wanted, former)?.iter().map(Edited::finding).collect())
 }
 
-/// Compares the manifests that are there with those that the configuration makes for the version that is there, or a former
-/// configuration if the cluster has got another one since.
+/// Compares the current manifests with what the configuration renders for the current version. If the cluster's
+/// configuration has changed since they were written, `former` is rendered instead.
 pub(super) fn find(
     context: Context<'_>,
     wanted: &InitConfiguration,
@@ -97,7 +97,7 @@ fn manifests(
     config: &InitConfiguration,
 ) -> Result<Vec<(&'static str, Value)>, UpgradeError> {
     let keys = AuthorityKeys::observe(context.host, Path::new(&config.cluster.certificates_dir))?;
-    // Patches of addons are of no concern, and may not fit.
+    // Skip the addons: their patches do not matter here, and may not apply.
     let selection = Selection::all_but(&["addon".to_owned()], &PHASES)?;
     let Artifacts { etcd, control_plane, .. } =
         artifacts::render(context, config, keys, &selection, etcd_user::observe(context.host)?)?;
@@ -110,17 +110,18 @@ fn parse(manifest: &str) -> Value {
 }
 
 impl Edited {
-    /// What a person has to decide.
+    /// The finding that asks the user to keep or drop the edits.
     pub fn finding(&self) -> Finding {
         let edits = self.edits.iter().map(|edit| match (edit.place.rsplit('.').next(), &edit.new) {
-            // An argument tells its own name.
+            // The text of an argument already contains its name.
             (Some(name), None) if name.starts_with("--") => edit.found.clone(),
             (Some(name), Some(new)) if name.starts_with("--") => format!("{} instead of {new}", edit.found),
             (_, None) => format!("{} = {}", edit.place, edit.found),
             (_, Some(new)) => format!("{} = {} instead of {new}", edit.place, edit.found),
         });
         let edits: Vec<String> = edits.collect();
-        // A cluster gets its own version again to put a new configuration in force, which then differs from the manifests.
+        // Only warn if the version stays: users upgrade to the same version to apply a new configuration, which is expected
+        // to differ from the manifests.
         let found = if self.reconfigures { gates::warning } else { gates::error };
         found(
             UpgradeCheck::ManifestEdits,
@@ -135,7 +136,7 @@ impl Edited {
     }
 }
 
-/// Takes everybody's changes along into the manifests that are to be written.
+/// Replaces the rendered manifests with versions that include the manual edits.
 pub(super) fn keep(edited: Vec<Edited>, artifacts: &mut Artifacts) {
     for Edited { component, merged, .. } in edited {
         let etcd = artifacts.etcd.as_mut().filter(|_| component == Component::Etcd.name());

@@ -21,22 +21,21 @@ use crate::observed::this_node::EndpointError;
 use crate::plan::{RecordError, RunError};
 use crate::preflight::PreflightError;
 
-/// Why the configuration of the cluster is unknown.
+/// Why the cluster's configuration cannot be read.
 #[derive(Debug, Error)]
 pub enum ClusterError {
-    /// The ConfigMaps cannot be read.
     #[error(transparent)]
     Stored(#[from] StoredError),
-    /// There is no configuration.
+    /// The cluster stores no configuration.
     #[error("the ConfigMap \"kubeadm-config\" in the \"kube-system\" namespace was not found")]
     Missing,
-    /// What they hold is wrong.
+    /// The stored configuration is invalid.
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// This node's object cannot be read.
+    /// This node's Node object cannot be read.
     #[error("failed to get node registration: failed to get corresponding node")]
     Node { source: ApiError },
-    /// It is unknown where this node's API server listens.
+    /// The address of this node's API server cannot be determined.
     #[error(
         "failed to getAPIEndpoint: could not retrieve API endpoints for node {node:?} using pod annotations"
     )]
@@ -82,67 +81,65 @@ impl Explain for ClusterError {
 /// Why an upgrade ended early.
 #[derive(Debug, Error)]
 pub enum UpgradeError {
-    /// There is no configuration to act on.
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// A phase does not exist.
     #[error(transparent)]
     Phase(#[from] UnknownPhase),
     /// No version was given.
     #[error("missing one or more required arguments. Required arguments: [version]")]
     NoVersion,
-    /// More than a version was given.
+    /// The command line has more arguments than the version.
     #[error("too many arguments. Required arguments: [version]")]
     FurtherWords,
-    /// What was given is no version.
+    /// The version is malformed.
     #[error(transparent)]
     Version(#[from] VersionError),
-    /// The API server cannot be asked.
+    /// No client can be created from the kubeconfig.
     #[error("couldn't create a Kubernetes client from file {kubeconfig:?}: {reason}")]
     Client { kubeconfig: PathBuf, reason: String },
-    /// The configuration of the cluster is unknown.
+    /// The cluster's configuration cannot be read.
     #[error("{stage}")]
     Cluster {
-        /// How the reference begins.
+        /// The prefix of kubeadm's message.
         stage: &'static str,
         source: ClusterError,
     },
-    /// The host or the cluster is not ready.
+    /// A preflight check failed.
     #[error(transparent)]
     Preflight(#[from] PreflightError),
-    /// The API server does not tell which versions run.
+    /// The running versions cannot be read from the API server.
     #[error("{stage}")]
     Versions {
         phase: Option<&'static str>,
-        /// How the reference begins.
+        /// The prefix of kubeadm's message.
         stage: &'static str,
         source: ApiError,
     },
-    /// Nobody knows what a release label stands for.
+    /// A release label cannot be resolved.
     #[error("[upgrade/versions] FATAL: {0}")]
     Label(String),
-    /// The version cannot be reached from here.
+    /// The version skew policy forbids the upgrade.
     #[error(
         "the version argument is invalid due to these fatal errors:\n\n{}\nPlease fix \
          the misalignments highlighted above and try upgrading again", list(.0)
     )]
     Unreachable(Vec<String>),
-    /// The version should not be gone to from here.
+    /// The version skew policy allows the upgrade only with `--force`.
     #[error(
         "the version argument is invalid due to these errors:\n\n{}\nCan be bypassed if \
          you pass the --force flag", list(.reasons)
     )]
     Unadvisable {
         reasons: Vec<String>,
-        /// A later patch release of the kubeadm that the program is: it can be that as well.
+        /// A later patch release of kubeadm that Kubewright can act as, and that would allow the upgrade.
         later: Option<String>,
     },
-    /// Nobody agreed.
+    /// The user did not confirm.
     #[error(transparent)]
     NotConfirmed(#[from] Unconfirmed),
     #[error("")]
     Unrendered { phase: &'static str, source: ArtifactError },
-    /// The host cannot be observed, or another run is at work.
+    /// The host cannot be inspected, or another run holds the lock.
     #[error(transparent)]
     Host(#[from] HostError),
     #[error(transparent)]
@@ -150,15 +147,14 @@ pub enum UpgradeError {
     /// A bundle cannot be used.
     #[error(transparent)]
     Bundle(#[from] PrepareError),
-    /// The runtime does not tell what it is.
+    /// A call to the container runtime failed.
     #[error("the container runtime does not respond")]
     Runtime(#[from] cri::Error),
-    /// The record cannot be used.
     #[error(transparent)]
     Record(#[from] RecordError),
     #[error("")]
     Change { phase: &'static str, step: String, source: ChangeError },
-    /// A manifest that is to be compared is not there.
+    /// A manifest to compare does not exist.
     #[error("the manifest file {path:?} does not exist: stat {path}: no such file or directory")]
     NoManifest { path: String },
 }
@@ -178,7 +174,7 @@ impl From<RunError<ChangeError>> for UpgradeError {
 
 impl From<Unrendered> for UpgradeError {
     fn from(Unrendered { phase, source }: Unrendered) -> Self {
-        // Artifacts are those of `init`, under the names that its phases have.
+        // Rendering is shared with `init`, so map its phase names to those of `upgrade`.
         let phase = match phase {
             "kubelet-start" => "kubelet-config",
             phase if phase.starts_with("addon/") => phase,

@@ -1,7 +1,7 @@
-//! The files that an upgrade was given, as its guard reads them after a power cut.
+//! Copies of an upgrade's input files, which the guard reads after a power loss.
 //!
-//! Those that were named may be gone by then, as all in `/tmp` are, or be somebody else's. So the guard has copies, and no kubeconfig that
-//! others can change: it can name programs, which would run as root.
+//! By then the originals may be gone, as everything in `/tmp` is, or may belong to another user. The guard therefore uses
+//! copies. It also ignores a kubeconfig that others can change, because its exec plugins would run as root.
 
 use std::path::{Path, PathBuf};
 
@@ -16,12 +16,12 @@ use crate::observed::facts;
 const CONFIG: &str = "config.yaml";
 const PATCHES: &str = "patches";
 
-/// Where they are kept, below the state directory.
+/// The directory of the copies.
 fn directory(context: Context<'_>) -> PathBuf {
     context.state_directory.join("upgrade-files")
 }
 
-/// Keeps the configuration and the patches, in place of those of an earlier upgrade.
+/// Copies the configuration and the patches, replacing the copies of an earlier upgrade.
 pub(super) fn keep(
     context: Context<'_>,
     config: Option<&Path>,
@@ -45,7 +45,7 @@ pub(super) fn keep(
     Ok(())
 }
 
-/// Lets a request name what was kept.
+/// Points the request at the copies, and drops a kubeconfig that users other than root can change.
 pub(super) fn use_kept(context: Context<'_>, request: &mut UpgradeRequest<'_>) -> Result<(), HostError> {
     let (host, directory) = (context.host, directory(context));
     let kept = |name| {
@@ -70,7 +70,7 @@ pub(super) fn use_kept(context: Context<'_>, request: &mut UpgradeRequest<'_>) -
     Ok(())
 }
 
-/// Removes what was kept.
+/// Removes the copies.
 pub(super) fn forget(context: Context<'_>) -> Result<(), HostError> {
     context.host.remove_tree(&directory(context), KeepTop::Remove)
 }

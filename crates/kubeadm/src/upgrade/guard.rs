@@ -1,7 +1,7 @@
-//! Whoever looks after an upgrade: a service that exists only while one is under way.
+//! The upgrade guard: a systemd service that exists only while an upgrade is running.
 //!
-//! It waits for the lock of the upgrade, which the kernel frees when its process ends, however that happens; after a power cut it starts
-//! with the host. Then it takes the upgrade back or finishes it, see [`super::interrupted`].
+//! The guard waits for the upgrade's lock, which the kernel releases however the process ends. After a power loss, the
+//! guard starts at boot. It then rolls the upgrade back or finishes it: see [`super::interrupted`].
 
 use std::path::{Component, Path, PathBuf};
 
@@ -16,18 +16,17 @@ use crate::context::lock::{self, Holder};
 use crate::{Context, Difference, Environment};
 
 const FILE: &str = "/etc/systemd/system/kubewright-upgrade.service";
-/// What the guard does while it holds the lock.
+/// The operation name under which the guard holds the lock.
 pub(super) const SETTLING: &str = "upgrade settle";
-/// The name by which systemd knows it.
 const UNIT: &str = "kubewright-upgrade.service";
 
-/// Removes the service when it is dropped: an upgrade that ends by itself, well or not, has told how it ended.
+/// Removes the service on drop. An upgrade that returns, with success or not, has reported its result and needs no guard.
 #[must_use]
 pub(super) struct Guard<'a> {
     context: Context<'a>,
 }
 
-/// Takes the lock of the host for a command that somebody gives. A guard that is at work makes way: whoever is there now decides.
+/// Takes the host lock for a user's command. If the guard holds the lock, it is stopped: the user's decision has priority.
 pub(super) fn take_over(context: Context<'_>, operation: &str) -> Result<Lock, HostError> {
     match lock::host_wide(context, operation) {
         Err(HostError::Locked { holder, .. })
@@ -40,20 +39,20 @@ pub(super) fn take_over(context: Context<'_>, operation: &str) -> Result<Lock, H
     }
 }
 
-/// Whether this process is the guard, which finishes an upgrade.
+/// Whether this process is the guard.
 pub(super) fn is_self(host: &dyn Observe) -> bool {
     let groups = host.read(Path::new("/proc/self/cgroup")).ok().flatten().unwrap_or_default();
     is_of_unit(&String::from_utf8_lossy(&groups), UNIT)
 }
 
-/// Whether a process with these cgroups, `number:controllers:path` in each line, belongs to a unit.
+/// Whether a process belongs to a unit, given its cgroups as lines of `number:controllers:path`.
 fn is_of_unit(cgroups: &str, unit: &str) -> bool {
     let mut paths = cgroups.lines().filter_map(|line| line.splitn(3, ':').nth(2));
     paths.any(|path| Path::new(path).components().any(|part| part == Component::Normal(unit.as_ref())))
 }
 
-/// Lets the service look after this process, with a configuration file and patches if there are any. As `kubeadm`, and on hosts
-/// without systemd, nobody does.
+/// Installs and starts the guard for this process, with copies of the configuration file and the patches. There is no guard
+/// under the name `kubeadm`, or without systemd.
 pub(super) fn post<'a>(
     context: Context<'a>,
     config: Option<&Path>,
@@ -65,11 +64,12 @@ pub(super) fn post<'a>(
         return Ok(None);
     }
     given::keep(context, config, patches)?;
-    // Manifests have the proxies of whoever makes them. They may hold passwords, and everybody may read units.
+    // Manifests inherit the proxy variables of the process that renders them. The values may contain passwords, and units
+    // are world-readable, so they go into a private file.
     let environment = environment_file(context);
     host.write_file(&FileSpec::new(&environment, 0o600, render(context.environment).as_bytes()))?;
     let program = unit::install_program(host)?;
-    // Files that were named on the command line may be told from here.
+    // Paths on the command line may be relative to the working directory.
     let directory = host.read_link(Path::new("/proc/self/cwd"))?;
     let unit = service(&program, &directory, &environment).text();
     host.write_file(&FileSpec::new(Path::new(FILE), 0o644, unit.as_bytes()))?;
@@ -98,7 +98,7 @@ fn environment_file(context: Context<'_>) -> PathBuf {
     context.state_directory.join("upgrade.env")
 }
 
-/// What decides how manifests are made and where the cluster is, as an `EnvironmentFile` has it.
+/// The proxy variables and `KUBECONFIG`, in the format of an `EnvironmentFile`.
 fn render(environment: &Environment) -> String {
     let kubeconfig = environment.kubeconfig.iter().map(|value| ("KUBECONFIG".to_owned(), value.clone()));
     let variables = environment.proxies.iter().cloned().chain(kubeconfig);
@@ -106,7 +106,7 @@ fn render(environment: &Environment) -> String {
     variables.map(|(name, value)| format!("{name}=\"{}\"\n", quoted(&value))).collect()
 }
 
-/// Removes the service. It goes on until its process ends, so it can do this itself.
+/// Removes the service. The guard can call this itself: its process keeps running until it exits.
 pub(super) fn remove(context: Context<'_>) -> Result<(), HostError> {
     let host = context.host;
     host.remove_file(&environment_file(context))?;
@@ -121,7 +121,7 @@ pub(super) fn remove(context: Context<'_>) -> Result<(), HostError> {
 
 impl Drop for Guard<'_> {
     fn drop(&mut self) {
-        // A service that stays finds nothing to do, and removes itself then.
+        // Errors are harmless: a leftover service finds nothing to do, and removes itself.
         let stopped = self.context.host.service(ServiceAction::Stop, UNIT);
         let _ = stopped.and_then(|()| remove(self.context));
     }

@@ -1,7 +1,7 @@
-//! Whether a cluster is well enough to be upgraded: it runs a Job, its control-plane nodes are Ready, and this one has
-//! its manifests.
+//! Checks that a cluster is healthy enough to upgrade: it can run a Job, its control-plane nodes are Ready, and this node
+//! has its manifests.
 //!
-//! Answers to upstream `phases/upgrade/health.go`.
+//! Corresponds to upstream's `phases/upgrade/health.go`.
 
 use std::path::Path;
 use std::time::Duration;
@@ -21,23 +21,23 @@ use crate::preflight::upgrade_check::UpgradeCheck;
 use crate::preflight::{IgnoredChecks, PreflightError, Report};
 use crate::{Context, Event, network};
 
-/// So long a Job may take to be made, and to be done.
-const LIMIT: Duration = Duration::from_secs(60);
-/// After this time it is gone, come what may.
-const LIFETIME: u64 = 65;
+/// The timeout for creating the Job, and again for running it.
+const JOB_TIMEOUT: Duration = Duration::from_secs(60);
+/// The seconds after which the cluster stops the Job, and after which it deletes the finished Job.
+const JOB_LIFETIME_SECONDS: u64 = 65;
 const JOB: &str = "upgrade-health-check";
 const COMPONENTS: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 
-/// What shows that a cluster runs Pods.
+/// How to show that a cluster can run Pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Proof {
-    /// It runs one.
+    /// Run a Job.
     Job,
-    /// All that it takes is at work.
+    /// Check the components that a Job needs, and run one only if that check fails.
     Signs,
 }
 
-/// Runs the checks; what is ignored is a warning.
+/// Runs the checks. An error that is listed in `ignored` becomes a warning.
 pub(super) async fn check(
     context: Context<'_>,
     client: &Client,
@@ -45,7 +45,7 @@ pub(super) async fn check(
     ignored: &[String],
     proof: Proof,
 ) -> Result<(), PreflightError> {
-    // A dry-run leaves no Job in the cluster.
+    // A dry run must not create a Job.
     let job = if config.dry_run { Ok(()) } else { run_job(context, client, &config.cluster, proof).await };
     let found = [
         (UpgradeCheck::CreateJob, job),
@@ -61,9 +61,9 @@ pub(super) async fn check(
 
 /// Why a check failed.
 struct Failure {
-    /// In the words of the reference.
+    /// The message, in kubeadm's words.
     message: String,
-    /// Where more is known.
+    /// The underlying cause, if it is known.
     cause: Option<String>,
 }
 
@@ -73,7 +73,7 @@ impl From<String> for Failure {
     }
 }
 
-/// Tells what is ignored, and stops for the rest.
+/// Reports warnings and ignored errors, and fails if other errors remain.
 pub(super) fn report_findings(
     context: Context<'_>,
     findings: Vec<Finding>,
@@ -85,7 +85,7 @@ pub(super) fn report_findings(
     report.error().map_or(Ok(()), Err)
 }
 
-/// A Job whose Pod does nothing and ends.
+/// Runs a Job whose Pod exits at once.
 async fn run_job(
     context: Context<'_>,
     client: &Client,
@@ -107,7 +107,7 @@ async fn run_job(
         return Ok(());
     }
     let made = insist(async || match client.create(&job).await {
-        // The answer to an earlier attempt was lost.
+        // An earlier attempt succeeded, but its response was lost.
         Err(e) if e.is_already_exists() => Ok(Value::Null),
         made => made,
     });
@@ -115,11 +115,11 @@ async fn run_job(
     let path =
         ObjectPath::collection("batch/v1", "Job", KUBE_SYSTEM).map_err(|e| e.to_string())?.named(&name);
     let events = ObjectPath::collection("v1", "Event", KUBE_SYSTEM).map_err(|e| e.to_string())?;
-    let deadline = Deadline::after(LIMIT);
+    let deadline = Deadline::after(JOB_TIMEOUT);
     let mut poll = Poll::local();
     loop {
-        // DIFFERS: the reference waits until the Job is counted as complete. That its Pod was started proves as much, and is told
-        // some 3 s earlier.
+        // DIFFERS: kubeadm waits until the Job is complete. The start of its Pod proves as much, and is reported about 3 s
+        // earlier.
         let started =
             client.list(&events, Some("fieldSelector=reason=Started,involvedObject.kind=Pod")).await;
         let is_own = |event: &Value| {
@@ -144,7 +144,7 @@ async fn run_job(
     }
 }
 
-/// What the Pod of a Job waits for, or why it has ended.
+/// Why the Pod of a Job is pending or has failed.
 async fn why_not(client: &Client, job: &str) -> Option<String> {
     let pods = ObjectPath::collection("v1", "Pod", KUBE_SYSTEM).ok()?;
     let found = client.list(&pods, Some(&format!("labelSelector=job-name={job}"))).await.ok()?;
@@ -155,7 +155,7 @@ async fn why_not(client: &Client, job: &str) -> Option<String> {
 }
 
 async fn insist<T>(attempt: impl AsyncFn() -> Result<T, ApiError>) -> Result<T, ApiError> {
-    Poll::shared().retry(Deadline::after(LIMIT), attempt).await
+    Poll::shared().retry(Deadline::after(JOB_TIMEOUT), attempt).await
 }
 
 fn job(name: &str, image: &str) -> Value {
@@ -165,8 +165,8 @@ fn job(name: &str, image: &str) -> Value {
         "metadata": { "name": name, "namespace": KUBE_SYSTEM },
         "spec": {
             "backoffLimit": 0,
-            "ttlSecondsAfterFinished": LIFETIME,
-            "activeDeadlineSeconds": LIFETIME,
+            "ttlSecondsAfterFinished": JOB_LIFETIME_SECONDS,
+            "activeDeadlineSeconds": JOB_LIFETIME_SECONDS,
             "template": { "spec": {
                 "restartPolicy": "Never",
                 "automountServiceAccountToken": false,

@@ -1,7 +1,8 @@
-//! An upgrade that did not come to its end: taking it back, or finishing it.
+//! Rolls back or finishes an interrupted upgrade.
 //!
-//! There is a point of no return: the moment in which the control plane is healthy in the new version. API servers of it may have stored
-//! what older ones cannot read. Before that the old manifests come back, after it only going on helps.
+//! The point of no return is the moment at which the control plane is healthy in the new version. From then on, API servers
+//! may have stored data that older ones cannot read. Before that point the old manifests are restored; after it the upgrade
+//! can only be finished.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -30,32 +31,31 @@ use crate::observed::this_node;
 use crate::plan::{Entry, Fold, Record, RecordError, RunState};
 
 pub(crate) const OPERATION: &str = "upgrade";
-/// What is recorded of an upgrade: the version, the words by which it was asked for, and where certificates are.
+/// The keys of an upgrade's recorded intent: the version, the command line, and the certificate directory.
 pub(super) const VERSION: &str = "version";
 pub(super) const WORDS: &str = "words";
 pub(super) const CERTIFICATES: &str = "certificates";
-/// The step after which there is no return.
+/// The step whose completion is the point of no return.
 pub(super) const NO_RETURN: &str = "control-plane/static-pods";
-/// So often the lock is tried.
-const PAUSE: Duration = Duration::from_millis(500);
+/// How often the guard tries to take the lock.
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Why an upgrade stays as it is.
+/// Why an interrupted upgrade was not rolled back.
 #[derive(Debug, Error)]
 pub enum SettleError {
-    /// Another run is at work, or the host cannot be observed.
+    /// The host cannot be inspected, or another run holds the lock.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// What was recorded cannot be read.
     #[error(transparent)]
     Record(#[from] RecordError),
-    /// The old version cannot be brought back.
+    /// Restoring the old version failed.
     #[error("the earlier version did not become healthy again")]
     Change(#[from] ChangeError),
-    /// The new version may have stored what the old one cannot read.
+    /// The upgrade has passed the point of no return.
     #[error("the upgrade to {version} can no longer be rolled back")]
     Passed {
         version: String,
-        /// By which it was asked for.
+        /// The command line of the upgrade.
         words: Vec<String>,
     },
 }
@@ -95,13 +95,13 @@ impl Explain for SettleError {
     }
 }
 
-/// How an interrupted upgrade stands.
+/// What happened to an interrupted upgrade.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Settled {
     Nothing,
-    /// The version that it was to bring; the earlier one runs.
+    /// The upgrade to this version was rolled back.
     TakenBack(String),
-    /// It is to be finished, by giving these words again.
+    /// The upgrade must be finished by running this command line again.
     GoOn(Vec<String>),
 }
 
@@ -110,14 +110,14 @@ pub(super) fn has_passed(fold: &Fold) -> bool {
     fold.done.iter().any(|step| step == NO_RETURN)
 }
 
-/// Where an interrupted upgrade keeps the manifests that there were, if they may come back.
+/// The backup directory of the old manifests, if the interrupted upgrade can still be rolled back.
 pub(super) fn kept(fold: &Fold) -> Option<PathBuf> {
     let touched = fold.touched.iter().filter(|_| fold.state == RunState::Unfinished && !has_passed(fold));
     touched.filter(|touch| touch.verb == REPLACE).map(|touch| touch.target.clone().into()).next()
 }
 
-/// Where the first of several interrupted runs keeps the settings that the kubelet had: later ones may find some with which it does not
-/// start.
+/// The backup of the kubelet's configuration from the first of several interrupted runs. Later runs may have backed up a
+/// configuration with which the kubelet does not start.
 pub(super) fn kept_settings(fold: &Fold) -> Option<PathBuf> {
     let is_copy = |target: &&Path| {
         target.starts_with(layout::TEMP_DIR)
@@ -126,7 +126,7 @@ pub(super) fn kept_settings(fold: &Fold) -> Option<PathBuf> {
     fold.touched.iter().map(|touch| Path::new(&touch.target)).find(is_copy).map(Path::to_path_buf)
 }
 
-/// Whether manifests are in place that an upgrade has brought and not made healthy, or nobody can tell.
+/// Whether an upgrade has installed manifests that have not become healthy. Also true if that cannot be determined.
 pub(super) fn is_half_done(host: &dyn Host, fold: &Fold) -> bool {
     let replaced = kept(fold).map(|kept| {
         StaticPodHost::observe(host, Timeouts::default().upgrade_manifests).replaced(host, &kept)
@@ -134,12 +134,12 @@ pub(super) fn is_half_done(host: &dyn Host, fold: &Fold) -> bool {
     replaced.is_some_and(|replaced| replaced.map_or(true, |components| !components.is_empty()))
 }
 
-/// Whether an upgrade to a version goes on where an interrupted one has stopped.
+/// Whether an upgrade to `version` resumes an interrupted one.
 pub(super) fn goes_on(fold: &Fold, version: &str) -> bool {
     fold.state == RunState::Unfinished && fold.intent.get(VERSION).is_some_and(|earlier| earlier == version)
 }
 
-/// The upgrade that was the last thing to happen to this host, if it was one: its version, and how it stands.
+/// The version and state of the last upgrade, unless an `init` or `join` has run since.
 pub fn latest(context: Context<'_>) -> Result<Option<(String, RunState)>, RecordError> {
     let fold = |operation| Record::of(context.state_directory, operation).load(context.host);
     let upgrade = fold(OPERATION)?;
@@ -150,7 +150,7 @@ pub fn latest(context: Context<'_>) -> Result<Option<(String, RunState)>, Record
     Ok((is_latest && upgrade.state != RunState::None).then_some((version, upgrade.state)))
 }
 
-/// Brings the earlier version back, if that is still possible.
+/// Rolls back an interrupted upgrade, if that is still possible.
 pub async fn take_back(context: Context<'_>) -> Result<Settled, SettleError> {
     let _lock = guard::take_over(context, "undo")?;
     let settled = undo(context).await?;
@@ -158,7 +158,7 @@ pub async fn take_back(context: Context<'_>) -> Result<Settled, SettleError> {
     Ok(settled)
 }
 
-/// Waits until no upgrade is under way, and then settles one that did not come to its end. This is what its guard does.
+/// The guard's job: waits until no upgrade is running, then rolls back an interrupted one or returns how to finish it.
 pub async fn settle(context: Context<'_>) -> Result<Settled, SettleError> {
     let _lock = wait_for_lock(context).await?;
     match undo(context).await {
@@ -171,7 +171,7 @@ pub async fn settle(context: Context<'_>) -> Result<Settled, SettleError> {
     }
 }
 
-/// Ends the service of the guard, once an upgrade that was to go on has come to its end.
+/// Removes the guard's service after the guard has finished an upgrade.
 pub fn relieve(context: Context<'_>) -> Result<(), SettleError> {
     Ok(guard::remove(context)?)
 }
@@ -179,7 +179,7 @@ pub fn relieve(context: Context<'_>) -> Result<(), SettleError> {
 async fn wait_for_lock(context: Context<'_>) -> Result<Lock, HostError> {
     loop {
         match lock::host_wide(context, guard::SETTLING) {
-            Err(HostError::Locked { .. }) => sleep(PAUSE).await,
+            Err(HostError::Locked { .. }) => sleep(LOCK_RETRY_INTERVAL).await,
             locked => return locked,
         }
     }
@@ -195,7 +195,7 @@ async fn undo(context: Context<'_>) -> Result<Settled, SettleError> {
     let intent = |name: &str| fold.intent.get(name).cloned().unwrap_or_default();
     let version = intent(VERSION);
     let has_control_plane = this_node::has_control_plane(host);
-    // What is done to a worker can always be finished.
+    // The upgrade of a worker node can always be finished, so it is never rolled back.
     if !has_control_plane || has_passed(&fold) {
         let words = serde_json::from_str(&intent(WORDS)).unwrap_or_default();
         return Err(SettleError::Passed { version, words });
@@ -211,7 +211,7 @@ async fn undo(context: Context<'_>) -> Result<Settled, SettleError> {
         site.put_back(context, &api, &kept).await?;
         kept_pairs::forget(host, &kept)?;
     }
-    // The kubelet may not start with what is there now.
+    // The kubelet may not start with the new configuration.
     if let Some(former) = kept_settings(&fold) {
         bring_back(host, &former)?;
         let told = perform(host, ServiceAction::Restart, context.called_as)?;
@@ -227,7 +227,7 @@ mod tests {
     use crate::testbed::fake_host::FakeHost;
     use crate::testbed::{Testbed, stored};
 
-    /// A machine with what version 1 has recorded, the upgrade up to and with this line.
+    /// A machine with a version 1 record of an upgrade, cut after the line that contains `last`.
     fn machine(last: &str) -> Testbed {
         let upgrade = String::from_utf8(stored("records/upgrade.jsonl")).unwrap();
         let end = upgrade.find(last).unwrap();

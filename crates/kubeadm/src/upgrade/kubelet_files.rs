@@ -1,6 +1,6 @@
-//! The kubelet's files that belong to one node alone: an upgrade takes them over, with what somebody has changed in them.
+//! The kubelet's per-node files. An upgrade carries them over, including manual edits.
 //!
-//! Answers to `WriteKubeletConfigFiles` and `RemoveKubeletArgsFromFile` of upstream `phases/upgrade`.
+//! Corresponds to `WriteKubeletConfigFiles` and `RemoveKubeletArgsFromFile` in upstream's `phases/upgrade`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,24 +15,24 @@ use host::HostError;
 use crate::Context;
 
 const SOCKET: &str = "container-runtime-endpoint";
-/// Gone from the kubelet with v1.35.
+/// A kubelet flag that was removed in v1.35.
 pub(super) const PAUSE_IMAGE: &str = "pod-infra-container-image";
 
-/// What becomes of these files.
+/// The new content of the per-node files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct KubeletFiles {
-    /// `instance-config.yaml`, where nodes have one.
+    /// `instance-config.yaml`, if the cluster's nodes have one.
     pub instance: Option<String>,
-    /// `kubeadm-flags.env` without a flag that the new kubelet refuses, if it has it.
+    /// `kubeadm-flags.env` without the flag that the new kubelet rejects; `None` if the file does not have that flag.
     pub cleared: Option<String>,
-    /// `kubeadm-flags.env` after that, if a flag moves from there to `instance-config.yaml`.
+    /// `kubeadm-flags.env` with the runtime socket removed too, if that setting moves to `instance-config.yaml`.
     pub moved: Option<String>,
-    /// Permission bits of the files that there are. The reference writes over them, which leaves these.
+    /// The modes of the existing files. kubeadm overwrites the files in place, which preserves their modes.
     modes: BTreeMap<&'static str, u32>,
 }
 
 impl KubeletFiles {
-    /// Finds out from the files that are there.
+    /// Derives the new content from the existing files.
     pub fn observe(context: Context<'_>, config: &InitConfiguration) -> Result<Self, HostError> {
         let read = |path: &str| context.host.read(Path::new(path));
         let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
@@ -46,7 +46,7 @@ impl KubeletFiles {
         Ok(Self { modes, ..files })
     }
 
-    /// The permission bits of a file of the kubelet: whoever has closed one wants it so.
+    /// The mode for a kubelet file: 0644, or stricter if the administrator has restricted the existing file.
     pub fn mode(&self, path: &str) -> u32 {
         self.modes.get(path).map_or(0o644, |mode| mode & 0o644)
     }

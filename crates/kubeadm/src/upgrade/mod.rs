@@ -1,7 +1,7 @@
-//! Bringing a cluster to another version, node by node.
+//! Upgrades a cluster to another version, node by node.
 //!
-//! [`plan()`] tells where it can go, [`diff()`] what would change, and [`upgrade()`] changes it. Answers to upstream `cmd/kubeadm/app/cmd/upgrade` and
-//! `phases/upgrade`.
+//! [`plan()`] lists the available versions, [`diff()`] shows what would change, and [`upgrade()`] makes the changes.
+//! Corresponds to upstream's `cmd/kubeadm/app/cmd/upgrade` and `phases/upgrade`.
 
 mod can_run_pods;
 mod checks;

@@ -1,4 +1,4 @@
-//! `upgrade plan`: to which versions the cluster can go, and whether it is well enough.
+//! `upgrade plan`: lists the versions that the cluster can be upgraded to, and checks its health.
 
 use cluster::api::internal::{ClusterConfiguration, InitConfiguration};
 use cluster::api::version::{KubernetesVersion, VersionRequest};
@@ -27,24 +27,24 @@ use crate::preflight::names::Kind;
 use crate::preflight::run_checks;
 use crate::{Context, Difference};
 
-/// To which versions a cluster can go.
+/// The result of `upgrade plan`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UpgradePlan {
-    /// The versions, with what would change.
+    /// The available versions, each with the components that would change.
     pub upgrades: Vec<PossibleUpgrade>,
-    /// The configurations of components that the cluster stores.
+    /// The component configurations that the cluster stores.
     pub configurations: Vec<ConfigState>,
-    /// The version that somebody has named, or else the newest of these. As `kubeadm` nobody looks.
+    /// The version that the user named, or else the newest available one. Always `None` under the name `kubeadm`.
     pub target: Option<Target>,
 }
 
-/// A version that a cluster is about to go to.
+/// The version for which the upgrade gates were run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
     pub version: String,
-    /// The version that the cluster has.
+    /// The current version of the cluster.
     pub from: String,
-    /// What is in the way, or should be known before.
+    /// The errors and warnings of the gates.
     pub gates: Vec<Finding>,
 }
 
@@ -52,13 +52,13 @@ pub struct Target {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigState {
     pub group: &'static str,
-    /// The version that is stored; none if there is none, or it will be made anew.
+    /// The stored API version; `None` if the cluster stores no configuration, or it will be regenerated.
     pub current: Option<&'static str>,
-    /// The version that this program writes.
+    /// The API version that Kubewright writes.
     pub preferred: &'static str,
 }
 
-/// Looks at the cluster and tells where it can go.
+/// Checks the cluster, and lists the possible upgrades.
 pub async fn plan(context: Context<'_>, request: &CommonRequest) -> Result<UpgradePlan, UpgradeError> {
     self_hosted::refuse::<UpgradeError>(context, "upgrade plan")?;
     let config = settings::load(context, request.config.as_deref())?;
@@ -119,7 +119,7 @@ pub async fn plan(context: Context<'_>, request: &CommonRequest) -> Result<Upgra
             let reach = Reach::of(context, &versions, &version.parse()?, unstable)?;
             match reach.refusal() {
                 Some(refusal) if named.is_some() => return Err(refusal),
-                // There may be others that can be reached.
+                // The user named no version, and other listed versions may be reachable, so this is only a finding.
                 Some(refusal) => {
                     Some(Target { gates: vec![finding(&refusal)], from: versions.server, version })
                 }
@@ -131,7 +131,8 @@ pub async fn plan(context: Context<'_>, request: &CommonRequest) -> Result<Upgra
     Ok(UpgradePlan { upgrades, configurations: configurations(has_kube_proxy), target })
 }
 
-/// The kubeadm that takes a cluster on, unless somebody has chosen another: that of the version it is to have, or else of the next one.
+/// The kubeadm release to act as: the user's choice, else the release of the target version, else that of the cluster's
+/// next minor version.
 async fn successor(context: Context<'_>, client: &Client, wanted: Option<&str>) -> &'static Release {
     if context.rule.is_choice() {
         return context.release;
@@ -140,19 +141,19 @@ async fn successor(context: Context<'_>, client: &Client, wanted: Option<&str>) 
     if let Some(version) = wanted {
         return Release::nearest(version.minor);
     }
-    // Whoever does not answer is asked again for all versions, and it is told then.
+    // Ignore errors here: the versions are queried again later, and a failure is reported then.
     let answer = client.get_raw("/version").await.unwrap_or_default();
     let running = answer["gitVersion"].as_str().and_then(|version| version.parse::<KubernetesVersion>().ok());
     running.map_or(context.release, |version| Release::nearest(version.minor + 1))
 }
 
-/// A version that cannot be reached, as something that is in the way.
+/// Turns the refusal of a version into a finding.
 fn finding(refusal: &UpgradeError) -> Finding {
     let kind = Kind { name: "KubernetesVersion", code: refusal.code() };
     Finding { remedy: refusal.help(), ..kind.finding(refusal.to_string()) }
 }
 
-/// Looks through the gates on the way to a version.
+/// Runs the upgrade gates for a target version.
 async fn gates(
     context: Context<'_>,
     client: &Client,
@@ -189,11 +190,11 @@ fn series(version: &KubernetesVersion) -> String {
     format!("version in the v{}.{} series", version.major, version.minor)
 }
 
-/// Finds out what labels stand for.
+/// Resolves release labels such as `stable`.
 struct Asking<'a> {
     context: Context<'a>,
     tell: &'a dyn Fn(UpgradeNotice),
-    /// A version that somebody names stands for all labels, and the release server is not asked.
+    /// The version that the user named. It stands for every label, and the release server is not queried.
     named: Option<&'a str>,
 }
 
@@ -238,7 +239,7 @@ impl Asking<'_> {
         label
     }
 
-    /// Without a network the label stands for this program's own version.
+    /// Resolves one label. Without network access, the label resolves to the version of this kubeadm release.
     async fn ask(&self, label: &str, what: &str) -> Result<Label, String> {
         let text = match self.named {
             Some(version) => version.to_owned(),
@@ -267,7 +268,7 @@ impl Asking<'_> {
     }
 }
 
-/// What a cluster stores is in the version that this program writes, or was made anew while it was read.
+/// The stored configurations. Each has the API version that Kubewright writes, or was regenerated while it was read.
 fn configurations(has_kube_proxy: bool) -> Vec<ConfigState> {
     let all =
         [("kubeproxy.config.k8s.io", "v1alpha1", has_kube_proxy), ("kubelet.config.k8s.io", "v1beta1", true)];

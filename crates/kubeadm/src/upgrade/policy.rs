@@ -1,31 +1,31 @@
-//! To which version a cluster may go from where it is. Pure.
+//! The version skew policy for upgrades, as pure functions.
 //!
-//! Answers to upstream `phases/upgrade/policy.go`.
+//! Corresponds to upstream's `phases/upgrade/policy.go`.
 
 use cluster::api::version::{KubernetesVersion, minimum_control_plane_version};
 
 use super::versions::NodesByVersion;
 use crate::{CalledAs, Difference};
 
-/// Minor versions that a control plane goes up or down at once.
+/// How many minor versions a control plane may go up or down in one upgrade.
 const MINOR_STEP: u64 = 1;
-/// Minor versions that kubelets may be behind.
+/// How many minor versions a kubelet may be behind the control plane.
 const KUBELET_SKEW: u64 = 3;
 
-/// What an upgrade goes from and to.
+/// The versions that are involved in an upgrade.
 #[derive(Clone, Copy, Debug)]
 pub struct Step<'a> {
-    /// What the control plane has.
+    /// The current version of the control plane.
     pub from: &'a KubernetesVersion,
-    /// What it is to have.
+    /// The target version.
     pub to: &'a KubernetesVersion,
-    /// What this kubeadm is.
+    /// The version of kubeadm.
     pub program: &'a KubernetesVersion,
-    /// What the kubelets have.
+    /// The current versions of the kubelets.
     pub kubelets: &'a NodesByVersion,
 }
 
-/// Which versions that are no releases are welcome.
+/// Which pre-release versions are allowed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Unstable {
     pub experimental: bool,
@@ -33,17 +33,17 @@ pub struct Unstable {
     pub candidates: bool,
 }
 
-/// Reasons against a step, in the words of the reference.
+/// The policy violations of an upgrade, in kubeadm's words.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Objections {
-    /// Nothing helps against these.
+    /// Violations that cannot be overridden.
     pub fatal: Vec<String>,
-    /// `--force` overrides these.
+    /// Violations that `--force` overrides.
     pub overridable: Vec<String>,
 }
 
-/// The version of the program that upgrades to another one: there is a kubeadm for each patch release, and one kubewright for all of a
-/// minor version.
+/// The program version that the policy is checked against. Each patch release has its own kubeadm, but one `kubewright`
+/// serves all patch releases of a minor version.
 pub fn program<'a>(
     called_as: CalledAs,
     release: &'a KubernetesVersion,
@@ -55,11 +55,11 @@ pub fn program<'a>(
     if serves { to } else { release }
 }
 
-/// Judges a step.
+/// Checks an upgrade against the policy.
 pub fn objections(step: &Step<'_>, unstable: Unstable) -> Objections {
     let Step { from, to, program, kubelets } = *step;
     let mut objections = Objections::default();
-    // Whoever tries what is not released yet may go further, if forced.
+    // For a pre-release target, `--force` can also override the limits on minor versions.
     let is_release = to.pre_release.is_empty();
     let mut object = |serious: bool, reason: String| {
         let list = if serious { &mut objections.fatal } else { &mut objections.overridable };

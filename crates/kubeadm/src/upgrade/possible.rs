@@ -1,6 +1,6 @@
-//! To which versions a cluster can be upgraded. Pure.
+//! Computes the versions that a cluster can be upgraded to, as pure functions.
 //!
-//! Answers to `GetAvailableUpgrades` of upstream `phases/upgrade/compute.go` and to `genUpgradePlan`.
+//! Corresponds to `GetAvailableUpgrades` in upstream's `phases/upgrade/compute.go`, and to `genUpgradePlan`.
 
 use cluster::api::version::KubernetesVersion;
 use cluster::release::Release;
@@ -8,16 +8,14 @@ use cluster::release::Release;
 use super::policy::Unstable;
 use super::versions::{NodesByVersion, Versions};
 
-/// A component with the version that it has and the one that it would get.
+/// A component with its current and its target version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ComponentStep {
     /// `kube-apiserver`, `CoreDNS`, ...
     pub name: &'static str,
-    /// Where it runs, if it does so node by node.
+    /// The node that runs the component; empty for cluster-wide components.
     pub node: String,
-    /// What it has.
     pub current: String,
-    /// What it would get.
     pub target: String,
 }
 
@@ -26,7 +24,7 @@ pub struct ComponentStep {
 pub struct PossibleUpgrade {
     /// `version in the v1.36 series`, `stable version`, ...
     pub description: String,
-    /// What would change.
+    /// The components that would change.
     pub components: Vec<ComponentStep>,
 }
 
@@ -38,24 +36,24 @@ impl PossibleUpgrade {
     }
 }
 
-/// What a release label stands for.
+/// The version that a release label resolves to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Label {
-    /// As the release server says it, or a person.
+    /// The version as the release server or the user wrote it.
     pub text: String,
     pub version: KubernetesVersion,
 }
 
-/// What release labels stand for, as far as it could be found out.
+/// The release labels that could be resolved.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Labels {
     /// `stable`.
     pub stable: Option<Label>,
     /// `stable-1.X` of the cluster's minor version.
     pub patch: Option<Label>,
-    /// `latest`, if wanted.
+    /// `latest`, if pre-release versions are allowed.
     pub latest: Option<Label>,
-    /// `latest-1.X` of the minor version before that.
+    /// `latest-1.X` of the minor version before `latest`.
     pub previous: Option<Label>,
 }
 
@@ -93,7 +91,7 @@ pub fn possible_upgrades(
             offer("release candidate version".into(), previous, previous);
         }
         if unstable.experimental && cluster.is_older_than(&latest.version) {
-            // The first alpha of a minor version is nothing but the end of the one before.
+            // `alpha.0` only marks the point at which the previous minor version was branched off.
             let newest = if latest.version.pre_release == "alpha.0" { previous } else { latest };
             offer("experimental version".into(), newest, newest);
         }
@@ -116,7 +114,7 @@ fn components(
             steps.extend(nodes.iter().map(|node| step(name, node, current, target)));
         }
     };
-    // Kubelets that all have the version already are no step.
+    // Omit the kubelets if all have the target version already.
     if versions.kubelets.len() > 1 || !versions.kubelets.contains_key(&target) {
         on_nodes("kubelet", &versions.kubelets, &target);
     }
@@ -173,7 +171,7 @@ mod tests {
         check("v1.36.3", &labels("v1.37.0", "v1.36.5"), Unstable::default(), &[series, "stable version"]);
         check("v1.36.5", &labels("v1.37.0", "v1.36.5"), Unstable::default(), &["stable version"]);
         check("v1.37.0", &labels("v1.37.0", "v1.37.0"), Unstable::default(), &[]);
-        // A version that somebody names stands for both labels.
+        // A version that the user names stands for both labels.
         check("v1.36.3", &labels("v1.37.0", "v1.37.0"), Unstable::default(), &[series]);
         check("v1.36.3", &Labels::default(), Unstable::default(), &["stable version"]);
     }

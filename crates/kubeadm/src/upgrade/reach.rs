@@ -1,5 +1,5 @@
-//! Whether a cluster can go to a version at all. `upgrade plan` and `upgrade apply` both ask here, so that neither has a rule that the
-//! other one lacks.
+//! Decides whether a cluster can go to a version at all. `upgrade plan` and `upgrade apply` share this code, so that they
+//! apply the same rules.
 
 use cluster::api::version::{KubernetesVersion, VersionRequest};
 
@@ -9,7 +9,7 @@ use super::versions::Versions;
 use crate::Context;
 use crate::config::load;
 
-/// The version that was asked for: itself, or what a label such as `stable-1.37` stands for.
+/// Resolves the requested version, which may be a label such as `stable-1.37`.
 pub(super) async fn resolve(context: Context<'_>, version: &str) -> Result<String, UpgradeError> {
     let wanted = VersionRequest::parse(version)?;
     let resolved = match &wanted {
@@ -19,18 +19,18 @@ pub(super) async fn resolve(context: Context<'_>, version: &str) -> Result<Strin
     Ok(resolved.unwrap_or_else(|| version.to_owned()))
 }
 
-/// A version, seen from where the cluster is.
+/// The result of checking a target version against the cluster's current one.
 pub(super) struct Reach {
-    /// The version that the cluster has.
+    /// The current version of the cluster.
     pub from: KubernetesVersion,
-    /// What speaks against going to the other one.
+    /// The violations of the version skew policy.
     pub objections: Objections,
-    /// A later patch release of the kubeadm that the program is: it can be that as well.
+    /// A later patch release of kubeadm that Kubewright can act as, and that would allow the upgrade.
     later: Option<String>,
 }
 
 impl Reach {
-    /// Judges a version.
+    /// Checks a target version against the policy.
     pub fn of(
         context: Context<'_>,
         versions: &Versions,
@@ -47,7 +47,7 @@ impl Reach {
         Ok(Self { from, objections, later })
     }
 
-    /// The error with which an upgrade to the version ends that nobody forces; `None`: it can begin.
+    /// The error for an upgrade without `--force`; `None` if the upgrade is allowed.
     pub fn refusal(&self) -> Option<UpgradeError> {
         let Objections { fatal, overridable } = self.objections.clone();
         if !fatal.is_empty() {

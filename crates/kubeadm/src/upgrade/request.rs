@@ -1,4 +1,4 @@
-//! What the commands of `upgrade` are asked for.
+//! The options of the `upgrade` commands.
 
 use std::io::BufRead;
 use std::path::PathBuf;
@@ -7,10 +7,10 @@ use super::drain_and_replace::Care;
 use super::edits::Edits;
 use crate::context::event::upgrade::Scope;
 
-/// Switches that were typed; a configuration file may set the others.
+/// Boolean flags from the command line. For a flag that is `None`, the configuration file decides.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Switches {
-    /// Accept all versions that are no releases.
+    /// Accept all pre-release versions.
     pub allow_experimental: Option<bool>,
     /// Accept release candidates.
     pub allow_candidates: Option<bool>,
@@ -20,46 +20,44 @@ pub struct Switches {
     pub dry_run: Option<bool>,
     /// Upgrade etcd.
     pub etcd_upgrade: Option<bool>,
-    /// Ignore what can be ignored, and ask nothing.
+    /// Override the objections that can be overridden, and ask no questions.
     pub force: Option<bool>,
     /// Print the configuration.
     pub print_config: Option<bool>,
 }
 
-/// What all commands have in common.
+/// The options that the `upgrade` commands share.
 #[derive(Clone, Debug, Default)]
 pub struct CommonRequest {
     pub config: Option<PathBuf>,
-    /// What was typed in the place of the version. More than one word is none.
+    /// The positional arguments. They count as a version only if there is exactly one.
     pub versions: Vec<String>,
-    /// The kubeconfig; without one that of the administrator, or on workers the kubelet's.
+    /// `--kubeconfig`. The default is `admin.conf`, or `kubelet.conf` on a worker node.
     pub kubeconfig: Option<PathBuf>,
     /// Names of checks whose errors become warnings.
     pub ignore_preflight_errors: Vec<String>,
-    /// Switches.
     pub switches: Switches,
 }
 
-/// `upgrade apply` and `upgrade node`.
+/// The options of `upgrade apply` and `upgrade node`.
 pub struct UpgradeRequest<'a> {
-    /// Which of them.
+    /// Whether this is `upgrade apply` or `upgrade node`.
     pub scope: Scope,
-    /// What both have in common with the others.
     pub common: CommonRequest,
     /// A directory of patches.
     pub patches: Option<String>,
-    /// Phases left out.
+    /// `--skip-phases`.
     pub skip_phases: Vec<String>,
     /// The only phase to be run.
     pub phase: Option<String>,
-    /// Ask nothing.
+    /// Do not ask for confirmation.
     pub yes: bool,
-    /// What becomes of manifests that somebody has changed.
+    /// What to do with manual edits of the manifests.
     pub edits: Edits,
-    /// What is done around the upgrade of a node.
+    /// Whether to drain the node and replace its binaries.
     pub care: Care,
-    /// The words by which this was asked for, to give them again should it be interrupted.
+    /// The command line, which is recorded so that an interrupted upgrade can be resumed.
     pub words: Vec<String>,
-    /// Where a person answers.
+    /// The input from which the user's confirmation is read.
     pub answers: &'a mut dyn BufRead,
 }

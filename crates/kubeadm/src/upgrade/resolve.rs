@@ -1,4 +1,4 @@
-//! What `upgrade apply` and `upgrade node` upgrade, to which version, and with which settings.
+//! Resolves the cluster, the target version and the settings of `upgrade apply` and `upgrade node`.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -23,23 +23,23 @@ use crate::context::event::upgrade::{Scope, UpgradeNotice};
 use crate::observed::this_node;
 use crate::{Context, Difference};
 
-/// One run, with everything that is decided before.
+/// One upgrade run, with its resolved settings.
 pub(super) struct Upgrade<'a> {
-    /// With the kubeadm of the version wanted.
+    /// The context, acting as the kubeadm release of the target version.
     pub context: Context<'a>,
     pub client: Client,
     pub kubeconfig: PathBuf,
     pub settings: Settings,
     pub selection: Selection,
-    /// That of the version wanted.
+    /// The configuration for the target version.
     pub config: InitConfiguration,
-    /// What made the manifests of this node, if the cluster has got other settings since.
+    /// The configuration that rendered this node's manifests, if the cluster's has changed since.
     pub former: Option<ClusterConfiguration>,
-    /// What replaces the programs of the node.
+    /// The bundle that replaces the node's binaries.
     pub package: Option<Arc<Package>>,
 }
 
-/// Reads what the cluster is like, and decides what it becomes.
+/// Reads the cluster's configuration, and derives the one for the target version.
 pub(super) async fn resolve<'a>(
     context: Context<'a>,
     request: &UpgradeRequest<'_>,
@@ -74,7 +74,7 @@ pub(super) async fn resolve<'a>(
     Ok(Upgrade { context: target_context, client, kubeconfig, settings, selection, config, former, package })
 }
 
-/// The kubeadm that reads the configuration. A cluster is upgraded by that of the version that it is to have.
+/// The kubeadm release that reads the configuration. For `upgrade apply`, it is the release of the target version.
 fn reading_release(
     context: Context<'_>,
     request: &UpgradeRequest<'_>,
@@ -88,7 +88,7 @@ fn reading_release(
     }
 }
 
-/// What fails if the configuration of the cluster cannot be read or changed, in the words of the reference.
+/// kubeadm's prefix for errors in reading or changing the cluster's configuration.
 pub(super) fn stage(scope: Scope) -> &'static str {
     match scope {
         Scope::Cluster => "[upgrade] FATAL",
@@ -96,7 +96,7 @@ pub(super) fn stage(scope: Scope) -> &'static str {
     }
 }
 
-/// The configuration that the cluster has, with the settings of this run.
+/// The cluster's current configuration, with the settings of this run applied.
 async fn configuration(
     context: Context<'_>,
     client: &Client,
@@ -123,7 +123,7 @@ async fn configuration(
     Ok(config)
 }
 
-/// What made the manifests of this node, if the cluster has got other settings since.
+/// The configuration that rendered this node's manifests, if the cluster's has changed since.
 pub(super) async fn former(
     context: Context<'_>,
     client: &Client,
@@ -132,7 +132,7 @@ pub(super) async fn former(
     Ok(Remembered::read(client).await?.former_of(context, node)?)
 }
 
-/// Makes the configuration that of the version wanted, and the program the kubeadm of that version.
+/// Sets the target version in the configuration, and returns a context that acts as the kubeadm release of that version.
 async fn aim_at<'a>(
     context: Context<'a>,
     version: &str,

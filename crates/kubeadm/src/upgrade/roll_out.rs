@@ -1,21 +1,22 @@
-//! How many nodes get the new kube-proxy at once.
+//! Sets how many nodes get the new kube-proxy at once.
 //!
-//! DIFFERS: the reference leaves it at one after the other, for which a cluster of a thousand nodes takes more than an hour.
+//! DIFFERS: kubeadm updates one node at a time, which takes more than an hour for a thousand nodes.
 
 use serde_json::{Value, json};
 
 use crate::control_plane::artifacts::MadeObject;
 
-/// Up to here one after the other is a tenth as well.
+/// Up to this many nodes, 10% is one node at a time, which is the default.
 const FEW: usize = 10;
 
-/// Lets a tenth of many nodes change at once. Rules that forward traffic stay while a kube-proxy is replaced.
+/// Lets 10% of the nodes of a large cluster update at once. The forwarding rules stay in place while a kube-proxy is
+/// replaced.
 pub(super) fn size(addon: &mut [MadeObject], nodes: usize) {
     let objects = addon.iter_mut().map(|made| &mut made.object);
     for object in objects.filter(|object| nodes > FEW && object.kind() == "DaemonSet") {
         let strategy = object.document.pointer_mut("/spec/updateStrategy").and_then(Value::as_object_mut);
         if let Some(strategy) = strategy {
-            // What a patch says counts.
+            // A value from a patch has priority.
             strategy.entry("rollingUpdate").or_insert_with(|| json!({ "maxUnavailable": "10%" }));
         }
     }

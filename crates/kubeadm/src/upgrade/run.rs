@@ -1,4 +1,4 @@
-//! `upgrade apply` and `upgrade node`: what is upgraded is resolved and checked, then planned, and carried out.
+//! `upgrade apply` and `upgrade node`: resolve, check, plan, execute, report.
 
 use std::path::Path;
 
@@ -35,18 +35,18 @@ use crate::plan::overlay::Overlay;
 use crate::plan::{Plan, RunError, run as carry_out};
 use crate::{Context, Difference};
 
-/// What an upgrade came to.
+/// The result of an upgrade.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UpgradeReport {
     /// The control plane of this node has this version.
     Upgraded(String),
-    /// A phase or a node was upgraded.
+    /// A single phase has run, or `upgrade node` has finished.
     Done,
-    /// Nothing was changed, and everything that would be was shown.
+    /// A dry run has shown all changes.
     DryRun,
 }
 
-/// Upgrades the cluster from this node, or this node.
+/// Runs `upgrade apply` or `upgrade node`.
 pub async fn upgrade(
     context: Context<'_>,
     request: &mut UpgradeRequest<'_>,
@@ -59,7 +59,7 @@ pub async fn upgrade(
     let settings = Settings::merge(request, configured)?;
     let overlay = Overlay::over(context.host);
     let dry_context = Context { host: &overlay, ..context };
-    // A dry run has no other host, whatever its plan says.
+    // A dry run sees only the overlay, so no step can change the real host.
     let run_context = if settings.dry_run { dry_context } else { context };
     let upgrade = resolve(run_context, request, settings).await?;
     if upgrade.selection.includes("preflight") {
@@ -72,7 +72,7 @@ pub async fn upgrade(
 }
 
 impl<'a> Upgrade<'a> {
-    /// Renders everything that the node gets, takes the lock of the host, and plans what is done.
+    /// Renders the node's files, takes the host lock, and plans the steps.
     async fn plan(&self, request: &UpgradeRequest<'_>) -> Result<(Run<'a>, Plan<Change>), UpgradeError> {
         let (context, called_as) = (self.context, self.context.called_as);
         let (settings, selection, config) = (&self.settings, &self.selection, &self.config);
@@ -138,7 +138,7 @@ impl<'a> Upgrade<'a> {
         Ok((run, steps))
     }
 
-    /// Renders the control plane of this node in the version wanted.
+    /// Renders this node's control plane for the target version.
     async fn render(&self, keys: AuthorityKeys, edits: Edits) -> Result<Artifacts, UpgradeError> {
         let (context, config) = (self.context, &self.config);
         let etcd_user = etcd_user::observe(context.host)?;
@@ -152,7 +152,8 @@ impl<'a> Upgrade<'a> {
         Ok(rendered)
     }
 
-    /// Fits addons to the cluster. Returns the control-plane nodes that have the old version still, for which addons wait.
+    /// Adapts the addons to the cluster's size. Returns the control-plane nodes that still run the old version; the addons
+    /// are not upgraded until there are none.
     async fn prepare_addons(&self, rendered: &mut Artifacts) -> Result<Vec<String>, UpgradeError> {
         if !self.selection.includes("addon/coredns") && !self.selection.includes("addon/kube-proxy") {
             return Ok(Vec::new());
@@ -169,7 +170,7 @@ impl<'a> Upgrade<'a> {
         Ok(versions.control_planes_behind(&self.config.node_registration.name, version))
     }
 
-    /// Carries the plan out, or shows what it would do.
+    /// Executes the plan, or shows it in a dry run.
     async fn execute(
         &self,
         run: Run<'_>,
@@ -184,13 +185,13 @@ impl<'a> Upgrade<'a> {
             return Ok(carry_out(&mut DryRun::new(context, &overlay, keys), &plan, None).await?);
         }
         let is_whole = self.selection.is_whole();
-        // Units that stay are no reason to leave a node at its earlier version.
+        // Outdated timer units are no reason to stop the upgrade.
         if is_whole && let Err(e) = unit::renew(context.host) {
             let reason = Diagnostic::of(&e).one_line();
             let warning = Warning::new(format!("Timers still run the old release of this program: {reason}"));
             context.tell(warning.prefixed(WarningPrefix::Phase("upgrade")).into());
         }
-        // Dropped before the lock: the guard ends while it still waits.
+        // The guard is dropped before the lock, so it is stopped while it is still waiting.
         let _guard = if is_whole {
             guard::post(context, request.common.config.as_deref(), self.settings.patches.as_deref())?
         } else {
@@ -217,7 +218,7 @@ impl<'a> Upgrade<'a> {
         if let Err(RunError::Step { step, .. }) = &outcome {
             drain_and_replace::start_kubelet_after(context, step);
         }
-        // After a failure before the point of no return the earlier version runs, and what was kept of it has served.
+        // After a failure before the point of no return, the old version is running and its backup is no longer needed.
         let is_over = match &outcome {
             Err(RunError::Step { source: ChangeError::RolledBack { remaining, .. }, .. }) => {
                 remaining.is_none()
@@ -235,7 +236,8 @@ impl<'a> Upgrade<'a> {
         Ok(outcome?)
     }
 
-    /// What has made the manifests is now the configuration of the cluster: later changes are compared with that.
+    /// Forgets the former configuration: the manifests now come from the cluster's current one, which later edits are
+    /// compared with.
     async fn forget_former(&self, scope: Scope) -> Result<(), UpgradeError> {
         if self.former.is_none() || !self.selection.includes("control-plane") || self.settings.dry_run {
             return Ok(());
@@ -244,7 +246,6 @@ impl<'a> Upgrade<'a> {
         forgotten.map_err(|e| UpgradeError::Cluster { stage: stage(scope), source: e.into() })
     }
 
-    /// What it came to.
     fn report(&self, scope: Scope) -> UpgradeReport {
         match scope {
             _ if self.settings.dry_run => UpgradeReport::DryRun,
@@ -256,7 +257,7 @@ impl<'a> Upgrade<'a> {
     }
 }
 
-/// The phases of `init` that stand for those of an upgrade: which of them takes part decides which patches are read.
+/// Maps the selected phases of `upgrade` to those of `init`. The selection decides which patches are read.
 fn as_init(upgrade: &Selection) -> Result<Selection, UpgradeError> {
     const COUNTERPARTS: [(&str, &str); 5] = [
         ("control-plane", "control-plane"),

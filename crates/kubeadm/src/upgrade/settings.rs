@@ -1,4 +1,4 @@
-//! What was typed and what `UpgradeConfiguration` says, taken together.
+//! Merges the command line with `UpgradeConfiguration`.
 
 use std::path::Path;
 
@@ -12,12 +12,12 @@ use crate::config::limits::fit_to_processor;
 use crate::config::load::{self, LoadError};
 use crate::context::event::upgrade::Scope;
 
-/// How `upgrade apply` and `upgrade node` go about it.
+/// The effective settings of `upgrade apply` and `upgrade node`.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Settings {
-    /// The version that was asked for.
+    /// The requested version.
     pub version: Option<String>,
-    /// Which versions that are no releases are welcome.
+    /// Which pre-release versions are allowed.
     pub unstable: Unstable,
     /// Renew certificates of components that change.
     pub renew_certificates: bool,
@@ -25,9 +25,9 @@ pub(super) struct Settings {
     pub dry_run: bool,
     /// Upgrade etcd.
     pub etcd: bool,
-    /// Override what can be overridden.
+    /// Override the objections that can be overridden.
     pub force: bool,
-    /// Ask a person.
+    /// Ask the user for confirmation.
     pub ask: bool,
     /// Print the configuration.
     pub print_config: bool,
@@ -35,17 +35,15 @@ pub(super) struct Settings {
     pub ignored: Vec<String>,
     /// A directory of patches.
     pub patches: Option<String>,
-    /// Phases left out.
     pub skip_phases: Vec<String>,
     /// `Always`, `IfNotPresent` or `Never`.
     pub pull_policy: String,
     /// Pull one image after the other.
     pub pull_serial: bool,
-    /// Limits of waits.
     pub timeouts: Timeouts,
 }
 
-/// Reads the configuration file; without one, defaults.
+/// Reads the configuration file, or returns the defaults if there is none.
 pub(super) fn load(context: Context<'_>, file: Option<&Path>) -> Result<UpgradeConfiguration, LoadError> {
     let defaults = UpgradeDraft::new(v1beta4::UpgradeConfiguration::default());
     let draft = load::draft(context, file, defaults, UpgradeDraft::load)?;
@@ -54,7 +52,7 @@ pub(super) fn load(context: Context<'_>, file: Option<&Path>) -> Result<UpgradeC
     Ok(config)
 }
 
-/// A version that was typed counts before one in the file, but not one among further words: as `kubeadm` does.
+/// The requested version. As with kubeadm, a positional argument overrides the file only if it is the only one.
 pub(super) fn version(common: &CommonRequest, configured: &str) -> Option<String> {
     let configured = Some(configured.to_owned()).filter(|version| !version.is_empty());
     match common.versions.as_slice() {
@@ -64,7 +62,7 @@ pub(super) fn version(common: &CommonRequest, configured: &str) -> Option<String
 }
 
 impl Settings {
-    /// What was typed counts before what the file says.
+    /// Merges both sources. Flags override the file.
     pub fn merge(request: &UpgradeRequest<'_>, config: UpgradeConfiguration) -> Result<Self, LoadError> {
         let UpgradeConfiguration { apply, node, timeouts, .. } = config;
         let typed = request.common.switches;

@@ -1,4 +1,4 @@
-//! What upgrading a node does, in order.
+//! The steps of a node upgrade, in order.
 
 use std::path::{Path, PathBuf};
 
@@ -47,7 +47,7 @@ pub const APPLY_PHASES: &[&str] = &[
     "addon/kube-proxy",
     "post-upgrade",
 ];
-/// Those of `upgrade node`.
+/// The phases of `upgrade node`.
 pub const NODE_PHASES: &[&str] = &[
     "preflight",
     "control-plane",
@@ -66,26 +66,26 @@ pub(super) struct Inputs<'a> {
     pub config: &'a InitConfiguration,
     pub settings: &'a Settings,
     pub kubelet: &'a KubeletArtifacts,
-    /// Those of its files that only change.
+    /// The kubelet's per-node files, which are edited instead of rendered.
     pub own: &'a KubeletFiles,
-    /// Of control-plane nodes.
+    /// The control plane; `None` on a worker node.
     pub control_plane: Option<ControlPlane<'a>>,
-    /// When the run began, as names of directories have it.
+    /// The start time of the run, formatted for the names of backup directories.
     pub time: String,
-    /// Where an interrupted run keeps the manifests that there were.
+    /// The directory in which an interrupted run has backed up the manifests.
     pub kept: Option<PathBuf>,
-    /// Where it keeps the kubelet's settings that there were.
+    /// The file in which an interrupted run has backed up the kubelet's configuration.
     pub kept_settings: Option<PathBuf>,
     pub selection: &'a Selection,
-    /// What is done to the node besides.
+    /// The optional steps that drain the node and replace its binaries.
     pub around: &'a Around,
 }
 
-/// What a control-plane node needs besides.
+/// The additional inputs of a control-plane node.
 pub(super) struct ControlPlane<'a> {
     pub artifacts: &'a Artifacts,
     pub planner: &'a Planner<'a>,
-    /// Others that have the old version still, so that addons have to wait.
+    /// The other control-plane nodes that still run the old version. Addons wait for them.
     pub behind: Vec<String>,
 }
 
@@ -97,14 +97,14 @@ pub(super) fn plan(inputs: &Inputs<'_>) -> Plan<Change> {
     };
     let is_selected = |step: &Step<Change>| inputs.selection.includes(step.phase);
     let mut steps: Vec<_> = before.into_iter().filter(is_selected).collect();
-    // A control plane that falls back to the earlier version leaves its node as it was.
+    // Drain only after the control plane is upgraded, so that a rollback leaves the node's Pods untouched.
     steps.extend(inputs.around.drain.clone());
     steps.extend(kubelet_and_rest.into_iter().filter(is_selected));
     steps.extend(inputs.around.after.iter().cloned());
     Plan { operation: "upgrade", steps }
 }
 
-/// What a worker does not have.
+/// The notices for the phases that a worker node skips.
 fn skipped() -> Vec<Step<Change>> {
     let mut steps = vec![tell("preflight", UpgradeNotice::PrepullSkipped)];
     steps.extend(
@@ -125,7 +125,7 @@ fn tell(phase: &'static str, notice: UpgradeNotice) -> Step<Change> {
     Step::one(format!("{phase}/skipped"), phase, say(notice))
 }
 
-/// The images of the new version, before anything is stopped.
+/// Pulls the images of the new version, before anything is stopped.
 fn images(control_plane: &ControlPlane<'_>) -> Vec<Step<Change>> {
     let mut steps = control_plane.planner.preflight();
     for change in steps.iter_mut().flat_map(|step| &mut step.changes) {
@@ -160,7 +160,7 @@ impl Inputs<'_> {
         }))
     }
 
-    /// The control plane, until its new version runs.
+    /// The steps up to the point at which the new control plane is running.
     fn control_plane(&self, control_plane: &ControlPlane<'_>) -> Vec<Step<Change>> {
         let mut steps = images(control_plane);
         steps.extend(self.trial(control_plane));
@@ -173,7 +173,7 @@ impl Inputs<'_> {
         steps
     }
 
-    /// What comes after that.
+    /// The steps after the control plane is upgraded.
     fn rest(&self, control_plane: &ControlPlane<'_>) -> Vec<Step<Change>> {
         let mut steps = vec![self.kubelet_config()];
         if self.scope == Scope::Cluster {
@@ -184,7 +184,7 @@ impl Inputs<'_> {
         steps
     }
 
-    /// The kubelet of a worker.
+    /// The steps of a worker node.
     fn worker(&self) -> Vec<Step<Change>> {
         let mut steps: Vec<_> = self.kubelet_flags().into_iter().collect();
         steps.push(self.kubelet_config());
@@ -199,14 +199,14 @@ impl Inputs<'_> {
         Path::new(layout::TEMP_DIR).join(format!("kubeadm-{name}-{}", self.time))
     }
 
-    /// The manifests that are to be put in place.
+    /// The manifests to install.
     fn manifests(&self, control_plane: &ControlPlane<'_>) -> Vec<(&'static str, String)> {
         let Artifacts { etcd, control_plane, .. } = control_plane.artifacts;
         let etcd = etcd.iter().filter(|_| self.settings.etcd).map(|manifest| ("etcd", manifest.clone()));
         etcd.chain(control_plane.iter().cloned()).collect()
     }
 
-    /// Starts the new components once, for nothing but their version, while the old ones still run.
+    /// Starts each new component once, only to print its version, while the old ones still run. This tests its arguments.
     fn trial(&self, control_plane: &ControlPlane<'_>) -> Option<Step<Change>> {
         const PHASE: &str = "preflight";
         let registration = &self.config.node_registration;
@@ -248,7 +248,7 @@ impl Inputs<'_> {
         if !settings.dry_run {
             rest.push(say(UpgradeNotice::ControlPlaneUpgraded));
         }
-        // That the first of these is complete is on record as soon as the new version is healthy: from then on there is no return.
+        // The first step is recorded as complete as soon as the new version is healthy. That is the point of no return.
         vec![
             Step {
                 id: NO_RETURN.to_owned(),
@@ -285,7 +285,7 @@ impl Inputs<'_> {
             let notice = Notice::WouldWriteFile { path: path.into(), content: content.to_owned() };
             self.settings.dry_run.then(|| Change::say(notice))
         };
-        // A setting is there in its new place before it goes from the old one.
+        // Write a setting to its new file before removing it from the old one.
         if let Some(instance) = &self.kubelet.instance {
             changes.push(self.file(layout::KUBELET_INSTANCE_CONFIG, instance));
             changes.extend(would_write(layout::KUBELET_INSTANCE_CONFIG, instance));
@@ -303,7 +303,7 @@ impl Inputs<'_> {
         changes.push(self.file(layout::KUBELET_CONFIG, &self.kubelet.config));
         changes.extend(would_write(layout::KUBELET_CONFIG, &self.kubelet.config));
         if self.called_as.does(Difference::TestsKubeletSettings) {
-            // The reference leaves it to people to make the kubelet read its configuration.
+            // kubeadm leaves it to the administrator to restart the kubelet with the new configuration.
             changes.push(Change::Kubelet(KubeletChange::Prove(NewSettings {
                 address: self.kubelet.health_address.clone(),
                 port: self.kubelet.health_port,
@@ -320,7 +320,8 @@ impl Inputs<'_> {
         if self.control_plane.is_some() { "control-plane" } else { "kubelet-config" }
     }
 
-    /// Takes away the flag that the new kubelet refuses, before anything restarts it: its program may be there already.
+    /// Removes the flag that the new kubelet rejects. This precedes any restart, because the new binary may be installed
+    /// already.
     fn kubelet_flags(&self) -> Option<Step<Change>> {
         let phase = self.restarts_kubelet();
         let cleared = self.own.cleared.as_ref().filter(|_| !self.settings.dry_run)?;
@@ -339,7 +340,8 @@ impl Inputs<'_> {
         })
     }
 
-    /// Tells of that flag, where the reference takes it away, and does it if no other phase has.
+    /// Reports the removal of the pause image flag in the phase in which kubeadm removes it. Also removes the flag if no
+    /// earlier phase has.
     fn post_upgrade(&self) -> Option<Step<Change>> {
         const PHASE: &str = "post-upgrade";
         if !self.config.cluster.release.does(Practice::RemovesPauseImageFlag) {

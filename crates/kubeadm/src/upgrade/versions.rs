@@ -1,6 +1,6 @@
 //! Which versions run in a cluster, and where.
 //!
-//! Answers to `VersionGetter` of upstream `phases/upgrade`.
+//! Corresponds to `VersionGetter` in upstream's `phases/upgrade`.
 
 use std::collections::BTreeMap;
 
@@ -17,24 +17,20 @@ pub type NodesByVersion = BTreeMap<String, Vec<String>>;
 /// The versions of everything that an upgrade changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Versions {
-    /// What the API server says that it is, `v1.37.0`.
+    /// The version that the API server reports, such as `v1.37.0`.
     pub server: String,
-    /// kube-apiserver.
     pub api_servers: NodesByVersion,
-    /// kube-controller-manager.
     pub controller_managers: NodesByVersion,
-    /// kube-scheduler.
     pub schedulers: NodesByVersion,
-    /// Stacked members of etcd; empty if etcd is elsewhere.
+    /// The stacked etcd members; empty if etcd is external.
     pub etcd: NodesByVersion,
-    /// Kubelets.
     pub kubelets: NodesByVersion,
-    /// CoreDNS; empty if there is none.
+    /// The CoreDNS version; empty if CoreDNS is not installed.
     pub coredns: String,
 }
 
 impl Versions {
-    /// Asks the API server.
+    /// Reads the versions from the API server.
     pub async fn observe(client: &Client) -> Result<Self, ApiError> {
         let server = client.get_raw("/version").await?;
         let pods = pods(client).await?;
@@ -57,14 +53,14 @@ impl Versions {
         })
     }
 
-    /// The newest API server.
+    /// The version of the newest API server.
     pub fn newest_api_server(&self) -> Option<KubernetesVersion> {
         let versions =
             self.api_servers.keys().filter_map(|version| version.parse::<KubernetesVersion>().ok());
         versions.max_by(KubernetesVersion::precedence)
     }
 
-    /// Control-plane nodes besides one whose API servers have another version than the one wanted.
+    /// The control-plane nodes, other than `node`, whose API server does not have the version `wanted`.
     pub fn control_planes_behind(&self, node: &str, wanted: &str) -> Vec<String> {
         let others = self.api_servers.iter().filter(|(version, _)| *version != wanted);
         let mut behind: Vec<_> =
@@ -95,7 +91,7 @@ fn by_version(found: impl Iterator<Item = (String, String)>) -> NodesByVersion {
     nodes
 }
 
-/// The tag of the first container's image. Registries allow no `+`, so tags have `_` for it.
+/// The version in the first container's image tag. Tags cannot contain `+`, so they have `_` in its place.
 pub(super) fn image_version(pod_spec: &Value) -> String {
     image_reference::tag(&text(pod_spec, "/containers/0/image")).replacen('_', "+", 1)
 }

@@ -1,4 +1,4 @@
-//! APIs that the wanted version no longer has: objects that it could not read, and clients that would ask in vain.
+//! Checks for APIs that the target version removes: stored objects that it could not read, and clients that still use them.
 
 use std::collections::BTreeSet;
 
@@ -6,13 +6,13 @@ use cluster::kube::ApiError;
 use cluster::release::removed_apis;
 use serde_json::Value;
 
-use super::{Found, Scene, UpgradeCheck, error, warning};
+use super::{GateResult, Scene, UpgradeCheck, error, warning};
 
-/// The API server counts who asks for what will go.
+/// The API server's metric of requests for deprecated APIs.
 const METRIC: &str = "apiserver_requested_deprecated_apis{";
 
-/// Objects in etcd whose version the wanted API server does not know: it would neither show nor delete them.
-pub(super) async fn stored(scene: &Scene<'_>) -> Found {
+/// Finds stored objects whose API version the new API server does not know. It could neither show nor delete them.
+pub(super) async fn stored(scene: &Scene<'_>) -> GateResult {
     let mut findings = Vec::new();
     for api in removed_apis(scene.from.minor, scene.to.minor) {
         let resources = match scene.client.get_raw(&format!("/apis/{api}")).await {
@@ -39,15 +39,15 @@ pub(super) async fn stored(scene: &Scene<'_>) -> Found {
     Ok(findings)
 }
 
-/// Plurals of what can be listed; a part of an object has a slash in its name.
+/// The resource names in a discovery document, without subresources, whose names contain a slash.
 fn listable(resources: &Value) -> impl Iterator<Item = &str> {
     let resources = resources.get("resources").and_then(Value::as_array);
     let names = resources.into_iter().flatten().filter_map(|resource| resource.get("name")?.as_str());
     names.filter(|name| !name.contains('/'))
 }
 
-/// Clients that have asked for an API since the API server was started, and will not find it.
-pub(super) async fn requested(scene: &Scene<'_>) -> Found {
+/// Finds the APIs that clients have requested since the API server started, and that the target version removes.
+pub(super) async fn requested(scene: &Scene<'_>) -> GateResult {
     let (status, metrics) = scene.client.health("/metrics").await?;
     if !status.is_success() {
         let reason = status.to_string();
@@ -67,7 +67,7 @@ pub(super) async fn requested(scene: &Scene<'_>) -> Found {
     Ok(gone.into_iter().map(tell).collect())
 }
 
-/// What a line of metrics says of an API that is gone in a minor version.
+/// The API in a line of metrics, if it is removed in or before the minor version.
 fn asked_in_vain(line: &str, minor: u64) -> Option<String> {
     let labels = line.strip_prefix(METRIC)?.split('}').next()?;
     let label = |name: &str| {

@@ -1,6 +1,6 @@
-//! Arguments in the cluster's configuration with which a component of the wanted version does not start.
+//! Checks the cluster's configuration for arguments that a component of the target version rejects.
 //!
-//! What only the component itself knows is found by starting it: `actions/components/trial.rs`.
+//! Arguments that only the component can judge are tested by starting it: see `actions/components/trial.rs`.
 
 use cluster::api::internal::ClusterConfiguration;
 

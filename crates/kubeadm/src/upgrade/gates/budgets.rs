@@ -1,17 +1,17 @@
-//! Budgets of disruption that let no Pod go, so that nodes cannot be emptied.
+//! Checks for PodDisruptionBudgets that allow no eviction, and so block draining.
 
 use cluster::kube::ObjectPath;
 use serde_json::Value;
 
-use super::{Found, Scene, UpgradeCheck, warning};
+use super::{GateResult, Scene, UpgradeCheck, warning};
 use crate::context::finding::Finding;
 
-pub(super) async fn check(scene: &Scene<'_>) -> Found {
+pub(super) async fn check(scene: &Scene<'_>) -> GateResult {
     let path = ObjectPath::collection("policy/v1", "PodDisruptionBudget", "")?;
     Ok(scene.client.list(&path, None).await?.iter().filter_map(check_budget).collect())
 }
 
-/// The control plane can go on; nodes that run these Pods cannot be emptied.
+/// Only a warning: the control plane can be upgraded, although nodes with these Pods cannot be drained.
 fn check_budget(budget: &Value) -> Option<Finding> {
     let text = |pointer: &str| budget.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
     let number = |pointer: &str| budget.pointer(pointer).and_then(Value::as_u64).unwrap_or_default();

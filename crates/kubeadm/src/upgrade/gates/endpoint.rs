@@ -1,4 +1,4 @@
-//! What answers behind the endpoint of the control plane, through which all nodes talk.
+//! Checks the servers behind the control-plane endpoint, which all nodes use.
 
 use cluster::api::endpoint::control_plane_url;
 use cluster::artifacts::layout;
@@ -6,12 +6,12 @@ use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, Connection, ObjectPath};
 use serde_json::Value;
 
-use super::{Found, Scene, UpgradeCheck, error, warning};
+use super::{GateResult, Scene, UpgradeCheck, error, warning};
 
-/// So many connections are made: a balancer sends each to another server.
+/// How many connections to try, because a load balancer sends each to another server.
 const CONNECTIONS: usize = 6;
 
-pub(super) async fn check(scene: &Scene<'_>) -> Found {
+pub(super) async fn check(scene: &Scene<'_>) -> GateResult {
     let cluster = &scene.config.cluster;
     if cluster.control_plane_endpoint.is_empty() {
         return Ok(Vec::new());
@@ -52,7 +52,7 @@ pub(super) async fn check(scene: &Scene<'_>) -> Found {
     if !failures.is_empty() {
         let message =
             format!("some connections to the control-plane endpoint {url} fail: {}", failures.join("; "));
-        // Some balancers never lead a server back to itself.
+        // Only a warning: some load balancers never route a server's connection back to the same server.
         findings.push(warning(
             UpgradeCheck::Endpoint,
             message,
@@ -62,7 +62,7 @@ pub(super) async fn check(scene: &Scene<'_>) -> Found {
     Ok(findings)
 }
 
-/// What no two clusters have in common.
+/// The UID of the `kube-system` namespace, which identifies a cluster.
 async fn identity(client: &Client) -> Result<String, ApiError> {
     let namespace = client.get(&ObjectPath::collection("v1", "Namespace", "")?.named(KUBE_SYSTEM)).await?;
     Ok(namespace.pointer("/metadata/uid").and_then(Value::as_str).unwrap_or_default().to_owned())

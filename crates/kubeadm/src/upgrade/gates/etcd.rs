@@ -1,4 +1,4 @@
-//! Members of etcd that are away or alarmed, and versions that cannot follow each other.
+//! Checks etcd for unreachable members, alarms, and unsafe version steps.
 
 use cluster::api::image_reference;
 use cluster::api::internal::Etcd;
@@ -40,7 +40,7 @@ fn check_members(status: &ClusterStatus) -> Vec<Finding> {
     for found in &status.members {
         let title = found.member.title();
         if !found.is_serving() {
-            // Nothing depends on one without a vote, which a `join` that was killed may have left.
+            // A learner, which a killed `join` may have left, does not count towards the quorum.
             let finding = if found.member.is_learner { warning } else { error };
             findings.push(finding(
                 UpgradeCheck::EtcdMembers,
@@ -74,17 +74,18 @@ fn check_members(status: &ClusterStatus) -> Vec<Finding> {
     findings
 }
 
-/// What etcd's upgrade guides ask of the version before a minor version.
+/// A requirement from etcd's upgrade guides on the version from which a minor version is reached.
 struct Step {
-    /// The minor version that follows.
+    /// The target minor version.
     to: u64,
-    /// The first version of the one before from which it is safe.
+    /// The first patch release of the previous minor version from which the upgrade is safe.
     from: &'static str,
-    /// Earlier ones that clusters have only by somebody's choice: no release of kubeadm that this program upgrades comes with them.
+    /// Versions before this one are an error, not a warning. A cluster has them only by its administrator's choice: no
+    /// supported kubeadm release installs them.
     refused_before: Option<&'static str>,
-    /// From how many members on that matters.
+    /// The smallest number of members for which the requirement applies.
     members: usize,
-    /// What can happen otherwise.
+    /// What can go wrong if the requirement is not met.
     harm: &'static str,
 }
 
@@ -107,7 +108,8 @@ const STEPS: [Step; 2] = [
     },
 ];
 
-/// Refuses a version to which the members of an etcd cluster cannot go from those that they run. What `ignored` names is only reported.
+/// Fails if etcd members cannot go from their running versions to `wanted`. An error that is listed in `ignored` becomes a
+/// warning.
 pub fn check_etcd_versions(
     context: Context<'_>,
     running: &[String],
@@ -120,7 +122,7 @@ pub fn check_etcd_versions(
     report_findings(context, objection.into_iter().collect(), ignored)
 }
 
-/// The worst that is found of members, which may run different versions.
+/// The most severe finding among the members, which may run different versions.
 fn check_versions<'v>(
     running: impl Iterator<Item = &'v str>,
     wanted: &str,
@@ -130,7 +132,7 @@ fn check_versions<'v>(
     found.max_by_key(|found| found.severity == Severity::Error)
 }
 
-/// A member does not start with data of a newer minor version.
+/// Refuses a downgrade: a member does not start with the data of a newer minor version.
 fn check_way_back<'v>(mut running: impl Iterator<Item = &'v str>, wanted: &str) -> Option<Finding> {
     let parse = |version: &str| version.split('-').next()?.parse::<KubernetesVersion>().ok();
     let to = parse(wanted)?;
@@ -143,7 +145,8 @@ fn check_way_back<'v>(mut running: impl Iterator<Item = &'v str>, wanted: &str) 
     ))
 }
 
-/// Members go from one minor version to the next, and API servers need a certain one. One that is newer stays.
+/// Checks one member's version: etcd must go one minor version at a time, and API servers need a minimum version. A member
+/// that is newer than `wanted` is left as it is.
 fn check_version(running: &str, wanted: &str, members: usize) -> Option<Finding> {
     let parse = |version: &str| version.split('-').next()?.parse::<KubernetesVersion>().ok();
     let (from, to, least) = (parse(running)?, parse(wanted)?, parse(MIN_EXTERNAL_ETCD_VERSION)?);

@@ -1,6 +1,6 @@
-//! Feature gates in the configurations that all kubelets and kube-proxies get: with one that is gone, none of them starts.
+//! Checks the feature gates in the shared kubelet and kube-proxy configurations. With a removed gate, none of them starts.
 //!
-//! Those of static Pods are looked at in `arguments.rs`.
+//! `arguments.rs` checks the feature gates of static Pods.
 
 use cluster::release::refuses_gate;
 use serde_json::Value;

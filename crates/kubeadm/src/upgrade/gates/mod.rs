@@ -1,7 +1,8 @@
-//! What is looked at before anything moves, beyond what the reference looks at: whatever would end an upgrade halfway, or take
-//! something away that nobody has given up.
+//! Upgrade gates: checks that kubeadm does not have, for anything that would stop an upgrade halfway or lose something
+//! without the user's consent.
 //!
-//! Only as `kubewright`, and the same for `plan`, which shows what is found, and `apply`, which stops. Each gate tells what is wrong, where, and what to do about it; none changes anything.
+//! Only `kubewright` runs them. `upgrade plan` shows the findings, and `upgrade apply` stops on errors. Each gate says what
+//! is wrong, where, and how to fix it. No gate changes anything.
 
 mod apis;
 mod arguments;
@@ -25,27 +26,27 @@ use crate::Context;
 use crate::context::finding::{Finding, Severity};
 use crate::preflight::upgrade_check::UpgradeCheck;
 
-/// What gates look at.
+/// The inputs of all gates.
 pub(super) struct Scene<'a> {
     pub context: Context<'a>,
     pub client: &'a Client,
-    /// The configuration of the version wanted.
+    /// The configuration for the target version.
     pub config: &'a InitConfiguration,
-    /// The version that there is.
+    /// The current version.
     pub from: KubernetesVersion,
     pub to: KubernetesVersion,
     /// Whether etcd is upgraded as well.
     pub etcd: bool,
-    /// What made the manifests of this node, if the cluster has got other settings since.
+    /// The configuration that rendered this node's manifests, if the cluster's has changed since.
     pub former: Option<&'a ClusterConfiguration>,
-    /// What somebody has changed in those manifests is not lost, or nobody minds.
+    /// Manual edits of the manifests need no check: they are kept, or the user has agreed to drop them.
     pub keeps_edits: bool,
 }
 
-/// What a gate found, or why it could not look.
-type Found = Result<Vec<Finding>, ApiError>;
+/// The findings of a gate, or the error that kept it from running.
+type GateResult = Result<Vec<Finding>, ApiError>;
 
-/// Looks through all gates, at the same time where the cluster is asked.
+/// Runs all gates. The gates that query the cluster run concurrently.
 pub(super) async fn look(scene: &Scene<'_>) -> Result<Vec<Finding>, UpgradeError> {
     let (nodes, budgets, webhooks, stored, requested, endpoint, etcd) = tokio::join!(
         nodes::check(scene),
@@ -80,13 +81,13 @@ pub(super) async fn look(scene: &Scene<'_>) -> Result<Vec<Finding>, UpgradeError
     Ok(findings)
 }
 
-/// Something that stops the upgrade.
+/// A finding that stops the upgrade.
 pub(super) fn error(check: UpgradeCheck, message: String, remedy: impl Into<String>) -> Finding {
     let remedy = Some(remedy.into()).filter(|remedy| !remedy.is_empty());
     Finding { remedy, ..check.kind().finding(message) }
 }
 
-/// Something to know beforehand.
+/// A finding that does not stop the upgrade.
 pub(super) fn warning(check: UpgradeCheck, message: String, remedy: impl Into<String>) -> Finding {
     Finding { severity: Severity::Warning, ..error(check, message, remedy) }
 }

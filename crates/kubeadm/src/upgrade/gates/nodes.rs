@@ -1,14 +1,14 @@
-//! Nodes that are away, and kubelets that no control plane of the wanted version may have.
+//! Checks for nodes that are not Ready, and for kubelets that are newer than the target version.
 
 use cluster::api::version::KubernetesVersion;
 use cluster::kube::ObjectPath;
 use serde_json::Value;
 
-use super::{Found, Scene, UpgradeCheck, error, warning};
+use super::{GateResult, Scene, UpgradeCheck, error, warning};
 use crate::context::finding::Finding;
 use crate::observed::node_object::{is_control_plane, is_ready};
 
-pub(super) async fn check(scene: &Scene<'_>) -> Found {
+pub(super) async fn check(scene: &Scene<'_>) -> GateResult {
     let nodes = scene.client.list(&ObjectPath::collection("v1", "Node", "")?, None).await?;
     Ok(nodes.iter().flat_map(|node| check_node(node, &scene.to)).collect())
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-/// Whether labels are selected. A selector that demands nothing selects everything.
+/// Whether the selector matches the labels. An empty selector matches everything.
 pub(super) fn selects(selector: &Value, labels: &Value) -> bool {
     let label = |key: &str| labels.get(key).and_then(Value::as_str);
     let wanted = selector.get("matchLabels").and_then(Value::as_object);

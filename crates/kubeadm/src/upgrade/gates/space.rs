@@ -1,4 +1,4 @@
-//! Whether there is space for what an upgrade keeps: a copy of what etcd stores, and old manifests.
+//! Checks the free disk space for an upgrade's backups of etcd data and manifests.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use cluster::artifacts::layout;
 use super::{Scene, UpgradeCheck, error};
 use crate::context::finding::Finding;
 
-/// Logs of two writers of etcd, manifests, and room for the kubelet to breathe.
+/// Extra space for two write-ahead logs of etcd, the manifests, and headroom for the kubelet.
 const MARGIN: u64 = 256 << 20;
 
 pub(super) fn check(scene: &Scene<'_>) -> Vec<Finding> {

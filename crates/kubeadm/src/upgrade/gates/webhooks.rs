@@ -1,15 +1,15 @@
-//! Webhooks that must agree to what an upgrade changes, and that nobody answers.
+//! Checks for admission webhooks that must approve an upgrade's changes but have no ready Pod.
 
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use serde_json::Value;
 
 use super::selector::selects;
-use super::{Found, Scene, UpgradeCheck, error, warning};
+use super::{GateResult, Scene, UpgradeCheck, error, warning};
 
 const KINDS: [&str; 2] = ["ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"];
 
-/// What an upgrade makes or changes in `kube-system`, by group and plural.
+/// The API groups and resources that an upgrade creates or changes in `kube-system`.
 const CHANGED: [(&str, &str); 9] = [
     ("", "configmaps"),
     ("", "pods"),
@@ -22,7 +22,7 @@ const CHANGED: [(&str, &str); 9] = [
     ("rbac.authorization.k8s.io", "roles"),
 ];
 
-pub(super) async fn check(scene: &Scene<'_>) -> Found {
+pub(super) async fn check(scene: &Scene<'_>) -> GateResult {
     let client = scene.client;
     let namespace = client.get(&ObjectPath::collection("v1", "Namespace", "")?.named(KUBE_SYSTEM)).await?;
     let labels = namespace.pointer("/metadata/labels").cloned().unwrap_or_default();
@@ -41,7 +41,7 @@ pub(super) async fn check(scene: &Scene<'_>) -> Found {
                     configuration.pointer("/metadata/name").and_then(Value::as_str).unwrap_or_default();
                 let hook = webhook.get("name").and_then(Value::as_str).unwrap_or_default();
                 let Service { namespace, name: service } = service;
-                // Whether these let something pass shows only when it comes.
+                // Whether such a webhook applies depends on the individual request, so it gets only a warning.
                 let is_choosy =
                     ["objectSelector", "matchConditions"].iter().any(|field| demands(&webhook[*field]));
                 let found = if is_choosy { warning } else { error };
@@ -62,7 +62,7 @@ pub(super) async fn check(scene: &Scene<'_>) -> Found {
     Ok(findings)
 }
 
-/// Whether nothing can be changed in `kube-system` without it.
+/// Whether the webhook would block an upgrade's changes in `kube-system` while it is down.
 fn is_needed(webhook: &Value, labels: &Value) -> bool {
     let selector = webhook.get("namespaceSelector").unwrap_or(&Value::Null);
     let rules = webhook.get("rules").and_then(Value::as_array);
@@ -71,7 +71,7 @@ fn is_needed(webhook: &Value, labels: &Value) -> bool {
         && rules.into_iter().flatten().any(|rule| CHANGED.iter().any(|changed| concerns(rule, *changed)))
 }
 
-/// Whether a selector or a list of conditions leaves anything out.
+/// Whether a selector or a list of conditions restricts anything.
 fn demands(value: &Value) -> bool {
     match value {
         Value::Object(fields) => !fields.is_empty(),
@@ -98,7 +98,7 @@ struct Service {
 }
 
 impl Service {
-    /// `None`: it is reached by a URL, and who answers there is unknown.
+    /// Returns `None` for a webhook with a URL, whose backend cannot be checked.
     fn of(webhook: &Value) -> Option<Self> {
         let service = webhook.pointer("/clientConfig/service")?;
         let text = |field: &str| Some(service.get(field)?.as_str()?.to_owned());
@@ -110,7 +110,7 @@ impl Service {
         let selector = format!("labelSelector=kubernetes.io/service-name={}", self.name);
         let slices = client.list(&slices, Some(&selector)).await?;
         let endpoints = slices.iter().filter_map(|slice| slice.get("endpoints")?.as_array()).flatten();
-        // A condition that is not told counts as true.
+        // A missing `ready` condition means ready.
         Ok(endpoints
             .into_iter()
             .any(|endpoint| endpoint.pointer("/conditions/ready") != Some(&Value::Bool(false))))
