@@ -15,49 +15,54 @@ use crate::plan::Touch;
 /// One change a reset makes.
 #[derive(Clone, Debug)]
 pub(super) enum ResetChange {
-    /// Tells something, in a dry-run as well.
+    /// Reports an event, also in a dry run.
     Tell(Event),
-    /// Tells what is about to be done; a dry-run tells what would be.
+    /// Announces a change. A dry run prints "Would ..." instead.
     Say(Notice),
-    /// Leaves the cluster of etcd, and empties its data directory.
-    RemoveEtcdMember { data: PathBuf },
-    /// Removes etcd's data, wherever it still is.
-    EmptyEtcd { directory: PathBuf },
-    /// Stops the kubelet.
+    /// Removes this node's member from the etcd cluster, and empties its data directory.
+    RemoveEtcdMember {
+        data: PathBuf,
+    },
+    /// Removes any etcd data that is still in the directory.
+    EmptyEtcd {
+        directory: PathBuf,
+    },
     StopKubelet,
     /// Unmounts everything below a directory.
     UnmountBelow {
-        /// The directory; itself it may be a mount and stays one.
+        /// The directory. If it is a mount point itself, it stays mounted.
         directory: PathBuf,
         /// Flags of umount2(2).
         flags: UnmountFlags,
     },
-    /// Removes every Pod of the runtime.
-    RemovePods { cri_socket: String },
+    /// Removes all Pod sandboxes from the container runtime.
+    RemovePods {
+        cri_socket: String,
+    },
     /// Empties a directory.
     Empty {
         directory: PathBuf,
-        /// The names that may go; `None`: all of them.
+        /// The entries that may be removed; `None` for all.
         only: Option<&'static [&'static str]>,
     },
     /// Removes a file.
     Remove(PathBuf),
-    /// Removes from a directory the files that a killed run has not completed.
+    /// Removes the temporary files that a killed run has left in a directory.
     Sweep(PathBuf),
     /// Removes the users that the control plane ran as.
     RemoveUsers,
-    /// Removes the rules of kubelet and kube-proxy from the packet filter.
+    /// Removes the firewall rules of the kubelet and kube-proxy.
     RemoveRules,
     /// Removes the cgroups of Pods.
     RemoveCgroups,
     /// Removes what `--hardened` has added to this host.
     RemoveAdditions,
-    /// Makes the host what it was before `init` or `join`, where their record tells that.
+    /// Restores the host's state from before `init` or `join`, if they left a record.
     BringBack,
 }
 
 impl ResetChange {
-    /// What the record says of it.
+    /// The entry for this change in the record.
     pub fn touch(&self) -> Option<Touch> {
         Some(match self {
             Self::Tell(_) | Self::Say(_) => return None,
@@ -83,13 +88,13 @@ pub(super) fn show(path: &Path) -> String {
     path.display().to_string()
 }
 
-/// Why a reset stops. Everything else is a warning, and the reset goes on.
+/// Why a reset stops. All other failures are warnings, and the reset continues.
 #[derive(Debug, Error)]
 pub enum ResetError {
-    /// Something is still mounted: deleting on would delete what is on it.
+    /// Something is still mounted, and continuing would delete its content.
     #[error(transparent)]
     Unmount(#[from] UnmountError),
-    /// The members of etcd that would remain could not go on.
+    /// This node's etcd member cannot leave without endangering the quorum.
     #[error(transparent)]
     Member(#[from] MemberError),
 }

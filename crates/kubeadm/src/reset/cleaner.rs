@@ -1,4 +1,4 @@
-//! Makes the changes of a reset.
+//! Executes the changes of a reset.
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
@@ -23,33 +23,33 @@ use crate::observed::restored;
 use crate::plan::{Before, Interpreter, Step, Survey, Touch};
 use crate::{CalledAs, Context, Difference, Event};
 
-/// Log lines that the reference doesn't have name no place of its.
+/// The source location in log lines that kubeadm does not have.
 const OWN: &str = "kubewright:0";
 
-/// Where the reference says that a member stays.
+/// The source location of kubeadm's warning that a member was not removed.
 const NOT_REMOVED: &str = "removeetcdmember.go:67";
 
-/// What etcd keeps in its data directory.
+/// The entries that etcd creates in its data directory.
 ///
-/// DIFFERS: a data directory may be anything a configuration named; only etcd's own entries go.
+/// DIFFERS: a configuration can name any directory as the data directory, so only etcd's own entries are removed.
 const ETCD_NAMES: &[&str] = &["member"];
 
-/// Makes the changes of a reset.
+/// Executes the changes of a reset, and collects what could not be removed.
 pub(super) struct Cleaner<'a> {
     pub(super) context: Context<'a>,
-    /// The cluster, if it answers.
+    /// The cluster, if its API server responds.
     pub(super) cluster: Option<&'a ClusterState>,
-    /// Whether etcd's data go also if the other members cannot go on without this one.
+    /// Whether to delete etcd's data even if the other members lose their quorum.
     pub(super) allows_quorum_loss: bool,
-    /// Whether this host's member of etcd has left the others, so that its data are of no more use.
+    /// Whether this host's etcd member has left its cluster, so that its data is no longer needed.
     pub(super) has_left: bool,
-    /// What the host was like before, if that is known.
+    /// The host's state before `init` or `join`, if it was recorded.
     pub(super) before: Option<Before>,
-    /// What stayed, with what is somebody else's; warnings as the reference prints them.
+    /// The warnings about everything that remains, including foreign files, as kubeadm would print them.
     pub(super) left: Vec<String>,
-    /// Something of it should have gone.
+    /// Something remains that should have been removed.
     pub(super) incomplete: bool,
-    /// What is still mounted.
+    /// The mounts that could not be unmounted.
     pub(super) mounted: Option<UnmountError>,
 }
 
@@ -125,13 +125,13 @@ impl Interpreter for Cleaner<'_> {
 }
 
 impl Cleaner<'_> {
-    /// Tells of something that stays although it should go.
+    /// Warns about something that should have been removed, and marks the reset as incomplete.
     fn warn(&mut self, source: &'static str, message: String) {
         self.incomplete = true;
         self.mention(source, message);
     }
 
-    /// Tells of something that stays.
+    /// Warns about something that remains.
     fn mention(&mut self, source: &'static str, message: String) {
         let warning = warning(source, message);
         self.left.push(warning.reference_text());
@@ -184,13 +184,14 @@ impl Cleaner<'_> {
                 self.empty_etcd(data, "removeetcdmember.go:70");
             }
             Err(e @ MemberError::QuorumLost { .. }) if !self.allows_quorum_loss => return Err(e.into()),
-            // Etcd itself is asked next, and has the last word.
+            // A later change tries again through etcd directly, and decides whether this is an error.
             Err(e) => self.context.tell(warning(NOT_REMOVED, not_removed(&e)).into()),
         }
         Ok(())
     }
 
-    /// Asks etcd itself where the API server could not help, right before the data go.
+    /// Removes the member through etcd directly, if that has not worked with the API server's help. Runs right before the
+    /// data is deleted.
     async fn leave_unaided(&mut self, data: &Path) -> Result<(), ResetError> {
         if self.has_left {
             return Ok(());
@@ -199,7 +200,7 @@ impl Cleaner<'_> {
         let has_data = || ETCD_NAMES.iter().any(|name| !matches!(host.info(&data.join(name)), Ok(None)));
         match etcd_member::remove_unaided(self.context, data).await {
             Ok(remaining) => self.leave(remaining),
-            // DIFFERS: as `kubewright` the data stay; the reference deletes them, and the others lack a vote for good.
+            // DIFFERS: `kubewright` keeps the data. kubeadm deletes it, and the other members permanently lack a vote.
             Err(e)
                 if self.context.does(Difference::KeepsDataOfMembers)
                     && !self.allows_quorum_loss
@@ -214,8 +215,8 @@ impl Cleaner<'_> {
 
     fn leave(&mut self, remaining: Remaining) {
         self.has_left = true;
-        // DIFFERS: the kubelet may run on, and start a member without data; it must not found an empty cluster behind the endpoint that
-        // all nodes use.
+        // DIFFERS: the kubelet may still be running, and start the member without data. That member must not bootstrap an
+        // empty cluster behind the endpoint that all nodes use.
         if remaining == Remaining::Others
             && let Err(e) = found_no_cluster(self.context.host)
         {
@@ -228,7 +229,7 @@ impl Cleaner<'_> {
         let host = self.context.host;
         let stays = |name: &&str| host.info(&directory.join(name)).is_ok_and(|info| info.is_some());
         match self.empty(directory, Some(ETCD_NAMES)) {
-            // It was there before, and is named at the end.
+            // The data predates `init` or `join`, so it is kept, and listed at the end.
             Ok(()) if ETCD_NAMES.iter().any(stays) => {}
             Ok(()) => self.context.tell(Notice::DeletedEtcdData(directory.into()).into()),
             Err(reason) => {
@@ -255,10 +256,10 @@ impl Cleaner<'_> {
         }
     }
 
-    /// Empties a directory, or removes only the given names from it; names what stays because it isn't ours.
+    /// Empties a directory, or removes only the given names from it. Reports foreign files that are kept.
     ///
-    /// DIFFERS: never through a link, whose target somebody else owns; the reference empties what it leads to. Where the
-    /// record tells what was in the target, that stays, and what was added goes.
+    /// DIFFERS: a symbolic link is not followed, because its target is not ours; kubeadm empties the target. If the record
+    /// lists the target's earlier content, that content is kept, and what was added since is removed.
     fn empty(&mut self, directory: &Path, only: Option<&[&str]>) -> Result<(), String> {
         let host = self.context.host;
         let reason = |e: HostError| reason(self.context.called_as, &e);
@@ -282,7 +283,7 @@ impl Cleaner<'_> {
         };
         let mut left = Vec::new();
         restore::clear(host, &directory, names, before, &mut left).map_err(reason)?;
-        // With a record everything that stays is named at the end.
+        // With a record, everything that is kept is listed at the end instead.
         if !left.is_empty() && self.before.is_none() {
             let left: Vec<_> =
                 left.iter().map(|path| path.strip_prefix(&directory).unwrap_or(path)).collect();
@@ -307,7 +308,7 @@ fn stop_manually(source: &'static str) -> Event {
     warning(source, "Please ensure kubelet is stopped manually").into()
 }
 
-/// Why something was not done. As `kubeadm` it is what the reference hears of services, and Go of files.
+/// The text of an error. Under the name `kubeadm`, service and file errors read as they do in kubeadm.
 fn reason(called_as: CalledAs, error: &HostError) -> String {
     match (called_as.does(Difference::UsesOwnWords), error) {
         (false, HostError::Failed { .. }) => service::reason(error),

@@ -1,7 +1,7 @@
-//! What the cluster tells a node that leaves it: its configuration, and where this node's API server listens.
+//! What a node reads from the cluster before it leaves: the configuration, and the address of its own API server.
 //!
-//! Whatever cannot be found out makes the cluster unknown, and the reset goes on with what the host shows. Answers to
-//! `FetchInitConfigurationFromCluster` upstream.
+//! If any of this cannot be read, the cluster counts as unknown, and the reset continues with what it finds on the host.
+//! Corresponds to upstream's `FetchInitConfigurationFromCluster`.
 
 use std::path::Path;
 use std::time::Duration;
@@ -20,20 +20,19 @@ use crate::config::load::{self, LoadError};
 use crate::context::event::Notice;
 use crate::observed::this_node::{self, EndpointError};
 
-/// How long the cluster may take to tell its configuration: a reset must work without it.
-const CONFIGURATION_LIMIT: Duration = Duration::from_millis(350);
+/// The timeout for reading the configuration. It is short, because a reset must also work without the cluster.
+const CONFIGURATION_TIMEOUT: Duration = Duration::from_millis(350);
 
 /// The cluster as this node sees it.
 pub(super) struct ClusterState {
     pub config: ClusterConfiguration,
-    /// Where this node's API server, and with it its etcd member, is known to others; `None` on workers.
+    /// The advertised address of this node's API server and etcd member; `None` on a worker node.
     pub local: Option<ApiEndpoint>,
     pub client: Client,
-    /// How long calls may take.
     pub timeouts: Timeouts,
 }
 
-/// Why the cluster is unknown, in the words of the reference.
+/// Why the cluster is unknown, in kubeadm's words.
 #[derive(Debug, Error)]
 enum StateError {
     #[error("failed to get config map")]
@@ -62,15 +61,15 @@ impl host::Explain for StateError {
     }
 }
 
-/// Asks the cluster, if there are credentials for that.
+/// Reads the cluster's state. Returns `None` without credentials, or after a warning if reading fails.
 pub(super) async fn observe(
     context: Context<'_>,
     kubeconfig: &Path,
     timeouts: &Timeouts,
 ) -> Option<ClusterState> {
     let client = client(context, kubeconfig).await?;
-    // DIFFERS: a dry-run asks the cluster as the run would, and tells no calls; the reference tells them, and shows a
-    // configuration of its own making where the cluster doesn't answer.
+    // DIFFERS: a dry run queries the cluster as a real run does, and prints no API calls. kubeadm prints them, and shows a
+    // made-up configuration if the cluster does not respond.
     context.tell(Notice::ReadingConfiguration { phase: "reset" }.into());
     context.tell(Notice::ReadingConfigurationHint { phase: "reset" }.into());
     match ask(context, client, timeouts).await {
@@ -84,7 +83,7 @@ pub(super) async fn observe(
     }
 }
 
-/// A client, if the file can be used at all; without one the reference goes on silently as well.
+/// A client, if the kubeconfig is usable. Otherwise the reset continues without a message, as kubeadm does.
 async fn client(context: Context<'_>, kubeconfig: &Path) -> Option<Client> {
     let bytes = context.host.read_text(kubeconfig).ok()??;
     let text = String::from_utf8(bytes).ok()?;
@@ -95,7 +94,7 @@ async fn client(context: Context<'_>, kubeconfig: &Path) -> Option<Client> {
 async fn ask(context: Context<'_>, client: Client, timeouts: &Timeouts) -> Result<ClusterState, StateError> {
     let path = ObjectPath::collection("v1", "ConfigMap", "kube-system");
     let path = path.map_err(|e| StateError::ConfigMap(e.into()))?.named("kubeadm-config");
-    let deadline = Deadline::after(CONFIGURATION_LIMIT);
+    let deadline = Deadline::after(CONFIGURATION_TIMEOUT);
     let found = Poll::local().retry(deadline, async || client.get(&path).await).await;
     let found = found.map_err(StateError::ConfigMap)?;
     let cluster = found.pointer("/data/ClusterConfiguration").and_then(Value::as_str);
@@ -105,7 +104,7 @@ async fn ask(context: Context<'_>, client: Client, timeouts: &Timeouts) -> Resul
     let node = this_node::name(context).await;
     let path = ObjectPath::collection("v1", "Node", "").map_err(|e| StateError::Node(e.into()))?;
     let found = client.get(&path.named(&node)).await.map_err(StateError::Node)?;
-    // A reset knows the runtime already; what the reference says when it looks for it here is still said.
+    // The socket is known already. This call only prints the warnings that kubeadm prints at this point.
     this_node::cri_socket(context, &node, &found);
     let local = if this_node::has_control_plane(context.host) {
         let endpoint = this_node::api_endpoint(&client, &node, timeouts.kubernetes_api_call).await;

@@ -16,34 +16,28 @@ use crate::preflight::PreflightError;
 /// Why `reset` ended early.
 #[derive(Debug, Error)]
 pub enum ResetError {
-    /// There is no configuration to act on.
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// A phase does not exist.
     #[error(transparent)]
     Phase(#[from] UnknownPhase),
-    /// The host is not ready.
+    /// A preflight check failed.
     #[error(transparent)]
     Preflight(#[from] PreflightError),
-    /// The host cannot be observed, or another run is at work.
+    /// The host cannot be inspected, or another run holds the lock.
     #[error(transparent)]
     Host(#[from] HostError),
     /// The user did not agree.
     #[error(transparent)]
     NotConfirmed(#[from] Unconfirmed),
-    /// A change failed that the rest must not be done without.
+    /// A change failed, and continuing without it would be unsafe.
     #[error("")]
     Change { phase: &'static str, source: ResetChangeError },
-    /// No record tells of an `init` or `join`.
+    /// There is no record of an `init` or `join`.
     #[error("nothing to undo: there is no record of an init or join on this host")]
     NothingToUndo,
-    /// The kubelet's directory is a link.
+    /// The kubelet's directory is a symbolic link.
     #[error("{link} is a symbolic link to {target}, which this program did not create")]
-    ForeignLink {
-        link: PathBuf,
-        /// Where it leads.
-        target: PathBuf,
-    },
+    ForeignLink { link: PathBuf, target: PathBuf },
     /// Records cannot be removed.
     #[error("cannot delete the records of earlier runs")]
     Record(#[from] crate::plan::RecordError),

@@ -1,8 +1,8 @@
-//! Leaving a stacked etcd cluster.
+//! Removes this node's member from a stacked etcd cluster.
 //!
-//! A member whose data are gone and that is still listed counts for the majority of the others, and never comes back. So a member
-//! leaves before its data go: as the API server tells, or else by asking etcd itself. Answers to
-//! `RemoveStackedEtcdMemberFromCluster` upstream.
+//! A member that is still listed after its data was deleted counts towards the quorum, and never comes back. The member is
+//! therefore removed first: with the addresses from the API server, or else through etcd directly. Corresponds to
+//! upstream's `RemoveStackedEtcdMemberFromCluster`.
 
 use std::path::Path;
 use std::time::Duration;
@@ -27,43 +27,43 @@ use crate::{Context, Difference};
 pub enum MemberError {
     #[error(transparent)]
     Access(#[from] EtcdAccessError),
-    /// etcd refused, or doesn't answer.
+    /// etcd refused the request, or does not respond.
     #[error(transparent)]
     Etcd(#[from] EtcdError),
-    /// The members that would remain could not go on.
+    /// The remaining members would have no quorum.
     #[error(
         "removing this member would cost etcd its quorum: {needed} of the remaining {voters} members must be healthy, \
          but these are not: {}",
         .unhealthy.join(", ")
     )]
     QuorumLost {
-        /// How many votes there would be.
+        /// The number of voting members that would remain.
         voters: usize,
-        /// How many healthy ones a majority takes.
+        /// The number of healthy members that a quorum needs.
         needed: usize,
-        /// Those that aren't.
+        /// The names of the unhealthy members.
         unhealthy: Vec<String>,
     },
-    /// Others count on this member, and it cannot leave.
+    /// Other members count this one towards their quorum, and it cannot be removed.
     #[error("the etcd member on this host cannot be removed; if its data is deleted, it still counts towards the quorum of {}", .others.join(", "))]
     StillMember {
-        /// The others, by name.
+        /// The names of the other members.
         others: Vec<String>,
-        /// Why it cannot be removed.
+        /// Why the removal failed.
         source: Box<Self>,
     },
 }
 
-/// Who goes on when a member has left.
+/// Whether the etcd cluster continues after this member has left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Remaining {
-    /// Nobody: it was the last one, or none at all.
+    /// This node had the last member, or none.
     Nobody,
     Others,
 }
 
-/// How long etcd may take to remove a member, if nobody but etcd itself can be asked.
-const UNAIDED_LIMIT: Duration = Duration::from_secs(20);
+/// The timeout for removing a member without the API server's help.
+const DIRECT_REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Explain for MemberError {
     fn inner(&self) -> Option<&dyn Explain> {
@@ -98,13 +98,13 @@ impl Explain for MemberError {
     }
 }
 
-/// Removes this node's member, unless it is the last one or is not there.
+/// Removes this node's member, unless it is the last one or is not listed.
 pub(super) async fn remove(
     context: Context<'_>,
     cluster: &ClusterState,
     data: &Path,
 ) -> Result<Remaining, MemberError> {
-    // A worker, or a control plane whose API server somebody has moved away.
+    // This is a worker node, or a control-plane node whose API server manifest was moved away.
     let Some(local) = &cluster.local else { return remove_unaided(context, data).await };
     let certificates = Path::new(&cluster.config.certificates_dir);
     let limit = cluster.timeouts.kubernetes_api_call;
@@ -112,15 +112,17 @@ pub(super) async fn remove(
     insist(context, &client, &peer_url(local), &client_url(local), cluster.timeouts.etcd_api_call).await
 }
 
-/// The same where the API server tells nothing: etcd is asked itself, and what the member has on disk where that is silent.
+/// Removes the member without the API server. The member list comes from etcd, or from the data directory if etcd does not
+/// respond.
 ///
-/// DIFFERS: the reference leaves the member among the others, and deletes its data.
+/// DIFFERS: kubeadm leaves the member in the cluster, and deletes its data.
 pub(super) async fn remove_unaided(context: Context<'_>, data: &Path) -> Result<Remaining, MemberError> {
     let Some(site) = EtcdMemberHost::observe(context.host).map_err(EtcdAccessError::from)? else {
         if !context.does(Difference::KeepsDataOfMembers) {
             return Ok(Remaining::Nobody);
         }
-        // DIFFERS: the manifest went first, by `reset phase cleanup-node`; the reference deletes what is left.
+        // DIFFERS: `reset phase cleanup-node` may have removed the manifest already. kubeadm then deletes the data
+        // unchecked.
         return alone(&stored_members(context.host, data));
     };
     let client = if context.does(Difference::AsksOtherMembers) {
@@ -142,7 +144,8 @@ pub(super) async fn remove_unaided(context: Context<'_>, data: &Path) -> Result<
             if others.len() == members.len() {
                 return Ok(Remaining::Others);
             }
-            let removed = insist(context, &client, &site.peer_url, &site.client_url, UNAIDED_LIMIT).await;
+            let removed =
+                insist(context, &client, &site.peer_url, &site.client_url, DIRECT_REMOVAL_TIMEOUT).await;
             (others, removed)
         }
         Err(silent) => {
@@ -162,7 +165,8 @@ pub(super) async fn remove_unaided(context: Context<'_>, data: &Path) -> Result<
     })
 }
 
-/// Without a manifest, nothing tells which member has these data, or how to reach the others.
+/// Succeeds only if the data lists at most one member. Without a manifest, it is unknown which member owns the data, and
+/// how to reach the others.
 fn alone(stored: &[Member]) -> Result<Remaining, MemberError> {
     match stored {
         [] | [_] => Ok(Remaining::Nobody),
@@ -173,14 +177,15 @@ fn alone(stored: &[Member]) -> Result<Remaining, MemberError> {
     }
 }
 
-/// Whether a member was removed before, as its data tell. Its address may be another one by now.
+/// Whether the stored member list shows that this member was removed already. Names count too, because its address may have
+/// changed.
 fn has_left(stored: &[Member], site: &EtcdMemberHost) -> bool {
     let is_own = |member: &Member| member.name == site.name || member.peer_urls.contains(&site.peer_url);
-    // One that never ran has no name.
+    // A member that never started has no name, and could be this one.
     !stored.is_empty() && !stored.iter().any(|member| member.name.is_empty() || is_own(member))
 }
 
-/// The other members that this one knows, as its data tell; its manifest if they are damaged.
+/// The other members according to the stored member list, or to the manifest if the data is damaged.
 fn known_here(
     host: &dyn Observe,
     site: &EtcdMemberHost,
@@ -196,14 +201,14 @@ fn known_here(
     let named = argument("initial-cluster").split(',').filter_map(|member| member.split_once('='));
     let others: Vec<String> =
         named.filter(|(_, url)| *url != site.peer_url).map(|(name, _)| name.to_owned()).collect();
-    // An upgrade names none, and keeps this.
+    // After an upgrade, the manifest lists no other members, but still has the state `existing`.
     Ok(match argument("initial-cluster-state") {
         "existing" if others.is_empty() => vec!["unknown members".into()],
         _ => others,
     })
 }
 
-/// Tries until it is done, for so long at most.
+/// Retries the removal until it succeeds or `limit` has passed.
 async fn insist(
     context: Context<'_>,
     client: &etcd::Client,
@@ -216,7 +221,7 @@ async fn insist(
     Poll::shared().retry_while(Deadline::after(limit), may_pass, attempt).await
 }
 
-/// Looks first, so that trying again after a lost answer finds the member gone.
+/// Lists the members first, so that a retry after a lost response finds the member gone.
 async fn attempt(
     context: Context<'_>,
     client: &etcd::Client,
@@ -234,8 +239,8 @@ async fn attempt(
     else {
         return Ok(Remaining::Others);
     };
-    // DIFFERS: as `kubewright` the others must be able to go on; the reference removes the member, and the cluster
-    // stands still.
+    // DIFFERS: `kubewright` requires that the others keep their quorum. kubeadm removes the member anyway, and etcd stops
+    // working.
     if context.does(Difference::KeepsQuorum) {
         let healthy = reliable(client, &members).await?;
         if let Quorum::Lost { voters, needed, unhealthy } = etcd::after_removal(&members, own.id, &healthy) {

@@ -15,40 +15,39 @@ use crate::observed::this_node;
 use crate::plan::Fold;
 use crate::{Context, Difference};
 
-/// Where the record of `init` names them.
+/// The key of the certificate directory in the record of `init`.
 const CERTIFICATES_FIELD: &str = "ClusterConfiguration.certificatesDir";
 const ETCD_CERTIFICATES: &str = "/etc/kubernetes/pki/etcd";
 
 /// What the planner knows of the host and the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ResetFacts {
-    /// Where the certificates are, by flag, configuration or cluster.
+    /// The certificate directory, from the flag, the configuration, the cluster or the record.
     pub certificates_directory: PathBuf,
     pub cri_socket: String,
-    /// The kubelet's directory with every link resolved; `None` when there is none.
+    /// The kubelet's directory with symbolic links resolved; `None` if it does not exist.
     pub kubelet_directory: Option<PathBuf>,
-    /// Where the data of this host's etcd member is.
     pub etcd_data: EtcdData,
-    /// The control plane ran as users of its own.
+    /// The control-plane components ran as separate users.
     pub rootless: bool,
-    /// The cluster answered, so that a member can leave it.
+    /// The API server responded, so the etcd member can be removed with its help.
     pub cluster_known: bool,
-    /// What is not ours stays, and everything that is ours goes: as `kubewright`.
+    /// Keep foreign files, and remove everything that Kubewright added. True under the name `kubewright`.
     pub careful: bool,
 }
 
 /// Where the data of this host's etcd member is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum EtcdData {
-    /// Where the cluster's configuration says.
+    /// The directory from the cluster's configuration.
     Configured(PathBuf),
-    /// Where the member's manifest says, or usually.
+    /// The directory from the member's manifest, or the default.
     Guessed(PathBuf),
-    /// Not on this host.
+    /// etcd is external.
     External,
-    /// There never was a member on this host, as its record tells.
+    /// This host never had a member, according to its record or its role.
     None,
-    /// The member's manifest doesn't say.
+    /// The member's manifest names no data directory.
     Unknown,
 }
 
@@ -79,8 +78,8 @@ pub(super) fn observe(
     })
 }
 
-/// DIFFERS: as `kubewright` a link in place of the kubelet's directory is refused, unless the record tells what was in
-/// the directory that it leads to; the reference empties that.
+/// DIFFERS: `kubewright` refuses a symbolic link in place of the kubelet's directory, unless the record lists the earlier
+/// content of the target. kubeadm empties the target.
 fn kubelet_directory(context: Context<'_>, record: Option<&Fold>) -> Result<Option<PathBuf>, ResetError> {
     let path = Path::new(KUBELET_DIR);
     let resolved = context.host.canonical(path)?;
@@ -104,22 +103,22 @@ fn etcd_data(
 ) -> Result<EtcdData, ResetError> {
     let manifest = context.host.read(Path::new(ETCD_MANIFEST))?;
     let has_written = |record: &Fold| record.touched.iter().any(|touch| touch.target == ETCD_MANIFEST);
-    // Whatever is where etcd usually has its data, it is somebody else's.
+    // The recorded run created no member, so anything in etcd's default directory is foreign.
     if manifest.is_none() && record.is_some_and(|record| !has_written(record)) {
         return Ok(EtcdData::None);
     }
     match cluster.map(|cluster| &cluster.config.etcd) {
         Some(Etcd::Local(etcd)) => return Ok(EtcdData::Configured(PathBuf::from(&etcd.data_dir))),
-        // DIFFERS: the reference looks for etcd Pods for a minute, and then empties /var/lib/etcd.
+        // DIFFERS: kubeadm looks for etcd Pods for a minute, and then empties /var/lib/etcd.
         Some(Etcd::External(_)) => return Ok(EtcdData::External),
         None => {}
     }
-    // DIFFERS: an API server without a member of etcd beside it has an external one, whose data may be on this host as well. The
-    // reference empties /var/lib/etcd.
+    // DIFFERS: an API server without an etcd manifest beside it uses an external etcd, whose data may be on this host too.
+    // kubeadm empties /var/lib/etcd.
     if manifest.is_none() && this_node::has_control_plane(context.host) {
         return Ok(EtcdData::External);
     }
-    // DIFFERS: on a worker node, what looks like data of etcd belongs to another program. The reference empties /var/lib/etcd.
+    // DIFFERS: on a worker node, any etcd data belongs to another program. kubeadm empties /var/lib/etcd.
     let is_there = |path: &str| Ok::<_, ResetError>(context.host.info(Path::new(path))?.is_some());
     if manifest.is_none()
         && context.does(Difference::KeepsForeignEtcdData)

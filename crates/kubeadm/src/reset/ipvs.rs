@@ -1,5 +1,5 @@
-//! What kube-proxy in IPVS mode has made besides rules: virtual servers, sets of addresses, and a device with every address of a
-//! Service, which therefore leads nowhere as long as the device is there.
+//! Removes what kube-proxy creates in IPVS mode besides firewall rules: virtual servers, IP sets, and an interface that
+//! holds all Service addresses. While that interface exists, those addresses lead nowhere.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -11,12 +11,12 @@ use host::service::Query;
 use host::{Diagnostic, Host, HostError};
 
 const DEVICE: &str = "kube-ipvs0";
-/// How the names of its sets begin.
+/// The name prefix of kube-proxy's IP sets.
 const SETS: &str = "KUBE-";
-/// The ports by which Services are reached at the addresses of nodes, unless an API server was told others.
+/// The default NodePort range.
 const NODE_PORTS: RangeInclusive<u16> = 30000..=32767;
 
-/// Removes all that; returns what is left, and what to do about it.
+/// Removes all three. Returns a message for each kind that remains, with the command that removes it.
 pub(super) fn remove(host: &dyn Host) -> Vec<String> {
     let interfaces = host.network().map(|network| network.interfaces).unwrap_or_default();
     let Some(device) = interfaces.into_iter().find(|interface| interface.name == DEVICE) else {
@@ -44,8 +44,8 @@ fn change(
     if changes.is_empty() { Ok(()) } else { host.act(Action::ChangeRules(filter, &changes)) }
 }
 
-/// The changes, for `ipvsadm --restore`, after which what `ipvsadm --save` has listed leads to no Service. Others may have virtual
-/// servers here as well.
+/// The input for `ipvsadm --restore` that removes the virtual servers of Services, given the output of `ipvsadm --save`.
+/// Other virtual servers are kept.
 fn without_servers(listed: &str, addresses: &BTreeSet<IpAddr>) -> String {
     let removal = |line: &str| {
         let mut words = line.strip_prefix("-A ")?.split(' ');
@@ -57,7 +57,7 @@ fn without_servers(listed: &str, addresses: &BTreeSet<IpAddr>) -> String {
     listed.lines().filter_map(removal).collect()
 }
 
-/// The same for `ipset restore` and `ipset save`.
+/// The input for `ipset restore` that destroys kube-proxy's sets, given the output of `ipset save`.
 fn without_sets(listed: &str) -> String {
     let names = listed.lines().filter_map(|line| line.strip_prefix("create ")?.split(' ').next());
     names.filter(|name| name.starts_with(SETS)).map(|name| format!("destroy {name}\n")).collect()

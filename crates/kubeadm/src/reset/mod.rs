@@ -1,8 +1,8 @@
-//! Undoing on a host what `init` and `join` did.
+//! `reset` and `undo`: revert what `init` and `join` did to a host.
 //!
-//! Best effort, as with the reference: what fails is said, and the rest is done. Only mounts that stay stop it,
-//! because what is deleted through them would be lost, and as `kubewright` the loss of etcd's majority. Answers to
-//! upstream `cmd/kubeadm/app/cmd/reset.go`.
+//! As with kubeadm, a reset is best effort: it warns about a failure and continues. It stops only for mounts that remain,
+//! because deleting through them would lose data, and, as `kubewright`, if etcd would lose its quorum. Corresponds to
+//! upstream's `cmd/kubeadm/app/cmd/reset.go`.
 
 pub mod cgroups;
 mod change;
@@ -49,13 +49,13 @@ use cleaner::Cleaner;
 use plan::plan_reset;
 use put_aside::Authority;
 
-/// What is undone, by the names of its records.
+/// The operations whose records a reset reads.
 const RECORDED: [&str; 2] = ["init", JOIN];
 const JOIN: &str = "join";
 
 const PHASES: &[&str] = &["preflight", "remove-etcd-member", "cleanup-node"];
 
-/// Undoes what `init` and `join` did, or runs one phase of that.
+/// Reverts what `init` and `join` did, or runs one phase of `reset`.
 pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result<ResetReport, ResetError> {
     let config = load(context, request)?;
     let selection = match &request.phase {
@@ -68,7 +68,7 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
         return Err(ResetError::NothingToUndo);
     }
     let node = match &recorded {
-        // Whoever has made a cluster takes it along.
+        // Only a joined node leaves a Node object behind. Undoing `init` removes the cluster itself.
         Some((JOIN, _)) => Some(this_node::name(context).await),
         _ => None,
     };
@@ -84,8 +84,8 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
     if request.only_recorded
         && let Some(before) = &before
     {
-        // An administrator may have put a kubeconfig there, or all of them where an external CA has signed them. `reset` removes them,
-        // as the reference does: the next `init` or `join` would be refused because of them.
+        // `undo` keeps kubeconfigs that existed before: an administrator may have provided one, or all of them with an
+        // external CA. `reset` removes them, as kubeadm does, because they would make the next `init` or `join` fail.
         let existed = |change: &ResetChange| matches!(change, ResetChange::Remove(path) if restore::existed(path, before));
         plan.steps.iter_mut().for_each(|step| step.changes.retain(|change| !existed(change)));
     }
@@ -114,20 +114,20 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
         RunError::Step { phase, source, .. } => ResetError::Change { phase, source },
         RunError::Record(e) => ResetError::Record(e),
     })?;
-    // Now that the CA is gone, no later reset could tell whose they are.
+    // Remove the saved kubeconfigs now: without the CA, no later reset could tell which cluster they belong to.
     if selection.includes("cleanup-node") {
         put_aside::forget(context, authority.as_ref())?;
     }
     if let Some(still) = cleaner.mounted {
-        // The records stay, so that the command can be given again.
+        // Keep the records, so that the command can be repeated.
         return Err(ResetError::Change { phase: "cleanup-node", source: still.into() });
     }
-    // As long as something is left, the command can be given again.
+    // While anything is left, keep the records, so that the command can be repeated.
     if selection.is_whole() && !(cleaner.incomplete && context.does(Difference::FailsIfIncomplete)) {
         // No control plane of this cluster may start again at the next boot.
         former_control_plane::forget(context)?;
         settled_notes::forget(context)?;
-        // What the records tell about is gone.
+        // The records describe a node that no longer exists.
         for operation in RECORDED.into_iter().chain([upgrade::OPERATION]) {
             Record::of(context.state_directory, operation).clear(context.host)?;
         }
@@ -136,7 +136,7 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
     Ok(ResetReport { whole: selection.is_whole(), left, incomplete, node })
 }
 
-/// What is known of the `init` or `join` that is undone. As `kubeadm` that is of no concern, and a reset works without it.
+/// The record of the `init` or `join` to undo. A reset also works without one, and never reads it under the name `kubeadm`.
 fn recorded(context: Context<'_>) -> Option<(&'static str, Fold)> {
     let load = |operation| {
         let fold = Record::of(context.state_directory, operation).load(context.host).ok()?;
@@ -173,7 +173,8 @@ fn load(context: Context<'_>, request: &ResetRequest<'_>) -> Result<ResetConfigu
     Ok(config)
 }
 
-/// The runtime of the node. kubeadm wants to be told which one that is if several are there, though the kubelet knows it.
+/// The socket of the node's container runtime. If there are several, kubeadm requires `--cri-socket`; `kubewright` uses the
+/// kubelet's.
 fn sockets(context: Context<'_>) -> CriSockets {
     let asks_kubelet = context.does(Difference::TakesRuntimeOfKubelet);
     let told = asks_kubelet.then(|| KubeletSettings::observe(context.host).runtime).flatten();
@@ -196,7 +197,7 @@ fn ask(
     confirm(context, &question, is_agreed, answers)
 }
 
-/// A warning of a reset, and the place that its log line names.
+/// A warning with the `[reset]` prefix. `source` is the file and line in kubeadm's log line.
 fn warning(source: &'static str, message: impl Into<String>) -> Warning {
     Warning::new(message).at(source).prefixed(WarningPrefix::Phase("reset"))
 }

@@ -1,4 +1,4 @@
-//! What a reset does, in order.
+//! The steps of a reset, in order.
 
 use std::path::{Path, PathBuf};
 
@@ -12,7 +12,7 @@ use super::{unmount, warning};
 use crate::context::event::{Notice, WarningPrefix};
 use crate::plan::{Plan, Step};
 
-/// Kubeconfigs, in the order the reference names them.
+/// The kubeconfigs, in the order in which kubeadm lists them.
 const FILES: [&str; 6] = [
     "admin.conf",
     "super-admin.conf",
@@ -48,7 +48,7 @@ const CERTIFICATE_NAMES: &[&str] = &[
 const MANIFEST_NAMES: &[&str] =
     &["etcd.yaml", "kube-apiserver.yaml", "kube-controller-manager.yaml", "kube-scheduler.yaml"];
 
-/// What kubelets keep, and what `init` and `join` tell them.
+/// The entries that the kubelet, `init` and `join` create in the kubelet's directory.
 const KUBELET_NAMES: &[&str] = &[
     "*_state",
     "checkpoints",
@@ -66,7 +66,7 @@ const KUBELET_NAMES: &[&str] = &[
     "usernamespaces",
 ];
 
-/// Plans a reset; `phases` tells which phases take part.
+/// Plans a reset. `phases` returns whether a phase is selected.
 pub(super) fn plan_reset(
     config: &ResetConfiguration,
     facts: &ResetFacts,
@@ -117,13 +117,13 @@ fn cleanup_node(config: &ResetConfiguration, facts: &ResetFacts) -> Vec<Step<Res
     const PHASE: &str = "cleanup-node";
     let kubernetes = Path::new(KUBERNETES_DIR);
     let mut steps = vec![Step::one("cleanup-node/kubelet", PHASE, ResetChange::StopKubelet)];
-    // DIFFERS: as `kubewright` only what init, join and their components have made goes; the reference empties whole
-    // directories, with whatever an administrator has put there.
+    // DIFFERS: `kubewright` removes only what init, join and their components have created. kubeadm empties whole
+    // directories, including an administrator's files.
     let of_ours = |names: &'static [&'static str]| facts.careful.then_some(names);
     let mut directories = vec![(kubernetes.join("manifests"), of_ours(MANIFEST_NAMES))];
     let mut mounts = Vec::new();
     match &facts.kubelet_directory {
-        // A dry-run doesn't look.
+        // A dry run does not check whether the directory exists.
         _ if config.dry_run => mounts.push(ResetChange::Say(Notice::Unmounting(KUBELET_DIR.into()))),
         None => {
             let message = format!(
@@ -149,8 +149,7 @@ fn cleanup_node(config: &ResetConfiguration, facts: &ResetFacts) -> Vec<Step<Res
         let warning = warning("cleanupnode.go:113", message).prefixed(WarningPrefix::PhaseWarning("reset"));
         changes.push(ResetChange::Tell(warning.into()));
     }
-    // DIFFERS: a certificate directory that somebody chose may hold other things; only what init and join put
-    // there goes.
+    // DIFFERS: a non-default certificate directory may hold other files, so only those of init and join are removed.
     directories.push((certificates.clone(), (chosen || facts.careful).then_some(CERTIFICATE_NAMES)));
     if config.cleanup_tmp_dir {
         directories.push((kubernetes.join("tmp"), None));

@@ -1,4 +1,5 @@
-//! Kubeconfigs that other commands have replaced on this machine, and kept: they go on opening a cluster that the machine has left.
+//! Removes the backups of kubeconfigs that other commands have replaced. They would still grant access to the cluster that
+//! the machine has left.
 
 use std::path::{Path, PathBuf};
 
@@ -9,7 +10,7 @@ use pki::{Certificate, PublicKey};
 
 use crate::Context;
 
-/// Below the program's own directory: what `cluster drift --revert` and `doctor --fix` have put aside.
+/// The backup directories of `cluster drift --revert` and `doctor --fix`, below the state directory.
 const PLACES: [&str; 2] = ["set-aside", "fixes"];
 
 /// The CA of the cluster that the machine leaves.
@@ -19,7 +20,7 @@ pub(super) struct Authority {
 }
 
 impl Authority {
-    /// Reads it from the directory that control-plane nodes have for certificates, or where worker nodes have it. `None`: unknown.
+    /// Reads the CA from the certificate directory, or else from the default directory, which worker nodes use.
     pub(super) fn read(context: Context<'_>, certificates: &Path) -> Result<Option<Self>, HostError> {
         for directory in [certificates, Path::new(CERTIFICATES_DIR)] {
             let file = directory.join("ca.crt");
@@ -32,7 +33,7 @@ impl Authority {
     }
 }
 
-/// Removes those of the cluster with this CA. Somebody may still need the others.
+/// Removes the saved kubeconfigs of the cluster with this CA. Those of other clusters may still be needed.
 pub(super) fn forget(context: Context<'_>, authority: Option<&Authority>) -> Result<(), HostError> {
     let (host, Some(authority)) = (context.host, authority) else { return Ok(()) };
     for directory in PLACES.map(|name| context.state_directory.join(name)) {
@@ -48,12 +49,12 @@ pub(super) fn forget(context: Context<'_>, authority: Option<&Authority>) -> Res
     Ok(())
 }
 
-/// Whether it is a kubeconfig for the cluster of a CA.
+/// Whether the text is a kubeconfig for the cluster with this CA.
 fn opens(text: &[u8], authority: &Authority) -> bool {
     let Ok(kubeconfig) = Kubeconfig::parse(&String::from_utf8_lossy(text)) else { return false };
     kubeconfig.clusters.values().any(|cluster| {
         let mut trusted = Certificate::parse_all_pem(&cluster.ca_data()).into_iter().flatten();
-        // The file was in this directory, and may name another one from there.
+        // The kubeconfig was in /etc/kubernetes, so a relative CA path starts there.
         Path::new(KUBERNETES_DIR).join(cluster.ca_file()) == authority.file
             || trusted.any(|certificate| *certificate.public_key() == authority.key)
     })
@@ -80,7 +81,7 @@ mod tests {
         pki::issue_ca(&key, &CaSpec { common_name: "kubernetes".into(), validity }).unwrap().to_pem()
     }
 
-    /// The first reset may be incomplete: here nobody can ask the container runtime.
+    /// The first reset may be incomplete, as it is here, where no container runtime responds.
     #[test]
     fn the_first_reset_removes_only_what_opens_this_cluster() {
         let (own, other) = (authority(), authority());

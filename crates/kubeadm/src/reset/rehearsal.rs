@@ -1,4 +1,4 @@
-//! What a reset would do, in the words of the reference.
+//! The output of `reset --dry-run`, in kubeadm's words.
 
 use std::path::PathBuf;
 
@@ -8,7 +8,7 @@ use crate::context::event::Notice;
 use crate::plan::Plan;
 use crate::{Context, Event};
 
-/// Tells what a plan would do.
+/// Reports what a plan would do.
 pub(super) fn rehearse(context: Context<'_>, plan: &Plan<ResetChange>) {
     let events = plan.steps.iter().flat_map(|step| &step.changes).flat_map(|change| would(context, change));
     events.for_each(|event| context.tell(event));

@@ -1,4 +1,4 @@
-//! What is asked of `reset`, and what it comes to.
+//! The options and the result of `reset`.
 
 use std::io::BufRead;
 use std::path::PathBuf;
@@ -7,16 +7,16 @@ use cluster::api::v1beta4::ResetConfiguration as ResetFlags;
 
 use crate::config::settings::Runtimes;
 
-/// What a user asked of `reset`.
+/// The options of `reset`, or of one of its phases.
 pub struct ResetRequest<'a> {
     pub config: Option<PathBuf>,
-    /// What flags say, used unless there is a file.
+    /// The settings from flags. Used only without `--config`.
     pub reset: ResetFlags,
-    /// `--force`, as `kubewright` also `--yes`, if it was given.
+    /// `--force`, or `--yes` under the name `kubewright`, if it was given.
     pub force: Option<bool>,
     /// `--dry-run`, if it was given.
     pub dry_run: Option<bool>,
-    /// `--allow-quorum-loss`: the data of etcd go, whatever that means for its other members.
+    /// `--allow-quorum-loss`: delete etcd's data even if the other members lose their quorum.
     pub allow_quorum_loss: bool,
     /// `--cleanup-tmp-dir`, if it was given.
     pub cleanup_tmp_dir: Option<bool>,
@@ -30,25 +30,25 @@ pub struct ResetRequest<'a> {
     pub kubeconfig: PathBuf,
     /// `--skip-phases`.
     pub skip_phases: Vec<String>,
-    /// One phase alone.
+    /// The single phase to run.
     pub phase: Option<String>,
-    /// Only an `init` or `join` that has a record is undone.
+    /// This is `undo`: fail unless an `init` or `join` has left a record.
     pub only_recorded: bool,
-    /// Whether the runtime's socket matters.
+    /// Whether to detect the container runtime's socket.
     pub runtimes: Runtimes,
-    /// Where the answer to the question is read from.
+    /// The input from which the user's confirmation is read.
     pub answers: &'a mut dyn BufRead,
 }
 
-/// What `reset` came to.
+/// The result of `reset`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResetReport {
     /// The whole operation was run.
     pub whole: bool,
-    /// What stayed, with what is somebody else's; warnings as the reference prints them.
+    /// The warnings about everything that remains, including foreign files, as kubeadm would print them.
     pub left: Vec<String>,
-    /// Something of it should have gone.
+    /// Something remains that should have been removed.
     pub incomplete: bool,
-    /// The node by whose name the cluster still knows this host; said only as `kubewright`.
+    /// The name of the Node object that remains in the cluster. Only `kubewright` reports it.
     pub node: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! The host as it was before `init` or `join`, by what their record says of it.
+//! Restores the host's state from before `init` or `join`, according to their record.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -11,8 +11,8 @@ use super::unmount;
 use crate::observed::before::{CNI_STATE, is_noted_inside};
 use crate::plan::Before;
 
-/// Removes from a directory what `init`, `join` and the components have put there: what has one of these names, of which one may
-/// begin with `*`, and was not there before. What else was not there before is `foreign`. Whatever cannot be removed, the rest goes.
+/// Removes the entries of a directory that match `names` and did not exist before. A name may begin with `*`. Other new
+/// entries are kept and added to `foreign`. A failure does not stop the removal of the remaining entries.
 pub(super) fn clear(
     host: &dyn Host,
     directory: &Path,
@@ -53,7 +53,7 @@ fn fits(name: &OsStr, pattern: &str) -> bool {
     }
 }
 
-/// Removes what a killed run has not completed. Keys may be in it.
+/// Removes the temporary files of a killed run, which may contain keys.
 pub(super) fn sweep(host: &dyn Host, directory: &Path) -> Result<(), HostError> {
     for name in host.list(directory)?.unwrap_or_default() {
         if is_temporary(&name) {
@@ -63,7 +63,7 @@ pub(super) fn sweep(host: &dyn Host, directory: &Path) -> Result<(), HostError> 
     Ok(())
 }
 
-/// Makes the host what it was, as far as files alone do not. Returns what stays, and what could not be done.
+/// Restores CNI state, mounts, directories, owners and services. Returns the paths that are kept, and the errors.
 pub(super) fn bring_back(host: &dyn Host, before: &Before) -> (BTreeSet<PathBuf>, Vec<HostError>) {
     let mut kept = BTreeSet::new();
     let networks = Path::new(CNI_STATE);
@@ -77,7 +77,7 @@ pub(super) fn bring_back(host: &dyn Host, before: &Before) -> (BTreeSet<PathBuf>
     (kept, outcomes.into_iter().filter_map(Result::err).collect())
 }
 
-/// Removes directories that were made and are empty now, and tells everything that stays in the places that are changed.
+/// Removes new directories that are empty now, and adds everything else in the recorded places to `kept`.
 fn prune(host: &dyn Host, before: &Before, kept: &mut BTreeSet<PathBuf>) -> Result<(), HostError> {
     let mounts: Vec<_> = host.mounts()?.into_iter().map(|mount| mount.target).collect();
     let places = before.places.iter().map(Path::new);
@@ -97,7 +97,7 @@ fn prune_below(
 ) -> Result<(), HostError> {
     let Some(info) = host.info(path)? else { return Ok(()) };
     let existed = existed(path, before);
-    // Whatever is in a directory that was not looked into may have been there before.
+    // The record does not list this directory's content, so anything in it may have existed before.
     if info.kind != FileKind::Directory || (existed && !is_noted_inside(before, path)) {
         kept.insert(path.to_owned());
         return Ok(());
@@ -117,7 +117,7 @@ fn prune_below(
     Ok(())
 }
 
-/// What was there belongs to whom it belonged, with the mode that it had.
+/// Restores the owner and mode of everything that existed before.
 fn give_back(host: &dyn Host, before: &Before) -> Result<(), HostError> {
     for (path, mode) in &before.existing {
         let owner = before.owners.get(path);
@@ -127,7 +127,7 @@ fn give_back(host: &dyn Host, before: &Before) -> Result<(), HostError> {
         if let Some((user, group)) = new_owner {
             host.set_owner(path, *user, *group)?;
         }
-        // The kernel takes bits away from what changes hands.
+        // Changing the owner clears the setuid and setgid bits.
         if new_owner.is_some() || info.mode != *mode {
             host.set_mode(path, *mode)?;
         }

@@ -1,27 +1,27 @@
-//! Rules of the packet filter that the kubelet and kube-proxy have made, and those that a runtime has forgotten in our simple network.
+//! Removes the firewall rules of the kubelet and kube-proxy, and rules that a container runtime has left for the simple
+//! network of `node prepare`.
 //!
-//! kube-proxy's `--cleanup` does the same, but it is in an image that may be gone. What it has made in IPVS mode besides rules
-//! is the business of [`super::ipvs`].
+//! `kube-proxy --cleanup` does the same, but its image may be gone. [`super::ipvs`] removes the other state of IPVS mode.
 
 use host::action::Action;
 use host::packet_filter::PacketFilter;
 use host::service::Query;
 use host::{Diagnostic, Host};
 
-/// How the names of their chains begin.
+/// The name prefix of the kubelet's and kube-proxy's chains.
 const CHAINS: &str = "KUBE-";
-/// How those begin that plugins of Pod networks make, also for other programs than the kubelet.
+/// The name prefix of the chains of CNI plugins, which other programs than the kubelet use too.
 const CHAINS_OF_PLUGINS: &str = "CNI-";
-/// What their rules say in the network of `node prepare`.
+/// The comment that marks the rules of the network of `node prepare`.
 const OWN_NETWORK: &str = r#"--comment "name: \"kubewright\" id: "#;
-/// The table of kube-proxy where it uses nftables itself.
+/// The table of kube-proxy in nftables mode.
 const TABLE: &str = "kube-proxy";
 
-/// Removes them, and leaves every other rule; returns what could not be removed.
+/// Removes these rules and keeps all others. Returns a message for each failure.
 pub fn remove(host: &dyn Host) -> Vec<String> {
     let mut failures = Vec::new();
     for filter in PacketFilter::RULES {
-        // A program that is not there has made no rules.
+        // If the tool is not installed, it has created no rules.
         let Ok(listed) = host.query(Query::Rules(filter)) else { continue };
         let changes = match filter {
             PacketFilter::Nftables => without_table(&listed.stdout),
@@ -36,8 +36,8 @@ pub fn remove(host: &dyn Host) -> Vec<String> {
     failures
 }
 
-/// The changes, for `iptables-restore --noflush`, after which what `iptables-save` has listed has none of the chains and nothing
-/// that leads to them.
+/// The input for `iptables-restore --noflush` that removes the chains and all jumps to them, given the output of
+/// `iptables-save`.
 fn without_chains(listed: &str) -> String {
     let mut changes = String::new();
     for table in listed.split("\nCOMMIT") {
@@ -57,7 +57,7 @@ fn without_chains(listed: &str) -> String {
         };
         let rules = lines().filter_map(|line| line.strip_prefix("-A ")).filter(leads);
         changes.push_str(&format!("*{name}\n"));
-        // To name a chain empties it, so that none leads to another when they go.
+        // Declaring a chain flushes it, so no chain refers to another one when they are deleted.
         chains.iter().for_each(|chain| changes.push_str(&format!(":{chain} - [0:0]\n")));
         rules.for_each(|rule| changes.push_str(&format!("-D {rule}\n")));
         chains.iter().for_each(|chain| changes.push_str(&format!("-X {chain}\n")));
@@ -71,7 +71,7 @@ fn is_of_own_network(table: &str, chain: &str) -> bool {
     chain.starts_with(CHAINS_OF_PLUGINS) && table.lines().any(is_own)
 }
 
-/// The same for nftables, whose tables are listed as `table ip kube-proxy`.
+/// The nftables commands that delete kube-proxy's tables, given lines such as `table ip kube-proxy`.
 fn without_table(listed: &str) -> String {
     let tables = listed.lines().map(str::trim).filter(|line| line.split(' ').nth(2) == Some(TABLE));
     tables.map(|table| format!("delete {table}\n")).collect()

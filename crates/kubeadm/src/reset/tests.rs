@@ -1,4 +1,4 @@
-//! What version 1 has recorded is undone.
+//! Tests that runs with a version 1 record can be undone.
 
 use std::io;
 use std::path::Path;
@@ -12,7 +12,7 @@ use crate::plan::Touch;
 use crate::testbed::fake_host::FakeHost;
 use crate::testbed::{Testbed, stored};
 
-/// Puts back on a machine what was there before a recorded run, and what it has written. Returns both.
+/// A machine with the files that existed before a recorded run and those that the run wrote. Also returns both lists.
 fn machine(operation: &str) -> (FakeHost, Vec<String>, Vec<String>) {
     let record = format!("/var/lib/kubewright/records/{operation}.jsonl");
     let mut machine = FakeHost::ready();
@@ -38,7 +38,7 @@ fn machine(operation: &str) -> (FakeHost, Vec<String>, Vec<String>) {
     (machine, existing.into_keys().collect(), written)
 }
 
-/// A reset of everything but etcd, on a machine where nobody answers.
+/// A request to reset everything but etcd, on a machine without a reachable cluster.
 pub(super) fn cleanup(answers: &mut io::Empty) -> ResetRequest<'_> {
     ResetRequest {
         config: None,
@@ -59,7 +59,7 @@ pub(super) fn cleanup(answers: &mut io::Empty) -> ResetRequest<'_> {
     }
 }
 
-/// Undoes what is on the machine, but for etcd.
+/// Undoes the recorded run, except for etcd.
 fn undo(machine: FakeHost, operation: &str, expected: (&[String], &[String])) {
     let mut testbed = Testbed::new(machine);
     testbed.called_as = CalledAs::Kubewright;

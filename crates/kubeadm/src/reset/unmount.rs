@@ -12,11 +12,11 @@ use crate::plan::Before;
 #[error("encountered the following errors while unmounting directories in {directory:?}: {}", aggregate(.failures))]
 pub struct UnmountError {
     pub directory: String,
-    /// One sentence each.
+    /// One message for each mount.
     pub failures: Vec<String>,
 }
 
-/// Go's aggregate of errors: brackets hold more than one.
+/// Formats errors as Go's aggregate does: several are enclosed in brackets.
 fn aggregate(failures: &[String]) -> String {
     match failures {
         [one] => one.clone(),
@@ -24,7 +24,8 @@ fn aggregate(failures: &[String]) -> String {
     }
 }
 
-/// Unmounts what is mounted below a directory, the innermost first, but for what was there `before`; the directory itself may be a mount.
+/// Unmounts everything below a directory, innermost first. The directory itself, and mounts that existed `before`, stay
+/// mounted.
 pub fn everything_below(
     host: &dyn Host,
     directory: &Path,
@@ -35,7 +36,7 @@ pub fn everything_below(
     let fail = |failures| UnmountError { directory: format!("{}/", directory.display()), failures };
     let mounts = host.mounts().map_err(|e| fail(vec![e.to_string()]))?;
     let mut failures = Vec::new();
-    // Later mounts may lie on earlier ones.
+    // Go in reverse order, because later mounts may cover earlier ones.
     for mount in mounts.iter().rev() {
         let stays = before.is_some_and(|before| before.mounts_at(&mount.target) > 0);
         if stays || mount.target == directory || !mount.target.starts_with(directory) {
@@ -60,13 +61,13 @@ fn is_invalid(error: &HostError) -> bool {
     error.io().is_some_and(|e| e.kind() == std::io::ErrorKind::InvalidInput)
 }
 
-/// Unmounts the kubelet's directory, but for as many mounts as there were `before`: the kubelet mounts it on itself, and where that is
-/// reached by a link, each time it starts.
+/// Unmounts the kubelet's directory until only the mounts from `before` remain. The kubelet bind-mounts the directory on
+/// itself, and does so at every start if the path contains a symbolic link.
 pub fn kubelet_directory(host: &dyn Host, before: impl Fn(&Path) -> usize) -> Result<(), HostError> {
     let Some(kubelet) = host.canonical(Path::new(KUBELET_DIR))? else { return Ok(()) };
     let (on_it, others): (Vec<_>, Vec<_>) =
         host.mounts()?.into_iter().map(|mount| mount.target).partition(|target| *target == kubelet);
-    // What is still mounted below keeps it in use.
+    // Mounts below the directory keep it busy.
     if others.iter().any(|target| target.starts_with(&kubelet) && before(target) == 0) {
         return Ok(());
     }

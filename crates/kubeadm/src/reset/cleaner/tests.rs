@@ -1,4 +1,4 @@
-//! What a reset says of things that stay.
+//! Tests of the warnings about things that a reset cannot remove.
 
 #![allow(clippy::disallowed_methods, reason = "tests make the programs that they need")]
 
