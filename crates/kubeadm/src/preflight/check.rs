@@ -1,4 +1,4 @@
-//! A check as data: what is looked at, and how users call it.
+//! kubeadm's preflight checks as data, and their names. Each variant states the condition that must hold.
 
 use cluster::api::version::KubernetesVersion;
 use host::Code;
@@ -13,13 +13,10 @@ pub enum Check {
     /// The user is root.
     PrivilegedUser,
     /// There are enough processors.
-    Processors {
-        /// How many are needed.
-        required: usize,
-    },
+    Processors { required: usize },
     /// There is enough memory.
     Memory {
-        /// How many MiB are needed.
+        /// The required memory, in MiB.
         required: u64,
     },
     /// The control plane is not newer than this program.
@@ -29,16 +26,16 @@ pub enum Check {
         /// This program's version.
         program: KubernetesVersion,
     },
-    /// firewalld does not stand in the way.
+    /// firewalld does not block the cluster's traffic.
     Firewalld {
         /// Ports that must be reachable.
         ports: Vec<i32>,
-        /// Addresses of Pods and Services, whose packets it has to let through.
+        /// The Pod and Service CIDRs, whose packets must be allowed.
         ranges: Vec<String>,
     },
-    /// Nobody listens on a port.
+    /// A port is free.
     PortFree {
-        /// The address that is listened on; empty for all.
+        /// The address to bind; empty for all addresses.
         address: String,
         port: i32,
     },
@@ -50,37 +47,37 @@ pub enum Check {
     EtcdClientFile { path: String },
     /// A kernel setting has a value.
     KernelSetting {
-        /// Its file below `/proc/sys`.
+        /// The setting's file below `/proc/sys`.
         path: &'static str,
         /// What the file must begin with.
         value: &'static str,
     },
     /// A program is installed.
     Program { name: &'static str },
-    /// The API server is reached directly.
+    /// The API server is reached without an HTTP proxy.
     Proxy {
-        /// Its host name or address.
+        /// The API server's host name or address.
         host: String,
     },
-    /// A subnet is reached directly.
+    /// A subnet is reached without an HTTP proxy.
     ProxyOfSubnet { subnet: String },
-    /// The container runtime answers and is ready.
+    /// The container runtime responds and is ready.
     Runtime,
     /// The container runtime is new enough for the kubelet.
     RuntimeVersion {
-        /// The release that the kubelet will insist on it in.
+        /// The Kubernetes release in which the kubelet will require the newer runtime.
         required_in: KubernetesVersion,
     },
     /// Swap is off.
     Swap,
     /// Kernel and cgroups have what Kubernetes needs.
     System {
-        /// For which kubelet.
+        /// The kubelet whose requirements apply.
         kubelet: KubeletOf,
     },
     /// The node's name is valid and resolves.
     Hostname { node_name: String },
-    /// The kubelet fits this program and the control plane.
+    /// The kubelet's version is compatible with this program and the control plane.
     KubeletVersion {
         /// The control plane's version; unknown while joining.
         control_plane: Option<String>,
@@ -90,12 +87,12 @@ pub enum Check {
     /// A service exists and starts at boot.
     Service {
         name: &'static str,
-        /// Its name in that of the check.
+        /// The spelling of the service in the check's name.
         label: &'static str,
     },
     /// An external etcd is new enough.
     ExternalEtcdVersion,
-    /// One of our own, which the reference does not have.
+    /// A check that kubeadm does not have.
     Extra(Extra),
 }
 
@@ -105,7 +102,7 @@ pub enum KubeletOf {
     Now,
     /// The kubelet that an upgrade brings: one minor version newer.
     NextMinor,
-    /// No kubelet is asked, nor does it matter to the kernel's options which cgroups there are.
+    /// No kubelet is consulted, and the required kernel options do not depend on the cgroup version.
     Nobody,
 }
 
@@ -137,7 +134,7 @@ kinds! {
 }
 
 impl Check {
-    /// The name users select the check by.
+    /// The name that `--ignore-preflight-errors` takes.
     pub fn name(&self) -> CheckName {
         let kind = self.kind().name;
         let subject = match self {
@@ -151,7 +148,7 @@ impl Check {
         CheckName(format!("{}-{subject}", kind.trim_end_matches('-')))
     }
 
-    /// The stable name of what it finds.
+    /// The error code of the check's findings.
     pub fn code(&self) -> Code {
         self.kind().code
     }

@@ -1,4 +1,4 @@
-//! Which checks an operation makes, in which order: that of the reference.
+//! The preflight checks of each operation, in kubeadm's order.
 
 use cluster::api::internal::{Arg, Etcd, InitConfiguration, JoinConfiguration, NodeRegistration};
 use cluster::api::ip::{Subnet, parse_ip};
@@ -10,10 +10,10 @@ use cluster::release::{Practice, Release};
 use super::check::{Check, KubeletOf};
 
 const PROCESSORS: usize = 2;
-/// In MiB. A machine sold with 2 GB has less than 2000 of them.
+/// The minimum memory in MiB. A machine that is sold with 2 GB has less than 2000 MiB.
 const MEMORY: u64 = 1700;
 
-/// Where API servers listen unless told otherwise.
+/// The default port of the API server.
 const API_PORT: i32 = ports::API_SERVER_PORT as i32;
 const KUBELET_PORT: i32 = ports::KUBELET_PORT as i32;
 const CONTROLLER_MANAGER_PORT: i32 = ports::CONTROLLER_MANAGER_PORT as i32;
@@ -34,33 +34,33 @@ const FORWARD_IPV6: Check =
 pub enum SharedCertificates {
     /// The Secret `kubeadm-certs`.
     Downloaded,
-    /// Files that were put there.
+    /// The user has copied the files to the host.
     Copied,
 }
 
-/// Whether a machine is large enough for a control plane.
+/// The checks that a machine is large enough for a control plane.
 pub fn size() -> Vec<Check> {
     vec![Check::Processors { required: PROCESSORS }, Check::Memory { required: MEMORY }]
 }
 
-/// Whether the programs are there that the kubelet runs.
+/// The checks that the required programs are installed.
 pub fn programs() -> Vec<Check> {
     PROGRAMS.map(|name| Check::Program { name }).into()
 }
 
-/// The ports that a node listens on, as long as nobody has chosen others.
+/// The default ports that a node listens on.
 pub fn ports(is_worker: bool) -> Vec<i32> {
     let own = [SCHEDULER_PORT, CONTROLLER_MANAGER_PORT].into_iter().filter(|_| !is_worker);
     reached_ports(is_worker).into_iter().chain(own).collect()
 }
 
-/// Those that other nodes connect to.
+/// The default ports that other nodes connect to.
 pub fn reached_ports(is_worker: bool) -> Vec<i32> {
     let of_control_plane = [API_PORT, ETCD_CLIENT_PORT, ETCD_PEER_PORT].into_iter().filter(|_| !is_worker);
     of_control_plane.chain([KUBELET_PORT]).collect()
 }
 
-/// What is checked first and alone: everything else needs it.
+/// The check for root. It runs first and alone, because all other checks need it.
 pub fn root() -> Vec<Check> {
     vec![Check::PrivilegedUser]
 }
@@ -97,7 +97,7 @@ pub fn join(config: &JoinConfiguration, release: &Release) -> Vec<Check> {
     checks
 }
 
-/// Further checks of a joining control-plane node, once the cluster told its configuration.
+/// The additional checks of a joining control-plane node, which need the cluster's configuration.
 pub fn join_control_plane(config: &InitConfiguration, certificates: SharedCertificates) -> Vec<Check> {
     let mut checks = control_plane(config);
     checks.extend(match (&config.cluster.etcd, certificates) {
@@ -115,7 +115,7 @@ pub fn upgrade(release: &Release) -> Vec<Check> {
 }
 
 fn runtime_version(release: &Release) -> Option<Check> {
-    // Each release puts it off to the next.
+    // Every kubeadm release announces the requirement for the next minor version.
     let checks = release.does(Practice::ChecksRuntimeVersion);
     checks.then(|| Check::RuntimeVersion { required_in: release.version.minor_release(1) })
 }

@@ -1,4 +1,4 @@
-//! Is an external etcd fit to keep a cluster?
+//! Checks the health of an external etcd.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use crate::context::finding::Problem;
 use crate::observed::etcd::members::agreement;
 use crate::observed::etcd::status::{ClusterStatus, survey};
 
-/// What etcd's documentation asks of disks: <https://etcd.io/docs/v3.6/faq/>.
-const FSYNC_LIMIT: Duration = Duration::from_millis(10);
+/// The highest fsync latency that etcd's documentation recommends: <https://etcd.io/docs/v3.6/faq/>.
+const MAX_FSYNC_LATENCY: Duration = Duration::from_millis(10);
 
-/// Asks all members how they are. `None` if they are reached without TLS, or nobody answers: that the cluster answers is another check.
+/// Queries the status of all members. Returns `None` without TLS, or if no member responds, which another check reports.
 pub async fn observe(host: &dyn Observe, etcd: &ExternalEtcd) -> Option<ClusterStatus> {
     let read = |path: &str| host.read(Path::new(path)).ok().flatten();
     let (authority, certificate) = (read(&etcd.ca_file)?, read(&etcd.cert_file)?);
@@ -23,7 +23,7 @@ pub async fn observe(host: &dyn Observe, etcd: &ExternalEtcd) -> Option<ClusterS
     survey(&Client::new(etcd.endpoints.clone(), identity).ok()?).await.ok()
 }
 
-/// Finds out what will hurt a cluster later.
+/// Finds problems of etcd that would affect the cluster later.
 pub(super) fn check(status: Option<&ClusterStatus>) -> Vec<Problem> {
     let Some(status) = status else { return Vec::new() };
     let mut problems = Vec::new();
@@ -46,12 +46,12 @@ pub(super) fn check(status: Option<&ClusterStatus>) -> Vec<Problem> {
         problems.push(problem.fixed_by("repair it first: etcdctl alarm list"));
     }
     for (member, fsync) in status.answers().filter_map(|(member, answer)| Some((member, answer.fsync?))) {
-        if fsync > FSYNC_LIMIT {
+        if fsync > MAX_FSYNC_LATENCY {
             let message = format!(
                 "the disk of member {} of the external etcd is slow: the 99th percentile of its writes is {} ms, and should be below {} ms",
                 member.title(),
                 fsync.as_millis(),
-                FSYNC_LIMIT.as_millis()
+                MAX_FSYNC_LATENCY.as_millis()
             );
             problems.push(Problem::warning(message).fixed_by("use a dedicated disk for etcd"));
         }

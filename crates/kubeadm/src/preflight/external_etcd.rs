@@ -1,7 +1,7 @@
-//! Is an external etcd new enough?
+//! Checks that an external etcd is new enough.
 //!
-//! [`observe`] asks every endpoint, as often as the reference does; how a request is sent is up to the caller. The check
-//! judges the answers.
+//! [`observe`] queries every endpoint, with as many retries as kubeadm; the caller provides the HTTP client. The check
+//! evaluates the responses.
 
 use std::path::Path;
 use std::time::Duration;
@@ -17,61 +17,52 @@ use thiserror::Error;
 
 use crate::context::finding::Problem;
 
-/// The limit of one request.
-pub const REQUEST_LIMIT: Duration = Duration::from_secs(10);
+/// The timeout of one request.
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const ATTEMPTS: usize = 4;
-const PAUSE: Duration = Duration::from_secs(5);
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// What an endpoint said its version was.
+/// The version that an endpoint reported.
 pub type EtcdAnswer = Result<String, EtcdError>;
 
-/// Who to trust and who to be when talking to etcd, as PEM.
+/// The TLS credentials for etcd, as PEM.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EtcdIdentity {
-    /// Authorities; the system's where there are none.
+    /// The CA certificates; `None` to use the system's.
     pub authorities: Option<Vec<u8>>,
-    /// Client certificate.
     pub certificate: Option<Vec<u8>>,
     pub key: Option<Secret<Vec<u8>>>,
 }
 
-/// An HTTP answer.
+/// An HTTP response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reply {
-    /// `200`.
     pub status: u16,
-    /// `OK`.
     pub reason: String,
-    /// What came with it.
     pub body: Vec<u8>,
 }
 
-/// Why the version of an endpoint is unknown, in the words of the reference.
+/// Why the version of an endpoint is unknown, in kubeadm's words.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum EtcdError {
-    /// The authorities cannot be read.
+    /// The CA file cannot be read.
     #[error("couldn't load external etcd's server certificate {path}: {reason}")]
     Authorities { path: String, reason: String },
     /// The client certificate cannot be used.
     #[error("couldn't load external etcd's certificate and key pair {certificate}, {key}: {reason}")]
     KeyPair { certificate: String, key: String, reason: String },
-    /// Nobody answered.
+    /// The endpoint did not respond.
     #[error("Get {}: {reason}", quote(.url))]
     Request { url: String, reason: String },
-    /// The server said it failed.
+    /// The endpoint returned a 5xx status.
     #[error("server responded with non-successful status: {status} {reason}")]
-    Status {
-        /// `503`.
-        status: u16,
-        /// `Service Unavailable`.
-        reason: String,
-    },
-    /// The answer is no JSON.
+    Status { status: u16, reason: String },
+    /// The response is not JSON.
     #[error("{0}")]
     Body(String),
 }
 
-/// Asks all endpoints for their version. `get` sends one request, within [`REQUEST_LIMIT`].
+/// Queries the version of all endpoints. `get` sends one request, within [`REQUEST_TIMEOUT`].
 pub async fn observe(
     host: &dyn Observe,
     etcd: &ExternalEtcd,
@@ -85,12 +76,12 @@ pub async fn observe(
     let mut answers = Vec::new();
     for endpoint in endpoints {
         let url = version_url(endpoint);
-        answers.push(ask(&url, PAUSE, async || get(&url, &identity).await).await);
+        answers.push(ask(&url, RETRY_INTERVAL, async || get(&url, &identity).await).await);
     }
     answers
 }
 
-/// Repeats a request that got no answer, or one that may be different later.
+/// Sends a request, and retries it after a connection failure or a 5xx status.
 async fn ask(url: &str, pause: Duration, get: impl AsyncFn() -> Result<Reply, String>) -> EtcdAnswer {
     let mut attempt = 1;
     loop {
@@ -107,7 +98,7 @@ async fn ask(url: &str, pause: Duration, get: impl AsyncFn() -> Result<Reply, St
     }
 }
 
-/// `https://10.0.0.1:2379` and `https://10.0.0.1:2379/` lead to the same place.
+/// The URL of `/version`. An endpoint may have a trailing slash or not.
 fn version_url(endpoint: &str) -> String {
     let (scheme, rest) = endpoint.split_once("://").unwrap_or(("http", endpoint));
     let mut path = format!("{rest}/version");
@@ -149,7 +140,7 @@ fn load_identity(host: &dyn Observe, etcd: &ExternalEtcd) -> Result<EtcdIdentity
     Ok(identity)
 }
 
-/// Reads certificate and key, and makes sure that they belong together before they are sent anywhere.
+/// Reads the certificate and the key, and checks that they match before they are used.
 fn load_pair(host: &dyn Observe, etcd: &ExternalEtcd) -> Result<(Vec<u8>, Vec<u8>), String> {
     let certificate = read(host, &etcd.cert_file)?;
     let key = read(host, &etcd.key_file)?;
@@ -183,7 +174,7 @@ fn read(host: &dyn Observe, path: &str) -> Result<Vec<u8>, String> {
     Err(format!("open {path}: {reason}"))
 }
 
-/// Finds out that an endpoint did not answer or is too old.
+/// Reports endpoints that did not respond or are too old.
 pub(super) fn check(answers: &[EtcdAnswer]) -> Vec<Problem> {
     answers.iter().filter_map(|answer| check_answer(answer).err()).collect()
 }

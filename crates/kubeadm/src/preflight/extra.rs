@@ -1,4 +1,4 @@
-//! Checks of our own, made only under the program's own name: as `kubeadm` nobody expects them.
+//! Preflight checks that kubeadm does not have. They run only under the name `kubewright`.
 
 use std::path::Path;
 
@@ -25,59 +25,59 @@ use crate::context::finding::Problem;
 use crate::context::rule::Rule;
 use crate::observed::certificates::files::{PairPaths, load_certificates};
 
-/// A check the reference does not have.
+/// A check that kubeadm does not have. Each variant states the condition that must hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Extra {
-    /// Kubelet and runtime make cgroups the same way.
+    /// The kubelet and the container runtime use the same cgroup driver.
     CgroupDriver {
-        /// What the kubelet is configured to use.
+        /// The driver in the kubelet's configuration.
         configured: String,
     },
     /// A subnet of the cluster is not used by the machine's own network.
     RouteOverlap {
-        /// The field it comes from.
+        /// The configuration field that has the subnet.
         field: &'static str,
         subnet: String,
     },
-    /// A component is told no path that its Pod lacks.
+    /// Every path in a component's `extraArgs` is mounted in its Pod.
     UnmountedPath {
         /// `apiServer`, `controllerManager` or `scheduler`.
         component: &'static str,
         argument: String,
         path: String,
     },
-    /// The control plane is none that this program was made for.
+    /// The control plane is not of a later minor version than this kubeadm release.
     LaterVersion {
         /// The version of the control plane.
         target: KubernetesVersion,
-        /// That of the program.
+        /// The version of the kubeadm release.
         program: KubernetesVersion,
-        /// What decided that it is this one.
+        /// Why this kubeadm release was chosen.
         rule: Rule,
     },
-    /// An external etcd is well, and fast enough.
+    /// An external etcd is healthy and fast enough.
     EtcdHealth,
     /// The kubelet is started with the flags that `init` and `join` write.
     KubeletFlags,
     /// The configuration can work.
     Unworkable(Unworkable),
-    /// A program of the node starts with its settings.
+    /// Each component of the node accepts its settings.
     Refused(Refused),
-    /// The certificate of an existing CA stands alone in its file.
+    /// The certificate file of an existing CA contains only one certificate.
     SigningCertificate {
-        /// Where certificates are.
+        /// The certificate directory.
         directory: String,
     },
     /// Services and the API server have addresses of the same family.
     AddressFamily {
-        /// Where the API server is.
+        /// The advertised address of the API server.
         address: String,
-        /// The first range of Services, which has the address of the API server's own.
+        /// The first Service CIDR, which contains the `kubernetes` Service.
         services: String,
     },
     /// A network interface has the address of the API server and of etcd.
     OwnAddress { address: String },
-    /// The cluster has nothing against the machine.
+    /// The machine fits the other nodes of the cluster.
     Objection(Objection),
 }
 
@@ -97,7 +97,7 @@ kinds! {
     inner Unworkable, Objection
 }
 
-/// Further checks of `init`.
+/// The extra checks of `init`.
 pub fn init(config: &InitConfiguration, rule: Rule) -> Vec<Check> {
     let networking = &config.cluster.networking;
     let lists = [
@@ -127,7 +127,7 @@ pub fn init(config: &InitConfiguration, rule: Rule) -> Vec<Check> {
     configuration.chain(extras.map(Check::Extra)).chain([Check::Extra(Extra::KubeletFlags)]).collect()
 }
 
-/// Further checks of `join`.
+/// The extra checks of `join`.
 pub fn join(registration: &NodeRegistration, release: &Release) -> Vec<Check> {
     let refused = refused::checks_of_node(registration, &release.version);
     refused.into_iter().chain([Check::Extra(Extra::KubeletFlags)]).collect()
@@ -138,7 +138,8 @@ fn later_version(target: &KubernetesVersion, program: &KubernetesVersion, rule: 
     is_later.then(|| Extra::LaterVersion { target: target.clone(), program: program.clone(), rule })
 }
 
-/// An API server leads its own Service to itself, and does not start if it cannot. The address may be one that this machine has chosen.
+/// An API server points the `kubernetes` Service at its own address, and does not start if their IP families differ. The
+/// address may have been detected rather than configured.
 fn other_family(config: &InitConfiguration) -> Option<Extra> {
     let address = &config.local_api_endpoint.advertise_address;
     let services = config.cluster.networking.service_subnet.split(',').next()?;
@@ -150,7 +151,7 @@ fn other_family(config: &InitConfiguration) -> Option<Extra> {
         .then(|| Extra::AddressFamily { address: address.clone(), services: services.to_owned() })
 }
 
-/// Absolute paths in further arguments that lie outside of everything the components' Pods mount.
+/// The absolute paths in `extraArgs` that are outside of all volumes of the component's Pod.
 fn unmounted_paths(config: &InitConfiguration) -> impl Iterator<Item = Extra> {
     let cluster = &config.cluster;
     let components = [
@@ -222,7 +223,7 @@ pub(super) fn check(view: &View<'_>, extra: &Extra) -> Vec<Problem> {
     found.into_iter().collect()
 }
 
-/// A controller manager that finds a chain where it signs does not start.
+/// kube-controller-manager does not start if its signing certificate file contains a chain.
 fn check_signing_certificate(host: &dyn Observe, directory: &str) -> Option<Problem> {
     let count = certificates_of_signer(host, Path::new(directory)).filter(|count| *count > 1)?;
     let certificate = PairPaths::of(Path::new(directory), "ca").certificate;
@@ -233,14 +234,14 @@ fn check_signing_certificate(host: &dyn Observe, directory: &str) -> Option<Prob
     Some(Problem::error(text).fixed_by("leave only the certificate that belongs to ca.key in this file"))
 }
 
-/// How many certificates there are where the controller manager needs a single one; `None`: it does not sign.
+/// The number of certificates in `ca.crt`; `None` without `ca.key`, because the controller manager then does not sign.
 pub(crate) fn certificates_of_signer(host: &dyn Observe, directory: &Path) -> Option<usize> {
     let PairPaths { certificate, key } = PairPaths::of(directory, "ca");
     host.info(&key).ok()??;
     Some(load_certificates(host, &certificate).ok()?.len())
 }
 
-/// A kubelet asks the runtime for its driver and passes over its own configuration, which then says something untrue.
+/// The kubelet takes the cgroup driver from the container runtime and ignores its own setting, which is then misleading.
 fn check_cgroup_driver(runtime: &RuntimeAnswers, configured: &str) -> Option<Problem> {
     let answers = runtime.0.as_ref().ok()?;
     let used = answers.config.as_ref().ok()?.as_ref()?.cgroup_driver?;
@@ -260,8 +261,8 @@ fn check_cgroup_driver(runtime: &RuntimeAnswers, configured: &str) -> Option<Pro
     })
 }
 
-/// With these settings, as beside keepalived, programs can listen on addresses that no interface has. Elsewhere the checks of ports find
-/// out.
+/// With these sysctls on, as is common with keepalived, programs can bind addresses that no interface has. With them off,
+/// the port checks already detect such an address.
 const FOREIGN_ADDRESSES: [&str; 2] =
     ["/proc/sys/net/ipv4/ip_nonlocal_bind", "/proc/sys/net/ipv6/ip_nonlocal_bind"];
 
@@ -275,7 +276,7 @@ fn check_own_address(host: &dyn Observe, address: &str) -> Option<Problem> {
     is_foreign.then(|| foreign_address(host, address))
 }
 
-/// Whether the kubelet's service is there, and does not read what `init` and `join` write for it.
+/// Whether the kubelet's service exists but does not read `kubeadm-flags.env`.
 pub fn lacks_kubelet_flags(host: &dyn Observe) -> bool {
     if host.service_manager() != Some(ServiceManager::Systemd) {
         return false;
@@ -285,7 +286,7 @@ pub fn lacks_kubelet_flags(host: &dyn Observe) -> bool {
     answer.lines().any(|line| line == "LoadState=loaded") && !answer.contains(layout::KUBELET_FLAGS_ENV)
 }
 
-/// Without its drop-in, the kubelet starts without a configuration, and `init` waits for it in vain.
+/// Without its drop-in, the kubelet starts without a configuration, and `init` times out.
 fn check_kubelet_flags(view: &View<'_>) -> Option<Problem> {
     lacks_kubelet_flags(view.host).then(|| {
         let file = layout::KUBELET_FLAGS_ENV;
@@ -294,7 +295,7 @@ fn check_kubelet_flags(view: &View<'_>) -> Option<Problem> {
     })
 }
 
-/// Packets to the machine's neighbours would end up in the cluster, or the other way round.
+/// With an overlap, packets for the machine's neighbours would be routed into the cluster, or the other way round.
 fn check_overlap(view: &View<'_>, field: &str, subnet: &str) -> Option<Problem> {
     let wanted = Subnet::parse(subnet)?;
     let network = view.host.network().ok()?;

@@ -1,4 +1,4 @@
-//! Files and directories that must be free, must exist, or must hold a value.
+//! Checks that files and directories are absent, exist, or contain a value.
 
 use std::io;
 use std::path::Path;
@@ -9,12 +9,12 @@ use host::{HostError, ShellWord};
 use super::View;
 use crate::context::finding::Problem;
 
-/// Finds out that a file exists. A link that leads nowhere does not count.
+/// Reports a file that exists. A dangling symbolic link does not count.
 pub(super) fn check_free(view: &View<'_>, path: &str) -> Option<Problem> {
     if view.exempt.has_path(path) || !leads_somewhere(view, path) {
         return None;
     }
-    // A manifest that is renamed where it is still counts: the kubelet reads every file of that directory.
+    // Renaming a manifest is not enough, because the kubelet reads every file in that directory.
     let remedy = format!(
         "if it belongs to an earlier cluster, clean up: kubewright reset; otherwise move it away: mv {} /root/",
         ShellWord::new(path)
@@ -22,7 +22,7 @@ pub(super) fn check_free(view: &View<'_>, path: &str) -> Option<Problem> {
     Some(Problem::error(format!("{path} already exists")).fixed_by(remedy))
 }
 
-/// Finds out that a directory holds something.
+/// Reports a directory that is not empty.
 pub(super) fn check_directory_free(view: &View<'_>, path: &str) -> Option<Problem> {
     if view.exempt.has_path(path) {
         return None;
@@ -36,7 +36,7 @@ pub(super) fn check_directory_free(view: &View<'_>, path: &str) -> Option<Proble
     match view.host.list(Path::new(path)) {
         Ok(None) => None,
         Ok(Some(names)) => (!names.is_empty()).then(taken),
-        // Something that is no directory is in the way just as well.
+        // A file in place of the directory is an obstacle too.
         Err(HostError::File { source, .. })
             if source.kind() == io::ErrorKind::NotADirectory && leads_somewhere(view, path) =>
         {
@@ -49,7 +49,7 @@ pub(super) fn check_directory_free(view: &View<'_>, path: &str) -> Option<Proble
     }
 }
 
-/// Finds out that a file is missing.
+/// Reports a file that is missing.
 pub(super) fn check_exists(view: &View<'_>, path: &str) -> Option<Problem> {
     (!leads_somewhere(view, path)).then(|| {
         Problem::error(format!("{path} doesn't exist"))
@@ -57,7 +57,7 @@ pub(super) fn check_exists(view: &View<'_>, path: &str) -> Option<Problem> {
     })
 }
 
-/// Finds out that a kernel setting does not begin with a value.
+/// Reports a kernel setting that does not begin with the value.
 pub(super) fn check_setting(view: &View<'_>, path: &str, value: &str) -> Option<Problem> {
     let message = match view.host.read(Path::new(path)) {
         Ok(Some(content)) if content.starts_with(value.as_bytes()) => return None,

@@ -9,11 +9,11 @@ use host::Observe;
 use super::View;
 use crate::context::finding::Problem;
 
-/// Node names become values of labels, which may not be longer.
+/// Node names are used as label values, which have this length limit.
 const MAX_LENGTH: usize = 63;
 
-/// Finds out that the name is too long for a label, or that it does not resolve. That it is a DNS name was validated
-/// with the configuration.
+/// Reports a name that is too long for a label, or that does not resolve. Validation of the configuration has already
+/// checked that it is a DNS name.
 pub(super) fn check(view: &View<'_>, name: &str) -> Vec<Problem> {
     let mut problems = Vec::new();
     if name.len() > MAX_LENGTH {
@@ -38,10 +38,10 @@ pub(super) fn check(view: &View<'_>, name: &str) -> Vec<Problem> {
     problems
 }
 
-/// A failed look-up in the words of Go's resolver.
+/// A failed lookup in the words of Go's resolver.
 ///
-/// DIFFERS: the system's resolver tells only whether trying again might help. Where Go would tell more of an
-/// unreachable server, its random port included, the server counts as misbehaving.
+/// DIFFERS: the system's resolver says only whether a retry might help. Where Go gives details of an unreachable server,
+/// including its random port, this says "server misbehaving".
 fn lookup_failure(host: &dyn Observe, name: &str, error: &io::Error) -> String {
     let may_recover = ["Temporary failure", "Try again"].iter().any(|text| error.to_string().contains(text));
     let reason = if may_recover { "server misbehaving" } else { "no such host" };

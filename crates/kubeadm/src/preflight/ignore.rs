@@ -9,7 +9,7 @@ use crate::context::finding::CheckName;
 pub struct IgnoredChecks(BTreeSet<String>);
 
 impl IgnoredChecks {
-    /// Takes names as users write them.
+    /// Creates the set from names in any case.
     pub fn new<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> Self {
         Self(names.into_iter().map(|name| name.as_ref().to_lowercase()).collect())
     }

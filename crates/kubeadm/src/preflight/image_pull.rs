@@ -1,5 +1,4 @@
-//! Images are pulled after all other checks. Pulling is a step of the plan; here is what decides whether it is taken,
-//! and what is said of it.
+//! The policy and the messages of the `ImagePull` check. The pull itself is a step of the plan, after all other checks.
 
 use cluster::api::go_text::quote;
 use cri::Error;
@@ -13,18 +12,18 @@ pub(super) const KIND: Kind = Kind { name: "ImagePull", code: Code("preflight.im
 /// What a pull policy asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PullPolicy {
-    /// Pull, whether the image is there or not.
+    /// Pull every image, even if it is present.
     Always,
-    /// Pull what is missing.
+    /// Pull missing images.
     IfNotPresent,
-    /// Pull nothing; whether images are there is not looked at.
+    /// Pull nothing, and do not check whether images are present.
     Never,
 }
 
 /// Whether images are pulled one after the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PullOrder {
-    /// One after the other; every failure is a line of its own.
+    /// One after the other; each failure gets its own line.
     Serial,
     /// All at once; failures share a line.
     Parallel,
@@ -45,12 +44,12 @@ impl PullPolicy {
     }
 }
 
-/// A runtime that cannot be asked.
+/// The finding for a container runtime that cannot be reached.
 pub fn unconnected(error: &Error) -> Finding {
     finding(format!("could not connect to the container runtime: {error}"), error.help())
 }
 
-/// What the reference logs when the runtime starts Pods from another image than the one that is pulled.
+/// kubeadm's warning if the runtime's sandbox image is not the one that is pulled.
 pub fn sandbox_image_warning(of_runtime: &str, pulled: &str) -> Option<String> {
     (of_runtime != pulled).then(|| {
         format!(
@@ -62,7 +61,7 @@ pub fn sandbox_image_warning(of_runtime: &str, pulled: &str) -> Option<String> {
     })
 }
 
-/// Pulls that failed.
+/// The findings for failed pulls.
 pub fn failures(failures: &[(String, Error)], order: PullOrder) -> Vec<Finding> {
     let remedy = failures.iter().find_map(|(_, error)| error.help());
     let mut messages: Vec<String> =

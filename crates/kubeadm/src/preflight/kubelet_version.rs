@@ -1,4 +1,4 @@
-//! The installed kubelet: which version it is, and whether that fits.
+//! Checks the version of the installed kubelet.
 
 use cluster::api::go_text::quote;
 use cluster::api::version::{KubernetesVersion, VersionError};
@@ -9,25 +9,25 @@ use thiserror::Error;
 use super::View;
 use crate::context::finding::{PREPARE, Problem};
 
-/// Why the version of the kubelet is unknown, in the words of the reference.
+/// Why the version of the kubelet is unknown, in kubeadm's words.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum KubeletVersionError {
-    /// It is not installed, or not for this machine.
+    /// The kubelet is not installed, or cannot be executed on this machine.
     #[error("cannot execute 'kubelet --version': executable file not found in $PATH")]
     NotInstalled,
-    /// It failed.
+    /// `kubelet --version` failed.
     #[error("cannot execute 'kubelet --version': {0}")]
     NotRun(String),
-    /// It said something else.
+    /// The output has an unexpected format.
     #[error("Unable to parse output from Kubelet: {}", quote(.0))]
     Unreadable(String),
-    /// What it said is no version.
+    /// The version in the output is malformed.
     #[error("{0}")]
     Malformed(#[from] VersionError),
 }
 
 impl KubeletVersionError {
-    /// What to do about it.
+    /// The help for this error.
     pub fn remedy(&self) -> String {
         match self {
             Self::NotInstalled => {
@@ -38,10 +38,10 @@ impl KubeletVersionError {
     }
 }
 
-/// Asks the installed kubelet.
+/// Runs `kubelet --version`.
 pub(super) fn observe(host: &dyn Observe) -> Result<KubernetesVersion, KubeletVersionError> {
     let output = host.query(Query::KubeletVersion).map_err(|error| match &error {
-        // To the reference, a file that cannot be executed is none.
+        // kubeadm treats a file that cannot be executed as missing.
         HostError::NoProgram { .. } | HostError::Run { .. } => KubeletVersionError::NotInstalled,
         _ => KubeletVersionError::NotRun(error.to_string()),
     })?;
@@ -67,7 +67,7 @@ fn is_version(text: &str) -> bool {
         && suffix.chars().all(|c| c.is_ascii_alphanumeric() || "-_.+".contains(c))
 }
 
-/// Finds out that the kubelet is missing, too old, or newer than the control plane.
+/// Reports a kubelet that is missing, too old, or newer than the control plane.
 pub(super) fn check(
     view: &View<'_>,
     control_plane: Option<&str>,
@@ -103,13 +103,13 @@ pub(super) fn check(
     })
 }
 
-/// A check that needs the version could not be made.
+/// The problem of a check that needs the kubelet's version and cannot get it.
 pub(super) fn unknown(reason: &KubeletVersionError) -> Problem {
     let problem = Problem::error(format!("couldn't get kubelet version: {reason}")).fixed_by(reason.remedy());
     if *reason == KubeletVersionError::NotInstalled { problem.plainly(not_installed()) } else { problem }
 }
 
-/// What follows from a missing kubelet.
+/// The problem that `kubewright` reports for every check that fails because the kubelet is missing.
 pub(super) fn not_installed() -> Problem {
     let packages = "add the repository pkgs.k8s.io and install the package kubelet";
     Problem::error("the kubelet is not installed").fixed_by(format!("{PREPARE}, or {packages}"))

@@ -1,11 +1,11 @@
-//! Is the wanted control plane newer than this program?
+//! Checks that the requested control plane is not newer than this kubeadm release.
 
 use cluster::api::go_text::quote;
 use cluster::api::version::KubernetesVersion;
 
 use crate::context::finding::Problem;
 
-/// Finds out that the control plane is of a later minor version, pre-releases of it included.
+/// Reports a control plane of a later minor version, including its pre-releases.
 pub(super) fn check(target: &str, program: &KubernetesVersion) -> Option<Problem> {
     let wanted: KubernetesVersion = match target.parse() {
         Ok(wanted) => wanted,

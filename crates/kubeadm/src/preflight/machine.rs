@@ -6,7 +6,7 @@ use host::facts::Facts;
 use super::View;
 use crate::context::finding::Problem;
 
-/// Finds out that the user is not root.
+/// Reports that the user is not root.
 pub(super) fn check_user(view: &View<'_>) -> Option<Problem> {
     with_facts(view, |facts| {
         let remedy = "run the command as root, for example with sudo";
@@ -14,7 +14,7 @@ pub(super) fn check_user(view: &View<'_>) -> Option<Problem> {
     })
 }
 
-/// Finds out that there are too few processors.
+/// Reports too few processors.
 pub(super) fn check_processors(view: &View<'_>, required: usize) -> Option<Problem> {
     with_facts(view, |facts| {
         let available = facts.processors;
@@ -27,7 +27,7 @@ pub(super) fn check_processors(view: &View<'_>, required: usize) -> Option<Probl
     })
 }
 
-/// Finds out that there is too little memory.
+/// Reports too little memory.
 pub(super) fn check_memory(view: &View<'_>, required: u64) -> Option<Problem> {
     with_facts(view, |facts| {
         let available = facts.memory / 1024 / 1024;

@@ -1,9 +1,11 @@
-//! Is the host ready? Checks that run before anything is changed, and that can change nothing themselves.
+//! Preflight checks: they run before anything is changed, and cannot change anything themselves.
 //!
-//! [`checks`] lists what an operation checks, as data; [`run()`] goes through a list and collects what is wrong. A check
-//! sees the host through [`View`], which has no method that writes: what must be asked over the network (the container
-//! runtime, an external etcd) is asked beforehand and given to the view as answers. Names, severities and messages are
-//! the reference's; causes and remedies are ours. Answers to upstream `cmd/kubeadm/app/preflight`.
+//! [`checks`] lists the checks of each operation as data, and [`run()`] runs a list and collects the findings. A check sees
+//! the host through [`View`], which has no method that writes. The container runtime and an external etcd are queried
+//! beforehand, and the view holds their responses.
+//!
+//! Names, severities and messages are kubeadm's; causes and remedies are Kubewright's. Corresponds to upstream's
+//! `cmd/kubeadm/app/preflight`.
 
 pub mod checks;
 pub mod etcd_health;

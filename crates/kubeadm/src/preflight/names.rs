@@ -1,4 +1,4 @@
-//! The names by which people select checks, and the codes of what checks find.
+//! The names by which users select checks, and the error codes of their findings.
 
 use host::Code;
 
@@ -8,10 +8,10 @@ use crate::context::finding::{CheckName, Finding, Severity};
 /// A kind of check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Kind {
-    /// What users call the check. If the name ends with a dash, the port, program, service or path that is looked at follows. Paths have
-    /// dashes for slashes, also for the first.
+    /// The name of the check. If it ends with a dash, the checked port, program, service or path is appended. In a path,
+    /// every slash becomes a dash, including the first.
     pub name: &'static str,
-    /// The code of what it finds.
+    /// The error code of its findings.
     pub code: Code,
 }
 
@@ -19,7 +19,7 @@ pub struct Kind {
 macro_rules! kinds {
     ($family:ident { $($check:ident: $name:literal, $code:expr;)* } $(inner $($inner:ident),*)?) => {
         impl $family {
-            /// What the check is called, and the code of what it finds.
+            /// The name and the error code of the check.
             pub fn kind(&self) -> Kind {
                 match self {
                     $(Self::$check { .. } => Kind { name: $name, code: $code },)*
@@ -48,7 +48,7 @@ pub(super) fn all_kinds() -> impl Iterator<Item = Kind> {
 }
 
 impl Kind {
-    /// An error that a check of this kind has found.
+    /// An error finding of a check of this kind.
     pub(crate) fn finding(self, message: String) -> Finding {
         Finding {
             check: CheckName(self.name.to_owned()),
@@ -71,12 +71,12 @@ impl Kind {
     }
 }
 
-/// The code of what the check of a name finds, if there is such a check. Case does not matter.
+/// The error code of the check with this name, if there is one. Case does not matter.
 pub fn code_of(name: &str) -> Option<Code> {
     all_kinds().find(|kind| kind.has(name)).map(|kind| kind.code)
 }
 
-/// The name that was probably meant by one that no check has: that of one of these checks, or of any other.
+/// A suggestion for a misspelled name, from the names of `checks` and of all other kinds.
 pub fn nearest(name: &str, checks: &[Check]) -> Option<String> {
     let here: Vec<String> = checks.iter().map(|check| check.name().0).collect();
     let plain = all_kinds().map(|kind| kind.name).filter(|kind| !kind.ends_with('-'));

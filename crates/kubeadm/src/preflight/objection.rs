@@ -1,23 +1,23 @@
-//! What a cluster has against a machine that is to be one of its nodes.
+//! Conflicts between a joining machine and its cluster.
 
 use host::Code;
 
 use super::names::{Kind, kinds};
 use crate::context::finding::Problem;
 
-/// One thing that does not fit. Nobody can see it on the machine alone.
+/// A conflict that cannot be detected on the machine alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Objection {
-    /// A value that no two nodes may share is also that of another one.
+    /// Another node has the same value, although it must be unique.
     SharedValue {
         value: UniqueValue,
         /// The other node.
         node: String,
     },
-    /// DaemonSets have no image for the processor.
+    /// DaemonSets have no image for the machine's architecture.
     NoImage {
         architecture: String,
-        /// Namespaces and names.
+        /// The DaemonSets, as `namespace/name`.
         daemon_sets: Vec<String>,
     },
 }
@@ -29,7 +29,7 @@ kinds! {
     }
 }
 
-/// What must be different on each node.
+/// A value that must differ on every node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UniqueValue {
     MachineId,

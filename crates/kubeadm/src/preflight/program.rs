@@ -1,13 +1,13 @@
-//! Is a program installed that Kubernetes runs?
+//! Checks that a program which Kubernetes needs is installed.
 
 use super::View;
 use crate::context::finding::Problem;
 
-/// Packages by program, named alike in the families of distributions.
+/// The package of each program. The names are alike across distributions.
 const PACKAGES: [(&str, &str); 3] =
     [("losetup", "mount (util-linux)"), ("mount", "mount (util-linux)"), ("cp", "coreutils")];
 
-/// Finds out that a program is not installed.
+/// Reports a program that is not installed.
 pub(super) fn check(view: &View<'_>, name: &str) -> Option<Problem> {
     if view.host.find_program(name).is_some() {
         return None;

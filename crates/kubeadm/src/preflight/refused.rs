@@ -1,7 +1,7 @@
-//! Settings with which a program of the node does not start: arguments and feature gates that it does not know, labels that a kubelet may
-//! not give its node. `init` would wait for it in vain.
+//! Settings with which a component does not start, so that `init` would time out: unknown arguments and feature gates, and
+//! labels that a kubelet may not set on its Node.
 //!
-//! `init`, `join`, their dry runs, upgrades and `config validate` judge them alike.
+//! `init`, `join`, their dry runs, upgrades and `config validate` apply the same rules.
 
 use std::fmt;
 
@@ -18,23 +18,22 @@ use crate::context::finding::Problem;
 const KUBELET: &str = "kubelet";
 const GATES: &str = "feature-gates";
 const LABELS: &str = "node-labels";
-/// Where the API server's plugins are named.
+/// The API server's arguments that list admission plugins.
 const PLUGINS: [&str; 2] = ["enable-admission-plugins", "disable-admission-plugins"];
 
-/// One such setting.
+/// A setting that a component rejects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refused {
-    /// The program, `kubelet`.
+    /// The component, such as `kubelet`.
     pub program: &'static str,
-    /// The field that has it, `nodeRegistration.kubeletExtraArgs`.
+    /// The configuration field, such as `nodeRegistration.kubeletExtraArgs`.
     pub place: &'static str,
-    /// What is set, with its reason: `the feature gate A, which was removed in v1.37`.
+    /// The setting and why it is rejected: `the feature gate A, which was removed in v1.37`.
     pub setting: String,
-    /// What to do about it.
     pub remedy: &'static str,
 }
 
-/// Everything of a configuration that a program would refuse.
+/// One check for each setting of the configuration that a component would reject.
 pub fn checks(config: &InitConfiguration) -> Vec<Check> {
     let cluster = &config.cluster;
     let Some(minor) = minor_of(&cluster.kubernetes_version) else { return Vec::new() };
@@ -51,7 +50,7 @@ pub fn checks(config: &InitConfiguration) -> Vec<Check> {
     as_checks(found)
 }
 
-/// What the static Pods of the control plane would refuse.
+/// The settings that the static Pods of the control plane would reject.
 pub fn of_control_plane(cluster: &ClusterConfiguration) -> Vec<Refused> {
     let Some(minor) = minor_of(&cluster.kubernetes_version) else { return Vec::new() };
     let mut programs = vec![
@@ -59,7 +58,7 @@ pub fn of_control_plane(cluster: &ClusterConfiguration) -> Vec<Refused> {
         ("kube-controller-manager", "controllerManager.extraArgs", &cluster.controller_manager.extra_args),
         ("kube-scheduler", "scheduler.extraArgs", &cluster.scheduler.extra_args),
     ];
-    // Earlier ones take arguments that begin with `experimental-`.
+    // Only etcd 3.7 is checked: earlier versions also accept arguments that begin with `experimental-`.
     let is_known_etcd = cluster.release.etcd_for(&cluster.kubernetes_version).starts_with("3.7.");
     if let Etcd::Local(etcd) = &cluster.etcd
         && is_known_etcd
@@ -76,7 +75,7 @@ pub fn of_control_plane(cluster: &ClusterConfiguration) -> Vec<Refused> {
     found
 }
 
-/// The same of a node that joins a cluster of this version.
+/// One check for each setting that the kubelet of a joining node would reject.
 pub fn checks_of_node(registration: &NodeRegistration, version: &KubernetesVersion) -> Vec<Check> {
     as_checks(of_node(registration, version.minor))
 }
@@ -104,7 +103,7 @@ fn of_node(registration: &NodeRegistration, minor: u64) -> Vec<Refused> {
     arguments_of(KUBELET, PLACE, arguments, minor).into_iter().chain(labels).collect()
 }
 
-/// Arguments that a program does not know, and feature gates among them.
+/// The arguments and feature gates that a component does not know.
 fn arguments_of(program: &'static str, place: &'static str, arguments: &[Arg], minor: u64) -> Vec<Refused> {
     let refused = |setting: String| Refused { program, place, setting, remedy: "remove it" };
     let unknown = arguments.iter().filter(|argument| !takes_argument(program, minor, &argument.name));
@@ -112,7 +111,7 @@ fn arguments_of(program: &'static str, place: &'static str, arguments: &[Arg], m
         unknown.map(|argument| refused(format!("the argument {}, which it does not know", argument.name)));
     let gates = arguments.iter().filter(|argument| argument.name == GATES);
     let gates = gates.flat_map(|argument| argument.value.split(',')).filter_map(|gate| gate.split_once('='));
-    // The kubelet reads more words than these two, and says itself what is none.
+    // The kubelet accepts more spellings than `true` and `false`, so leave other values for it to judge.
     let gates =
         gates.filter_map(|(name, value)| Some((name.trim(), value.trim().to_lowercase().parse().ok()?)));
     unknown.chain(gates.filter_map(|(name, value)| gate(program, place, name, value, minor))).collect()
@@ -142,7 +141,7 @@ fn plugins(arguments: &[Arg], minor: u64) -> Vec<Refused> {
     unknown.map(refused).collect()
 }
 
-/// Who signs users in, and for whom, belong together.
+/// The OIDC issuer and client ID must be set together.
 fn sign_in(arguments: &[Arg]) -> Option<Refused> {
     let all = arguments.iter().map(|argument| (argument.name.as_str(), argument.value.as_str()));
     let (first, missing) = half_of_oidc(all)?;
@@ -154,7 +153,7 @@ fn sign_in(arguments: &[Arg]) -> Option<Refused> {
     })
 }
 
-/// Cloud providers were once built in. Only kube-controller-manager insists that they are not.
+/// Cloud providers are no longer built in. Only kube-controller-manager fails if one is named.
 fn clouds(arguments: &[Arg]) -> Vec<Refused> {
     let arguments = arguments.iter().filter(|argument| argument.name == "cloud-provider");
     let unknown = arguments.filter(|argument| !["", "external"].contains(&argument.value.as_str()));
@@ -186,7 +185,7 @@ mod tests {
     use crate::testbed::configuration::{INIT, init};
     use crate::testbed::fake_host::{FakeHost, lines};
 
-    /// What is said of a configuration, without what every line begins with.
+    /// Compares the findings for a configuration, without their common prefix.
     #[track_caller]
     fn check(config: &str, expected: &[&str]) {
         let found = checks(&init(config)).into_iter().flat_map(|check| lines(&FakeHost::ready(), check));

@@ -1,4 +1,4 @@
-//! What all checks found, and the error that follows from it.
+//! The findings of all checks, and the error that follows from them.
 
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain};
@@ -12,19 +12,19 @@ use crate::context::finding::{Finding, Severity};
 pub struct Report {
     /// Findings in the order of the checks.
     pub findings: Vec<Finding>,
-    /// What the system verification looked at, line by line, colours included; present when it failed.
+    /// The output of the system verification, with colours. Present only if the verification failed.
     pub verification: Option<String>,
 }
 
 impl Report {
-    /// Makes warnings of what the user wants to ignore.
+    /// Turns the errors of ignored checks into warnings.
     pub fn ignore(&mut self, ignored: &IgnoredChecks) {
         for finding in self.findings.iter_mut().filter(|finding| ignored.covers(&finding.check)) {
             finding.severity = Severity::Warning;
         }
     }
 
-    /// Leaves one finding of those that say the same: one cause can fail several checks. An error counts more than a warning.
+    /// Removes duplicates, because one cause can fail several checks. An error replaces a warning with the same message.
     pub fn tell_once(&mut self) {
         let mut told: Vec<Finding> = Vec::new();
         for finding in std::mem::take(&mut self.findings) {
@@ -37,7 +37,7 @@ impl Report {
         self.findings = told;
     }
 
-    /// What is shown while the operation goes on.
+    /// The findings that do not stop the operation.
     pub fn warnings(&self) -> impl Iterator<Item = &Finding> {
         self.findings.iter().filter(|finding| finding.severity == Severity::Warning)
     }
@@ -67,12 +67,12 @@ impl PreflightError {
         Self { findings: vec![finding] }
     }
 
-    /// What has to be put right.
+    /// The errors that the user has to fix.
     pub fn findings(&self) -> &[Finding] {
         &self.findings
     }
 
-    /// What the reference writes to standard error before it ends with this error.
+    /// What kubeadm writes to standard error before it ends with this error.
     pub fn reference_text(&self) -> String {
         let lines: String = self.findings.iter().map(Finding::reference_line).collect();
         format!(
@@ -83,7 +83,7 @@ impl PreflightError {
 }
 
 impl Explain for PreflightError {
-    /// That of the finding, if there is only one; otherwise each finding is shown with its own.
+    /// The code of the only finding, or a general code. Several findings are each shown with their own.
     fn code(&self) -> Code {
         match self.findings.as_slice() {
             [only] => only.code,

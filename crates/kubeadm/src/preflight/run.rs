@@ -8,11 +8,11 @@ use super::{
 use crate::Difference;
 use crate::context::finding::{Finding, Problem, Severity};
 
-/// What one check came to.
+/// The result of one check.
 #[derive(Debug, Default)]
 pub(super) struct Outcome {
     pub problems: Vec<Problem>,
-    /// Everything it looked at, for a person to read.
+    /// A readable log of everything that the check inspected.
     pub transcript: Option<String>,
 }
 
@@ -22,13 +22,12 @@ impl<P: IntoIterator<Item = Problem>> From<P> for Outcome {
     }
 }
 
-/// Runs checks in their order. A failed check does not keep the next one from running, so that a person sees everything
-/// at once.
+/// Runs the checks in order. A failed check does not stop the others, so that the user sees all problems at once.
 pub fn run(checks: &[Check], view: &View<'_>, ignored: &IgnoredChecks) -> Report {
     let mut report = Report::default();
     for check in checks {
         let Outcome { mut problems, transcript } = outcome(check, view);
-        // The reference shows the warnings of a check before what it would have failed with.
+        // kubeadm prints the warnings of a check before its errors.
         problems.sort_by_key(|problem| problem.severity == Severity::Error);
         let problems = problems.into_iter().map(|problem| problem.in_words_of(view.called_as));
         report.findings.extend(problems.map(|problem| Finding {

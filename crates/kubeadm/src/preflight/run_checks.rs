@@ -1,4 +1,4 @@
-//! Runs the preflight checks of an operation: asks what must be asked, judges, tells, and stops if need be.
+//! Runs the preflight checks of an operation: gathers their inputs, reports warnings, and fails on errors.
 
 use cluster::api::internal::{
     Etcd, ExternalEtcd, InitConfiguration, JoinConfiguration, NodeRegistration, ResetConfiguration,
@@ -38,7 +38,7 @@ pub async fn init(
     gate(context, &registration.cri_socket, ignored, list, exempt, etcd).await
 }
 
-/// What of a configuration no host can make a working cluster of.
+/// Checks the configuration alone, for settings that cannot work on any host.
 pub fn configuration(context: Context<'_>, config: &InitConfiguration) -> Result<(), PreflightError> {
     let runtime = RuntimeAnswers::unasked();
     let ignored = IgnoredChecks::new(&config.node_registration.ignore_preflight_errors);
@@ -46,7 +46,7 @@ pub fn configuration(context: Context<'_>, config: &InitConfiguration) -> Result
     run_and_report(context, &list, &view(context, &runtime), &ignored)
 }
 
-/// What of its configuration keeps the kubelet of a joining node from starting.
+/// Checks the configuration of a joining node for settings that its kubelet rejects.
 pub fn joining_node(context: Context<'_>, registration: &NodeRegistration) -> Result<(), PreflightError> {
     let refused = refused::checks_of_node(registration, &context.release.version);
     tell_objections(context, &registration.ignore_preflight_errors, &refused)
@@ -67,7 +67,7 @@ pub async fn join(
     gate(context, &registration.cri_socket, ignored, list, exempt, None).await
 }
 
-/// What speaks against a node, told like everything else that is found before it joins.
+/// Reports the conflicts of a joining node in the same way as other preflight findings.
 pub fn tell_objections(
     context: Context<'_>,
     ignored: &[String],
@@ -77,7 +77,7 @@ pub fn tell_objections(
     run_and_report(context, objections, &view(context, &runtime), &IgnoredChecks::new(ignored))
 }
 
-/// Further checks of a joining control-plane node, once the cluster told its configuration.
+/// Runs the additional checks of a joining control-plane node, which need the cluster's configuration.
 pub async fn join_control_plane(
     context: Context<'_>,
     config: &InitConfiguration,
@@ -92,20 +92,20 @@ pub async fn join_control_plane(
     }
     let ignored = IgnoredChecks::new(&registration.ignore_preflight_errors);
     let proxies = ProxyEnvironment::from_variables(&context.environment.proxies);
-    // Nothing of what the runtime tells is looked at a second time.
+    // The container runtime was checked already.
     let runtime = RuntimeAnswers::unasked();
     let mut view = view(context, &runtime);
     (view.proxies, view.exempt) = (&proxies, exempt);
     run_and_report(context, &list, &view, &ignored)
 }
 
-/// The check of a reset: that the user may.
+/// The only check of a reset: that the user is root.
 pub fn reset(context: Context<'_>, config: &ResetConfiguration) -> Result<(), PreflightError> {
     context.tell(Notice::PreflightChecks.into());
     root(context, &config.ignore_preflight_errors)
 }
 
-/// The check that the user may, alone.
+/// Checks only that the user is root.
 pub fn root(context: Context<'_>, ignored: &[String]) -> Result<(), PreflightError> {
     warn_of_unknown_names(context, ignored, &checks::root());
     let runtime = RuntimeAnswers::unasked();
@@ -134,7 +134,7 @@ async fn gate(
     warn_of_unknown_names(context, ignored, &list);
     let ignored = IgnoredChecks::new(ignored);
     let proxies = ProxyEnvironment::from_variables(&context.environment.proxies);
-    // Everything else needs root, so that is looked at first and alone.
+    // All other checks need root, so check that first.
     let unasked = RuntimeAnswers::unasked();
     run_and_report(context, &checks::root(), &view(context, &unasked), &ignored)?;
     let runtime = RuntimeAnswers::observe(cri_socket, Limits::default()).await;
@@ -163,7 +163,8 @@ async fn gate(
     run_and_report(context, &list, &view, &ignored)
 }
 
-/// As `kubewright` names are warned of that no check has: what they were to ignore stops the run all the same.
+/// As `kubewright`, warns about ignored names that no check has. With a misspelled name, the intended check would still
+/// stop the run.
 fn warn_of_unknown_names(context: Context<'_>, ignored: &[String], list: &[Check]) {
     let is_known = |name: &&String| name.eq_ignore_ascii_case("all") || names::code_of(name).is_some();
     for name in
@@ -186,7 +187,7 @@ async fn ask_etcd(url: &str, identity: &EtcdIdentity) -> Result<Reply, String> {
     let (server, path) = url.rfind('/').map_or((url, ""), |slash| url.split_at(slash));
     let authorities = identity.authorities.as_deref().unwrap_or_default();
     let kubeconfig = Kubeconfig::new(server, "etcd", "etcd", authorities, &credentials).render();
-    let connection = Connection { request_timeout: external_etcd::REQUEST_LIMIT, ..Connection::default() };
+    let connection = Connection { request_timeout: external_etcd::REQUEST_TIMEOUT, ..Connection::default() };
     let client = Client::from_kubeconfig(&kubeconfig, &connection).await;
     let client = client.map_err(|e| host::Diagnostic::of(&e).one_line())?;
     match client.health(path).await {

@@ -1,6 +1,6 @@
-//! Does the container runtime answer, and is it new enough?
+//! Checks that the container runtime responds and is new enough.
 //!
-//! The runtime is asked once, by [`RuntimeAnswers::observe`]; the checks judge its answers.
+//! [`RuntimeAnswers::observe`] queries the runtime once, and the checks evaluate its responses.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -11,26 +11,26 @@ use host::{Explain, Observe};
 
 use crate::context::finding::{PREPARE, Problem};
 
-/// What the container runtime said, or why it said nothing.
+/// The responses of the container runtime, or the error from connecting to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RuntimeAnswers(pub Result<Answers, Error>);
 
-/// The answers of a runtime that was reached.
+/// The responses of a runtime that was reached.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answers {
     pub status: Result<Status, Error>,
-    /// What it tells the kubelet; `None` for a runtime that is too old.
+    /// The response to `RuntimeConfig`; `None` if the runtime is too old to have that method.
     pub config: Result<Option<RuntimeConfig>, Error>,
 }
 
 impl RuntimeAnswers {
-    /// No runtime was asked, because no check needs one.
+    /// A placeholder for checks that do not need the runtime.
     pub fn unasked() -> Self {
         let failure = cri::Failure::Broken { reason: "not asked".into() };
         Self(Err(Error { call: cri::Call::Version, failure }))
     }
 
-    /// Asks the runtime at an endpoint.
+    /// Queries the runtime at an endpoint.
     pub async fn observe(endpoint: &str, limits: Limits) -> Self {
         let runtime = match Runtime::connect(endpoint, limits).await {
             Ok(runtime) => runtime,
@@ -42,7 +42,7 @@ impl RuntimeAnswers {
     }
 }
 
-/// Finds out that the runtime does not answer or is not ready.
+/// Reports a runtime that does not respond or is not ready.
 pub(super) fn check(host: &dyn Observe, answers: &RuntimeAnswers) -> Option<Problem> {
     let answers = match &answers.0 {
         Ok(answers) => answers,
@@ -60,7 +60,7 @@ pub(super) fn check(host: &dyn Observe, answers: &RuntimeAnswers) -> Option<Prob
     }
 }
 
-/// Finds out that the runtime does not tell the kubelet its configuration.
+/// Reports a runtime that does not support `RuntimeConfig`.
 pub(super) fn check_version(
     host: &dyn Observe,
     answers: &RuntimeAnswers,
@@ -106,7 +106,7 @@ fn unconnected(host: &dyn Observe, error: &Error) -> Problem {
     }
 }
 
-/// There is no socket: the runtime has not been started, or there is none.
+/// The problem of a missing socket: the runtime is not started, or not installed.
 fn absent(host: &dyn Observe, socket: &Path) -> Problem {
     let (program, service, socket) = (program_of(socket), service_of(socket), socket.display());
     if host.find_program(&program).is_some() {
@@ -119,7 +119,7 @@ fn absent(host: &dyn Observe, socket: &Path) -> Problem {
         .fixed_by(format!("{PREPARE}, or install one: apt-get install containerd"))
 }
 
-/// Sockets are called after their runtimes.
+/// A socket is named after its runtime.
 fn program_of(socket: &Path) -> String {
     socket.file_stem().unwrap_or_default().to_string_lossy().into_owned()
 }

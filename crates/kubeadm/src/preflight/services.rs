@@ -1,6 +1,6 @@
-//! Is the kubelet a service that starts at boot, and does a firewall stand in the way?
+//! Checks that the kubelet is a service that starts at boot, and whether a firewall is active.
 //!
-//! Answers to upstream `cmd/kubeadm/app/util/initsystem`.
+//! Corresponds to upstream's `cmd/kubeadm/app/util/initsystem`.
 
 use host::Observe;
 use host::service::{self, Query, ServiceManager};
@@ -9,13 +9,13 @@ use super::View;
 use super::kubelet_version;
 use crate::context::finding::Problem;
 
-/// What is said of services on a host without a known service manager.
+/// kubeadm's warning on a host without a known service manager.
 pub(crate) const NO_SERVICE_MANAGER: &str =
     "no supported init system detected, skipping checking for services";
 
 const OPENRC_PROGRAMS: [&str; 2] = ["rc-service", "rc-update"];
 
-/// Finds out that a service is missing or does not start at boot.
+/// Reports a service that is missing or does not start at boot.
 pub(super) fn check(view: &View<'_>, service: &str) -> Option<Problem> {
     let manager = match manager(view.host) {
         Ok(manager) => manager,
@@ -23,11 +23,11 @@ pub(super) fn check(view: &View<'_>, service: &str) -> Option<Problem> {
     };
     let enable = manager.enable_command(service);
     let disabled = format!("{service} service is not enabled, please run '{enable}'");
-    // An answer that cannot be had is none: what follows is a warning at most.
+    // If the query fails, assume that the service exists: the rest of this check gives a warning at most.
     if !service::exists(view.host, service).unwrap_or(true) {
         let remedy = format!("install the package that contains the service: apt-get install {service}");
         let problem = match manager {
-            // The reference takes it for one that is disabled.
+            // kubeadm reports a missing systemd service as disabled.
             ServiceManager::Systemd => {
                 Problem::warning(disabled).because(Some("there is no such service".into())).fixed_by(remedy)
             }
@@ -41,7 +41,7 @@ pub(super) fn check(view: &View<'_>, service: &str) -> Option<Problem> {
     (!is_enabled(view.host, manager, service)).then(|| Problem::warning(disabled).fixed_by(&enable))
 }
 
-/// Finds out that firewalld runs; which ports it lets through is not looked at.
+/// Reports that firewalld is running. Its open ports are not checked.
 pub(super) fn check_firewalld(view: &View<'_>, ports: &[i32], ranges: &[String]) -> Option<Problem> {
     if let Err(problem) = manager(view.host) {
         return Some(problem);
@@ -58,14 +58,14 @@ pub(super) fn check_firewalld(view: &View<'_>, ports: &[i32], ranges: &[String])
     Some(Problem::warning(message).fixed_by(remedy).plainly(plain))
 }
 
-/// What somebody has to know besides the commands, which are those for Flannel and Cilium.
+/// A note to the firewall commands, which cover only Flannel and Cilium.
 pub const OTHER_NETWORKS: &str = "Calico needs more: docs/guides/pod-network.md, \"Firewalls\"";
 
-/// Where Flannel and Cilium take packets of Pods from other nodes, unless they are told otherwise.
+/// The default VXLAN port of Flannel and Cilium.
 const VXLAN: &str = "8472/udp";
 
-/// What lets nodes reach each other, and Pods everything that they may. firewalld refuses packets that it only passes on as well, unless
-/// it trusts who sends them.
+/// The firewalld commands that allow traffic between nodes, and from Pods. firewalld also rejects forwarded packets, unless
+/// their source is trusted.
 fn opened_firewalld(ports: &[i32], ranges: &[String]) -> String {
     let ports: String = ports.iter().map(|port| format!(" --add-port={port}/tcp")).collect();
     let sources: String = ranges.iter().map(|range| format!(" --add-source={range}")).collect();
@@ -76,7 +76,7 @@ fn opened_firewalld(ports: &[i32], ranges: &[String]) -> String {
     format!("firewall-cmd --permanent{ports} --add-port={VXLAN}{trusted} && firewall-cmd --reload")
 }
 
-/// The same for ufw.
+/// The ufw commands that allow traffic between nodes, and to and from Pods.
 pub fn opened_ufw(ports: &[i32], ranges: &[String]) -> String {
     let ports = ports.iter().map(i32::to_string).collect::<Vec<_>>().join(",");
     let passed = |range: &String| {

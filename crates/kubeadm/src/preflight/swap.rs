@@ -6,10 +6,11 @@ use super::View;
 use crate::context::finding::Problem;
 
 const SWAPS: &str = "/proc/swaps";
-/// How people turn it off for good. Without any entry, systemd would turn on partitions that it finds by itself.
+/// The commands that turn swap off permanently. The entries stay in fstab, because systemd would otherwise activate the
+/// swap partitions that it discovers.
 pub const BY_HAND: &str = "swapoff -a, and add the option noauto to the swap entries in /etc/fstab";
 
-/// Finds out that swap is on.
+/// Reports that swap is on.
 pub(super) fn check(view: &View<'_>) -> Option<Problem> {
     // A kernel without swap has no such file.
     let content = view.host.read(Path::new(SWAPS)).ok()??;

@@ -1,4 +1,5 @@
-//! Configurations of which no host can make a cluster that works. `init`, its dry-run and `config validate` judge them alike.
+//! Configurations that cannot give a working cluster on any host. `init`, its dry run and `config validate` apply the same
+//! rules.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -18,34 +19,32 @@ use crate::context::finding::Problem;
 /// Why a cluster would not work.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unworkable {
-    /// Pods and Services would have the same addresses.
+    /// The Pod CIDR and the Service CIDR overlap.
     SharedRange {
-        /// That of Pods.
         pods: String,
-        /// That of Services.
         services: String,
-        /// Whether nodes get only such parts of the range of Pods in which there are no Services.
+        /// Whether nodes get only those parts of the Pod CIDR that are outside of the Service CIDR.
         is_left_out: bool,
     },
-    /// The range of Pods has room for one node.
+    /// The Pod CIDR has room for only one node.
     OneNode {
         pods: String,
-        /// The length of the mask of each node's range.
+        /// The prefix length of each node's range.
         mask: u8,
-        /// Whether others are to join: there is a shared endpoint.
+        /// Whether the cluster has a control-plane endpoint, so that other nodes are expected.
         others_join: bool,
     },
-    /// The shared endpoint leads every machine to itself.
+    /// The control-plane endpoint is a loopback address.
     OwnHost { endpoint: String },
-    /// Of two volumes with one name, a component gets the second.
+    /// Two volumes of a component have the same name, so the first one is dropped.
     LostVolume {
         /// `apiServer`, `controllerManager` or `scheduler`.
         component: &'static str,
         name: String,
     },
-    /// The API server answers nobody whom it does not know, so not the kubelet's probes either.
+    /// Anonymous authentication is off, so the API server rejects the kubelet's probes.
     NoAnonymous,
-    /// The API server listens where another component of the node does.
+    /// The API server's port is used by another component of the node.
     TakenPort { port: i64, user: &'static str },
 }
 
@@ -60,12 +59,12 @@ kinds! {
     }
 }
 
-/// What of a further control-plane node cannot work.
+/// The checks that apply to a joining control-plane node.
 pub fn checks_of_joining(config: &InitConfiguration) -> Vec<Check> {
     taken_port(config).into_iter().map(|unworkable| Check::Extra(Extra::Unworkable(unworkable))).collect()
 }
 
-/// Everything of a configuration that cannot work.
+/// One check for each part of the configuration that cannot work.
 pub fn checks(config: &InitConfiguration) -> Vec<Check> {
     let found = shared_ranges(config).into_iter().chain(small_ranges(config));
     let found = found.chain(own_host(config)).chain(taken_port(config)).chain(lost_volumes(config));
@@ -86,14 +85,14 @@ fn shared_ranges(config: &InitConfiguration) -> Vec<Unworkable> {
         .map(|(pods, services)| Unworkable::SharedRange {
             pods: pods.to_string(),
             services: services.to_string(),
-            // The controller manager sees to it, if anything is left.
+            // The controller manager excludes the Service CIDR from node ranges, provided that any range remains.
             is_left_out: services.prefix > pods.prefix
                 && node_mask(config, pods).is_some_and(|mask| mask > pods.prefix),
         })
         .collect()
 }
 
-/// The length of the mask of each node's part of a range. The controller manager gives it to the node, unless it is told not to.
+/// The prefix length of each node's part of the Pod CIDR; `None` if the controller manager does not allocate node ranges.
 fn node_mask(config: &InitConfiguration, pods: &Subnet) -> Option<u8> {
     let arguments = &config.cluster.controller_manager.extra_args;
     if argument(arguments, "allocate-node-cidrs") == Some("false") {
@@ -116,7 +115,8 @@ fn small_ranges(config: &InitConfiguration) -> Vec<Unworkable> {
         .collect()
 }
 
-/// A proxy on every machine may listen there, at a port of its own: `docs/guides/high-availability.md`.
+/// A loopback endpoint is fine on a port other than the API server's, where a proxy on every node may listen: see
+/// `docs/guides/high-availability.md`.
 fn own_host(config: &InitConfiguration) -> Option<Unworkable> {
     let endpoint = &config.cluster.control_plane_endpoint;
     let (host, port) = parse_host_port(endpoint).ok()?;
@@ -166,7 +166,7 @@ fn taken_port(config: &InitConfiguration) -> Option<Unworkable> {
     Some(Unworkable::TakenPort { port, user })
 }
 
-/// Patches may give the probes credentials, or let them only open a connection.
+/// Not checked if there are patches, which may give the probes credentials or make them TCP probes.
 fn no_anonymous(config: &InitConfiguration) -> Option<Unworkable> {
     if config.patches_directory.is_some() {
         return None;
@@ -199,7 +199,7 @@ impl Unworkable {
                 let text = format!(
                     "networking.podSubnet {pods} is large enough for only one node, because each node gets a /{mask} of it"
                 );
-                // A cluster of one node is a cluster.
+                // A single-node cluster works with such a range.
                 let problem = if *others_join { Problem::error(text) } else { Problem::warning(text) };
                 problem.fixed_by(
                     "choose a larger range, such as --pod-network-cidr 10.244.0.0/16, or a smaller range for each \

@@ -1,4 +1,4 @@
-//! What is checked before an upgrade. The checks themselves are in `upgrade`, because they ask the cluster.
+//! The names and codes of upgrade checks. The checks themselves are in `upgrade`, because they query the cluster.
 
 use host::Code;
 

@@ -1,4 +1,4 @@
-//! Everything checks may look at. Nothing in it can write.
+//! The read-only inputs of preflight checks.
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
@@ -14,26 +14,26 @@ use crate::CalledAs;
 use crate::context::proxies::ProxyEnvironment;
 use crate::observed::etcd::status::ClusterStatus;
 
-/// Everything checks may look at.
+/// Everything that checks may inspect.
 pub struct View<'a> {
     pub host: &'a dyn Observe,
-    /// What the container runtime said.
+    /// The responses of the container runtime.
     pub runtime: &'a RuntimeAnswers,
     /// The proxies this process would use.
     pub proxies: &'a ProxyEnvironment,
-    /// What the endpoints of an external etcd said.
+    /// The versions that the endpoints of an external etcd reported.
     pub external_etcd: &'a [EtcdAnswer],
-    /// How the members of an external etcd are.
+    /// The status of the members of an external etcd.
     pub etcd_status: Option<&'a ClusterStatus>,
     /// What an unfinished run of this program left behind.
     pub exempt: &'a Exemptions,
-    /// In whose words problems are told.
+    /// The program's name, which decides the wording of problems.
     pub called_as: CalledAs,
     kubelet: OnceCell<Result<KubernetesVersion, KubeletVersionError>>,
 }
 
 impl<'a> View<'a> {
-    /// A view of a machine and of what its runtime said; nothing else.
+    /// A view with only a host and the responses of its runtime.
     pub fn new(host: &'a dyn Observe, runtime: &'a RuntimeAnswers) -> Self {
         Self {
             host,
@@ -47,23 +47,23 @@ impl<'a> View<'a> {
         }
     }
 
-    /// The version of the installed kubelet, which is asked once.
+    /// The version of the installed kubelet, which is queried only once.
     pub fn kubelet_version(&self) -> Result<&KubernetesVersion, &KubeletVersionError> {
         self.kubelet.get_or_init(|| kubelet_version::observe(self.host)).as_ref()
     }
 }
 
-/// Files, directories and ports that are taken by an unfinished run of this program, which goes on with them.
+/// The paths and ports that an unfinished run is using. Checks ignore them when that run is resumed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Exemptions {
-    /// Files it wrote, and directories it or its static Pods fill.
+    /// The files that the run wrote, and the directories that it or its static Pods fill.
     pub paths: BTreeSet<PathBuf>,
-    /// Ports of components it started.
+    /// The ports of the components that the run started.
     pub ports: BTreeSet<u16>,
 }
 
 impl Exemptions {
-    /// Nothing was left behind.
+    /// No exemptions.
     pub const fn none() -> Self {
         Self { paths: BTreeSet::new(), ports: BTreeSet::new() }
     }

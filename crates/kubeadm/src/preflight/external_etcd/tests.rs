@@ -19,7 +19,7 @@ fn messages(answers: &[EtcdAnswer]) -> Vec<String> {
     check(answers).into_iter().map(|problem| problem.message).collect()
 }
 
-/// Asks an endpoint that answers from a list; returns what is found and how often it was asked.
+/// Queries an endpoint that replies from a list. Returns the findings and the number of requests.
 async fn asked(replies: Vec<Result<Reply, String>>) -> (Vec<String>, usize) {
     let replies = RefCell::new(replies.into_iter());
     let count = RefCell::new(0);
@@ -93,7 +93,7 @@ fn pair() -> (String, String) {
     (certificate.to_pem(), key.to_pem().to_string())
 }
 
-/// What is found with these files, before any endpoint is asked.
+/// The findings for these files, before any endpoint is queried.
 async fn unasked(host: &FakeHost) -> Vec<String> {
     let etcd = etcd();
     let answers = observe(host, &etcd, async |_: &str, _: &EtcdIdentity| -> Result<Reply, String> {

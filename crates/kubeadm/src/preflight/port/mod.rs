@@ -12,7 +12,7 @@ use super::View;
 use crate::config::load::own_addresses;
 use crate::context::finding::Problem;
 
-/// Finds out that a port cannot be listened on.
+/// Reports a port that cannot be bound.
 pub(super) fn check(view: &View<'_>, address: &str, port: i32) -> Option<Problem> {
     // Validation keeps ports in range; port 0 is always free.
     let number = u16::try_from(port).unwrap_or_default();
@@ -31,14 +31,14 @@ pub(super) fn check(view: &View<'_>, address: &str, port: i32) -> Option<Problem
     let problem = Problem::error(format!("Port {port} is in use"))
         .because(owner.map(|owner| owner.to_string()))
         .fixed_by(remedy);
-    // To the reference, every port is in use that cannot be listened on.
+    // kubeadm reports every port that cannot be bound as in use, whatever the cause.
     Some(match refusal {
         ErrorKind::AddrNotAvailable => problem.plainly(foreign_address(view.host, address)),
         _ => problem,
     })
 }
 
-/// No interface has the address, as is usual with public addresses of cloud machines.
+/// The problem of an address that no interface has, as is common with the public addresses of cloud machines.
 pub(super) fn foreign_address(host: &dyn Observe, address: &str) -> Problem {
     let own = host.network().map(|network| own_addresses(&network)).unwrap_or_default();
     let own: Vec<String> = own.iter().map(ToString::to_string).collect();
@@ -52,14 +52,14 @@ pub(super) fn foreign_address(host: &dyn Observe, address: &str) -> Problem {
     ))
 }
 
-/// Why nobody could listen there.
+/// Tries to bind the port.
 fn try_listen(host: &dyn Observe, address: &str, port: u16) -> Result<(), ErrorKind> {
     let listen = |address: IpAddr| {
         host.try_listen(SocketAddr::new(address, port)).map_err(|error: ListenError| error.source.kind())
     };
     if address.is_empty() {
         return match listen(Ipv6Addr::UNSPECIFIED.into()) {
-            // Without IPv6, all addresses are the IPv4 ones.
+            // Without IPv6, bind all IPv4 addresses instead.
             Err(reason) if reason != ErrorKind::AddrInUse => listen(Ipv4Addr::UNSPECIFIED.into()),
             result => result,
         };

@@ -1,4 +1,4 @@
-//! Who listens on a TCP port: `/proc` knows the socket of the port and the process of the socket.
+//! Finds the process that listens on a TCP port: `/proc` maps the port to a socket, and the socket to a process.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -21,7 +21,8 @@ impl fmt::Display for Owner {
     }
 }
 
-/// Looks for the owner. What cannot be read (a process of somebody else, one that just ended) is passed over.
+/// Finds the listening process. Processes that cannot be inspected, because they belong to another user or have just
+/// exited, are skipped.
 pub fn observe(host: &dyn Observe, port: u16) -> Option<Owner> {
     let tables = ["/proc/net/tcp", "/proc/net/tcp6"];
     let inodes: Vec<String> = tables.iter().flat_map(|table| listening_sockets(host, table, port)).collect();

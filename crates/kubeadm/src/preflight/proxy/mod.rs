@@ -1,4 +1,4 @@
-//! Would a proxy get between the parts of the cluster?
+//! Checks that no HTTP proxy would be used between the parts of the cluster.
 
 use cluster::api::go_text::quote;
 use cluster::api::ip::{Subnet, parse_ip};
@@ -7,11 +7,11 @@ use crate::context::proxies::ProxyEnvironment;
 
 use crate::context::finding::Problem;
 
-/// Any port will do for an address; this is the one the reference puts into its messages.
+/// The port does not matter for an address. kubeadm uses this one in its messages.
 const SOME_PORT: u16 = 1234;
 const HTTPS_PORT: u16 = 443;
 
-/// Finds out that the API server would be reached through a proxy.
+/// Reports that the API server would be reached through a proxy.
 pub(super) fn check_host(proxies: &ProxyEnvironment, host: &str) -> Option<Problem> {
     let is_ipv6 = parse_ip(host).is_some_and(|address| address.is_ipv6());
     let (authority, port) =
@@ -27,7 +27,7 @@ pub(super) fn check_host(proxies: &ProxyEnvironment, host: &str) -> Option<Probl
     )
 }
 
-/// Finds out that addresses of a subnet would be reached through a proxy.
+/// Reports that the addresses of a subnet would be reached through a proxy.
 pub(super) fn check_subnet(proxies: &ProxyEnvironment, text: &str) -> Option<Problem> {
     let Some(subnet) = Subnet::parse(text) else {
         return Some(Problem::error(format!(

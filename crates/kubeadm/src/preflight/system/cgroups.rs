@@ -1,4 +1,4 @@
-//! Which cgroups are there, and do they have the controllers Kubernetes needs?
+//! Checks the cgroup version, and the controllers that Kubernetes needs.
 
 use std::path::{Path, PathBuf};
 
@@ -8,7 +8,7 @@ use host::{FileKind, Observe};
 use thiserror::Error;
 
 use super::spec::{self, Controllers};
-use super::transcript::{Transcript, Verdict};
+use super::transcript::{Rating, Transcript};
 use crate::context::finding::Problem;
 
 const DEFAULT_MOUNT: &str = "/sys/fs/cgroup";
@@ -18,7 +18,7 @@ const V1_IS_OLD: &str = "cgroups v1 support is deprecated and will be removed in
      'FailCgroupV1' to 'false'. You must also explicitly skip this validation. For more information, see \
      https://git.k8s.io/enhancements/keps/sig-node/5573-remove-cgroup-v1";
 
-/// What releases say that don't look at the kubelet.
+/// The warning of kubeadm releases that do not consider the kubelet's version.
 const V1_IS_MAINTAINED: &str = "cgroups v1 support is in maintenance mode, please migrate to cgroups v2";
 
 /// Version of the cgroups.
@@ -35,14 +35,14 @@ pub enum Hierarchy {
 #[error("cannot get a cgroupfs mount point from \"/proc/mounts\"")]
 pub struct NoCgroups;
 
-/// Finds the version of the cgroups: what is mounted at the usual place decides, then any of version 2, then any.
+/// Detects the cgroup version. The mount at /sys/fs/cgroup decides; without one, any v2 mount, and then any v1 mount.
 pub fn hierarchy(host: &dyn Observe) -> Result<Hierarchy, NoCgroups> {
     let mounts = host.mounts().map_err(|_| NoCgroups)?;
     let mut v1 = None;
     for mount in mounts {
         if mount.target == Path::new(DEFAULT_MOUNT) {
             let is_v2 = match mount.kind.as_str() {
-                // A place to mount trees at; whether those are of version 1 shows in a controller of its own.
+                // A tmpfs only holds mount points. A separate `memory` directory means v1.
                 "tmpfs" => !is_directory(host, &mount.target.join("memory")),
                 kind => kind == "cgroup2",
             };
@@ -57,7 +57,7 @@ pub fn hierarchy(host: &dyn Observe) -> Result<Hierarchy, NoCgroups> {
     v1.ok_or(NoCgroups)
 }
 
-/// Looks at version and controllers, for a kubelet of this version, if it matters.
+/// Checks the cgroup version and the controllers. `kubelet` is the kubelet's version, if it matters.
 pub fn check(
     host: &dyn Observe,
     kubelet: Option<&KubernetesVersion>,
@@ -83,22 +83,22 @@ pub fn check(
         },
     };
     let Controllers { required, optional } = needed;
-    let missing = missing(required, &controllers, Verdict::Bad, transcript);
+    let missing = missing(required, &controllers, Rating::Bad, transcript);
     if !missing.is_empty() {
-        // As in the reference, missing controllers take the place of the error about version 1.
+        // As in kubeadm, missing controllers replace the error about cgroup v1.
         problems.retain(|problem| problem.severity != crate::context::finding::Severity::Error);
         problems.push(Problem::error(format!("missing required cgroups: {}", missing.join(" "))).fixed_by(
             "enable the controllers: remove cgroup_disable= from the kernel command line, and reboot",
         ));
     }
-    let missing = self::missing(optional, &controllers, Verdict::Doubtful, transcript);
+    let missing = self::missing(optional, &controllers, Rating::Doubtful, transcript);
     if !missing.is_empty() {
         problems.push(Problem::warning(format!("missing optional cgroups: {}", missing.join(" "))));
     }
     problems
 }
 
-/// Kubelets from 1.35 on, pre-releases included, refuse to run on version 1 unless told otherwise.
+/// From 1.35 on, including pre-releases, a kubelet refuses to run on cgroup v1 unless it is configured to.
 fn v1_is_old(kubelet: Option<&KubernetesVersion>) -> Problem {
     let problem = match kubelet {
         None => Problem::warning(V1_IS_MAINTAINED),
@@ -111,13 +111,13 @@ fn v1_is_old(kubelet: Option<&KubernetesVersion>) -> Problem {
 fn missing<'a>(
     wanted: &[&'a str],
     controllers: &[String],
-    if_missing: Verdict,
+    if_missing: Rating,
     transcript: &mut Transcript,
 ) -> Vec<&'a str> {
     let is_missing = |wanted: &&&str| {
         let is_there = controllers.iter().any(|controller| controller == **wanted);
-        let (value, verdict) = if is_there { ("enabled", Verdict::Good) } else { ("missing", if_missing) };
-        transcript.add(&format!("CGROUPS_{}", wanted.to_uppercase()), value, verdict);
+        let (value, rating) = if is_there { ("enabled", Rating::Good) } else { ("missing", if_missing) };
+        transcript.add(&format!("CGROUPS_{}", wanted.to_uppercase()), value, rating);
         !is_there
     };
     wanted.iter().filter(is_missing).copied().collect()
@@ -135,7 +135,7 @@ fn controllers_v1(host: &dyn Observe) -> Result<Vec<String>, String> {
     Ok(rows.filter_map(enabled).collect())
 }
 
-/// Controllers of the unified tree. Devices are always there since Linux 4.15, and never listed.
+/// The controllers of the unified hierarchy. `devices` is always available since Linux 4.15, and never listed.
 fn controllers_v2(host: &dyn Observe, mount: &Path) -> Result<Vec<String>, String> {
     let listed = read(host, &mount.join("cgroup.controllers"))?;
     let mut controllers = vec!["devices".to_owned()];
@@ -146,10 +146,10 @@ fn controllers_v2(host: &dyn Observe, mount: &Path) -> Result<Vec<String>, Strin
     Ok(controllers)
 }
 
-/// Every group but the topmost can be frozen since Linux 5.2.
+/// Whether the freezer is available. Since Linux 5.2, every cgroup but the root has `cgroup.freeze`.
 ///
-/// DIFFERS: the reference makes a group to see what is in it. Looking at one that exists changes nothing, and works
-/// where the tree cannot be written; a tree without any group is taken for one whose groups can be frozen.
+/// DIFFERS: kubeadm creates a cgroup to look into it. Looking into an existing one changes nothing, and works on a
+/// read-only hierarchy. If there is no cgroup, the freezer is assumed to be available.
 fn has_freezer(host: &dyn Observe, mount: &Path) -> bool {
     let names = host.list(mount).ok().flatten().unwrap_or_default();
     let mut groups =

@@ -12,21 +12,21 @@ use host::{HostError, Observe};
 
 use super::cgroups::{self, Hierarchy};
 use super::spec::{self, KernelOption};
-use super::transcript::{Transcript, Verdict};
+use super::transcript::{Rating, Transcript};
 use crate::context::finding::Problem;
 
-/// How an option was built, by its name with `CONFIG_`.
+/// The value of each build option (`y`, `m` or `n`), by its name with `CONFIG_`.
 type Config = BTreeMap<String, char>;
 
 /// Which build options are needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Options {
     Common,
-    /// More of them, which depend on the version of the cgroups.
+    /// The common options, and those that the cgroup version requires.
     ForCgroups,
 }
 
-/// Looks at the kernel's release and its build options.
+/// Checks the kernel's release and its build options.
 pub fn check(
     host: &dyn Observe,
     release: &str,
@@ -35,8 +35,8 @@ pub fn check(
 ) -> Vec<Problem> {
     let mut problems = Vec::new();
     let is_supported = is_supported(release);
-    let verdict = if is_supported { Verdict::Good } else { Verdict::Bad };
-    transcript.add("KERNEL_VERSION", release, verdict);
+    let rating = if is_supported { Rating::Good } else { Rating::Bad };
+    transcript.add("KERNEL_VERSION", release, rating);
     if !is_supported {
         let message = format!("kernel release {release} is unsupported. {}", spec::KERNEL_NOTE);
         problems
@@ -90,7 +90,7 @@ fn check_config(
         require(for_cgroups, config, transcript, &mut missing);
     }
     for option in &spec::OPTIONAL {
-        look_up(option, config, Verdict::Doubtful, transcript);
+        look_up(option, config, Rating::Doubtful, transcript);
     }
     (!missing.is_empty()).then(|| {
         Problem::error(format!("unexpected kernel config: {}", missing.join(" ")))
@@ -104,14 +104,14 @@ fn require(
     transcript: &mut Transcript,
     missing: &mut Vec<String>,
 ) {
-    missing.extend(options.iter().filter_map(|option| look_up(option, config, Verdict::Bad, transcript)));
+    missing.extend(options.iter().filter_map(|option| look_up(option, config, Rating::Bad, transcript)));
 }
 
-/// Writes down how an option was built; returns its name if it is missing.
+/// Adds an option's value to the transcript. Returns its name if it is not enabled.
 fn look_up(
     option: &KernelOption,
     config: &Config,
-    if_missing: Verdict,
+    if_missing: Rating,
     transcript: &mut Transcript,
 ) -> Option<String> {
     let names: Vec<String> = [Some(option.name), option.alias]
@@ -120,7 +120,7 @@ fn look_up(
         .map(|name| format!("CONFIG_{name}"))
         .collect();
     let set = names.iter().find_map(|name| Some((name, config.get(name)?)));
-    // An option that is not set under any name is reported under its last one, as in the reference.
+    // An option that is not set under any name is reported under its last one, as in kubeadm.
     let name = set.map(|(name, _)| name).or(names.last())?.clone();
     let value = match set.map(|(_, value)| value) {
         Some('y') => "enabled",
@@ -129,7 +129,7 @@ fn look_up(
         None => "not set",
     };
     if value.starts_with("enabled") {
-        transcript.add(&name, value, Verdict::Good);
+        transcript.add(&name, value, Rating::Good);
         return None;
     }
     match option.purpose {
@@ -139,7 +139,7 @@ fn look_up(
     Some(name)
 }
 
-/// Reads the options the kernel was built with. Some kernels keep them in a module, which is loaded if nothing else is
+/// Reads the kernel's build options. Some kernels provide them through the `configs` module, which is loaded if no file is
 /// found.
 fn read_config(host: &dyn Observe, release: &str) -> Result<Config, String> {
     let places = [
@@ -158,7 +158,7 @@ fn read_config(host: &dyn Observe, release: &str) -> Result<Config, String> {
     }
     load_module(host)?;
     let found = read_first(host, &places);
-    // The check shall leave no trace; that it cannot be undone changes nothing of what was read.
+    // A check should leave no trace, so unload the module. A failure does not affect the result.
     let _ = host.query(Query::KernelConfigModuleAway);
     found?.ok_or_else(|| format!("no config path in {} is available", list(&places)))
 }

@@ -1,6 +1,6 @@
 //! Does the machine have what Kubernetes needs: kernel, its build options, cgroups?
 //!
-//! Answers to `k8s.io/system-validators` as kubeadm uses it.
+//! Corresponds to `k8s.io/system-validators` as kubeadm uses it.
 
 mod cgroups;
 mod kernel;
@@ -14,13 +14,13 @@ use cluster::api::version::KubernetesVersion;
 
 pub use self::cgroups::{Hierarchy, hierarchy};
 use self::kernel::Options;
-use self::transcript::{Transcript, Verdict};
+use self::transcript::{Rating, Transcript};
 use super::check::KubeletOf;
 use super::run::Outcome;
 use super::{View, kubelet_version};
 use crate::context::finding::{Problem, Severity};
 
-/// Verifies the system for the kubelet that is installed or comes next.
+/// Verifies the system for the installed kubelet, or for the next minor version.
 pub(super) fn check(view: &View<'_>, kubelet: KubeletOf) -> Outcome {
     let installed = if kubelet == KubeletOf::Nobody { None } else { Some(view.kubelet_version()) };
     let installed = match installed.transpose() {
@@ -45,6 +45,6 @@ pub(super) fn check(view: &View<'_>, kubelet: KubeletOf) -> Outcome {
 
 fn check_system(system: &str, transcript: &mut Transcript) -> Option<Problem> {
     let is_supported = system == spec::SYSTEM;
-    transcript.add("OS", system, if is_supported { Verdict::Good } else { Verdict::Bad });
+    transcript.add("OS", system, if is_supported { Rating::Good } else { Rating::Bad });
     (!is_supported).then(|| Problem::error(format!("unsupported operating system: {system}")))
 }

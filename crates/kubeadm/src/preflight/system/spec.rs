@@ -1,19 +1,19 @@
-//! What Kubernetes needs of kernel and cgroups. Answers to `k8s.io/system-validators`, v1.12.1.
+//! What Kubernetes needs of kernel and cgroups. Corresponds to `k8s.io/system-validators`, v1.12.1.
 
 /// The operating system.
 pub const SYSTEM: &str = "Linux";
 
-/// Kernels of the fifth series that are maintained, as beginnings of a release; everything later is fine.
+/// The maintained 5.x kernels, as prefixes of a release. All 6.x and later kernels are supported.
 pub const FIFTH_SERIES: [&str; 3] = ["5.4", "5.10", "5.15"];
 
-/// What is said of other kernels.
+/// kubeadm's note for unsupported kernels.
 pub const KERNEL_NOTE: &str = "Supported LTS versions from the 5.x series are 5.4, 5.10 and 5.15. Any 6.x version is \
                                also supported. For cgroups v2 support, the recommended version is 5.10 or newer";
 
 /// A build option of the kernel, without `CONFIG_`.
 pub struct KernelOption {
     pub name: &'static str,
-    /// Its name in older kernels.
+    /// The option's name in older kernels.
     pub alias: Option<&'static str>,
     pub purpose: &'static str,
 }
@@ -26,7 +26,7 @@ const fn renamed(name: &'static str, alias: &'static str, purpose: &'static str)
     KernelOption { name, alias: Some(alias), purpose }
 }
 
-/// Options without which nothing works: namespaces.
+/// The required options for namespaces.
 pub const NAMESPACES: [KernelOption; 5] = [
     option("NAMESPACES", ""),
     option("NET_NS", ""),
@@ -35,10 +35,11 @@ pub const NAMESPACES: [KernelOption; 5] = [
     option("UTS_NS", ""),
 ];
 
-/// All that v1.10.2, which kubeadm 1.34 has, needs for cgroups of either version. It looks for it here.
+/// The only cgroup option that system-validators v1.10.2, in kubeadm 1.34, requires. It is checked right after the
+/// namespaces.
 pub const CGROUPS: [KernelOption; 1] = [option("CGROUPS", "")];
 
-/// Options without which nothing works: everything else.
+/// The other required options.
 pub const REQUIRED: [KernelOption; 8] = [
     option("CPUSETS", ""),
     option("MEMCG", ""),
@@ -50,7 +51,7 @@ pub const REQUIRED: [KernelOption; 8] = [
     option("FAIR_GROUP_SCHED", ""),
 ];
 
-/// Further ones where cgroups are of version 1.
+/// The additional required options for cgroup v1.
 pub const REQUIRED_V1: [KernelOption; 6] = [
     option("CGROUPS", "Required for cgroups."),
     option("CGROUP_CPUACCT", "Required for cpuacct controller, used in simple CPU accounting controller."),
@@ -60,7 +61,7 @@ pub const REQUIRED_V1: [KernelOption; 6] = [
     option("CGROUP_SCHED", "Required for CPU controller."),
 ];
 
-/// Further ones where cgroups are of version 2.
+/// The additional required options for cgroup v2.
 pub const REQUIRED_V2: [KernelOption; 4] = [
     option("CGROUPS", "Required for cgroups."),
     option("CGROUP_BPF", "Required for eBPF programs attached to cgroups, used in device controller."),
@@ -68,7 +69,7 @@ pub const REQUIRED_V2: [KernelOption; 4] = [
     option("CGROUP_SCHED", "Required for CPU controller."),
 ];
 
-/// Options without which something does not work.
+/// Options that only some features need.
 pub const OPTIONAL: [KernelOption; 6] = [
     renamed("OVERLAY_FS", "OVERLAYFS_FS", "Required for overlayfs."),
     option("AUFS_FS", "Required for aufs."),
@@ -78,11 +79,9 @@ pub const OPTIONAL: [KernelOption; 6] = [
     option("SECCOMP_FILTER", "Required for seccomp mode 2."),
 ];
 
-/// Controllers that are needed, and those some kernels are built without.
+/// The required and the optional cgroup controllers.
 pub struct Controllers {
-    /// Needed.
     pub required: &'static [&'static str],
-    /// Good to have.
     pub optional: &'static [&'static str],
 }
 

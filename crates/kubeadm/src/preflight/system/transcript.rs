@@ -1,24 +1,24 @@
-//! What the verification looked at, line by line, as the reference prints it.
+//! The output of the system verification, as kubeadm prints it.
 
-/// What is thought of a value.
+/// The rating of a value, which determines its colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum Rating {
     Good,
     Bad,
     Doubtful,
 }
 
-/// Lines in the order they were looked at.
+/// One line for each checked value, in order.
 #[derive(Debug, Default)]
 pub struct Transcript(Vec<String>);
 
 impl Transcript {
-    /// Adds a line. It is coloured even where nobody sees colours, as in the reference.
-    pub fn add(&mut self, key: &str, value: &str, verdict: Verdict) {
-        let color = match verdict {
-            Verdict::Good => 32,
-            Verdict::Bad => 31,
-            Verdict::Doubtful => 33,
+    /// Adds a line. As with kubeadm, it has colour codes even if the output is not a terminal.
+    pub fn add(&mut self, key: &str, value: &str, rating: Rating) {
+        let color = match rating {
+            Rating::Good => 32,
+            Rating::Bad => 31,
+            Rating::Doubtful => 33,
         };
         self.0.push(format!("\x1b[0;37m{key}\x1b[0m: \x1b[0;{color}m{value}\x1b[0m"));
     }

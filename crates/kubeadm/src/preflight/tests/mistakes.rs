@@ -1,4 +1,4 @@
-//! Typical mistakes, each with what `kubewright` says of it; as `kubeadm` the words are those of the reference.
+//! Typical mistakes, and the messages of `kubewright` for them. Under the name `kubeadm`, the messages are kubeadm's.
 
 use std::io::ErrorKind;
 
@@ -18,7 +18,7 @@ fn unreachable(kind: ErrorKind) -> RuntimeAnswers {
     RuntimeAnswers(Err(Error { call, failure }))
 }
 
-/// What `init` finds on a machine, each thing on a line with its cause and the beginning of its remedy.
+/// The findings of `init` on a machine, one per line, each with its cause and the beginning of its remedy.
 fn found(called_as: CalledAs, host: &FakeHost, runtime: &RuntimeAnswers) -> Vec<String> {
     let mut view = View::new(host, runtime);
     view.called_as = called_as;

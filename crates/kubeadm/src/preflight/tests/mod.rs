@@ -1,4 +1,4 @@
-//! Whole runs, compared with what the reference wrote on a machine in the same state.
+//! Whole runs, compared with what kubeadm wrote on a machine in the same state.
 
 mod mistakes;
 
