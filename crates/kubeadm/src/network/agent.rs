@@ -1,16 +1,16 @@
-//! The DaemonSet that gives every node its network: how it is known among others, in a manifest as in a cluster.
+//! Recognizes the DaemonSet of a network plugin, in a manifest or in a cluster.
 
 use serde_json::Value;
 
 use super::known::{COMPANIONS, Known};
 
-/// Where container runtimes look for their network, whatever is above it.
+/// The end of the path of the CNI configuration directory, whose prefix varies.
 const CONFIGURATIONS: &str = "cni/net.d";
 
-/// Annotation of one whose manifest is not as its project has published it.
+/// The annotation on a DaemonSet whose manifest differs from the one that its project published.
 pub(super) const CUSTOMIZED: &str = "kubewright.dev/customized";
 
-/// A DaemonSet that works in the network of its node, and can write the configuration of the container runtime.
+/// A DaemonSet that uses the host's network and mounts the CNI configuration directory.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Agent<'a>(&'a Value);
 
@@ -33,7 +33,7 @@ impl<'a> Agent<'a> {
         self.0
     }
 
-    /// What its Pods are.
+    /// The spec of its Pod template.
     pub fn pod(self) -> &'a Value {
         &self.0["spec"]["template"]["spec"]
     }
@@ -46,12 +46,12 @@ impl<'a> Agent<'a> {
         self.0["metadata"]["namespace"].as_str().unwrap_or("default")
     }
 
-    /// `kube-flannel/kube-flannel-ds`.
+    /// The namespace and name, such as `kube-flannel/kube-flannel-ds`.
     pub fn path(self) -> String {
         format!("{}/{}", self.namespace(), self.name())
     }
 
-    /// The kind of the object that made it, and keeps it as it is: an operator's.
+    /// The kind of its owner, if an operator manages it.
     pub fn owner(self) -> Option<&'a str> {
         self.0["metadata"]["ownerReferences"][0]["kind"].as_str()
     }
@@ -65,12 +65,12 @@ impl<'a> Agent<'a> {
         Known::of_daemon_set(self.name())
     }
 
-    /// What people call the network.
+    /// The display name of the network.
     pub fn title(self) -> String {
         self.known().map_or_else(|| self.name().to_owned(), |known| known.title.to_owned())
     }
 
-    /// That of the image of its first container.
+    /// The image tag of its first container.
     pub fn version(self) -> Option<&'a str> {
         let image = self.pod()["containers"][0]["image"].as_str()?;
         let (image, _) = image.split_once('@').unwrap_or((image, ""));

@@ -1,4 +1,4 @@
-//! `network apply`, and what `init --network` needs to know before it begins.
+//! `network apply`, and the checks that `init --network` runs before it begins.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,25 +14,25 @@ use super::fit::{FLANNEL, check, fit};
 use super::manifest::{Manifest, fields_at};
 use super::objects::Applier;
 use super::ranges::PodRanges;
-use super::source::{Found, Source};
+use super::source::{LoadedManifest, Source};
 use super::status::{NetworkStatus, agents};
 use super::{configurations, open, pod_range, wait};
 use crate::context::event::NetworkNotice;
 use crate::{Context, Event};
 
-/// Which network, and for which cluster.
+/// The options of `network apply`.
 #[derive(Clone, Debug)]
 pub struct ApplyRequest {
     pub source: Source,
     pub kubeconfig: PathBuf,
-    /// Overwrite what others have changed.
+    /// `--force`: overwrite changes that others have made.
     pub takes_over: bool,
-    /// How long it may take until the network works.
+    /// How long to wait until the network works.
     pub limit: Duration,
     pub dry_run: bool,
 }
 
-/// What was done.
+/// The result of `network apply`.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Applied {
     Done {
@@ -41,7 +41,7 @@ pub enum Applied {
         change: Change,
         status: NetworkStatus,
     },
-    /// Nothing was changed: this would be applied.
+    /// A dry run, with the manifest that would be applied.
     DryRun(String),
 }
 
@@ -49,16 +49,16 @@ pub enum Applied {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
     Installed,
-    /// There was a network of the same plugin, of this version if it is known.
+    /// The plugin was installed already, in version `from` if that is known.
     Updated {
         from: Option<String>,
     },
     Nothing,
 }
 
-/// Gives a cluster its network, or a newer version of it, and waits until that works.
+/// Installs or updates the Pod network, and waits until it works.
 pub async fn apply(context: Context<'_>, request: &ApplyRequest) -> Result<Applied, NetworkError> {
-    let Found { mut manifest, origin, published } = request.source.read(context).await?;
+    let LoadedManifest { mut manifest, origin, published } = request.source.read(context).await?;
     let failed = |source| NetworkError::Manifest { origin: origin.clone(), source };
     let mut warnings = check(&manifest).map_err(failed)?;
     let client = open(context, &request.kubeconfig).await?;
@@ -118,15 +118,15 @@ pub async fn apply(context: Context<'_>, request: &ApplyRequest) -> Result<Appli
     Ok(Applied::Done { title, change, status })
 }
 
-/// Lets later runs know that a manifest as it is published would take settings away.
+/// Marks the DaemonSet, so that later runs know that applying the published manifest would drop settings.
 fn mark_customized(manifest: &mut Manifest) {
     let annotations = manifest.agent_mut().and_then(|agent| fields_at(agent, &["metadata", "annotations"]));
     annotations.map(|annotations| annotations.insert(CUSTOMIZED.to_owned(), "true".into()));
 }
 
-/// Finds out before `init` begins whether the cluster can get this network.
+/// Checks, before `init` begins, that this network can be installed.
 pub async fn require(context: Context<'_>, source: &Source, range: &str) -> Result<(), NetworkError> {
-    let Found { mut manifest, origin, .. } = source.read(context).await?;
+    let LoadedManifest { mut manifest, origin, .. } = source.read(context).await?;
     let failed = |source| NetworkError::Manifest { origin: origin.clone(), source };
     check(&manifest).map_err(failed)?;
     let ranges = PodRanges::parse(range).ok_or(NetworkError::NoPodRange)?;
@@ -138,7 +138,7 @@ pub async fn require(context: Context<'_>, source: &Source, range: &str) -> Resu
     }
 }
 
-/// How the Flannel of a cluster carries packets from node to node, which a newer version keeps.
+/// The backend of the cluster's current Flannel, which an update keeps.
 async fn present_backend(client: &Client, manifest: &Manifest) -> Result<Option<Value>, NetworkError> {
     let has_settings = |config_map: &&Value| !config_map["data"][FLANNEL].is_null();
     let Some(settings) = manifest.of_kind("ConfigMap").find(has_settings) else { return Ok(None) };
@@ -148,7 +148,7 @@ async fn present_backend(client: &Client, manifest: &Manifest) -> Result<Option<
     Ok(settings.and_then(|mut settings| settings.get_mut("Backend").map(Value::take)))
 }
 
-/// A cluster has one network. The same may be applied again, but a name alone brings no older version.
+/// A cluster has only one network. The same plugin may be applied again, but a downgrade requires an explicit manifest.
 fn require_same(present: Agent<'_>, wanted: Agent<'_>, source: &Source) -> Result<(), NetworkError> {
     let titles = || (present.title_with_version(), wanted.title_with_version());
     if present.path() != wanted.path() {

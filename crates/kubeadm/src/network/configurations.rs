@@ -1,7 +1,7 @@
-//! Networks that somebody has set up on this node by hand, or that a package has brought.
+//! Finds CNI configurations that an administrator or a package has put on this node.
 //!
-//! The container runtime takes the first configuration in its directory. So Pods would get addresses from it until the plugin comes,
-//! and maybe for ever.
+//! The container runtime uses the first configuration in its directory. Pods would get addresses from that one until the
+//! plugin is installed, and possibly afterwards too.
 
 use std::path::{Path, PathBuf};
 
@@ -10,10 +10,10 @@ use host::{HostError, Observe};
 
 use super::known::Known;
 
-/// Names that container runtimes look at.
+/// The file extensions that container runtimes read.
 const ENDS: [&str; 3] = ["conf", "conflist", "json"];
 
-/// Whether Pods of this node get addresses.
+/// Whether this node has a CNI configuration.
 pub fn is_set_up(host: &dyn Observe) -> Result<bool, HostError> {
     Ok(first(host)?.is_some())
 }

@@ -1,4 +1,4 @@
-//! Why a cluster does not get a network, or nobody knows which one it has.
+//! Why a Pod network cannot be installed or inspected.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -22,17 +22,17 @@ pub enum ManifestError {
     Empty,
     #[error("line {line}: an object needs a valid {field}")]
     NoObject { line: usize, field: &'static str },
-    /// Nothing in it would bring a network to nodes.
+    /// The manifest has no DaemonSet of a network plugin.
     #[error(
         "it has no DaemonSet that uses the host's network (hostNetwork) and installs a configuration in /etc/cni/net.d"
     )]
     NoAgent,
     #[error("container {container:?} of DaemonSet {daemon_set} has no image")]
     NoImage { daemon_set: String, container: String },
-    /// The plugin is known, but the manifest is unlike those of its project.
+    /// The plugin is known, but the manifest lacks a setting that its project's manifests have.
     #[error("{entry} is missing in it, or cannot be read: the Pod range has no place")]
     NoSettings { entry: &'static str },
-    /// The cluster has IPv6.
+    /// The cluster uses IPv6, and the manifest does not enable it.
     #[error("this manifest of {title} is for IPv4 only, but the cluster has IPv6 addresses")]
     Ipv4Only { title: &'static str, help: &'static str },
     #[error("its CNI version {version} does not support IPv6, which the cluster has")]
@@ -54,7 +54,7 @@ impl ManifestError {
     }
 }
 
-/// Why a cluster does not get a network, or nobody knows which one it has.
+/// Why a Pod network cannot be installed or inspected.
 #[derive(Debug, Error)]
 pub enum NetworkError {
     #[error(transparent)]
@@ -69,10 +69,10 @@ pub enum NetworkError {
     Stored(#[from] StoredError),
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// It is neither the name of a network nor a file.
+    /// The argument is neither the name of a network nor an existing file.
     #[error("{name:?} is neither a known network nor a file")]
     Unknown { name: String },
-    /// The server of its project does not give the manifest.
+    /// The manifest cannot be downloaded.
     #[error("the manifest {url} cannot be downloaded")]
     Download {
         url: String,
@@ -80,20 +80,20 @@ pub enum NetworkError {
         digest: Option<&'static str>,
         source: FetchError,
     },
-    /// It is not what the project has published.
+    /// The download differs from what the project has published.
     #[error("{url} was refused: it is not the manifest that this program knows")]
     Changed { url: String },
-    /// Its project publishes no manifest, but something that makes one.
+    /// The project publishes a Helm chart instead of a manifest.
     #[error("{title} has no ready-made manifest; its Helm chart makes one for your cluster")]
     Rendered { title: &'static str },
     #[error("{origin} cannot be used as the network of a cluster")]
     Manifest { origin: String, source: ManifestError },
     #[error("this cluster has no Pod range, which every network plugin needs")]
     NoPodRange,
-    /// There is another one.
+    /// The cluster has another network already.
     #[error("this cluster already has a Pod network, {present}: {wanted} would be a second one")]
     Second { present: String, wanted: String },
-    /// The same in another place: both would run.
+    /// The same plugin runs under another name or namespace.
     #[error(
         "{title} already runs as DaemonSet {present}, but the manifest calls it {wanted}: both would run"
     )]
@@ -104,12 +104,12 @@ pub enum NetworkError {
         /// The kind of object by which an operator manages it.
         owner: Option<String>,
     },
-    /// Somebody has chosen settings.
+    /// The installed network has custom settings, which the published manifest would drop.
     #[error("{title} was installed from a manifest of your own, whose settings would be lost")]
     Customized { title: String },
     #[error("the cluster has {present}, which is newer than {wanted}")]
     Newer { present: String, wanted: String },
-    /// Somebody has set up a network by hand.
+    /// The node has a CNI configuration that does not belong to the plugin.
     #[error("{path} already gives a network to the Pods of this node")]
     Configuration { path: PathBuf },
     #[error("{kind} ({api_version}) is unknown to the cluster, and the manifest does not define it")]

@@ -1,4 +1,4 @@
-//! What a cluster knows about Pods that do not start, beyond their state.
+//! Logs and events that explain why Pods do not start.
 
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::manifest::fields_at;
 
-/// Gives containers that were started again their last words: the last line of their log, unless they have left a message.
+/// Fills in the termination message of restarted containers that have none, with the last line of their log.
 pub(super) async fn add_last_words(client: &Client, pod: &mut Value) {
     let name = |value: &Value| value["name"].as_str().unwrap_or_default().to_owned();
     let path = ObjectPath::collection("v1", "Pod", pod["metadata"]["namespace"].as_str().unwrap_or_default());
@@ -18,7 +18,7 @@ pub(super) async fn add_last_words(client: &Client, pod: &mut Value) {
                 continue;
             }
             let log = format!("{path}/log?container={}&previous=true&tailLines=1", name(container));
-            // Without a log there is still the state.
+            // If the log cannot be read, the container's state is still reported.
             if let Ok(line) = client.text(&log).await
                 && let Some(ended) = fields_at(container, &["lastState", "terminated"])
             {
@@ -28,7 +28,7 @@ pub(super) async fn add_last_words(client: &Client, pod: &mut Value) {
     }
 }
 
-/// The last thing that went wrong with a Pod of CoreDNS.
+/// The latest warning event of a CoreDNS Pod.
 pub(super) async fn warning_about_dns(client: &Client) -> Result<Option<String>, ApiError> {
     let events = ObjectPath::collection("v1", "Event", KUBE_SYSTEM)?;
     let events = client.list(&events, Some("fieldSelector=type=Warning,involvedObject.kind=Pod")).await?;

@@ -1,4 +1,4 @@
-//! What a manifest must have, and what it is given by the cluster: the ranges of Pods.
+//! Validates a manifest, and adapts it to the cluster's Pod CIDRs.
 
 use aws_lc_rs::digest::{SHA256, digest};
 use cluster::api::ip::Subnet;
@@ -9,14 +9,15 @@ use super::known::{Known, Settings};
 use super::manifest::{Manifest, fields_at};
 use super::ranges::PodRanges;
 
-/// Pods of a DaemonSet are replaced when it changes, but not when a ConfigMap does that they have read.
+/// The annotation with a digest of the ConfigMaps. A DaemonSet replaces its Pods when its template changes, but not when a
+/// ConfigMap does.
 const CONFIGURATION: &str = "kubewright.dev/configuration";
-/// The entry of a ConfigMap with the settings of Flannel.
+/// The ConfigMap key with Flannel's settings.
 pub(super) const FLANNEL: &str = "net-conf.json";
-/// Older ones know no IPv6: that of CNI v0.6.0.
+/// The first version of the CNI specification with IPv6, from CNI v0.6.0.
 const CNI_WITH_IPV6: [u64; 3] = [0, 3, 1];
 
-/// Finds what would keep the network from working in any cluster; returns what may do so.
+/// Fails on mistakes that break the network in any cluster. Returns warnings for likely mistakes.
 pub(super) fn check(manifest: &Manifest) -> Result<Vec<String>, ManifestError> {
     let agent = manifest.agent()?;
     for container in agent.containers() {
@@ -43,8 +44,8 @@ pub(super) fn check(manifest: &Manifest) -> Result<Vec<String>, ManifestError> {
     })
 }
 
-/// Gives the manifest the ranges of the cluster, and the way from node to node if one was chosen; returns what a person has to see
-/// to.
+/// Writes the cluster's Pod CIDRs into the manifest, and the Flannel backend if one was chosen. Returns warnings for the
+/// user.
 pub(super) fn fit(
     manifest: &mut Manifest,
     ranges: &PodRanges,
@@ -74,7 +75,8 @@ pub(super) fn fit(
     Ok(warnings)
 }
 
-/// Configurations that are completed on each node are no JSON yet, and tell nothing here.
+/// Checks the CNI versions in the ConfigMaps. Templates that are completed on each node are not valid JSON yet, and are
+/// skipped.
 fn require_cni_with_ipv6(manifest: &Manifest) -> Result<(), ManifestError> {
     let entries = manifest.of_kind("ConfigMap").filter_map(|it| it["data"].as_object()).flatten();
     let configurations = entries.filter_map(|(_, text)| serde_json::from_str::<Value>(text.as_str()?).ok());
@@ -110,7 +112,7 @@ fn flannel(manifest: &mut Manifest, ranges: &PodRanges, backend: Option<Value>) 
     Ok(())
 }
 
-/// Calico makes its pools of addresses from these variables, once.
+/// Sets the variables from which Calico creates its IP pools at its first start.
 fn calico(manifest: &mut Manifest, known: &Known, ranges: &PodRanges) -> Result<(), ManifestError> {
     let daemon_set = manifest.agent_mut().ok_or(ManifestError::NoAgent)?;
     let containers = daemon_set.pointer_mut("/spec/template/spec/containers").and_then(Value::as_array_mut);
@@ -130,7 +132,7 @@ fn calico(manifest: &mut Manifest, known: &Known, ranges: &PodRanges) -> Result<
     Ok(())
 }
 
-/// With `ipam: kubernetes` Cilium takes the ranges that nodes have.
+/// Sets the ranges for `ipam: cluster-pool`. With `ipam: kubernetes`, Cilium uses the Pod CIDR of each Node.
 fn cilium(manifest: &mut Manifest, known: &Known, ranges: &PodRanges) -> Result<(), ManifestError> {
     let missing = || ManifestError::NoSettings { entry: "ipam" };
     let entries = manifest.entries_with("ipam").ok_or_else(missing)?;
@@ -152,8 +154,8 @@ fn cilium(manifest: &mut Manifest, known: &Known, ranges: &PodRanges) -> Result<
     Ok(())
 }
 
-/// The length of the mask of each node's part of a range: the one in the manifest, or the one that nodes have without Cilium. Its operator
-/// does not start if it cannot divide the range so, which takes a mask that is longer by 16 at most.
+/// The prefix length of each node's range: the one in the manifest, or else the Kubernetes default. It must be 1 to 16 bits
+/// longer than the prefix of the whole range, or Cilium's operator does not start.
 fn node_mask(range: u8, given: Option<u8>, usual: u8) -> u8 {
     let fits = |mask: &u8| (range + 1..=range + 16).contains(mask);
     let nearest = if range < usual { range + 16 } else { range + 2 };

@@ -1,25 +1,26 @@
-//! The networks that the program knows by name: how each is recognized, and where its manifest has what a cluster decides.
+//! The network plugins that Kubewright knows by name: how to recognize each, and where its manifest has the cluster's
+//! settings.
 //!
-//! Others work as well, by their manifests. They are called by the name of their DaemonSet.
+//! Other plugins can be installed from their manifests, and are named after their DaemonSet.
 
 use super::error::NetworkError;
 use super::published::{Published, published};
 
-/// A network plugin of a project.
+/// A known network plugin.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Known {
-    /// As users type it.
+    /// The name that users type.
     pub name: &'static str,
-    /// As its project writes it.
+    /// The name as its project spells it.
     pub title: &'static str,
-    /// The name of the DaemonSet that its manifest makes.
+    /// The name of its DaemonSet.
     pub(super) daemon_set: &'static str,
-    /// The file that it puts among the configurations of the container runtime.
+    /// The name of its CNI configuration file.
     pub(super) configuration: &'static str,
     pub(super) settings: Settings,
 }
 
-/// Where a manifest has the ranges of Pods, and the families of addresses.
+/// Where a manifest has the Pod CIDRs and the IP families.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Settings {
     /// `net-conf.json` in a ConfigMap.
@@ -30,12 +31,12 @@ pub(super) enum Settings {
     Cilium,
 }
 
-/// A name that users can give, and what is special about it.
+/// A name that users can give, and the plugin and backend that it stands for.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Choice {
     pub name: &'static str,
     pub(super) network: &'static Known,
-    /// The way in which Flannel carries packets from node to node, if not that of its manifest.
+    /// The Flannel backend, if it differs from the one in the manifest.
     pub(super) backend: Option<&'static str>,
 }
 
@@ -63,7 +64,7 @@ pub(super) const CILIUM: Known = Known {
     settings: Settings::Cilium,
 };
 
-/// The command that makes the manifest of Cilium, which its project does not publish.
+/// The command that renders Cilium's manifest, which its project does not publish.
 pub const MAKE_CILIUM: &str = "helm template cilium cilium --repo https://helm.cilium.io --namespace kube-system --set \
                                ipam.mode=kubernetes > cilium.yaml";
 
@@ -75,11 +76,11 @@ pub const CHOICES: [Choice; 4] = [
     Choice { name: "cilium", network: &CILIUM, backend: None },
 ];
 
-/// DaemonSets that install a configuration of their own, and use the network of others.
+/// DaemonSets that install a CNI configuration but rely on another plugin for the network.
 pub(super) const COMPANIONS: [&str; 2] = ["kube-multus-ds", "istio-cni-node"];
 
 impl Choice {
-    /// Refuses a network for which users have to make a manifest.
+    /// Fails for a network whose manifest the user has to render.
     pub fn require_manifest(&self) -> Result<(), NetworkError> {
         let missing = NetworkError::Rendered { title: self.network.title };
         self.network.published().map(drop).ok_or(missing)
@@ -87,12 +88,12 @@ impl Choice {
 }
 
 impl Known {
-    /// The one whose DaemonSet is called so.
+    /// The plugin whose DaemonSet has this name.
     pub(super) fn of_daemon_set(name: &str) -> Option<&'static Self> {
         [&FLANNEL, &CALICO, &CILIUM].into_iter().find(|known| known.daemon_set == name)
     }
 
-    /// The manifest of it that the program knows.
+    /// The plugin's published manifest, if Kubewright knows one.
     pub(super) fn published(&self) -> Option<Published> {
         published().find(|manifest| manifest.network == self.name)
     }

@@ -1,17 +1,17 @@
-//! A manifest as a list of objects, in an order in which a cluster can take them.
+//! A manifest as a list of objects, in an order in which they can be applied.
 
 use serde_json::{Map, Value};
 
 use super::agent::Agent;
 use super::error::ManifestError;
 
-/// The objects that make a network.
+/// The objects of a network plugin.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Manifest {
     pub(super) objects: Vec<Value>,
 }
 
-/// What others need comes first, and what needs others last.
+/// The kinds that are applied first, in order, because other objects depend on them.
 const ORDER: [&[&str]; 5] = [
     &["Namespace", "PriorityClass"],
     &["CustomResourceDefinition"],
@@ -35,7 +35,7 @@ impl Manifest {
         Ok(Self { objects })
     }
 
-    /// The DaemonSet that brings the network to every node.
+    /// The DaemonSet of the network plugin.
     pub(super) fn agent(&self) -> Result<Agent<'_>, ManifestError> {
         let found = self.objects.iter().filter(|object| kind(object) == "DaemonSet").find_map(Agent::of);
         found.ok_or(ManifestError::NoAgent)
@@ -49,14 +49,14 @@ impl Manifest {
         self.objects.iter().filter(move |object| kind(object) == wanted)
     }
 
-    /// The ConfigMap that has an entry of this name.
+    /// The `data` of the ConfigMap that has this key.
     pub(super) fn entries_with(&mut self, entry: &str) -> Option<&mut Map<String, Value>> {
         let config_maps = self.objects.iter_mut().filter(|object| kind(object) == "ConfigMap");
         let mut entries = config_maps.filter_map(|object| object.get_mut("data")?.as_object_mut());
         entries.find(|entries| entries.contains_key(entry))
     }
 
-    /// As it is applied.
+    /// The manifest as it would be applied.
     pub fn to_yaml(&self) -> String {
         self.objects.iter().map(|object| format!("---\n{}", yaml::to_string(object))).collect()
     }
@@ -73,7 +73,7 @@ fn rank(kind: &str) -> usize {
     }
 }
 
-/// Adds an object, or those of a list. Documents without anything but comments are none.
+/// Adds an object, or the items of a list. A document with only comments is skipped.
 fn flatten(mut object: Value, line: usize, objects: &mut Vec<Value>) -> Result<(), ManifestError> {
     if object.is_null() {
         return Ok(());
@@ -97,7 +97,7 @@ fn flatten(mut object: Value, line: usize, objects: &mut Vec<Value>) -> Result<(
     if let Some((field, _)) = missing.into_iter().find(|(_, is_right)| !is_right) {
         return Err(ManifestError::NoObject { line, field });
     }
-    // The server sets it, and refuses to be told.
+    // The API server sets these fields, and rejects them in a request.
     for (path, field) in
         [(&[][..], "status"), (&["metadata"], "managedFields"), (&["metadata"], "creationTimestamp")]
     {
@@ -107,7 +107,7 @@ fn flatten(mut object: Value, line: usize, objects: &mut Vec<Value>) -> Result<(
     Ok(())
 }
 
-/// The fields of an object inside of another, which is made if it is not there; `None` where something else is.
+/// The object at `path`, which is created if it is missing. Returns `None` if a value of another type is there.
 pub(super) fn fields_at<'a>(object: &'a mut Value, path: &[&str]) -> Option<&'a mut Map<String, Value>> {
     let inner = path.iter().try_fold(object, |outer, name| {
         let inner = outer.as_object_mut()?.entry(*name).or_insert(Value::Null);

@@ -1,7 +1,8 @@
-//! The Pod network of a cluster: bringing a plugin to all nodes, and telling how it is.
+//! The Pod network of a cluster: installs a plugin on all nodes, and reports its status.
 //!
-//! kubeadm leaves this to people. A manifest is read and checked, given the Pod range of the cluster, applied by server-side apply, and
-//! waited for until Pods reach each other and find each other by name. One cluster has one network: a second one is refused.
+//! kubeadm leaves this to the administrator. Kubewright validates a manifest, sets the cluster's Pod CIDR in it, applies it
+//! with server-side apply, and waits until the plugin and DNS are ready. A cluster has one network: a second one is
+//! refused.
 
 mod agent;
 mod apply;
@@ -40,7 +41,7 @@ pub use status::{
     AgentPod, Dns, Kubelet, NetworkStatus, NodeStatus, Plugin, has_failed, observe, reason as trouble,
 };
 
-/// Tells which network a cluster has, and how it is; waits so long for it to work.
+/// Returns the status of the cluster's network, and its Pod CIDR. Waits up to `patience` for the network to work.
 pub async fn status(
     context: Context<'_>,
     kubeconfig: &Path,
@@ -62,14 +63,14 @@ async fn open(context: Context<'_>, path: &Path) -> Result<Client, NetworkError>
     Ok(Client::from_kubeconfig(&String::from_utf8_lossy(&text), &Connection::default()).await?)
 }
 
-/// What the cluster was made with; empty if it has no range.
+/// The Pod CIDR in the cluster's configuration; empty if there is none.
 async fn pod_range(context: Context<'_>, client: &Client) -> Result<String, NetworkError> {
     let (mut warnings, limit) = (Vec::new(), Timeouts::default().kubernetes_api_call);
     let stored = StoredMaps::read(client, limit, &context.reporter, &mut warnings).await?.configuration()?;
     Ok(load::stored(context, &stored, &mut warnings)?.cluster.networking.pod_subnet)
 }
 
-/// Waits until nothing keeps Pods from reaching each other.
+/// Waits until the plugin, the nodes and DNS are ready.
 async fn wait(
     context: Context<'_>,
     client: &Client,

@@ -1,4 +1,4 @@
-//! Bringing the objects of a manifest to a cluster. What would be refused is found out before anything is changed.
+//! Applies the objects of a manifest. A server-side dry run finds rejections before anything is changed.
 
 use std::collections::BTreeMap;
 
@@ -10,11 +10,11 @@ use super::manifest::{Manifest, fields_at, kind};
 
 const DEFINITION: &str = "CustomResourceDefinition";
 
-/// Applies objects under a name of its own, so that the server knows which fields are the network's.
+/// Applies objects under a separate field manager, so that the API server knows which fields belong to the network.
 pub(super) struct Applier<'a> {
     client: &'a Client,
     manager: FieldManager,
-    /// The kinds of the cluster, by group and version, as far as they were asked for.
+    /// A cache of the kinds that the cluster serves, by group and version.
     kinds: BTreeMap<String, Vec<ServedKind>>,
 }
 
@@ -24,7 +24,7 @@ impl<'a> Applier<'a> {
         Self { client, manager, kinds: BTreeMap::new() }
     }
 
-    /// How many objects are missing, or not as they should be. The server is asked for each, and stores nothing.
+    /// Counts the objects that are missing or differ, with a server-side dry run.
     pub async fn survey(&mut self, manifest: &mut Manifest) -> Result<usize, NetworkError> {
         let defined: Vec<String> =
             manifest.of_kind(DEFINITION).map(|it| it["spec"]["group"].to_string()).collect();
@@ -50,7 +50,7 @@ impl<'a> Applier<'a> {
         Ok(changes)
     }
 
-    /// Applies all objects in order. Those of a kind that the manifest defines wait until the cluster has it.
+    /// Applies all objects in order. A custom resource waits until the cluster serves its kind.
     pub async fn apply(
         &mut self,
         manifest: &mut Manifest,
@@ -60,7 +60,7 @@ impl<'a> Applier<'a> {
             let path = self.await_kind(object, deadline).await?;
             let client = self.client.until(deadline);
             let manager = self.manager;
-            // A namespace or a definition that was made a moment ago may not be known everywhere.
+            // A new namespace or CustomResourceDefinition may not be known to every API server yet.
             let may_pass = |e: &ApiError| !e.is_final() && !e.is_conflict() && !e.is_forbidden();
             let apply = async || client.apply_server_side(&path, object, manager, Storage::Stored).await;
             let applied = Poll::shared().retry_while(deadline, may_pass, apply).await;
@@ -86,7 +86,7 @@ impl<'a> Applier<'a> {
         }
     }
 
-    /// Where an object belongs; `None` if the cluster does not have its kind. As with kubectl, objects without a namespace are in
+    /// The API path of an object; `None` if the cluster does not serve its kind. As with kubectl, the default namespace is
     /// `default`.
     async fn locate(&mut self, object: &mut Value) -> Result<Option<ObjectPath>, NetworkError> {
         let version = object["apiVersion"].as_str().unwrap_or_default().to_owned();
@@ -109,7 +109,7 @@ impl<'a> Applier<'a> {
     }
 }
 
-/// What somebody has decided about an object, and not what the server notes about it.
+/// An object without its status and the metadata that the API server maintains.
 fn substance(mut object: Value) -> Value {
     if let Some(fields) = object.as_object_mut() {
         fields.remove("status");

@@ -1,12 +1,12 @@
-//! How nodes send each other the packets of Pods, as a firewall between them sees it.
+//! Detects whether a plugin uses its default transport between nodes, which decides the ports that a firewall must allow.
 
 use serde_json::Value;
 
 use super::manifest::Manifest;
 use super::source::Source;
 
-/// What the ConfigMaps of a manifest say if packets travel as they usually do with this network: its name, the entry, the place in it if that
-/// is JSON, and the values that mean so. Nothing is one of them where the entry may be missing.
+/// The settings that mean the default transport: plugin, ConfigMap key, JSON pointer into the value, and accepted values.
+/// An empty value means that the setting may be missing.
 const USUAL: [(&str, &str, &str, &[&str]); 6] = [
     ("flannel", "net-conf.json", "/Backend/Type", &["vxlan"]),
     ("flannel", "net-conf.json", "/Backend/Port", &["", "8472"]),
@@ -17,7 +17,7 @@ const USUAL: [(&str, &str, &str, &[&str]); 6] = [
 ];
 
 impl Source {
-    /// The name of the network, if it is known, and carries packets in its usual way. `read` reads the file of a manifest.
+    /// The name of the plugin, if it is known and uses its default transport. `read` reads a manifest file.
     pub fn usual_network(
         &self,
         read: impl FnOnce(&std::path::Path) -> Option<String>,

@@ -1,23 +1,23 @@
-//! Which nodes a DaemonSet is for, by its node selector and its required affinities.
+//! Decides which nodes a DaemonSet runs on, by its node selector and its required node affinity.
 //!
-//! Answers to `GetRequiredNodeAffinity` of k8s.io/component-helpers.
+//! Corresponds to `GetRequiredNodeAffinity` of k8s.io/component-helpers.
 
 use serde_json::Value;
 
 const ARCHITECTURE: &str = "kubernetes.io/arch";
-/// For which Kubernetes is published.
+/// The architectures for which Kubernetes is published.
 const ARCHITECTURES: [&str; 6] = ["amd64", "arm", "arm64", "ppc64le", "riscv64", "s390x"];
 
-/// What a DaemonSet means for a node.
+/// Whether a DaemonSet selects a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Placement {
     Meant,
-    /// Not for this node, but for one that has another architecture and is otherwise the same.
+    /// The node is excluded only because of its architecture.
     OtherArchitecture,
     NotMeant,
 }
 
-/// Whether Pods that are made of this run on the node.
+/// Whether Pods with this spec run on the node.
 pub(crate) fn placement(pod: &Value, node: &Value) -> Placement {
     let label = |name: &str| node["metadata"]["labels"][name].as_str();
     if selects(pod, node, &label) {

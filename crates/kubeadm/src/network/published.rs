@@ -1,4 +1,4 @@
-//! The manifests that projects have published: version, digest and address of each, and the text where it is small.
+//! The manifests that the projects have published: the version, digest and URL of each, and the text of small ones.
 
 use aws_lc_rs::digest::{SHA256, digest};
 
@@ -8,7 +8,7 @@ const FLANNEL: &str = include_str!("published/kube-flannel.yml");
 /// A manifest as its project has published it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Published {
-    /// The name of its network.
+    /// The name of the plugin.
     pub network: &'static str,
     pub version: &'static str,
     /// SHA-256, in hexadecimal digits.
@@ -17,13 +17,13 @@ pub(super) struct Published {
 }
 
 impl Published {
-    /// Its text, if the program has it.
+    /// The manifest's text, if it is built in.
     pub fn text(&self) -> Option<&'static str> {
         (self.network == "flannel").then_some(FLANNEL)
     }
 }
 
-/// All of them.
+/// All published manifests that Kubewright knows.
 pub(super) fn published() -> impl Iterator<Item = Published> {
     TABLE.lines().filter_map(|line| {
         let mut columns = line.split('\t');
@@ -32,7 +32,7 @@ pub(super) fn published() -> impl Iterator<Item = Published> {
     })
 }
 
-/// The one that a text is, byte for byte.
+/// The published manifest that equals the text, byte for byte.
 pub(super) fn recognize(text: &[u8]) -> Option<Published> {
     let found = digest(&SHA256, text);
     let found: String = found.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();

@@ -1,4 +1,4 @@
-//! The addresses of Pods: one range for each family that the cluster has.
+//! The Pod CIDRs of a cluster: one for each IP family.
 
 use cluster::api::ip::Subnet;
 use cluster::artifacts::static_pod::Component;
@@ -6,7 +6,7 @@ use host::{HostError, Observe};
 
 use crate::observed::manifest::Manifest;
 
-/// Ranges that are proposed, in order. Ten of each family should do.
+/// The candidate ranges, by number. Ten of each family should be enough.
 const IPV4: fn(u8) -> String = |number| format!("10.{}.0.0/16", 244 + number);
 const IPV6: fn(u8) -> String = |number| format!("fd00:10:{}::/56", 244 + u16::from(number));
 const PROPOSALS: u8 = 10;
@@ -28,10 +28,10 @@ impl PodRanges {
     }
 }
 
-/// A range for the Pods of a new cluster that has these Services: the one that an earlier run has chosen, or one that no network of
-/// this host uses.
+/// Chooses the Pod CIDRs for a new cluster with these Service CIDRs: those of an earlier run, or else ranges that no
+/// network of this host uses.
 pub fn choose(host: &dyn Observe, services: &str) -> Result<String, HostError> {
-    // One that was made without a range does not get it by being made again.
+    // A cluster that was created without a Pod CIDR does not get one by repeating `init`.
     if let Some(earlier) = Manifest::read(host, Component::KubeControllerManager)? {
         return Ok(earlier.argument("cluster-cidr").unwrap_or_default().to_owned());
     }
@@ -48,7 +48,7 @@ pub fn choose(host: &dyn Observe, services: &str) -> Result<String, HostError> {
             let proposed = Subnet::parse(proposed);
             proposed.is_some_and(|range| !used.iter().any(|used| overlap(*used, range)))
         };
-        // Where nothing is free, preflight checks say so.
+        // If no candidate is free, preflight checks report the overlap.
         (0..PROPOSALS).map(propose).find(is_free).unwrap_or_else(|| propose(0))
     });
     Ok(chosen.collect::<Vec<_>>().join(","))

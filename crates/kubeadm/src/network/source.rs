@@ -1,4 +1,4 @@
-//! Where a manifest comes from: the program itself, a file, or the web.
+//! Loads a manifest: a built-in one, a file, or a URL.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use super::manifest::Manifest;
 use super::published::recognize;
 use crate::Context;
 
-/// How long a server may take for a manifest.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// The timeout for downloading a manifest.
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What a user has named as the network.
+/// The network that the user named.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
     Known(&'static Choice),
@@ -22,17 +22,17 @@ pub enum Source {
     Url(String),
 }
 
-/// A manifest that was read.
-pub(super) struct Found {
+/// A parsed manifest, and where it came from.
+pub(super) struct LoadedManifest {
     pub manifest: Manifest,
-    /// What people call it.
+    /// The source, as messages name it.
     pub origin: String,
-    /// The project has published exactly this: its version.
+    /// The version, if the text is exactly a manifest that the project has published.
     pub published: Option<&'static str>,
 }
 
 impl Source {
-    /// Names come first: a file of the same name is `./flannel`.
+    /// Parses the user's argument. Known names have priority, so a file called `flannel` must be given as `./flannel`.
     pub fn parse(text: &str) -> Self {
         if let Some(choice) = CHOICES.iter().find(|choice| choice.name == text) {
             return Self::Known(choice);
@@ -44,13 +44,13 @@ impl Source {
         }
     }
 
-    /// How Flannel is to carry packets from node to node, if that was chosen.
+    /// The Flannel backend, if the user chose one.
     pub(super) fn backend(&self) -> Option<Value> {
         let Self::Known(Choice { backend: Some(backend), .. }) = self else { return None };
         Some(json!({ "Type": backend }))
     }
 
-    /// The name or place that was given.
+    /// The name, path or URL that the user gave.
     pub fn name(&self) -> String {
         match self {
             Self::Known(choice) => choice.name.to_owned(),
@@ -59,7 +59,7 @@ impl Source {
         }
     }
 
-    pub(super) async fn read(&self, context: Context<'_>) -> Result<Found, NetworkError> {
+    pub(super) async fn read(&self, context: Context<'_>) -> Result<LoadedManifest, NetworkError> {
         let (text, origin) = match self {
             Self::Known(choice) => {
                 let title = choice.network.title;
@@ -80,24 +80,24 @@ impl Source {
         };
         let published = recognize(text.as_bytes()).map(|published| published.version);
         match Manifest::parse(&text) {
-            Ok(manifest) => Ok(Found { manifest, origin, published }),
+            Ok(manifest) => Ok(LoadedManifest { manifest, origin, published }),
             Err(source) => Err(NetworkError::Manifest { origin, source }),
         }
     }
 }
 
-/// The text at an address, which must have this SHA-256 digest if one is known.
+/// Downloads a manifest, and checks its SHA-256 digest if one is known.
 async fn download(
     context: Context<'_>,
     url: &str,
     digest: Option<&'static str>,
 ) -> Result<String, NetworkError> {
     let failed = |source| NetworkError::Download { url: url.to_owned(), digest, source };
-    let text = context.fetch(url, PATIENCE).await.map_err(failed)?;
+    let text = context.fetch(url, DOWNLOAD_TIMEOUT).await.map_err(failed)?;
     if is_wanted(&text, digest) { Ok(text) } else { Err(NetworkError::Changed { url: url.to_owned() }) }
 }
 
-/// Whether a text is the manifest that was asked for: a server may answer with that of another network, or with an older one.
+/// Whether the text has the expected digest. A server might send another plugin's manifest, or an older version.
 fn is_wanted(text: &str, digest: Option<&str>) -> bool {
     digest.is_none_or(|wanted| recognize(text.as_bytes()).is_some_and(|found| found.digest == wanted))
 }

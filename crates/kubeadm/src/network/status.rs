@@ -1,4 +1,4 @@
-//! How the network of a cluster is: its plugin, node by node, and DNS.
+//! The status of a cluster's network: the plugin, each node, and DNS.
 
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
@@ -18,18 +18,18 @@ pub struct NetworkStatus {
     pub dns: Option<Dns>,
 }
 
-/// What gives the cluster its network.
+/// The network plugin of a cluster.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plugin {
     pub title: String,
     pub version: Option<String>,
-    /// Namespace and name.
+    /// The DaemonSet, as `namespace/name`.
     pub daemon_set: String,
-    /// How many nodes should have a Pod of it, have one of the present version, and have one that works.
+    /// The numbers of desired, up-to-date and available Pods.
     pub wanted: u64,
     pub updated: u64,
     pub available: u64,
-    /// The controller has not seen the last change yet.
+    /// The DaemonSet controller has not observed the latest change yet.
     pub is_new: bool,
 }
 
@@ -46,7 +46,7 @@ pub struct NodeStatus {
 pub enum Kubelet {
     Ready,
     NotReady(String),
-    /// It has not reported for a while: the machine may be off.
+    /// The kubelet has stopped reporting; the machine may be off.
     Lost,
 }
 
@@ -54,28 +54,27 @@ pub enum Kubelet {
 #[derive(Clone, Debug, PartialEq)]
 pub enum AgentPod {
     Ready,
-    /// With the reason.
+    /// The Pod is not ready, for this reason.
     NotReady(String),
     Missing,
     /// The plugin has no image for the node's architecture.
     OtherArchitecture,
-    /// The plugin is not meant for this node, for another reason.
+    /// The DaemonSet does not select this node, for another reason.
     NotMeant,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Dns {
-    /// Enough of its Pods answer.
+    /// The CoreDNS Deployment is available.
     pub is_available: bool,
     pub ready: u64,
     pub wanted: u64,
-    /// What went wrong last, if too few answer.
+    /// The latest warning event, if the Deployment is not available.
     pub warning: Option<String>,
 }
 
 impl NetworkStatus {
-    /// The first thing that keeps Pods from reaching each other, or from finding each other by name. Nodes that are lost keep nobody
-    /// waiting.
+    /// The first reason why the Pod network or DNS does not work yet. Lost nodes are ignored.
     pub fn obstacle(&self) -> Option<String> {
         let Some(plugin) = &self.plugin else { return Some("the cluster has no network plugin".into()) };
         let title = &plugin.title;
@@ -108,7 +107,7 @@ impl NetworkStatus {
     }
 }
 
-/// Runtimes tell chains of causes. What failed is at their beginning, and why at their end.
+/// Cuts the middle out of a long error chain of a runtime. The beginning says what failed, and the end says why.
 fn shortened(reason: &str) -> String {
     const KEPT: usize = 80;
     let length = reason.chars().count();
@@ -120,14 +119,14 @@ fn shortened(reason: &str) -> String {
     format!("{begin} ... {end}")
 }
 
-/// All DaemonSets of a cluster that give it a network. More than one is a mistake.
+/// All DaemonSets of network plugins in the cluster. More than one is a misconfiguration.
 pub(super) async fn agents(client: &Client) -> Result<Vec<Value>, ApiError> {
     let mut found = client.list(&ObjectPath::collection("apps/v1", "DaemonSet", "")?, None).await?;
     found.retain(|daemon_set| Agent::of(daemon_set).is_some());
     Ok(found)
 }
 
-/// Looks at everything that a network needs.
+/// Reads the status of the plugin, the nodes and DNS.
 pub async fn observe(client: &Client) -> Result<NetworkStatus, ApiError> {
     let found = agents(client).await?;
     let agent = found.first().and_then(Agent::of);
@@ -194,7 +193,7 @@ fn of_node(node: &Value, agent: Option<Agent<'_>>, pods: &[Value]) -> NodeStatus
 }
 
 impl Kubelet {
-    /// What the cluster knows of the kubelet of a node.
+    /// The kubelet's state, from the Node's `Ready` condition.
     pub fn of(node: &Value) -> Self {
         let ready = condition(node, "Ready");
         match ready.and_then(|it| it["status"].as_str()) {
@@ -217,10 +216,10 @@ fn of_dns(deployment: &Value) -> Dns {
     }
 }
 
-/// Containers wait for these reasons in any Pod that starts.
+/// The waiting reasons that are normal for a starting Pod.
 const BEGINNING: [&str; 2] = ["PodInitializing", "ContainerCreating"];
 
-/// Whether a container of a Pod has ended or cannot be started.
+/// Whether a container of a Pod has restarted or cannot start.
 pub fn has_failed(pod: &Value) -> bool {
     let containers = pod["status"]["containerStatuses"].as_array();
     containers.into_iter().flatten().any(|container| {
@@ -230,10 +229,10 @@ pub fn has_failed(pod: &Value) -> bool {
     })
 }
 
-/// Why a Pod is not ready: what its first container says that does not run.
+/// Why a Pod is not ready, from the status of its first container that is not running.
 pub fn reason(pod: &Value) -> String {
     let status = &pod["status"];
-    // The kubelet has evicted it, for example because the disk is full.
+    // The kubelet has evicted the Pod, for example because the disk is full.
     if let Some(message) = status["message"].as_str().filter(|_| status["phase"] == "Failed") {
         return message.trim().to_owned();
     }
@@ -243,7 +242,7 @@ pub fn reason(pod: &Value) -> String {
         let waiting = &container["state"]["waiting"];
         let ended = &container["lastState"]["terminated"];
         let reason = waiting["reason"].as_str().filter(|reason| !BEGINNING.contains(reason));
-        // What a container said when it ended tells more than that it is started again.
+        // The termination message says more than the fact that the container is restarting.
         let reason = reason.or(ended.is_object().then_some("restarted"))?;
         let message = ended["message"].as_str().or(waiting["message"].as_str());
         Some(message.map_or_else(|| reason.to_owned(), |message| format!("{reason}: {}", message.trim())))

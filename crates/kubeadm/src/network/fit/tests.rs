@@ -71,7 +71,7 @@ fn calico_and_cilium_get_them_where_they_look_for_them() {
         pod["containers"][0]["env"],
         json!([{ "name": "CALICO_IPV4POOL_CIDR", "value": "10.9.0.0/16" }])
     );
-    // As its chart makes it.
+    // These are the defaults of Cilium's Helm chart.
     let masks = "cluster-pool-ipv4-mask-size: '24', cluster-pool-ipv6-mask-size: '120'";
     let mut cilium = manifest("cilium", "", &format!("ipam: cluster-pool, enable-ipv6: 'true', {masks}"));
     fit(&mut cilium, &ranges("10.9.0.0/16,fd00:9::/56"), None).unwrap();
