@@ -1,6 +1,6 @@
-//! The way to the API server: which kubeconfig, and a client made from it.
+//! Finds the kubeconfig for token commands, and creates a client from it.
 //!
-//! Answers to `GetKubeConfigPath` and `getClientForTokenCommands` upstream.
+//! Corresponds to upstream's `GetKubeConfigPath` and `getClientForTokenCommands`.
 
 use std::path::PathBuf;
 
@@ -13,24 +13,23 @@ use super::TokenError;
 use super::secrets::Secrets;
 use crate::{Context, Environment};
 
-/// Whether tokens are changed.
+/// Whether a token command changes the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
     Real,
-    /// What would be changed is reported.
+    /// Only report what would be changed.
     DryRun,
 }
 
-/// Where the Secrets of tokens are reached, and whether they are changed.
+/// The kubeconfig of a token command, and whether it is a dry run.
 #[derive(Clone, Debug)]
 pub struct Access {
     pub kubeconfig: PathBuf,
-    /// Whether changes are made.
     pub mode: Mode,
 }
 
-/// The first kubeconfig there is of `KUBECONFIG`, or else the user's own, and then the administrator's. If there is
-/// none, the first place is named in the error that follows.
+/// The first existing file among `KUBECONFIG` (or `~/.kube/config` if that is unset) and `admin.conf`. If none exists,
+/// returns the first candidate, so that the following error names it.
 pub fn find_kubeconfig(host: &dyn Observe, environment: &Environment) -> PathBuf {
     let mut places: Vec<PathBuf> = match &environment.kubeconfig {
         Some(list) => list.split(':').map(PathBuf::from).collect(),
@@ -41,7 +40,7 @@ pub fn find_kubeconfig(host: &dyn Observe, environment: &Environment) -> PathBuf
 }
 
 impl Access {
-    /// Makes a client; no connection is opened yet.
+    /// Creates a client without connecting yet.
     pub(super) async fn open<'a>(&self, context: Context<'a>) -> Result<Secrets<'a>, TokenError> {
         let text = self.read(context.host)?;
         let client = Client::from_kubeconfig(&text, &Connection::default()).await?;

@@ -1,4 +1,4 @@
-//! Making tokens.
+//! `token create`.
 
 use std::path::PathBuf;
 
@@ -12,19 +12,18 @@ use crate::config::settings::{Flags, Labels, Runtimes, load_or_default};
 use crate::control_plane::hardened;
 use crate::join_command::{ClusterAddress, cluster_address};
 
-/// Tokens to be made.
+/// The options of `token create`.
 #[derive(Clone, Debug)]
 pub struct CreateRequest {
     pub access: Access,
-    /// A configuration file, whose tokens are made.
+    /// A configuration file whose tokens are created.
     pub config: Option<PathBuf>,
-    /// The token that flags describe; of no effect beside a file.
+    /// The token that the flags describe. Used only without `--config`.
     pub flags: Flags,
-    /// What is needed of it.
     pub wanted: Wanted,
 }
 
-/// What is needed of a new token.
+/// What `token create` prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wanted {
     Token,
@@ -32,23 +31,23 @@ pub enum Wanted {
     JoinCommand,
 }
 
-/// The first of the tokens that were made.
+/// The first of the created tokens.
 #[derive(Debug)]
 pub struct Created {
     pub token: Secret<String>,
-    /// Where a node joins with it, if that is wanted.
+    /// The endpoint and CA hashes, if a join command was requested.
     pub cluster: Option<ClusterAddress>,
-    /// The control plane of this host was made with `--hardened`, so that nodes should join with it.
+    /// This host's control plane was set up with `--hardened`, so nodes should join with that flag too.
     pub hardened: bool,
 }
 
-/// Makes tokens; one that exists already is an error.
+/// Creates tokens. Fails if one exists already.
 pub async fn create(context: Context<'_>, request: CreateRequest) -> Result<Created, TokenError> {
     let CreateRequest { access, config, flags, wanted } = request;
     let secrets = access.open(context).await?;
     let (labels, runtimes) = (Labels::OfNoConsequence, Runtimes::OfNoConsequence);
     let config = load_or_default(context, config.as_deref(), flags, labels, runtimes).await?;
-    // DIFFERS: the reference finds only afterwards that there is no join command, and leaves the token behind.
+    // DIFFERS: kubeadm notices only afterwards that it cannot build the join command, and leaves the token behind.
     let cluster = match wanted {
         Wanted::Token => None,
         Wanted::JoinCommand => Some(cluster_address(context.host, &access.kubeconfig)?),

@@ -1,4 +1,4 @@
-//! Deleting tokens.
+//! `token delete`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -17,7 +17,7 @@ use crate::context::event::Item;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TokenId(String);
 
-/// A text that is neither a token nor the id of one. It is not repeated, for it may be a secret with a typing error.
+/// The text is neither a token nor a token ID. The message does not repeat it, because it may be a mistyped secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error(r#"given token didn't match pattern "\\A([a-z0-9]{{6}})\\.([a-z0-9]{{16}})\\z" or "\\A([a-z0-9]{{6}})\\z""#)]
 pub struct MalformedTokenId;
@@ -39,7 +39,7 @@ impl Explain for MalformedTokenId {
 impl FromStr for TokenId {
     type Err = MalformedTokenId;
 
-    /// Takes a whole token as well.
+    /// Accepts a token ID or a whole token.
     fn from_str(text: &str) -> Result<Self, MalformedTokenId> {
         let is_id = text.len() == 6 && text.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
         if is_id {

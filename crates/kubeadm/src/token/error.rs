@@ -18,42 +18,37 @@ pub enum TokenError {
     #[error("failed to load {}kubeconfig: {reason}", match mode { Mode::Real => "admin ", Mode::DryRun => "" })]
     Kubeconfig {
         path: PathBuf,
-        /// Whether changes were to be made.
+        /// Whether this was a dry run.
         mode: Mode,
         reason: String,
     },
-    /// There is no kubeconfig.
     #[error("failed to load {}kubeconfig: open {path}: no such file or directory", match mode { Mode::Real => "admin ", Mode::DryRun => "" })]
     NoKubeconfig {
-        /// Where it was looked for first.
+        /// The first path that was tried.
         path: PathBuf,
-        /// Whether changes were to be made.
+        /// Whether this was a dry run.
         mode: Mode,
     },
-    /// No client can be made from the kubeconfig.
     #[error("failed to create API client configuration from kubeconfig")]
     Connect(#[from] ConnectError),
     #[error(transparent)]
     Host(#[from] HostError),
-    /// There is no configuration that says what to make.
+    /// The configuration cannot be loaded.
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// The configuration has no token.
     #[error("the configuration contains no bootstrap token")]
     NoToken,
-    /// There is no join command to print.
+    /// The join command cannot be built.
     #[error("failed to get join command")]
     JoinCommand(#[from] JoinCommandError),
-    /// There is a token of that id.
+    /// A token with this ID exists already.
     #[error("a token with id \"{id}\" already exists")]
     Exists { id: String },
-    /// The Secret of a token was not made.
+    /// The token's Secret cannot be created.
     #[error("failed to create or update bootstrap token with name {name}")]
     Create { name: String, source: ApiError },
-    /// The tokens were not listed.
     #[error("failed to list bootstrap tokens")]
     List(#[source] ApiError),
-    /// A token was not deleted.
     #[error("failed to delete bootstrap token \"{id}\"")]
     Delete { id: String, source: ApiError },
     /// There is no such token.

@@ -1,4 +1,4 @@
-//! Listing tokens.
+//! `token list`.
 
 use cluster::api::internal::BootstrapToken;
 use cluster::artifacts::bootstrap_token::{TokenSecretError, parse_secret};
@@ -6,7 +6,7 @@ use cluster::artifacts::bootstrap_token::{TokenSecretError, parse_secret};
 use super::{Access, TokenError};
 use crate::Context;
 
-/// What a Secret turned out to be: a token, or none.
+/// A token, or why a Secret does not hold a valid one.
 pub type Listed = Result<BootstrapToken, TokenSecretError>;
 
 /// Every token of the cluster, in the order of their ids.

@@ -1,6 +1,6 @@
-//! Bootstrap tokens of a cluster: making, listing and deleting them.
+//! Creates, lists and deletes the bootstrap tokens of a cluster.
 //!
-//! Answers to upstream `cmd/kubeadm/app/cmd/token.go`.
+//! Corresponds to upstream's `cmd/kubeadm/app/cmd/token.go`.
 
 mod access;
 mod create;

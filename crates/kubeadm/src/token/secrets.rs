@@ -1,7 +1,7 @@
-//! The Secrets of tokens, and a rehearsal on them that only looks.
+//! Access to the Secrets of bootstrap tokens, for real or in a dry run.
 //!
-//! Answers to the part of `apiclient.DryRun` upstream that token commands use, whose story a rehearsal tells. Unlike
-//! elsewhere it shows what is in Secrets: the commands print the same tokens as their result.
+//! The dry run prints what upstream's `apiclient.DryRun` prints for token commands. Unlike other dry runs, it shows the
+//! content of Secrets, because these commands print the same tokens as their result.
 
 use cluster::artifacts::object::{KUBE_SYSTEM, Object};
 use cluster::kube::{self, ApiError, Client, Deadline, ObjectPath};
@@ -10,25 +10,22 @@ use serde_json::{Value, json};
 use crate::Context;
 use crate::context::event::Notice;
 
-/// Only tokens, of all Secrets.
+/// Selects the Secrets that are bootstrap tokens.
 const SELECTOR: &str = "fieldSelector=type%3Dbootstrap.kubernetes.io%2Ftoken";
 
-/// Where the Secrets of tokens are.
+/// A client for the Secrets of tokens.
 pub(super) enum Secrets<'a> {
-    /// In the cluster.
     Real(Client),
-    /// As well, but nothing is changed there, and every call is told.
+    /// A dry run: reads from the cluster, changes nothing, and reports every call.
     Rehearsed {
-        /// For looking.
         client: Client,
-        /// For telling.
         context: Context<'a>,
     },
 }
 
 impl Secrets<'_> {
-    /// Whether there is a Secret of that name. A server that cannot be asked counts as having none: it is the attempt
-    /// to make one that waits for it and reports.
+    /// Whether a Secret of this name exists. An unreachable server counts as "no": the following attempt to create the
+    /// Secret retries, and reports the error.
     pub(super) async fn exists(&self, name: &str) -> bool {
         self.tell_action("GET", Some(name));
         let (Self::Real(client) | Self::Rehearsed { client, .. }) = self;
@@ -43,7 +40,7 @@ impl Secrets<'_> {
         found.is_some()
     }
 
-    /// Makes a Secret.
+    /// Creates a Secret.
     pub(super) async fn create(&self, secret: &Object, deadline: Deadline<'_>) -> Result<(), ApiError> {
         match self {
             Self::Real(client) => kube::apply(client, secret, deadline).await,
@@ -79,7 +76,7 @@ impl Secrets<'_> {
         }
     }
 
-    /// Deletes one; whether it was there.
+    /// Deletes a Secret. Returns whether it existed.
     pub(super) async fn delete(&self, name: &str) -> Result<bool, ApiError> {
         match self {
             Self::Real(client) => client.delete(&path(name)?).await,
@@ -123,7 +120,7 @@ fn path(name: &str) -> Result<ObjectPath, kube::PathError> {
     Ok(ObjectPath::collection("v1", "Secret", KUBE_SYSTEM)?.named(name))
 }
 
-/// In a list the server leaves out what each item is.
+/// Adds `apiVersion` and `kind`, which the API server omits from the items of a list.
 fn complete_items(list: &mut Value) {
     let items = list.get_mut("items").and_then(Value::as_array_mut);
     for item in items.into_iter().flatten().filter_map(Value::as_object_mut) {

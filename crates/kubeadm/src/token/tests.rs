@@ -1,4 +1,4 @@
-//! Token commands against an API server that answers as it is told.
+//! Tests of the token commands against a scripted API server.
 
 use std::path::{Path, PathBuf};
 
@@ -84,7 +84,7 @@ fn a_refusal_for_good_is_not_waited_out() {
     assert_eq!(error, "failed to create or update bootstrap token with name bootstrap-token-abcdef: Invalid");
 }
 
-/// The story is that of the reference.
+/// The output is that of kubeadm's dry run.
 #[test]
 fn a_rehearsal_only_looks() {
     let lab = Lab::new(|_| status(404, "NotFound"));
