@@ -1,6 +1,6 @@
-//! Where a dry-run leaves the files that it would write.
+//! Where a dry run leaves the files that it would write.
 //!
-//! Answers to `GetDryRunDir` in upstream `cmd/kubeadm/app/constants`.
+//! Corresponds to `GetDryRunDir` in upstream's `cmd/kubeadm/app/constants`.
 
 use std::path::{Path, PathBuf};
 
@@ -9,15 +9,15 @@ use cluster::artifacts::layout::TEMP_DIR;
 use crate::context::event::Warning;
 use crate::{Context, Difference};
 
-/// An operation whose dry-run leaves files.
+/// An operation whose dry run leaves files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Operation {
     Init,
     Join,
 }
 
-/// The directory that a dry-run writes to: the one that the environment names, or as `kubeadm` a new one. `None`: nothing is
-/// written, and everything is told with the place that it would have.
+/// The directory for a dry run's files: the one that the environment names, or, under the name `kubeadm`, a new one. With
+/// `None`, nothing is written, and the output shows the real paths.
 pub(crate) fn directory(context: Context<'_>, operation: Operation) -> Option<PathBuf> {
     let environment = context.environment;
     let (given, name, variable) = match operation {

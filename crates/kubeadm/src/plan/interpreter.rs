@@ -1,4 +1,4 @@
-//! Carries a plan out, one change after the other, each announced in the record before it is made.
+//! Executes a plan, one change at a time. Each change is recorded before it is made.
 
 use host::{Explain, Host};
 use thiserror::Error;
@@ -8,31 +8,30 @@ use super::{Entry, Plan, Record, RecordError, Step, Touch};
 /// Whether a change is still to be made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Survey {
-    /// The world already is as the change would make it.
+    /// The change is in effect already.
     Done,
     Needed,
 }
 
-/// Knows how each kind of change is surveyed and made.
+/// Checks and performs the changes of a plan.
 pub trait Interpreter {
     /// The closed list of changes.
     type Change;
-    /// What can go wrong.
     type Error: Explain;
 
     /// What a change touches, for the record.
     fn touch(&self, change: &Self::Change) -> Option<Touch>;
 
-    /// Looks whether a change is still to be made. Changes nothing.
+    /// Checks whether a change is still needed. Changes nothing.
     fn survey(&mut self, change: &Self::Change) -> impl Future<Output = Result<Survey, Self::Error>>;
 
     /// Makes a change. Making it again must be harmless: a run may have been killed right after it.
     fn perform(&mut self, change: &Self::Change) -> impl Future<Output = Result<(), Self::Error>>;
 
-    /// Told before the first change of a step is surveyed.
+    /// Called before the first change of a step is surveyed.
     fn enter(&mut self, step: &Step<Self::Change>);
 
-    /// Told when a step is complete.
+    /// Called when a step is complete.
     fn leave(&mut self, step: &Step<Self::Change>);
 }
 
@@ -46,8 +45,8 @@ pub enum RunError<E: Explain + 'static> {
     Record(#[from] RecordError),
 }
 
-/// Carries a plan out. With a record, each change is on disk before it is made; without one (dry-run) nothing is
-/// recorded.
+/// Executes a plan. With a record, each change is written to disk before it is made. Dry runs and single phases have no
+/// record.
 pub async fn run<I: Interpreter>(
     interpreter: &mut I,
     plan: &Plan<I::Change>,
@@ -72,7 +71,7 @@ where
     Ok(())
 }
 
-/// The outer error is the record's, the inner one the change's.
+/// Executes one step. The outer error comes from the record, the inner one from a change.
 async fn carry_out<I: Interpreter>(
     interpreter: &mut I,
     step: &Step<I::Change>,

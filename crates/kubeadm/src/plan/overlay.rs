@@ -1,6 +1,7 @@
-//! A host whose changes exist only in memory: what dry-run works on.
+//! A host whose changes exist only in memory, for dry runs.
 //!
-//! It holds a view that has no method that writes, so a dry-run cannot change anything, whatever the plan says.
+//! It sees the real host only through [`Observe`], which has no method that writes. A dry run therefore cannot change
+//! anything, whatever its plan contains.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -21,9 +22,8 @@ use host::{FileInfo, FileKind, Host, HostError, KeepTop, ListenError, Lock, Obse
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WouldBe {
     pub mode: u32,
-    /// Everything in it.
     pub content: Vec<u8>,
-    /// The numbers of its user and group, if somebody else than this program's user is to own it.
+    /// The user and group IDs, if the owner is not the current user.
     pub owner: Option<(u32, u32)>,
 }
 
@@ -35,14 +35,14 @@ struct Layer {
     removed: BTreeSet<PathBuf>,
 }
 
-/// A host as it would be.
+/// The real host, with the changes of a dry run layered over it.
 pub struct Overlay<'a> {
     base: &'a dyn Observe,
     layer: Mutex<Layer>,
 }
 
 impl<'a> Overlay<'a> {
-    /// Nothing changed yet.
+    /// An overlay without any changes.
     pub fn over(base: &'a dyn Observe) -> Self {
         Self { base, layer: Mutex::default() }
     }
@@ -52,7 +52,7 @@ impl<'a> Overlay<'a> {
         self.layer().files.clone()
     }
 
-    /// Makes what would be made below a directory that the user names for this.
+    /// Writes the overlay's files below `directory` to the real host, so that the user can inspect them.
     pub fn write_out(&self, host: &dyn Host, directory: &Path) -> Result<(), HostError> {
         for (path, mode) in self.directories() {
             if path.starts_with(directory) {
@@ -72,7 +72,7 @@ impl<'a> Overlay<'a> {
         self.layer().directories.clone()
     }
 
-    /// A panic elsewhere cannot leave the maps half-changed: every change is one insertion.
+    /// Locks the layer, ignoring poison: every change is one insertion, so a panic cannot leave the maps half-changed.
     fn layer(&self) -> MutexGuard<'_, Layer> {
         self.layer.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -95,7 +95,7 @@ impl Observe for Overlay<'_> {
             let start = usize::try_from(offset).unwrap_or(usize::MAX).min(file.content.len());
             return Ok(file.content[start..].iter().take(length).copied().collect());
         }
-        // Bundles have hundreds of megabytes.
+        // Do not read the whole file: a bundle has hundreds of megabytes.
         if self.is_removed(path) { Ok(Vec::new()) } else { self.base.read_part(path, offset, length) }
     }
 
@@ -214,7 +214,7 @@ impl Host for Overlay<'_> {
         Ok(Box::new(Part { overlay: self, path: path.into(), mode, content: Vec::new() }))
     }
 
-    /// What is below a directory is not looked at again.
+    /// The content of a renamed directory is not carried over, because nothing reads it again.
     fn rename(&self, from: &Path, to: &Path) -> Result<(), HostError> {
         match self.read(from) {
             Ok(Some(content)) => self.write_file(&FileSpec::new(to, 0o600, &content))?,
@@ -239,7 +239,7 @@ impl Host for Overlay<'_> {
         Ok(())
     }
 
-    /// Files in memory have no owner.
+    /// The overlay does not track later changes of the owner.
     fn set_owner(&self, _path: &Path, _user: u32, _group: u32) -> Result<(), HostError> {
         Ok(())
     }

@@ -1,8 +1,8 @@
 //! The append-only record of one operation on one host.
 //!
-//! Each entry is a line of JSON that is on disk before the change it announces. The record tells which intent a run
-//! had and what it touched; the *position* is always derived from the real state, so losing the record never costs
-//! the ability to go on. It holds no secrets.
+//! Each entry is a line of JSON that is on disk before the change that it announces. The record holds a run's settings and
+//! what the run touched. How far a run got is always derived from the real state, so a run can be resumed even if the
+//! record is lost. The record holds no secrets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use thiserror::Error;
 use super::Touch;
 use crate::Context;
 
-/// Ends a line that a crash cut off, so that it does not swallow the next entry. No JSON ends so.
+/// Terminates a line that a crash has cut off, so that the next entry starts on a new line. No JSON value ends like this.
 const CUT_OFF: &str = "#cut";
 
 /// A line of the record.
@@ -22,21 +22,19 @@ const CUT_OFF: &str = "#cut";
 #[serde(tag = "entry", rename_all = "kebab-case")]
 pub enum Entry {
     Begin {
-        /// Seconds since 1970 (UTC), as RFC 3339.
+        /// The start time, in RFC 3339 and UTC.
         time: String,
-        /// Process id.
         pid: u32,
         /// Version of the program.
         program: String,
-        /// What is to be done, flattened: field to value, secrets left out.
+        /// The run's settings, flattened to a map from field to value, without secrets.
         intent: BTreeMap<String, String>,
     },
-    /// What the host was like before the first change.
+    /// The host's state before the first change.
     Before(Before),
     /// A change is about to be made.
     Change {
         step: String,
-        /// What it touches.
         #[serde(flatten)]
         touch: Touch,
     },
@@ -53,7 +51,7 @@ pub enum Entry {
 }
 
 impl Entry {
-    /// The first line of a run: when, who, and what is to be done.
+    /// The first entry of a run: its time, process and settings.
     pub(crate) fn begin(context: Context<'_>, intent: BTreeMap<String, String>) -> Self {
         Self::Begin {
             time: context.clock.now().to_string(),
@@ -64,24 +62,24 @@ impl Entry {
     }
 }
 
-/// What a host was like, as far as it cannot be told once it was changed.
+/// The parts of a host's earlier state that cannot be reconstructed after a change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Before {
-    /// The places that are changed.
+    /// The directories that the run changes.
     pub places: BTreeSet<String>,
-    /// What there was in them: paths, each with its permission bits.
+    /// The paths that existed in them, each with its mode.
     pub existing: BTreeMap<String, u32>,
-    /// The numbers of user and group that they belonged to.
+    /// The user and group IDs of those paths.
     #[serde(default)]
     pub owners: BTreeMap<String, (u32, u32)>,
-    /// What was mounted there, once for each time.
+    /// The mount points in them. A path appears once for each mount on it.
     pub mounts: Vec<String>,
-    /// Services that ran, or that their manager tried to start.
+    /// The services that were running, or that the service manager was trying to start.
     pub services: BTreeSet<String>,
 }
 
 impl Before {
-    /// How often something was mounted in a place.
+    /// The number of mounts at a path.
     pub fn mounts_at(&self, target: &Path) -> usize {
         self.mounts.iter().filter(|mount| Path::new(mount) == target).count()
     }
@@ -90,39 +88,36 @@ impl Before {
 /// Why a record cannot be used.
 #[derive(Debug, Error)]
 pub enum RecordError {
-    /// The file cannot be read or written.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// A line in the middle makes no sense.
+    /// A line other than the last cannot be parsed.
     #[error("line {line} of {path} is damaged")]
     Damaged {
         path: PathBuf,
-        /// The line, from 1.
+        /// The line number, starting at 1.
         line: usize,
         source: serde_json::Error,
     },
 }
 
-/// How the latest run stands.
+/// The state of the latest run.
 #[derive(Clone, Debug, PartialEq)]
 pub enum RunState {
     None,
-    /// It began and did not end.
+    /// The run began and did not finish.
     Unfinished,
-    /// It came to its end.
     Finished,
 }
 
-/// What the record says, folded.
+/// The summary of all entries of a record.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Fold {
-    /// How the latest run stands.
     pub state: RunState,
     /// When the latest run began.
     pub began: Option<String>,
-    /// The intent of the latest run.
+    /// The settings of the latest run.
     pub intent: BTreeMap<String, String>,
-    /// What the host was like before everything that this record tells of.
+    /// The host's state before the first recorded run.
     pub before: Option<Before>,
     /// Everything that was touched since the last reset, in order.
     pub touched: Vec<Touch>,
@@ -142,12 +137,12 @@ impl Record {
         Self { path: state_directory.join("records").join(format!("{operation}.jsonl")) }
     }
 
-    /// Where it is.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Reads and folds it. A last line that was cut off by a crash announced a change that was not made.
+    /// Reads and summarizes the record. A line that a crash has cut off is ignored: the change that it announced was never
+    /// made.
     pub fn load(&self, host: &dyn Observe) -> Result<Fold, RecordError> {
         let bytes = host.read(&self.path)?.unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);
@@ -180,7 +175,7 @@ impl Record {
         Ok(host.append_synced(&self.path, &bytes)?)
     }
 
-    /// Forgets everything: what it tells about is gone.
+    /// Deletes the record.
     pub fn clear(&self, host: &dyn Host) -> Result<(), RecordError> {
         host.remove_file(&self.path)?;
         Ok(())
@@ -203,7 +198,7 @@ fn fold(entries: Vec<Entry>) -> Fold {
                 fold.intent = intent;
                 fold.began = Some(time);
             }
-            // A later one has what others have brought meanwhile.
+            // A later entry replaces an earlier one, because it also has the files that others have added since.
             Entry::Before(before) => fold.before = Some(before),
             Entry::Change { touch, .. } => fold.touched.push(touch),
             Entry::Done { step } => fold.done.push(step),

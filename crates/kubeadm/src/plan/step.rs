@@ -11,7 +11,7 @@ pub struct Plan<C> {
     pub steps: Vec<Step<C>>,
 }
 
-/// One change of the world, named so that people and records can refer to it.
+/// A named group of changes that users and records can refer to.
 #[derive(Clone, Debug)]
 pub struct Step<C> {
     /// Stable name, `phase/what`: `certs/apiserver`.
@@ -39,7 +39,7 @@ pub struct Touch {
 }
 
 impl Touch {
-    /// What is done to what.
+    /// Creates the entry for a verb and its target.
     pub fn new(verb: &str, target: impl Into<String>) -> Self {
         Self { verb: verb.to_owned(), target: target.into() }
     }

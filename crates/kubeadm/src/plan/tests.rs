@@ -75,7 +75,7 @@ fn a_damaged_line_is_named() {
 /// Changes that are numbers: odd ones are done already, and 4 fails.
 struct Numbers<'a> {
     host: &'a Overlay<'a>,
-    /// What the record had announced when a change was made.
+    /// The changes that the record had announced at the time of each change.
     announced: Vec<Vec<String>>,
 }
 
