@@ -1,4 +1,4 @@
-//! The keys that a plan needs, made ahead of their use.
+//! Generates the keys that a plan needs ahead of their use.
 
 use host::Observe;
 use pki::KeyAlgorithm;
@@ -6,7 +6,7 @@ use pki::KeyAlgorithm;
 use super::Change;
 use crate::actions::certificates::key_forge::KeyForge;
 
-/// Starts to make the keys that changes will need, on all processors.
+/// Starts generating the keys that the changes will need, on all processors.
 pub(crate) fn forge_for<'a>(
     host: &dyn Observe,
     algorithm: KeyAlgorithm,

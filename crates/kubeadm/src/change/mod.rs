@@ -1,6 +1,7 @@
-//! The closed list of changes that a plan is made of, and who makes them: for real, or in a dry run.
+//! The closed list of changes that plans consist of, and their interpreters for real runs and dry runs.
 //!
-//! Each group stands beside the code that makes its changes, so a new kind of change concerns its group and the plan that has it.
+//! Each group of changes is defined beside the code that performs it. A new kind of change therefore affects only its group
+//! and the plans that use it.
 
 mod keys;
 mod run;
@@ -28,30 +29,27 @@ use crate::actions::node::change::NodeChange;
 use crate::context::event::{Notice, PhaseEvent};
 use crate::plan::{Interpreter, Step, Survey, Touch};
 
-/// One change of the world.
+/// One change to the host or the cluster.
 #[derive(Clone, Debug)]
 pub enum Change {
     /// Reports something; changes nothing.
     Say(Event),
-    /// Of the host.
     Host(HostChange),
-    /// Of certificates, keys and kubeconfigs.
+    /// Changes certificates, keys and kubeconfigs.
     Certificate(CertificateChange),
-    /// Of control-plane components.
     Component(ComponentChange),
-    /// Of the kubelet.
     Kubelet(KubeletChange),
-    /// Of objects in the cluster.
+    /// Changes objects in the cluster.
     Cluster(ClusterChange),
-    /// Of the members of etcd.
+    /// Changes etcd's members.
     Etcd(EtcdChange),
-    /// Of what runs on a node.
+    /// Changes what runs on a node.
     Node(NodeChange),
-    /// Of a control plane that runs.
+    /// Changes a running control plane.
     Upgrade(UpgradeChange),
 }
 
-/// Does the same for the change of each group.
+/// Evaluates the same expression for every group of changes.
 macro_rules! of_group {
     ($change:expr, $say:pat => $said:expr, $it:ident => $does:expr) => {
         match $change {
@@ -69,12 +67,12 @@ macro_rules! of_group {
 }
 
 impl Change {
-    /// Reports a line of the reference's story.
+    /// A change that only reports a notice.
     pub fn say(notice: Notice) -> Self {
         Self::Say(notice.into())
     }
 
-    /// Whether it brings images, which takes nothing away from the node.
+    /// Whether the change imports an image, which does not disturb the node.
     pub(crate) fn is_image(&self) -> bool {
         matches!(self, Self::Host(HostChange::Bundled(bundled)) if !bundled.entry.path.starts_with(bundle::ROOT))
     }

@@ -1,4 +1,4 @@
-//! One run of an operation on this host: alone, recorded, and ready to be resumed.
+//! One run of an operation on this host: exclusive, recorded, and resumable.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,7 +12,7 @@ use crate::actions::error::ChangeError;
 use crate::observed::before;
 use crate::plan::{self, Entry, Fold, Plan, Record, RecordError, RunError};
 
-/// A run that has the host to itself.
+/// A run that holds the host lock.
 pub struct Run<'a> {
     context: Context<'a>,
     record: Record,
@@ -29,8 +29,10 @@ impl<'a> Run<'a> {
         Ok(Self { context, record, earlier, _lock: lock })
     }
 
-    /// Records what the host is like in these places, the first of which is for certificates: `undo` brings it back. If an earlier run
-    /// has left something, what it had found counts, and what others have brought since.
+    /// Records the current state of these directories, which `undo` restores. The first one is the certificate directory.
+    ///
+    /// If an earlier run has left changes, its recorded state is kept, and extended by the files that others have added
+    /// since.
     pub fn note_before(&self, places: &[&Path]) -> Result<(), RecordError> {
         let host = self.context.host;
         let now = before::observe(host, places)?;
@@ -46,12 +48,12 @@ impl<'a> Run<'a> {
         if earlier.as_ref() == Some(&before) { Ok(()) } else { self.append(&Entry::Before(before)) }
     }
 
-    /// Records what is to be done.
+    /// Records the start of the run, with its settings.
     pub fn begin(&self, intent: BTreeMap<String, String>) -> Result<(), RecordError> {
         self.append(&Entry::begin(self.context, intent))
     }
 
-    /// Carries a plan out. Each change is recorded before it is made.
+    /// Executes a plan. Each change is recorded before it is made.
     pub async fn carry_out(
         &self,
         executor: &mut Executor<'_>,
@@ -60,7 +62,7 @@ impl<'a> Run<'a> {
         plan::run(executor, plan, Some((self.context.host, &self.record))).await
     }
 
-    /// What this run has recorded so far, after what earlier ones have.
+    /// The record so far, including earlier runs.
     pub fn recorded(&self) -> Result<Fold, RecordError> {
         self.record.load(self.context.host)
     }
@@ -70,7 +72,7 @@ impl<'a> Run<'a> {
         self.record.clear(self.context.host)
     }
 
-    /// Records that nothing is left to be done.
+    /// Records that the run has finished.
     pub fn end(&self) -> Result<(), RecordError> {
         self.append(&Entry::End)
     }
@@ -89,7 +91,7 @@ mod tests {
 
     const CA: &str = "/etc/kubernetes/pki/ca.crt";
 
-    /// Whether a CA counts as the administrator's if a run begins on this machine, where an earlier one has recorded these files.
+    /// Whether a new run treats the CA as the administrator's, after an earlier run has recorded writing these files.
     fn is_kept(machine: FakeHost, written: &[&str]) -> bool {
         let lines = written.iter().map(|path| {
             format!(r#"{{"entry":"change","step":"a","verb":"write","target":"{path}"}}"#) + "\n"
@@ -113,7 +115,7 @@ mod tests {
         let admin = "/etc/kubernetes/admin.conf";
         assert!(!is_kept(machine.clone(), &[CA, admin, "/next"]));
         assert!(is_kept(machine.clone(), &[admin, "/next"]));
-        // Somebody has reset the host without this program.
+        // The host was reset by other means than Kubewright.
         assert!(is_kept(machine, &[CA, "/gone/1", "/gone/2", "/next"]));
     }
 }

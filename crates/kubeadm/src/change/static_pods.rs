@@ -1,6 +1,6 @@
-//! The static Pods of a control plane, replaced by those of another version.
+//! Replaces the static Pods of a control plane with those of another version.
 //!
-//! Everything that is to be kept is kept first. If the new Pods do not become healthy, the old ones come back. Answers to upstream
+//! All backups are made first. If the new Pods do not become healthy, the old ones are restored. Corresponds to upstream's
 //! `phases/upgrade/staticpods.go`.
 
 use std::path::{Path, PathBuf};
@@ -27,26 +27,26 @@ use crate::observed::etcd::status::raised;
 use crate::observed::evidence::{self, COMPONENTS_UNHEALTHY};
 use crate::observed::stacked_etcd::{self, EtcdAccessError};
 
-/// What etcd stored before, beside the old manifests.
+/// The file name of the etcd snapshot in the backup directory.
 const SNAPSHOT: &str = "etcd-snapshot.db";
 
-/// Static Pods that take the place of others.
+/// The new static Pods, and how to install them.
 #[derive(Clone, Debug)]
 pub struct StaticPods {
     /// The manifests by component, in the order in which components depend on each other.
     pub manifests: Vec<(&'static str, String)>,
-    /// Where they run.
+    /// The node that runs them.
     pub site: StaticPodHost,
-    /// Where the old ones are kept. What a run has kept there that was killed is what there was before.
+    /// The backup directory for the old manifests. Backups from a killed run are kept, because they are the originals.
     pub backup: PathBuf,
-    /// Renew the certificates of what changes.
+    /// Renew the certificates of the components that change.
     pub renew_certificates: bool,
-    /// The cluster whose certificates those are.
+    /// The configuration for renewing certificates.
     pub cluster: ClusterConfiguration,
 }
 
 impl StaticPods {
-    /// What a dry-run shows.
+    /// What a dry run shows.
     pub(super) fn would_write(&self) -> Vec<Notice> {
         let file = |(component, content): &(&str, String)| Notice::WouldWriteFile {
             path: self.site.manifest(component),
@@ -70,7 +70,7 @@ impl Replacement<'_> {
     }
 }
 
-/// Replaces those that differ. If the new ones do not become healthy, the old ones come back.
+/// Replaces the manifests that differ. If the new Pods do not become healthy, restores the old ones.
 pub(super) async fn perform(
     context: Context<'_>,
     wanted: &StaticPods,
@@ -78,8 +78,8 @@ pub(super) async fn perform(
 ) -> Result<(), ChangeError> {
     let replacements = replacements(context, wanted)?;
     let turn = if replacements.iter().any(Replacement::is_etcd) {
-        // DIFFERS: members pause one after the other, however many nodes are upgraded at once. With the reference two of three can
-        // pause together, and nobody writes.
+        // DIFFERS: etcd members stop one at a time, however many nodes are upgraded at once. With kubeadm, two of three can
+        // stop together, and all writes fail.
         take_turn(context, api).await?
     } else {
         None
@@ -105,7 +105,7 @@ async fn replace(
         }
     }
     let begun = if replacements.is_empty() {
-        // A run that was killed may have put them there an instant ago.
+        // A killed run may have installed the new manifests a moment ago, so still wait for the Pods.
         site.wait(context, api).await
     } else {
         if let Err(e) = prepare(context, wanted, api, &replacements).await {
@@ -126,7 +126,7 @@ async fn replace(
         return Err(failure);
     }
     if let ChangeError::ComponentsUnhealthy { failures } = &mut failure {
-        // What the new components have said goes with them.
+        // Collect the logs of the new components now, because the rollback removes their containers.
         failures.extend(evidence::gather(host, COMPONENTS_UNHEALTHY));
     }
     let back = match site.put_back(context, api, &wanted.backup).await {
@@ -141,7 +141,8 @@ async fn replace(
     })
 }
 
-/// Keeps everything that may have to come back, and makes sure that all that is needed works. Nothing runs differently after it.
+/// Makes all backups, renews certificates, and checks that the runtime and the kubelet work. Running components are not
+/// affected.
 async fn prepare(
     context: Context<'_>,
     wanted: &StaticPods,
@@ -178,8 +179,8 @@ async fn prepare(
     Ok(())
 }
 
-/// Removes keys that were kept for nothing, once all that are in use fit their certificates. If that fails, they stay: the error that
-/// is told is the one before.
+/// Removes the backups of keys after an attempt that changed nothing, provided that all keys in use match their
+/// certificates. Errors are ignored, so that the original error is the one reported.
 fn forget_pairs(host: &dyn Host, wanted: &StaticPods) {
     let certificates = Path::new(&wanted.cluster.certificates_dir);
     if kept_pairs::mend(host, certificates, &wanted.backup).is_ok() {
@@ -187,14 +188,14 @@ fn forget_pairs(host: &dyn Host, wanted: &StaticPods) {
     }
 }
 
-/// Makes sure that etcd can do without this member for a while, and keeps what it stores: a newer etcd may change its
-/// files so that the old one does not read them any more.
+/// Checks that etcd can do without this member for a while, and takes a snapshot. A newer etcd may change its files so that
+/// the old version cannot read them.
 async fn save_etcd(host: &dyn Host, wanted: &StaticPods, api: &mut ApiAccess) -> Result<(), ChangeError> {
     let administrator = api.administrator(host).await?;
     let certificates = Path::new(&wanted.cluster.certificates_dir);
     let client = stacked_etcd::connect(host, certificates, &administrator, wanted.site.limit).await?;
     let mut members = client.members().await.map_err(EtcdAccessError::from)?;
-    // A `join` that was killed may have left one without a vote.
+    // Ignore learners, which a killed `join` may have left.
     members.retain(|member| !member.is_learner);
     let healthy = client.healthy(&members).await.len();
     if healthy < members.len() {
@@ -204,7 +205,7 @@ async fn save_etcd(host: &dyn Host, wanted: &StaticPods, api: &mut ApiAccess) ->
                 .into(),
         });
     }
-    // Without writes no new component becomes healthy.
+    // During an alarm etcd accepts no writes, so no new component would become healthy.
     let alarms = client.alarms().await.map_err(EtcdAccessError::from)?;
     if let Some(raised) = raised(&alarms, &members).first() {
         return Err(ChangeError::Refused {
@@ -218,7 +219,7 @@ async fn save_etcd(host: &dyn Host, wanted: &StaticPods, api: &mut ApiAccess) ->
     Ok(())
 }
 
-/// What is there and says something else than what is wanted.
+/// The manifests whose current content differs from the new one.
 fn replacements<'a>(
     context: Context<'_>,
     wanted: &'a StaticPods,
@@ -244,7 +245,7 @@ fn replacements<'a>(
     Ok(found)
 }
 
-/// The tags of the images of two manifests, if that of the first is older.
+/// The image tags of both manifests, if the desired one is older than the current one.
 fn older_than(desired: &[u8], current: &[u8]) -> Option<(String, String)> {
     let (desired, current) = (image_tag(desired)?, image_tag(current)?);
     let parse = |tag: &str| tag.parse::<KubernetesVersion>().ok();
@@ -259,7 +260,7 @@ fn say_the_same(a: &str, b: &str) -> bool {
     }
 }
 
-/// Renews what one component has loaded, or what none has.
+/// Renews the certificates that one component uses, or with `None` those that no component uses.
 pub(super) fn renew(
     context: Context<'_>,
     cluster: &ClusterConfiguration,

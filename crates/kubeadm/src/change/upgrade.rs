@@ -1,4 +1,4 @@
-//! Changes that only an upgrade makes: they renew certificates as well.
+//! The changes that only an upgrade makes. They also renew certificates.
 
 use cluster::api::internal::ClusterConfiguration;
 
@@ -7,15 +7,15 @@ use crate::actions::act::{Act, DryRun, Executor};
 use crate::actions::error::ChangeError;
 use crate::plan::Touch;
 
-/// What the record says of static Pods that take the place of others: the verb, before the directory in which the old ones are.
+/// The record's verb for replacing static Pods. Its target is the backup directory.
 pub(crate) const REPLACE: &str = "replace";
 
-/// A change of a control plane that runs.
+/// A change to a running control plane.
 #[derive(Clone, Debug)]
 pub enum UpgradeChange {
     /// Replaces static Pods by those of another version.
     StaticPods(Box<StaticPods>),
-    /// Renews the certificates of a cluster that no component has loaded: those of people and tools.
+    /// Renews the certificates that no component uses: those of administrators and tools.
     Renew(Box<ClusterConfiguration>),
 }
 
