@@ -1,11 +1,11 @@
-//! Command lines. What flags mean is known of few programs.
+//! Redacts command lines. The meaning of flags is known only for a few programs.
 
 use serde_json::{Map, Value};
 
 use super::names::is_telling;
 use super::{Cover, line};
 
-/// Programs whose flags have no secrets, unless their names tell it.
+/// The programs whose flags hold no secrets, except for flags whose names suggest one.
 const PROGRAMS: [&str; 10] = [
     "containerd",
     "coredns",
@@ -19,7 +19,7 @@ const PROGRAMS: [&str; 10] = [
     "kubewright",
 ];
 
-/// Whether a container runs such a program. One without a command runs what its image is called after.
+/// Whether a container runs one of [`PROGRAMS`]. Without a command, the image name counts as the program.
 pub(super) fn is_known(container: &Map<String, Value>) -> bool {
     let image = || {
         let image = container.get("image")?.as_str()?.split('@').next()?;
@@ -29,12 +29,12 @@ pub(super) fn is_known(container: &Map<String, Value>) -> bool {
     command.or_else(image).is_some_and(is_known_program)
 }
 
-/// Whether a path leads to such a program.
+/// Whether the file name of a path is one of [`PROGRAMS`].
 pub(super) fn is_known_program(path: &str) -> bool {
     path.rsplit('/').next().is_some_and(|name| PROGRAMS.contains(&name))
 }
 
-/// The words of a command line without secrets.
+/// Redacts the words of a command line.
 pub(super) fn clean(words: &[Value], is_known: bool, cover: Cover) -> Value {
     let mut before = "";
     let mut shown = Vec::new();
@@ -49,9 +49,9 @@ pub(super) fn clean(words: &[Value], is_known: bool, cover: Cover) -> Value {
     Value::Array(shown)
 }
 
-/// The same for a text, as units and files with variables have it.
+/// Redacts a command line in one string, as in units and environment files.
 pub(super) fn clean_text(text: &str, is_known: bool, cover: Cover) -> String {
-    // A value with blanks would fall into words that look harmless.
+    // A quoted value with spaces would be split into words that look harmless, so hide everything.
     if text.contains(['\'', '"', '\\']) {
         return cover.over(text);
     }
@@ -67,22 +67,22 @@ fn word_behind(before: &str, word: &str, is_known: bool, cover: Cover) -> String
     match word.split_once('=') {
         Some((name, given)) if is_flag(name) && is_known => format!("{name}={}", value(name, given, cover)),
         Some((name, given)) if is_flag(name) => format!("{name}={}", hidden(given, cover)),
-        // `-pSECRET`
+        // A short flag of an unknown program is not shown, because it may be `-pSECRET`.
         None if is_flag(word) && (is_known || word.starts_with("--")) => word.to_owned(),
         _ if is_known && is_value => value(before, word, cover),
-        // The program.
+        // The first word is the program.
         _ if is_known || before.is_empty() => cover.partly(word, line::value(word)),
         _ => hidden(word, cover),
     }
 }
 
-/// What is given for a name of which it is known whether it tells of a secret.
+/// Redacts the value of a known flag or variable: all of it if the name suggests a secret.
 pub(super) fn value(name: &str, given: &str, cover: Cover) -> String {
     if is_telling(name) { hidden(given, cover) } else { cover.partly(given, line::value(given)) }
 }
 
 fn hidden(given: &str, cover: Cover) -> String {
-    // Switches are no secrets.
+    // Booleans are not secret.
     if ["", "true", "false"].contains(&given) { given.to_owned() } else { cover.over(given) }
 }
 

@@ -1,22 +1,22 @@
-//! Secrets in the lines below the one that tells of them: keys, blocks of YAML, and commands that go over several lines.
+//! Tracks secrets that continue over several lines: PEM keys, YAML blocks, and multi-line commands.
 
 use super::line::{COMMANDS, FLAGS, QUOTES};
 use super::names::is_telling;
 
-/// What goes on below the line in which it began.
+/// A secret that continues in the next line.
 pub(super) enum Open<'t> {
-    /// A key, until its last line.
+    /// A PEM block, up to its `END` line.
     Key,
-    /// What a name at this depth has: whatever stands deeper, or in a list there.
+    /// The value of a YAML key at this indentation: all deeper lines, and list items at the same indentation.
     Block(usize),
-    /// One more line, and the next ones as long as each ends with a backslash.
+    /// The next line, and more as long as each ends with a backslash.
     Line,
-    /// A here-document, until this line.
+    /// A here-document, up to this delimiter.
     Document(&'t str),
 }
 
 impl<'t> Open<'t> {
-    /// What a line begins.
+    /// The multi-line secret that a line starts, if any.
     pub fn begun_by(line: &'t str) -> Option<Self> {
         if line.contains("-----BEGIN ") {
             return (!line.contains("-----END ")).then_some(Self::Key);
@@ -28,7 +28,7 @@ impl<'t> Open<'t> {
         document(line).map(Self::Document).or_else(block)
     }
 
-    /// Whether the next line belongs to it, and what is open behind that.
+    /// Returns whether the line belongs to the secret, and what is still open after it.
     pub fn next(self, line: &'t str) -> (bool, Option<Self>) {
         let found = line.trim();
         match self {
@@ -44,7 +44,7 @@ impl<'t> Open<'t> {
     }
 }
 
-/// How many blanks stand before a line.
+/// The indentation of a line.
 pub(super) fn depth(line: &str) -> usize {
     line.len() - line.trim_start().len()
 }
@@ -53,14 +53,14 @@ fn goes_on(line: &str) -> bool {
     line.trim_end().ends_with('\\')
 }
 
-/// `- --password`, or `"--password",`: the next item is its value.
+/// Whether the line is a lone flag such as `- --password` or `"--password",`, so that the next item is its value.
 fn is_flag(line: &str) -> bool {
     let word = line.trim().trim_start_matches("- ").trim_end_matches(',').trim_matches(QUOTES);
     let is_alone = word.starts_with('-') && !word.contains([' ', '=', ':']);
     is_alone && (FLAGS.contains(&word) || is_telling(word))
 }
 
-/// `passwords:`, `token: |` or `command:`
+/// Whether the line starts a secret block, such as `passwords:`, `token: |` or `command:`.
 fn begins_block(line: &str) -> bool {
     let line = line.trim().trim_start_matches("- ");
     line.split_once(':').is_some_and(|(name, rest)| {
@@ -69,7 +69,7 @@ fn begins_block(line: &str) -> bool {
     })
 }
 
-/// The line that ends the here-document of a command: `cat <<'EOF' >/etc/x`.
+/// The delimiter of a here-document, as in `cat <<'EOF' >/etc/x`.
 fn document(line: &str) -> Option<&str> {
     let (_, rest) = line.split_once("<<")?;
     let rest = rest.trim_start_matches('-').trim_start().trim_start_matches(['"', '\'', '\\']);

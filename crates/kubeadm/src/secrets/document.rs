@@ -1,4 +1,4 @@
-//! Documents whose fields are known.
+//! Redacts documents whose fields are known.
 
 use serde_json::{Map, Value};
 
@@ -16,17 +16,18 @@ const COVERED: [&str; 7] = [
     "tlsBootstrapToken",
     "token",
 ];
-/// Objects in which everybody puts what somebody else reads.
+/// Free-form maps, which may contain anything.
 const FREE: [&str; 3] = ["options", "staticPodURLHeader", "volumeAttributes"];
 /// Lists of names and values whose values are secrets, whatever their names are.
 const VARIABLES: [&str; 3] = ["env", "extraEnvs", "httpHeaders"];
-/// They are renewed now and then, which is no change of a setting.
+/// Fields that change with every renewal, which must not look like a changed setting.
 const RENEWED: [&str; 2] = ["client-certificate-data", "client-key-data"];
-/// Annotations whose meaning is known. That of `kubectl apply` has whole objects in it.
+/// The annotation domains whose meaning is known. `kubectl apply`'s annotation is an exception, because it contains whole
+/// objects.
 const ANNOTATIONS: [&str; 3] = ["k8s.io/", "kubernetes.io/", "kubewright.dev/"];
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
-/// Covers the secrets of documents.
+/// Redacts the secrets of documents.
 pub(super) struct Cleaner {
     pub cover: Cover,
 }
@@ -96,7 +97,7 @@ impl Cleaner {
             shown.insert(name.clone(), value);
         }
         if !rest.is_empty() {
-            // A name may be a secret as well.
+            // The name of an unknown field may be a secret too.
             shown.insert(REST.into(), self.cover.value(&Value::Object(rest)));
         }
         Value::Object(shown)

@@ -1,4 +1,4 @@
-//! Which fields documents have, as far as this program knows.
+//! The fields that Kubewright knows in each kind of document.
 
 use std::sync::LazyLock;
 
@@ -7,22 +7,22 @@ use cluster::artifacts::api_types::{Shape, fields};
 use cluster::release::Release;
 use serde_json::Value;
 
-/// What a document may have at some place.
+/// The schema of one position in a document.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Known {
     /// A type of Kubernetes' API.
     Type(&'static str),
-    /// A value of one of its fields.
+    /// The value of a field of such a type.
     Shape(&'static Shape),
     /// The configuration of kubeadm, a kubelet or a kube-proxy.
     Schema(&'static Value),
-    /// Nothing but fields of these names, however deep they stand.
+    /// Only fields with these names, at any depth.
     Names(&'static [&'static str]),
-    /// An object whose `data` has texts with forms of their own.
+    /// A ConfigMap, whose `data` holds files in their own formats.
     Texts,
 }
 
-/// Kinds of which tables know all fields.
+/// The kinds whose fields are all in the API type tables.
 const TYPES: [&str; 4] = ["DaemonSet", "Deployment", "Pod", "Service"];
 static SCHEMAS: LazyLock<Vec<(&str, Value)>> = LazyLock::new(|| json_schemas(Release::newest()));
 
@@ -127,7 +127,7 @@ const POD_NETWORK: &[&str] = &[
 ];
 
 impl Known {
-    /// A whole document.
+    /// The schema of a document of this kind.
     pub fn of_kind(kind: &str) -> Option<Self> {
         match kind {
             "ConfigMap" => Some(Self::Texts),
@@ -142,7 +142,7 @@ impl Known {
         }
     }
 
-    /// A document that does not say what it is.
+    /// The schema of a file that has no `kind`, by its path.
     pub fn of_place(place: &str) -> Option<Self> {
         match place {
             "/etc/crictl.yaml" => Some(Self::Names(CRICTL)),
@@ -151,7 +151,7 @@ impl Known {
         }
     }
 
-    /// What stands under a name.
+    /// The schema of a field; `None` if the field is unknown.
     pub fn field(self, name: &str) -> Option<Self> {
         match self {
             Self::Type(of) => fields(of)?.get(name).map(|field| Self::Shape(&field.shape)),
@@ -169,7 +169,7 @@ impl Known {
         }
     }
 
-    /// What the items of a list are.
+    /// The schema of a list's items.
     pub fn item(self) -> Option<Self> {
         match self {
             Self::Shape(Shape::Pointer(target)) => Self::Shape(target).item(),
@@ -180,7 +180,7 @@ impl Known {
         }
     }
 
-    /// Whether a text may stand there.
+    /// Whether a string is valid at this position.
     pub fn is_text(self) -> bool {
         match self {
             Self::Shape(Shape::Pointer(target)) => Self::Shape(target).is_text(),

@@ -1,4 +1,4 @@
-//! Lines that programs have written, and texts in which a secret may stand behind something else.
+//! Redacts log lines and other free text, in which a secret may follow something else.
 
 use std::ops::Range;
 
@@ -6,18 +6,18 @@ use super::LEFT_OUT;
 use super::below::{Open, depth};
 use super::names::is_telling;
 
-/// Words from this length on may be keys.
+/// Words of at least this length may be keys.
 const LONG: usize = 32;
-/// What stands before the hash of a password.
+/// The prefixes of password hashes.
 const HASHES: [&str; 7] = ["$1$", "$2a$", "$2b$", "$2y$", "$5$", "$6$", "$apr1$"];
-/// What a Secret has in it that stands in one line.
+/// The mark of a Secret that is serialized as JSON on one line.
 const OBJECT: &str = r#""kind":"Secret""#;
-/// Flags behind which a password stands, or a user and a password: `redis-cli -a`, `docker login -p`, `curl -u`.
+/// Flags that are followed by a password, or by a user and a password: `redis-cli -a`, `docker login -p`, `curl -u`.
 pub(super) const FLAGS: [&str; 6] = ["-a", "-p", "-u", "--from-literal", "--user", "--proxy-user"];
-/// What stands before a command, as kubelets and runtimes write that of a probe.
+/// The words that precede a command where kubelets and container runtimes log a probe.
 pub(super) const COMMANDS: [&str; 5] = ["args", "cmd", "command", "command timed out", "execCommand"];
 
-/// Leaves out everything in lines that may be a secret.
+/// Redacts everything in a text that may be a secret.
 pub fn text(text: &str) -> String {
     let shown = text.split('\n').map(|line| match said(line) {
         row if is_row(row) => format!("{}{LEFT_OUT}", &line[..line.len() - row.len()]),
@@ -26,9 +26,9 @@ pub fn text(text: &str) -> String {
     value(&shown.collect::<Vec<_>>().join("\n"))
 }
 
-/// The same for a text that is no table, such as the value of a setting.
+/// Like [`text`], for a text that cannot be a table, such as the value of a setting.
 pub(super) fn value(text: &str) -> String {
-    // Whatever a Secret has is one.
+    // All data of a Secret is secret.
     let has_object = text.contains("kind: Secret");
     let mut open: Option<Open<'_>> = None;
     let lines = text.split('\n').map(|whole| {
@@ -49,7 +49,7 @@ pub(super) fn value(text: &str) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// What a container has written, without the time, the stream and the remark that its runtime puts before it.
+/// A container's log line without the timestamp, stream and tag that the container runtime prepends.
 fn said(line: &str) -> &str {
     let mut words = line.splitn(4, ' ').skip(1);
     match (words.next(), words.next(), words.next()) {
@@ -58,19 +58,19 @@ fn said(line: &str) -> &str {
     }
 }
 
-/// Whether a runtime has cut a long line here.
+/// Whether the container runtime has split a long line here.
 fn is_part(line: &str) -> bool {
     let mut words = line.split(' ').skip(1);
     matches!((words.next(), words.next()), (Some("stdout" | "stderr"), Some("P")))
 }
 
-/// A table of users and passwords has nothing but columns: `secret,admin,1,"system:masters"`.
+/// Whether the line looks like a row of a token or password file: `secret,admin,1,"system:masters"`.
 fn is_row(line: &str) -> bool {
     let unquoted: String = line.trim().split('"').step_by(2).collect();
     unquoted.matches(',').count() >= 2 && !unquoted.contains([' ', '\t', '=', ':', '(', '[', '{'])
 }
 
-/// Words are what stands between blanks, quotes and signs that separate a name from its value.
+/// Redacts one line. Words are separated by spaces, quotes, and the characters between a name and its value.
 fn line(line: &str) -> String {
     const SIGNS: [char; 16] =
         [' ', '\t', '"', '\'', '=', ',', ';', '(', ')', '[', ']', '{', '}', '\\', '?', '&'];
@@ -81,12 +81,12 @@ fn line(line: &str) -> String {
         let (found, after) = rest.split_at(rest.find(SIGNS).unwrap_or(rest.len()));
         let begin = line.len() - rest.len();
         let value_of = |skipped: usize| {
-            // `token:x`
+            // The name may end at a colon, as in `token:x`.
             let name = found[skipped..].split(':').next().unwrap_or_default();
             let value = value_behind(&line[..begin + skipped], name, &rest[skipped..])?;
             Some(value.start + skipped..value.end + skipped)
         };
-        // `//registry.example.org/:_authToken=x`
+        // The name may follow a colon, as in `//registry.example.org/:_authToken=x`.
         let last = found.rfind(':').filter(|_| after.starts_with('=')).map(|colon| colon + 1);
         let value = value_of(0).or_else(|| value_of(last?)).or_else(|| command_behind(rest));
         if let Some(value) = value {
@@ -106,14 +106,15 @@ fn line(line: &str) -> String {
 const BLANKS: [char; 2] = [' ', '\t'];
 pub(super) const QUOTES: [char; 2] = ['"', '\''];
 
-/// `https://user:password@host`, or the same without a scheme: a password may have any sign but blanks.
+/// Redacts the credentials in `https://user:password@host`, with or without a scheme. A password may contain any character
+/// but whitespace.
 fn without_user(word: &str) -> String {
     if let Some((scheme, rest)) = word.split_once("://") {
         let host = rest.rsplit_once('@').map(|(_, host)| host);
         return host.map_or_else(|| word.to_owned(), |host| format!("{scheme}://{LEFT_OUT}@{host}"));
     }
     match word.rsplit_once('@') {
-        // An image may have a tag and a digest.
+        // `image:tag@sha256:...` has no credentials.
         Some((user, host)) if user.contains(':') && !host.starts_with("sha") => {
             let name =
                 user.split_inclusive('=').next().filter(|name| name.ends_with('=')).unwrap_or_default();
@@ -128,8 +129,8 @@ fn is_scheme(word: &str) -> bool {
     matches!(word.to_lowercase().as_str(), "bearer" | "basic")
 }
 
-/// Where the value is that a line has behind a secret's name, with which it goes on: `password=x`, `token: x`, `"secret":"x y"`,
-/// `"password=x y"`, `--password x`, but not every word behind a sentence's `token`.
+/// The position of the value, if `line` starts with the name of a secret: `password=x`, `token: x`, `"secret":"x y"`,
+/// `"password=x y"`, `--password x`. The word after `token` in a sentence is not a value.
 fn value_behind(before: &str, name: &str, line: &str) -> Option<Range<usize>> {
     let is_followed = is_scheme(name) || FLAGS.contains(&name);
     if !is_followed && !is_telling(name) {
@@ -140,17 +141,18 @@ fn value_behind(before: &str, name: &str, line: &str) -> Option<Range<usize>> {
     let before_sign = skip(end_of_name, &BLANKS);
     let behind_sign = skip(before_sign, &['=', ':', '>', ',']);
     let is_given = line[before_sign..behind_sign].contains(['=', ':']);
-    // `login user password x`
+    // A .netrc file has `login user password x`.
     let is_third = || before.split_whitespace().nth_back(1) == Some("login");
     if !is_given && end_of_name == name.len() && !is_followed && !name.starts_with("--") && !is_third() {
         return None;
     }
     let begin = skip(behind_sign, &BLANKS);
     let opening = skip(begin, &['\\']);
-    // Quotes around the value, or around it and its name.
+    // Quotes may enclose the value, or the name and the value.
     let inner = line[opening..].chars().next().filter(|sign| QUOTES.contains(sign));
     let outer = before.chars().next_back().filter(|sign| QUOTES.contains(sign) && end_of_name == name.len());
-    // A line that begins with the name has nothing else. Nor does anybody know where lists and objects end.
+    // If the line begins with the name, the value is the rest of the line. The same holds for a list or object, whose end
+    // is unknown.
     let is_line = is_given && before.trim_matches([' ', '\t', '-']).is_empty();
     let value = match (inner, outer) {
         (Some(quote), _) => opening + 1..closing(line, opening + 1, quote, opening - begin),
@@ -160,37 +162,37 @@ fn value_behind(before: &str, name: &str, line: &str) -> Option<Range<usize>> {
         (None, None) if is_line || line[begin..].starts_with(['{', '[']) => begin..line.len(),
         (None, None) => begin..line[begin..].find(BLANKS).map_or(line.len(), |length| begin + length),
     };
-    // `Authorization: Bearer x`
+    // In `Authorization: Bearer x`, the secret is the word after the scheme.
     let names_next = is_scheme(&line[value.clone()]);
     (!value.is_empty() && !names_next).then_some(value)
 }
 
-/// Where the command is with which a line goes on: `cmd=["mysql","-px"]`, `command 'mysql -px' exited with 1`. What its flags mean is not
-/// known.
+/// The position of the command, if `line` starts with one: `cmd=["mysql","-px"]`, `command 'mysql -px' exited with 1`. The
+/// whole command is redacted, because the meaning of its flags is unknown.
 fn command_behind(line: &str) -> Option<Range<usize>> {
-    // `docker login --password-stdin <<<x`
+    // A here-string, as in `docker login --password-stdin <<<x`.
     if line.starts_with("<<<") {
         return Some(3..line.len());
     }
     COMMANDS.iter().find_map(|words| {
         let rest = line.get(words.len()..).filter(|_| line[..words.len()].eq_ignore_ascii_case(words))?;
-        // `"cmd":[`
+        // Skip the punctuation in `"cmd":[`.
         let rest = rest.trim_start_matches(['\\', '"']).trim_start_matches([' ', '=', ':']);
         let begin = line.len() - rest.len();
         let opening = line.len() - line[begin..].trim_start_matches('\\').len();
         let end = match line[opening..].chars().next()? {
             '[' => return Some(begin..line.len()),
             '"' => closing(line, opening + 1, '"', opening - begin),
-            // Those in the command look like the one behind it.
+            // Take the last quote, because quotes inside the command are not escaped.
             '\'' => line.rfind('\'').filter(|end| *end > opening).unwrap_or(line.len()),
             _ => return None,
         };
-        // A program alone has no flags.
+        // A program without arguments holds no secret.
         line[opening + 1..end].contains(' ').then_some(opening + 1..end)
     })
 }
 
-/// Where a value ends whose opening quote stood behind so many backslashes. Quotes in it stand behind more.
+/// The end of a quoted value whose opening quote had `depth` backslashes. Quotes inside the value have more.
 fn closing(line: &str, begin: usize, quote: char, depth: usize) -> usize {
     let value = &line[begin..];
     let mut quotes = value.match_indices(quote).map(|(index, _)| index);
@@ -198,7 +200,7 @@ fn closing(line: &str, begin: usize, quote: char, depth: usize) -> usize {
     begin + end.map_or(value.len(), |end| end - backslashes(&value[..end]))
 }
 
-/// How many stand at the end.
+/// The number of trailing backslashes.
 fn backslashes(text: &str) -> usize {
     text.len() - text.trim_end_matches('\\').len()
 }
@@ -212,18 +214,19 @@ fn word(word: &str) -> String {
     if looks_secret { LEFT_OUT.to_owned() } else { word.to_owned() }
 }
 
-/// `mysql -px`, but not `-pod-network`.
+/// Whether the word is a password attached to `-p`, as in `mysql -pS3cret`. `-pod-network` is not.
 fn is_behind_flag(word: &str) -> bool {
     let is_of_name = |letter: char| letter.is_ascii_lowercase() || letter == '-';
     word.strip_prefix("-p").is_some_and(|rest| !rest.chars().all(is_of_name))
 }
 
-/// `abcdef.0123456789abcdef`
+/// Whether the word has the form `abcdef.0123456789abcdef`.
 fn is_bootstrap_token(word: &str) -> bool {
     word.parse::<pki::BootstrapToken>().is_ok()
 }
 
-/// Long words of letters of both cases and digits, or of nothing but hexadecimal digits. Digests say what they are.
+/// Whether the word looks like a key: long, and either hexadecimal or a mix of both cases and digits. Digests are
+/// recognized by their prefix.
 fn is_key(word: &str) -> bool {
     if word.len() < LONG || word.contains("sha256:") || is_path(word) || word.contains("://") {
         return false;
@@ -236,11 +239,11 @@ fn is_key(word: &str) -> bool {
     word.chars().all(is_of_key) && (is_mixed || word.chars().all(|c| c.is_ascii_hexdigit()))
 }
 
-/// One in 64 keys begins like a path.
+/// Whether the word is a path. A leading slash is not enough: one in 64 base64 keys begins with one.
 fn is_path(word: &str) -> bool {
     let directory = word.strip_prefix('/').and_then(|rest| rest.split_once('/')).map(|(first, _)| first);
     let is_lower = |name: &str| name.len() > 1 && !name.contains(|letter: char| letter.is_ascii_uppercase());
-    // `/runtime.v1.ImageService/PullImage`
+    // A gRPC method such as `/runtime.v1.ImageService/PullImage` counts as a path.
     !word.contains('+') && directory.is_some_and(|first| is_lower(first) || first.contains('.'))
 }
 

@@ -1,8 +1,11 @@
-//! The one place that knows secrets: what may be shown of files, objects and logs.
+//! The one place that redacts secrets from files, objects and logs.
 //!
-//! The form of a text decides. Of documents whose fields this program knows, these are shown, but for those into which people put
-//! secrets. Of files that have a setting in each line, the known settings are. Of whatever has no known form, nothing is. Logs keep all
-//! but what looks like a secret or stands behind the name of one: too much is left out rather than too little.
+//! The format of a text decides what is shown:
+//!
+//! - a document with a known schema: its known fields, except for those that hold secrets;
+//! - a file with one setting per line: its known settings;
+//! - a file of an unknown format: nothing;
+//! - a log: everything but words that look like a secret or follow the name of one. In doubt, more is redacted.
 
 mod arguments;
 mod below;
@@ -22,19 +25,19 @@ use document::Cleaner;
 use known::Known;
 pub use line::text;
 
-/// What is read in the place of a secret that may have changed.
+/// The placeholder for a secret that may have changed.
 pub const HIDDEN: &str = "(hidden)";
-/// What is read where secrets were left out of what somebody shows to others.
+/// The placeholder for a secret in output that is meant to be shared.
 const LEFT_OUT: &str = "<left out>";
-/// The name of everything in a document that has no known name.
+/// The key under which all unknown fields of a document are collected.
 pub(crate) const REST: &str = "the rest";
 
-/// What stands in the place of secrets.
+/// What replaces a secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cover {
-    /// A remark, for readers.
+    /// A fixed placeholder, for readers.
     Remark,
-    /// Another text for each other secret, which begins with [`HIDDEN`]: for comparing, not for readers.
+    /// [`HIDDEN`] and a digest of the secret, so that changes can be detected. Not for readers.
     Fingerprint,
 }
 
@@ -50,7 +53,7 @@ impl Cover {
         }
     }
 
-    /// A text of which this is left without secrets. To be compared, it is covered as a whole.
+    /// Returns the redacted text. A fingerprint replaces the whole text if anything in it was redacted.
     fn partly(self, text: &str, without_secrets: String) -> String {
         match self {
             Self::Fingerprint if without_secrets != text => self.over(text),
@@ -60,7 +63,7 @@ impl Cover {
 
     fn value(self, secret: &Value) -> Value {
         match secret {
-            // Whoever has not set a secret has none.
+            // An unset or empty value is no secret.
             Value::Null => Value::Null,
             Value::String(text) if text.is_empty() => text.as_str().into(),
             Value::String(text) => self.over(text).into(),
@@ -69,9 +72,9 @@ impl Cover {
     }
 }
 
-/// What may be shown of a file, or of a text that an object holds under such a name. What has no known form is covered as a whole.
+/// Redacts a file, or a text that an object holds under a file name. A text of an unknown format is redacted as a whole.
 pub fn file(place: &str, text: &str, cover: Cover) -> Value {
-    // A line of a key looks like a setting.
+    // A line of a PEM key could be mistaken for a setting.
     if text.contains("-----BEGIN ") {
         return cover.value(&text.into());
     }
@@ -96,7 +99,7 @@ pub fn file(place: &str, text: &str, cover: Cover) -> Value {
     found.unwrap_or_else(|| cover.value(&text.into()))
 }
 
-/// What may be shown of an object of some kind, or of a part of one.
+/// Redacts an object of the given kind, or a part of one.
 pub fn object(kind: &str, object: &Value, cover: Cover) -> Value {
     match Known::of_kind(kind) {
         Some(known) => Cleaner { cover }.document(known, object),
@@ -104,19 +107,19 @@ pub fn object(kind: &str, object: &Value, cover: Cover) -> Value {
     }
 }
 
-/// A name that nothing else has yet: settings may stand somewhere twice, and then both count.
+/// Makes a name unique by appending a number. A setting may occur twice, and then both occurrences matter.
 pub fn free_name(name: String, is_taken: impl Fn(&str) -> bool) -> String {
     let others = (2..).map(|number| format!("{name} ({number})"));
     let free = std::iter::once(name.clone()).chain(others).find(|name| !is_taken(name));
     free.unwrap_or(name)
 }
 
-/// Whether a text is a kubeconfig, in whatever form.
+/// Whether a text is a kubeconfig, in YAML or JSON.
 pub fn is_kubeconfig(text: &str) -> bool {
     yaml::parse(text).is_ok_and(|document| document.root.to_json()["kind"] == "Config")
 }
 
-/// A text without what only serves to compare it.
+/// Removes the digests of fingerprints from a text.
 pub fn for_readers(text: &str) -> String {
     let mut parts = text.split(HIDDEN);
     let begin = parts.next().unwrap_or_default().to_owned();

@@ -1,6 +1,6 @@
-//! Names whose values are secrets.
+//! Recognizes names whose values are secrets.
 
-/// Parts of words that tell it.
+/// Substrings that mark a secret.
 const PARTS: [&str; 9] = [
     "password",
     "passwd",
@@ -12,12 +12,12 @@ const PARTS: [&str; 9] = [
     "authorization",
     "apikey",
 ];
-/// Ends of words that tell it.
+/// Word endings that mark a secret.
 const ENDS: [&str; 3] = ["pass", "pwd", "psk"];
-/// Whole words that tell it.
+/// Whole words that mark a secret.
 const WORDS: [&str; 12] =
     ["auth", "auths", "bearer", "cookie", "cred", "creds", "otp", "pin", "private", "pw", "sig", "signature"];
-/// What such names end with if they tell where a secret is, or how it is used.
+/// Last words of names that only say where a secret is, or how it is used.
 const HARMLESS: [&str; 23] = [
     "config",
     "dir",
@@ -44,13 +44,13 @@ const HARMLESS: [&str; 23] = [
     "type",
 ];
 
-/// Whether what stands under a name is a secret: `dbPassword`, `AWS_SECRET_ACCESS_KEY`, `--api-key`.
+/// Whether the value of a name is a secret, as with `dbPassword`, `AWS_SECRET_ACCESS_KEY` and `--api-key`.
 pub(super) fn is_telling(name: &str) -> bool {
     let mut words = words(name);
-    // `client-key-data`
+    // Ignore a trailing `data`, as in `client-key-data`.
     words.pop_if(|last| last == "data");
     let Some(last) = words.last() else { return false };
-    // Keys of caches and queues have names of one word.
+    // `key` alone is usually the key of a cache or a queue.
     let is_key = words.len() > 1 && ["key", "keys"].contains(&last.as_str()) && words[0] != "public";
     let tells = |word: &String| {
         PARTS.iter().any(|part| word.contains(part))
@@ -60,7 +60,7 @@ pub(super) fn is_telling(name: &str) -> bool {
     !HARMLESS.contains(&last.as_str()) && (is_key || words.iter().any(tells))
 }
 
-/// The words of a name, whether they are told apart by case or by other signs.
+/// Splits a name into lowercase words, at changes of case and at other characters than letters.
 fn words(name: &str) -> Vec<String> {
     let letters: Vec<char> = name.chars().collect();
     let (mut words, mut word) = (Vec::new(), String::new());

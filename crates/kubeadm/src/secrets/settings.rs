@@ -1,4 +1,4 @@
-//! Files that have a setting in each line.
+//! Redacts files that have one setting per line.
 
 use cluster::artifacts::layout::KUBELET_FLAGS_ENV;
 use serde_json::{Map, Value};
@@ -6,18 +6,18 @@ use toml_edit::DocumentMut;
 
 use super::{Cover, REST, arguments, free_name, line};
 
-/// What the lines of a file are.
+/// The format of a file's lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Syntax {
     /// `net.ipv4.ip_forward = 1`
     Parameters,
-    /// Modules of the kernel, by their names alone.
+    /// The names of kernel modules.
     Modules,
-    /// Units of systemd.
+    /// A systemd unit.
     Unit,
-    /// Variables of the kubelet's unit.
+    /// An environment file of the kubelet's unit.
     Variables,
-    /// What the distribution is called.
+    /// `/etc/os-release`.
     Release,
     /// The configuration of containerd and CRI-O.
     Toml,
@@ -25,7 +25,7 @@ pub(super) enum Syntax {
     Corefile,
 }
 
-/// What begins with this has lines like that.
+/// The syntax of each file, by the prefix of its path or name.
 const PLACES: [(&str, Syntax); 12] = [
     ("/etc/containerd/", Syntax::Toml),
     ("/etc/crio/", Syntax::Toml),
@@ -40,7 +40,7 @@ const PLACES: [(&str, Syntax); 12] = [
     ("Corefile", Syntax::Corefile),
     ("kernel parameter", Syntax::Parameters),
 ];
-/// Modules that nodes need. A line with another word may be anything.
+/// The kernel modules that nodes need. Any other word could be a secret.
 const MODULES: [&str; 9] = [
     "br_netfilter",
     "ip_tables",
@@ -52,11 +52,11 @@ const MODULES: [&str; 9] = [
     "overlay",
     "vxlan",
 ];
-/// The kubelet's own variables have flags.
+/// The prefix of the variables that hold the kubelet's flags.
 const FLAGS: &str = "KUBELET_";
-/// Sections of runtimes that say how registries are asked, and with which variables programs run.
+/// Sections of a container runtime's configuration that may hold registry credentials or environment variables.
 const CLOSED: [&str; 5] = ["auth", "env", "header", "registry", "stream_processors"];
-/// Plugins of CoreDNS whose settings have no secrets, and these settings.
+/// The CoreDNS plugins that have no secrets, and the names of their settings.
 const DNS: [&str; 40] = [
     "allow",
     "bind",
@@ -105,10 +105,10 @@ impl Syntax {
         PLACES.iter().find(|(begin, _)| place.starts_with(begin)).map(|(_, syntax)| *syntax)
     }
 
-    /// The settings by their names, below the section in which they stand. Lines that are none are covered.
+    /// The settings, keyed by section and name. Lines that are not recognized are redacted.
     pub fn read(self, text: &str, cover: Cover) -> Value {
         let (mut fields, mut section, mut rest) = (Map::new(), String::new(), String::new());
-        // Of a value with several lines, only the first has a name.
+        // Only the first line of a multi-line value has a name.
         let mut is_open = false;
         for line in self.lines(text) {
             let line = line.trim();
@@ -142,7 +142,7 @@ impl Syntax {
         matches!(self, Self::Unit | Self::Toml)
     }
 
-    /// Lines of units go on behind a backslash.
+    /// Splits the text into lines. In units and environment files, a trailing backslash continues a line.
     fn lines(self, text: &str) -> Vec<String> {
         match self {
             Self::Unit | Self::Variables => {
@@ -152,7 +152,7 @@ impl Syntax {
         }
     }
 
-    /// `None`: nobody knows what the line is.
+    /// The name and the redacted value of a line; `None` if the line is not recognized.
     fn setting(self, section: &str, line: &str, cover: Cover) -> Option<(String, String)> {
         let (name, value) = match self {
             Self::Corefile | Self::Modules => line.split_once(' ').unwrap_or((line, "")),
@@ -182,7 +182,7 @@ impl Syntax {
             }
             Self::Unit if is_name("") && name.starts_with("Exec") => command(value, cover),
             Self::Unit if is_name("") => plain(),
-            // A line that is no setting by itself begins a value with several lines.
+            // A line that is not valid TOML by itself starts a multi-line value.
             Self::Toml if is_name("_-.") && line.parse::<DocumentMut>().is_ok() => {
                 let is_closed = |text: &str| CLOSED.iter().any(|closed| text.to_lowercase().contains(closed));
                 if is_closed(section) || is_closed(name) || value.contains('{') {
@@ -191,7 +191,7 @@ impl Syntax {
                     plain()
                 }
             }
-            // `.:53 {`, and the end of it.
+            // The start of a server block, such as `.:53 {`, and its closing brace.
             Self::Corefile if is_name(".:-") && value == "{" => value.to_owned(),
             Self::Corefile if name == "}" || DNS.contains(&name) => cover.partly(value, line::value(value)),
             _ => return None,
@@ -204,7 +204,7 @@ fn variable(name: &str, value: &str, cover: Cover) -> String {
     if name.starts_with(FLAGS) { arguments::clean_text(value, true, cover) } else { cover.over(value) }
 }
 
-/// `-/usr/bin/kubelet $KUBELET_CONFIG_ARGS`
+/// Redacts a unit's command line, such as `-/usr/bin/kubelet $KUBELET_CONFIG_ARGS`.
 fn command(line: &str, cover: Cover) -> String {
     let program = line.split(' ').next().unwrap_or_default();
     arguments::clean_text(line, arguments::is_known_program(program), cover)

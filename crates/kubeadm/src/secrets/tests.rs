@@ -9,7 +9,7 @@ fn no_log_shows_a_secret() {
         let shown = super::text(&log);
         assert_hidden(&shown, &log, &secret);
         assert!(shown.contains("starting"), "{shown}");
-        // As a runtime keeps what a container has written.
+        // Also test the text in the log format of a container runtime.
         let log: String =
             text.lines().map(|line| format!("2026-12-17T10:00:00.1Z stderr F {line}\n")).collect();
         assert_hidden(&super::text(&log), &log, &secret);
@@ -53,7 +53,7 @@ fn pods_show_what_helps() {
         ],
     }]);
     assert_eq!(found["spec"]["containers"], expected);
-    // Nobody knows what flags of other programs mean.
+    // The flags of an unknown program are all redacted.
     let found = shown(&pod("/bin/x", ""));
     let expected = ["/bin/x", "--v=<left out>", "--root-ca-file=<left out>", "--password=<left out>"];
     assert_eq!(found["spec"]["containers"][0]["command"], serde_json::json!(expected));
