@@ -15,32 +15,32 @@ pub struct CheckName(pub String);
 /// How much a finding matters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Severity {
-    /// It is shown, and the operation goes on.
+    /// The finding is shown, and the operation continues.
     Warning,
     /// The operation stops before it changes anything.
     Error,
 }
 
-/// One thing that is not as it should be. Its text is the reference's message.
+/// A problem that a check has found. It is displayed as kubeadm's message.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{message}")]
 pub struct Finding {
     /// The check that found it.
     pub check: CheckName,
-    /// The stable name of the kind of check.
+    /// The error code for this kind of check.
     pub code: Code,
-    /// How much it matters, after what the user chose to ignore.
+    /// The severity, after `--ignore-preflight-errors` was applied.
     pub severity: Severity,
-    /// What is wrong, in the words of the reference.
+    /// What is wrong, in kubeadm's words.
     pub message: String,
-    /// Why, where more is known than the reference says.
+    /// The cause, if more is known than kubeadm's message says.
     pub cause: Option<String>,
-    /// What to do about it, to copy.
+    /// How to fix the problem, preferably as a command to copy.
     pub remedy: Option<String>,
 }
 
 impl Finding {
-    /// The line the reference writes to standard error.
+    /// The line kubeadm writes to standard error.
     pub fn reference_line(&self) -> String {
         let severity = match self.severity {
             Severity::Warning => "WARNING",
@@ -74,7 +74,7 @@ impl fmt::Display for CheckName {
     }
 }
 
-/// What makes a node of a plain machine.
+/// The remedy for a machine that lacks the software of a node.
 pub(crate) const PREPARE: &str =
     "install everything that a node needs: kubewright node prepare --bundle FILE";
 
@@ -85,7 +85,7 @@ pub(crate) struct Problem {
     pub message: String,
     pub cause: Option<String>,
     pub remedy: Option<String>,
-    /// The same in plain words, where the reference's hide the cause.
+    /// A clearer wording for `kubewright`, if kubeadm's hides the cause.
     pub plain: Option<Box<Problem>>,
 }
 
@@ -98,22 +98,22 @@ impl Problem {
         Self { severity: Severity::Warning, ..Self::error(message) }
     }
 
-    /// Why, where more is known.
+    /// Adds the cause, if it is known.
     pub fn because(self, cause: Option<String>) -> Self {
         Self { cause, ..self }
     }
 
-    /// What to do about it.
+    /// Adds the remedy.
     pub fn fixed_by(self, remedy: impl Into<String>) -> Self {
         Self { remedy: Some(remedy.into()), ..self }
     }
 
-    /// The same in plain words: a cause that fails several checks is told once if they have these in common.
+    /// Adds the wording for `kubewright`. If several checks fail with the same wording, their cause is reported only once.
     pub fn plainly(self, plain: Problem) -> Self {
         Self { plain: Some(Box::new(Problem { severity: self.severity, ..plain })), ..self }
     }
 
-    /// As `kubewright` says it, or in the words of the reference.
+    /// Chooses the wording for the program's name.
     pub fn in_words_of(self, called_as: CalledAs) -> Self {
         match self.plain {
             Some(plain) if called_as.does(Difference::UsesOwnWords) => *plain,
@@ -121,7 +121,7 @@ impl Problem {
         }
     }
 
-    /// What to do about it, if anything is known.
+    /// Adds the remedy, if one is known.
     pub fn maybe_fixed_by(self, remedy: Option<String>) -> Self {
         Self { remedy, ..self }
     }

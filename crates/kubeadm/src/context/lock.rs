@@ -1,4 +1,4 @@
-//! One run at a time.
+//! The host lock, which allows one run at a time.
 
 use std::fmt::{self, Display, Formatter};
 use std::path::{Path, PathBuf};
@@ -8,13 +8,14 @@ use jiff::Timestamp;
 
 use crate::{Context, Difference};
 
-/// Gone after a reboot, as every holder is. A refused run leaves nothing on disk.
+/// The lock file is in /run: it disappears at reboot, as every holder does, and a refused run leaves nothing on disk.
 const PATH: &str = "/run/kubewright.lock";
 
-/// Who holds the lock. Its file says so in the words that [`Display`] makes, for people and for other releases of this program.
+/// The holder of the lock. The lock file contains its [`Display`] form, which both users and other Kubewright releases
+/// read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Holder {
-    /// What is under way.
+    /// The operation that is running.
     pub operation: String,
     pub pid: u32,
     pub started: Timestamp,
@@ -27,7 +28,7 @@ impl Display for Holder {
 }
 
 impl Holder {
-    /// Reads what the file of the lock says; `None`: it says nothing yet.
+    /// Parses the content of the lock file. Returns `None` if the holder has not written it yet.
     pub fn parse(text: &str) -> Option<Self> {
         let (operation, rest) = text.strip_prefix('`')?.split_once("`, pid ")?;
         let (pid, started) = rest.split_once(", started ")?;
@@ -35,7 +36,7 @@ impl Holder {
     }
 }
 
-/// What is under way on a host. The file stays when its holder has ended.
+/// The run of another process that holds the lock, if any. The file alone proves nothing, because it outlives its holder.
 pub fn under_way(host: &dyn Observe) -> Option<Holder> {
     let holder = Holder::parse(String::from_utf8_lossy(&host.read(Path::new(PATH)).ok()??).trim())?;
     let runs =
@@ -43,19 +44,19 @@ pub fn under_way(host: &dyn Observe) -> Option<Holder> {
     runs.then_some(holder)
 }
 
-/// For operations that change the whole host.
+/// Takes the lock for an operation that changes the whole host.
 pub fn host_wide(context: Context<'_>, operation: &str) -> Result<Lock, HostError> {
     let holder =
         Holder { operation: operation.to_owned(), pid: std::process::id(), started: context.clock.now() };
     match context.host.lock(Path::new(PATH), &holder.to_string()) {
-        // The preflight checks tell such a user what is wrong, and the host stays as it is.
+        // A user other than root continues without the lock: preflight checks report the problem, and nothing is changed.
         Err(error) if error.is_denied() && context.host.facts()?.uid != 0 => Ok(Lock::none()),
         locked => locked,
     }
 }
 
-/// For single phases and certificates. Scripts run those side by side in directories of their own, and the reference
-/// lets them; only under our own name one run at a time has the host.
+/// Takes the lock for a single phase or for certificates, but only under the name `kubewright`. kubeadm lets scripts run
+/// these in parallel, in separate directories.
 pub fn of_parts(context: Context<'_>, operation: &str) -> Result<Option<Lock>, HostError> {
     let is_locked = context.does(Difference::LocksHostForPhases);
     is_locked.then(|| host_wide(context, operation)).transpose()
@@ -72,7 +73,7 @@ mod tests {
         assert_eq!((holder.operation.as_str(), holder.pid), ("upgrade settle", 4711));
         assert_eq!(holder.to_string(), text);
         assert_eq!(Holder::parse(""), None);
-        // A command that only speaks of another one is not that one.
+        // An operation whose name only contains that of another one stays distinct.
         let other = Holder { operation: "undo of upgrade settle".into(), ..holder };
         assert_eq!(Holder::parse(&other.to_string()), Some(other));
     }

@@ -24,36 +24,34 @@ use crate::context::proxies::ProxyEnvironment;
 use difference::Difference;
 use rule::Rule;
 
-/// The name the program was called by, and with it how strict it may be.
+/// The name that the program was called by, which decides how strict it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CalledAs {
-    /// `kubeadm`: nothing is stricter, longer or differently coded than the reference.
+    /// `kubeadm`: strictness, output and exit statuses are those of kubeadm.
     Kubeadm,
     /// `kubewright`: strict input, finer exit codes, extra commands.
     Kubewright,
 }
 
 impl CalledAs {
-    /// Whether the program does something that only `kubewright` does. Which difference it is decides nothing: its name says what the
-    /// code is about.
+    /// Whether the program does something that only `kubewright` does. The argument does not affect the result; it
+    /// documents at the call site which difference is meant.
     pub fn does(self, _: Difference) -> bool {
         self == Self::Kubewright
     }
 }
 
-/// The time.
+/// The source of the current time.
 pub trait Clock: Send + Sync {
-    /// Now.
     fn now(&self) -> Timestamp;
 }
 
-/// Told what happens while it happens.
+/// Receives the events of an operation as they happen.
 pub trait Reporter: Send + Sync {
-    /// Something happened.
     fn event(&self, event: &Event);
 }
 
-/// Passes on everything but the progress: for a step that is repeated, or where standard output has a document.
+/// Forwards all events except progress. Used for repeated steps, and when standard output holds a document.
 pub struct WithoutProgress<'a>(pub &'a dyn Reporter);
 
 impl Reporter for WithoutProgress<'_> {
@@ -87,11 +85,11 @@ pub struct Context<'a> {
     pub environment: &'a Environment,
     /// The name the program was called by.
     pub called_as: CalledAs,
-    /// The kubeadm that it is.
+    /// The kubeadm release that the program acts as.
     pub release: &'static Release,
-    /// What decided that it is this one.
+    /// The rule that chose this release.
     pub rule: Rule,
-    /// Told what happens.
+    /// Receives the events of the operation.
     pub reporter: &'a dyn Reporter,
     /// Where records and the lock live, `/var/lib/kubewright`.
     pub state_directory: &'a Path,
@@ -103,7 +101,7 @@ impl Context<'_> {
         self.called_as.does(difference)
     }
 
-    /// The release for a cluster of a version: that of the cluster, unless another one was chosen.
+    /// The kubeadm release for a cluster of this version, unless the user chose a release explicitly.
     pub fn release_for(&self, kubernetes_version: &str) -> &'static Release {
         match kubernetes_version.parse::<KubernetesVersion>() {
             Ok(version) if !self.rule.is_choice() => Release::nearest(version.minor),
@@ -111,33 +109,33 @@ impl Context<'_> {
         }
     }
 
-    /// Which kubeadm the program is, and why.
+    /// A sentence that says which kubeadm release the program acts as, and why.
     pub fn identity(&self) -> String {
         format!("acting as kubeadm {}: {}", self.release.tag(), self.rule)
     }
 
-    /// The proxy by which a server of the web is reached.
+    /// The HTTPS proxy for a host, according to the environment.
     pub fn proxy_for(&self, host: &str, port: u16) -> Option<String> {
         let proxies = ProxyEnvironment::from_variables(&self.environment.proxies);
         proxies.for_https(host, port).map(str::to_owned)
     }
 
-    /// Fetches a text from the web, by way of the proxy that the environment has for its host.
+    /// Downloads a text, through the proxy that the environment specifies for its host.
     pub async fn fetch(&self, url: &str, limit: Duration) -> Result<String, FetchError> {
         fetch_text(url, limit, &|host, port| self.proxy_for(host, port)).await
     }
 
-    /// Tells warnings, in order.
+    /// Reports warnings, in order.
     pub(crate) fn warn(&self, warnings: impl IntoIterator<Item = Warning>) {
         warnings.into_iter().for_each(|warning| self.tell(warning.into()));
     }
 
-    /// Tells what happens.
+    /// Reports an event.
     pub fn tell(&self, event: Event) {
         self.reporter.event(&event);
     }
 
-    /// Tells a line for people, without its line end.
+    /// Reports a line of progress. `line` has no trailing newline.
     pub fn say(&self, line: impl Into<String>) {
         self.tell(Notice::Line(line.into()).into());
     }

@@ -1,13 +1,13 @@
 //! Which proxy a program uses by its environment: the rules of Go's `net/http`, and subnets in `NO_PROXY`.
 //!
-//! Answers to `golang.org/x/net/http/httpproxy` and `NewProxierWithNoProxyCIDR` of `apimachinery/pkg/util/net`.
+//! Corresponds to `golang.org/x/net/http/httpproxy` and `NewProxierWithNoProxyCIDR` of `apimachinery/pkg/util/net`.
 
 use std::net::IpAddr;
 
 use cluster::api::ip::{Subnet, parse_ip};
 use cluster::api::url::Url;
 
-/// Proxy for `https`, and whom to reach without it.
+/// The HTTPS proxy, and the hosts that are reached without it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProxyEnvironment {
     https: Option<String>,
@@ -23,7 +23,8 @@ enum Direct {
     Subnet(Subnet),
     /// `10.0.0.1`, `10.0.0.1:443`, `[fd00::1]:443`
     Address { address: IpAddr, port: String },
-    /// `example.com` and what is below it, `.example.com` and `*.example.com` only what is below; `:443` may follow.
+    /// `example.com` matches the domain and its subdomains; `.example.com` and `*.example.com` match only subdomains. A
+    /// port may follow.
     Domain { below: String, itself: bool, port: String },
 }
 
@@ -46,7 +47,7 @@ impl ProxyEnvironment {
         }
     }
 
-    /// The proxy through which a host is reached, as it is shown: its password is hidden.
+    /// The proxy for a host, with its password hidden for display.
     pub fn shown_for_https(&self, host: &str, port: u16) -> Option<String> {
         self.for_https(host, port).map(hide_password)
     }
@@ -97,7 +98,7 @@ impl Direct {
     }
 }
 
-/// Cuts `host:port` and `[address]:port`; anything else has no port.
+/// Splits `host:port` and `[address]:port`. Anything else has no port.
 fn split_port(text: &str) -> (&str, &str) {
     match text.rsplit_once(':') {
         Some((host, port)) if host.starts_with('[') && host.ends_with(']') => {
@@ -108,8 +109,8 @@ fn split_port(text: &str) -> (&str, &str) {
     }
 }
 
-/// The URL of a proxy. What has no scheme or no host is read once more with `http://` in front; `None` for what is no URL
-/// either way.
+/// The URL of a proxy. A text without a scheme or host is parsed again with `http://` in front. Returns `None` if neither
+/// form is a URL.
 fn proxy_url(text: &str) -> Option<String> {
     if text.is_empty() {
         return None;
@@ -128,7 +129,7 @@ fn proxy_url(text: &str) -> Option<String> {
     }
 }
 
-/// Go writes a URL with its characters beyond ASCII as numbers of their bytes, except in the query.
+/// Percent-encodes non-ASCII characters as Go does, which is everywhere but in the query.
 fn escape(url: &str) -> String {
     let (before, after) = url.split_once('?').unwrap_or((url, ""));
     let (query, fragment) = after.split_once('#').unwrap_or((after, ""));
@@ -153,7 +154,7 @@ fn escape(url: &str) -> String {
     text
 }
 
-/// DIFFERS: the reference prints the password of the proxy's user to whoever reads the log.
+/// DIFFERS: kubeadm prints the proxy's password to its log.
 fn hide_password(url: &str) -> String {
     let hidden = url.split_once("://").and_then(|(scheme, rest)| {
         let authority = rest.split(['/', '?', '#']).next()?;

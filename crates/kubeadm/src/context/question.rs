@@ -1,4 +1,4 @@
-//! Questions that somebody has to answer before something is changed. All commands ask here.
+//! Asks the user to confirm a change. All commands use this module.
 
 use std::io::BufRead;
 
@@ -11,7 +11,7 @@ use crate::Difference;
 /// A question to the user.
 #[derive(Clone, Copy, Debug)]
 pub struct Question<'a> {
-    /// The question, and the consequences where nothing else has named them.
+    /// The question, including the consequences unless they were shown before.
     pub text: &'a str,
     /// The word to type instead of `y`, because data would be lost.
     pub word: Option<&'a str>,
@@ -26,16 +26,16 @@ impl<'a> Question<'a> {
     }
 }
 
-/// Nobody has agreed, so nothing was changed.
+/// The user did not confirm, so nothing was changed.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("{message}")]
 pub struct Unconfirmed {
     message: &'static str,
-    /// How to agree.
+    /// How to confirm.
     pub help: String,
 }
 
-/// Asks the question, unless a flag has answered it. A closed input does not agree.
+/// Asks the question, unless a flag has answered it. End of input counts as "no".
 pub fn confirm(
     context: Context<'_>,
     question: &Question<'_>,

@@ -1,11 +1,11 @@
-//! What can decide which kubeadm the program is.
+//! The rules that choose the kubeadm release that Kubewright acts as.
 
 use std::fmt;
 
-/// Where an administrator can write down which kubeadm the program is on this host, such as `1.36`.
+/// The file in which an administrator can pin the kubeadm release for this host, such as `1.36`.
 pub const PIN: &str = "/etc/kubewright/kubeadm-version";
 
-/// What can decide which kubeadm the program is. The first that says something does.
+/// A source of the kubeadm release, in order of priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
     /// `--kubeadm-version`.
@@ -20,14 +20,15 @@ pub enum Rule {
     Configuration,
     /// `--kubernetes-version`.
     Flag,
-    /// The installed kubelet, as `kubewright` alone: a new kubeadm is used with the kubelet of before.
+    /// The installed kubelet. Only `kubewright` uses this rule, because a new kubeadm is run with the old kubelet during an
+    /// upgrade.
     Kubelet,
-    /// Nothing else, so that it is the newest.
+    /// No other rule applies, so the newest release is used.
     Newest,
 }
 
 impl Rule {
-    /// Whether somebody has chosen, so that a cluster of another version changes nothing.
+    /// Whether the user chose the release, so that the cluster's version does not override it.
     pub fn is_choice(self) -> bool {
         !matches!(self, Self::Kubelet | Self::Newest)
     }

@@ -1,4 +1,4 @@
-//! Waits for servers, as events.
+//! Turns retries and waits of the API client into events.
 
 use std::fmt::Display;
 
@@ -6,13 +6,12 @@ use cluster::kube::{Listener, Wait};
 
 use crate::{Event, Reporter};
 
-/// Tells of attempts as the reference logs them.
+/// Reports failed attempts as kubeadm logs them.
 pub(crate) struct Told<'a> {
-    /// Who is told.
     pub reporter: &'a dyn Reporter,
-    /// From which verbosity on.
+    /// The lowest verbosity at which attempts are shown.
     pub level: u8,
-    /// What stands before the error.
+    /// The text before each error.
     pub prefix: &'static str,
 }
 
@@ -26,7 +25,7 @@ impl Listener for Told<'_> {
     }
 }
 
-/// Where the reference has no words of its own.
+/// The default wording, for retries that kubeadm does not log.
 impl Listener for &dyn Reporter {
     fn retrying(&self, error: &dyn Display) {
         Told { reporter: *self, level: 1, prefix: "Retrying due to error: " }.retrying(error);
