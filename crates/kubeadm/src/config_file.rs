@@ -1,6 +1,6 @@
-//! Checking a configuration file, and converting it to the newest version.
+//! Validates a configuration file, and converts it to the newest API version.
 //!
-//! Answers to `config validate` and `config migrate` in upstream `cmd/kubeadm/app/cmd/config.go`.
+//! Corresponds to `config validate` and `config migrate` in upstream's `cmd/kubeadm/app/cmd/config.go`.
 
 use std::path::{Path, PathBuf};
 
@@ -28,21 +28,20 @@ use crate::{Context, Difference, Event};
 /// Why a file is not valid, or was not converted.
 #[derive(Debug, Error)]
 pub enum ConfigFileError {
-    /// The file does not exist.
     #[error("open {path}: no such file or directory")]
     Missing { path: PathBuf },
     #[error(transparent)]
     Host(#[from] HostError),
-    /// The file is wrong.
+    /// The file is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// What it leaves open cannot be worked out.
+    /// A value that the file does not specify cannot be detected.
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// No host can make a working cluster of it.
+    /// The configuration cannot give a working cluster on any host.
     #[error(transparent)]
     Unworkable(#[from] PreflightError),
-    /// What would be made of it cannot work.
+    /// The files and objects cannot be rendered from the configuration.
     #[error(transparent)]
     Artifacts(ArtifactError),
     /// The result cannot be written.
@@ -118,8 +117,8 @@ fn is_for_init(documents: &Documents) -> bool {
     [Kind::Init, Kind::Cluster].iter().any(|kind| documents.of_kind(kind.name()).is_some())
 }
 
-/// What `init` refuses besides, so that both give one verdict. Of what depends on the machine people are warned, since files are
-/// checked elsewhere as well.
+/// Runs the additional checks of `init`, so that both commands accept the same files. Problems that depend on this machine
+/// are only warnings, because the file may be meant for another one.
 fn check_as_init(context: Context<'_>, read: &Interpreted, policy: Policy) -> Result<(), ConfigFileError> {
     let Interpreted { documents, facts, .. } = read;
     if !is_for_init(documents) {
@@ -132,11 +131,11 @@ fn check_as_init(context: Context<'_>, read: &Interpreted, policy: Policy) -> Re
     if let Some(remark) = about_host(context, &config)? {
         context.tell(Event::warning(remark));
     }
-    // The directory may be on the machine that the file is for.
+    // The patches directory may exist only on the machine that the file is meant for.
     let patches = config.patches_directory.take();
     config.patches_directory =
         patches.filter(|path| context.host.info(Path::new(path)).is_ok_and(|it| it.is_some()));
-    // A dry-run makes no users.
+    // Render as a dry run, which needs no system users.
     config.dry_run = true;
     let rendered = artifacts::render(context, &config, AuthorityKeys::Here, &Selection::everything(), None);
     rendered.map(drop).map_err(|unrendered| ConfigFileError::Artifacts(unrendered.source))
@@ -159,7 +158,7 @@ fn about_host(context: Context<'_>, config: &InitConfiguration) -> Result<Option
     })
 }
 
-/// Warns of what `init` and `join` refuse. The file is converted all the same: whoever does so may go on changing it.
+/// Warns about what `init` and `join` would reject. The file is still converted, because the user may continue editing it.
 fn warn_of_refusals(context: Context<'_>, read: &Interpreted, policy: Policy) -> Result<(), ConfigFileError> {
     let everything = vec!["all".to_owned()];
     if is_for_init(&read.documents) {
@@ -175,7 +174,7 @@ fn warn_of_refusals(context: Context<'_>, read: &Interpreted, policy: Policy) ->
     Ok(())
 }
 
-/// Converts a file to the newest version. As `kubewright` what has no newer version is kept.
+/// Converts a file to the newest API version. `kubewright` also keeps the documents that have no newer version.
 pub async fn migrate(
     context: Context<'_>,
     path: &Path,
@@ -191,12 +190,12 @@ pub async fn migrate(
     Ok(read.migrated + &file::components(&read.documents))
 }
 
-/// Both are strict. What `init` refuses is not valid, and can be converted.
+/// The policy of both commands, which is always strict. An old file that `init` rejects is not valid, but can be converted.
 fn policy(context: Context<'_>, experimental: Experimental, deprecated: Deprecated, old: Old) -> Policy {
     Policy { strictness: Strictness::Refuse, old, deprecated, ..load::policy(context, experimental) }
 }
 
-/// Writes a configuration. The mode is that of a new file: others keep theirs.
+/// Writes a configuration. `mode` applies only to a new file; an existing file keeps its mode.
 pub fn write(context: Context<'_>, path: &Path, mode: u32, text: &str) -> Result<(), ConfigFileError> {
     replace(context.host, FileSpec::new(path, mode, text.as_bytes()))
         .map_err(|source| ConfigFileError::Write { path: path.into(), source })
@@ -211,7 +210,7 @@ struct Interpreted {
 }
 
 impl Interpreted {
-    /// How a machine that joins a cluster with this file becomes a node.
+    /// The node registration of the file's JoinConfiguration, if it has one.
     fn joining_node(&self, policy: Policy) -> Result<Option<NodeRegistration>, ConfigError> {
         if self.documents.of_kind(Kind::Join.name()).is_none() {
             return Ok(None);
@@ -241,14 +240,14 @@ async fn interpret(
     let facts = facts(context, &documents, policy, labels, runtimes).await?;
     let migrated = file::migrate(&documents, policy, &facts, &mut warnings);
     if context.does(Difference::ReadsFilesOfAllCommands) && is_for_init(&documents) {
-        // What one command has no use for is read as another would read it.
+        // A document that `init` ignores is still read, as the command that it is meant for would read it.
         warnings.retain(|warning| !warning.code.is_about_ignored_document());
     }
     context.warn(warnings);
     Ok(Interpreted { migrated: migrated?, documents, facts })
 }
 
-/// What the documents leave open. Those that cannot be read are reported by whoever reads them next.
+/// The facts for resolving the documents. Documents that cannot be loaded are skipped here, and reported later.
 async fn facts(
     context: Context<'_>,
     documents: &Documents,

@@ -1,6 +1,6 @@
-//! The images of a control plane: which they are, and getting them.
+//! Lists and pulls the images of a control plane.
 //!
-//! Answers to `config images` in upstream `cmd/kubeadm/app/cmd/config.go`.
+//! Corresponds to `config images` in upstream's `cmd/kubeadm/app/cmd/config.go`.
 
 use std::path::PathBuf;
 
@@ -14,27 +14,27 @@ use crate::config::load::LoadError;
 use crate::config::settings::{Flags, Labels, Runtimes, load_or_default};
 use crate::context::event::Item;
 
-/// Which images are meant.
+/// The options of `config images`.
 #[derive(Clone, Debug)]
 pub struct ImagesRequest {
     pub config: Option<PathBuf>,
-    /// What flags say; of no effect beside a file.
+    /// The settings from flags. Used only without `--config`.
     pub flags: Flags,
 }
 
-/// Why there is no list, or why an image was not pulled.
+/// Why images could not be listed or pulled.
 #[derive(Debug, Error)]
 pub enum ImagesError {
-    /// There is no configuration to list the images of.
+    /// The configuration for `list` cannot be loaded.
     #[error("could not convert cfg to an internal cfg")]
     List(#[source] LoadError),
-    /// There is no configuration to pull the images of.
+    /// The configuration for `pull` cannot be loaded.
     #[error(transparent)]
     Load(#[from] LoadError),
     /// The runtime cannot be reached.
     #[error(transparent)]
     Connect(cri::Error),
-    /// The runtime did not get an image.
+    /// The container runtime failed to pull an image.
     #[error("failed to pull image \"{image}\"")]
     Pull { image: String, source: cri::Error },
 }
@@ -48,7 +48,7 @@ impl Explain for ImagesError {
     }
 }
 
-/// The images, in the reference's order.
+/// The images, in kubeadm's order.
 pub async fn list(context: Context<'_>, request: ImagesRequest) -> Result<Vec<String>, ImagesError> {
     let ImagesRequest { config, flags } = request;
     let runtimes = Runtimes::OfNoConsequence;

@@ -1,14 +1,14 @@
-//! How long is waited on processors that need much more time for everything.
+//! Longer timeouts for slow processors.
 
 use cluster::api::internal::Timeouts;
 
 use crate::{Context, Difference};
 
-/// An emulated processor needs five to twenty times as long, and much of a wait is for time to pass.
+/// An emulated processor is five to twenty times slower. The factor is lower, because much of a wait is idle time.
 const FACTOR: u32 = 4;
 
-/// Makes the limits that nobody has chosen longer on a slow processor. The kubelet would end components there before they answer, and
-/// start them anew, again and again.
+/// Lengthens the default timeouts on a slow processor. Otherwise the kubelet would keep restarting components before they
+/// become healthy.
 // DIFFERS: only as `kubewright`.
 pub(crate) fn fit_to_processor(context: Context<'_>, timeouts: &mut Timeouts) {
     if context.does(Difference::WaitsLongerOnSlowProcessors) && host::pace::is_slow() {

@@ -1,4 +1,4 @@
-//! Reading configuration files and observing what they leave open.
+//! Reads configuration files, and detects on the host what they do not specify.
 
 use std::io;
 use std::net::IpAddr;
@@ -28,48 +28,45 @@ use super::limits::fit_to_processor;
 use super::release_choice;
 use crate::{Context, Difference};
 
-/// How long the release server may take.
-const LABEL_LIMIT: Duration = Duration::from_secs(10);
+/// The timeout for resolving a label at the release server.
+const LABEL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Why there is no configuration to act on.
+/// Why no valid configuration could be loaded.
 #[derive(Debug, Error)]
 pub enum LoadError {
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// It is for a control plane that the program makes as another release only.
+    /// The configuration asks for a Kubernetes version that only another kubeadm release supports.
     #[error("{config}")]
     OtherRelease {
         config: ConfigError,
-        /// Which release the program is, and why.
+        /// Which kubeadm release Kubewright acts as, and why.
         identity: String,
         wanted: KubernetesVersion,
     },
-    /// The host cannot be observed.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// The file does not exist.
     #[error("unable to read config from {path:?} : open {path}: no such file or directory", path = .path.display().to_string())]
     NoFile { path: PathBuf },
-    /// The file cannot be read.
     #[error("unable to read config from {path:?} : {problem}", path = .path.display().to_string())]
     Unreadable {
         path: PathBuf,
-        /// The operating system's answer.
+        /// The operating system's error.
         problem: String,
     },
-    /// The file is no text.
+    /// The file is not valid text.
     #[error("unable to read config from {path:?}: it is not UTF-8", path = .path.display().to_string())]
     NotText { path: PathBuf },
-    /// Nobody knows which address of this host others reach.
+    /// The advertise address cannot be detected.
     #[error("this host has no default route, so the address at which other hosts reach it is required")]
     NoAddress {
-        /// Those that it has.
+        /// The addresses of this host.
         own: Vec<IpAddr>,
     },
-    /// No other host reaches it: it is that of a link, of many hosts or of none.
+    /// Other hosts cannot reach the address: it is link-local, multicast or unspecified.
     #[error("cannot use {address:?} as the bind address for the API Server")]
     BindAddress { address: String },
-    /// The wanted version makes no sense.
+    /// The requested version is malformed.
     #[error(transparent)]
     Version(#[from] VersionError),
     #[error("couldn't generate random token")]
@@ -132,7 +129,8 @@ impl Explain for LoadError {
     }
 }
 
-/// How files are read: as `kubeadm` unknown fields are warnings, as `kubewright` errors.
+/// How strictly files are read. Unknown fields are warnings under the name `kubeadm`, and errors under the name
+/// `kubewright`.
 pub fn policy(context: Context<'_>, experimental: Experimental) -> Policy {
     let is_strict = context.does(Difference::RefusesUnknownFields);
     let strictness = if is_strict { Strictness::Refuse } else { Strictness::Warn };
@@ -141,7 +139,7 @@ pub fn policy(context: Context<'_>, experimental: Experimental) -> Policy {
 
 /// Reads and splits a configuration file.
 ///
-/// DIFFERS: the reference means to read UTF-16 as well, and cuts its last character in two.
+/// DIFFERS: kubeadm intends to read UTF-16 too, but cuts the last character in half.
 pub fn documents(host: &dyn Observe, path: &Path) -> Result<Documents, LoadError> {
     let bytes = match host.read_text(path) {
         Ok(bytes) => bytes.ok_or_else(|| LoadError::NoFile { path: path.into() })?,
@@ -152,7 +150,8 @@ pub fn documents(host: &dyn Observe, path: &Path) -> Result<Documents, LoadError
     Ok(Documents::parse(&path.display().to_string(), &text)?)
 }
 
-/// What a file says, or flags if there is none. Warnings about the file are reported, even if it is refused.
+/// The draft from the file, or from the flags if there is no file. Warnings about the file are reported even if it is
+/// rejected.
 pub fn draft<Draft>(
     context: Context<'_>,
     file: Option<&Path>,
@@ -167,7 +166,7 @@ pub fn draft<Draft>(
     Ok(draft?)
 }
 
-/// In quotes, which show a blank at the end.
+/// The fault for a missing file. The path is quoted, so that a trailing space is visible.
 pub(crate) fn missing(path: &Path) -> Fault {
     Fault {
         place: None,
@@ -177,13 +176,13 @@ pub(crate) fn missing(path: &Path) -> Fault {
 }
 
 fn unreadable(path: &Path, error: &io::Error) -> LoadError {
-    // A directory can be opened.
+    // For a directory, opening succeeds and reading fails.
     let attempt = if error.kind() == io::ErrorKind::IsADirectory { "read" } else { "open" };
     let problem = format!("{attempt} {}: {}", path.display(), os_text(error));
     LoadError::Unreadable { path: path.into(), problem }
 }
 
-/// What a draft is resolved with; tokens and versions are added by those who need them.
+/// The host facts for resolving a draft. Callers add tokens and the version if they need them.
 pub fn resolve_facts(host: &dyn Observe, sockets: CriSockets) -> Result<ResolveFacts, LoadError> {
     Ok(ResolveFacts {
         host_name: host.facts()?.host_name,
@@ -195,12 +194,12 @@ pub fn resolve_facts(host: &dyn Observe, sockets: CriSockets) -> Result<ResolveF
     })
 }
 
-/// The bootstrap tokens that a draft lacks.
+/// Generates the bootstrap tokens that a draft lacks.
 pub fn new_tokens(draft: &InitDraft) -> Result<Vec<BootstrapTokenString>, LoadError> {
     (0..draft.tokens_wanted()).map(|_| Ok(BootstrapToken::generate()?.into())).collect()
 }
 
-/// Refuses an address at which no other host reaches the API server. Answers to `VerifyAPIServerBindAddress` upstream.
+/// Refuses an address at which no other host reaches the API server. Corresponds to upstream's `VerifyAPIServerBindAddress`.
 pub fn require_address(
     context: Context<'_>,
     endpoint: &ApiEndpoint,
@@ -211,7 +210,7 @@ pub fn require_address(
         return Ok(());
     }
     if address.is_unspecified() && context.does(Difference::ListsOwnAddresses) {
-        // Nobody has chosen it: it stands for an address that could not be found.
+        // The user did not choose this address: it is the placeholder for one that could not be detected.
         warnings.retain(|warning| warning.code != WarningCode::NoDefaultRoute);
         return Err(LoadError::NoAddress { own: own_addresses(&context.host.network()?) });
     }
@@ -225,7 +224,7 @@ pub fn own_addresses(network: &NetworkFacts) -> Vec<IpAddr> {
     all.filter(|address| is_global_unicast(*address)).collect()
 }
 
-/// The sockets of runtimes that answer.
+/// The sockets on which a container runtime is listening.
 pub fn sockets(host: &dyn Observe) -> CriSockets {
     let answering = cri::endpoint::KNOWN
         .iter()
@@ -233,8 +232,8 @@ pub fn sockets(host: &dyn Observe) -> CriSockets {
     CriSockets::Found(answering.map(|endpoint| (*endpoint).to_owned()).collect())
 }
 
-/// Finds out which version a cluster gets. As `kubewright`, where nobody asks for one, that of the kubelet that is installed: its images
-/// may be there as well, and the release server out of reach.
+/// Resolves the Kubernetes version of a new cluster. If the user asked for none, `kubewright` takes the version of the
+/// installed kubelet: its images may be present, and the release server may be unreachable.
 pub async fn version_for_cluster(
     context: Context<'_>,
     request: VersionRequest,
@@ -249,7 +248,7 @@ pub async fn version_for_cluster(
     resolve_version(context, request).await
 }
 
-/// Asks the release server what a label stands for; without an answer the program's own version counts.
+/// Resolves a label at the release server. If the server does not respond, the version of this kubeadm release is used.
 pub async fn resolve_version(
     context: Context<'_>,
     request: VersionRequest,
@@ -257,11 +256,11 @@ pub async fn resolve_version(
     let program = &context.release.version;
     let mut request = request;
     let mut resolved = None;
-    // A label leads to another one at most once: to that of the program's own minor version.
+    // A label redirects at most once: to the label of this release's minor version.
     for _ in 0..3 {
         let VersionRequest::Label(label) = &request else { break };
         let url = label.url();
-        let fetched = context.fetch(&url, LABEL_LIMIT).await.map_err(|e| match e {
+        let fetched = context.fetch(&url, LABEL_TIMEOUT).await.map_err(|e| match e {
             FetchError::Status { .. } => e.to_string(),
             _ => format!("unable to get URL {url:?}: {e}"),
         });
@@ -276,7 +275,7 @@ pub async fn resolve_version(
     Ok(resolved)
 }
 
-/// Completes a draft. A version that only another release makes is answered with why the program is this one.
+/// Completes a draft. If only another kubeadm release supports its version, the error says why this release was chosen.
 pub fn complete(
     context: Context<'_>,
     draft: InitDraft,
@@ -337,7 +336,7 @@ mod tests {
         let older = format!("Kubernetes v1.{}.9\n", release.minor);
         let installed = format!("v1.{}.9", release.minor);
         check(CalledAs::Kubewright, KUBERNETES_VERSION, &older, &installed);
-        // Nobody answers what the newest one is.
+        // The release server is unreachable here.
         check(CalledAs::Kubeadm, KUBERNETES_VERSION, &older, &format!("v{release}"));
         check(CalledAs::Kubewright, KUBERNETES_VERSION, "Kubernetes v1.30.0\n", &format!("v{release}"));
     }

@@ -1,4 +1,4 @@
-//! Configuration: reading files, completing them with what the host and the cluster say, and choosing phases and a kubeadm release.
+//! Configuration: reading files, completing them from the host and the cluster, and selecting phases and a kubeadm release.
 
 pub(crate) mod intent;
 pub(crate) mod limits;

@@ -1,4 +1,4 @@
-//! Which kubeadm the program is: the one that was asked for, that of the cluster, or the newest.
+//! Chooses the kubeadm release that Kubewright acts as: the requested one, the cluster's, or the newest.
 
 use std::path::{Path, PathBuf};
 
@@ -13,20 +13,19 @@ use thiserror::Error;
 use crate::context::rule::{PIN, Rule};
 use crate::{CalledAs, Difference};
 
-/// A kubeadm, and what decided that the program is this one.
+/// The chosen kubeadm release, and the rule that chose it.
 #[derive(Clone, Copy, Debug)]
 pub struct Acting {
     pub release: &'static Release,
-    /// What decided.
     pub rule: Rule,
 }
 
-/// What was asked for is none of the releases.
+/// The requested kubeadm release is not supported.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("this program cannot act as kubeadm {asked} ({rule})")]
 pub struct NoSuchRelease {
     pub asked: String,
-    /// What asks for it.
+    /// Where the request came from.
     pub rule: Rule,
 }
 
@@ -46,7 +45,7 @@ impl Explain for NoSuchRelease {
     }
 }
 
-/// What the command line and its surroundings say about the release.
+/// The inputs from the command line and the environment that can select a release.
 #[derive(Clone, Debug, Default)]
 pub struct Asked<'a> {
     /// `--kubeadm-version`.
@@ -60,7 +59,7 @@ pub struct Asked<'a> {
     pub kubernetes_version: Option<String>,
 }
 
-/// Chooses by the first [`Rule`] that says something.
+/// Chooses the release by the first [`Rule`] that applies.
 pub fn choose(host: &dyn Observe, called_as: CalledAs, asked: &Asked<'_>) -> Result<Acting, NoSuchRelease> {
     let pinned = || Some(String::from_utf8_lossy(&host.read_text(Path::new(PIN)).ok()??).trim().to_owned());
     let demanded = [
@@ -97,7 +96,7 @@ fn find(asked: &str) -> Option<&'static Release> {
     Some(patch.map_or(release, |patch| release.later_patch(patch)))
 }
 
-/// What a configuration file says. One that can't be read is refused by whoever reads it next.
+/// The minor version in a configuration file. Errors are ignored here, and reported when the file is loaded.
 fn configured_version(host: &dyn Observe, path: &Path) -> Option<u64> {
     let bytes = host.read_text(path).ok()??;
     let documents = Documents::from_bytes(&path.display().to_string(), &bytes).ok()?;
@@ -105,7 +104,8 @@ fn configured_version(host: &dyn Observe, path: &Path) -> Option<u64> {
     minor_version(cluster.yaml.root.at("kubernetesVersion")?.as_str()?)
 }
 
-/// The minor version of `v1.36.3` or `stable-1.36`, if any release makes it. Labels such as `stable` have none.
+/// The minor version of `v1.36.3` or `stable-1.36`, unless it is too old for every release. A label such as `stable` has
+/// none.
 fn minor_version(wanted: &str) -> Option<u64> {
     let minor = match VersionRequest::parse(wanted).ok()? {
         VersionRequest::Exact(version) => version.parse::<KubernetesVersion>().ok()?.minor,
@@ -119,14 +119,16 @@ fn minor_version(wanted: &str) -> Option<u64> {
     oldest.is_some_and(|oldest| oldest <= minor).then_some(minor)
 }
 
-/// The version of the installed kubelet. Starting one takes longer than most commands do, so its file is read first.
+/// The version of the installed kubelet. Its build information is read first, because running it takes longer than most
+/// commands.
 pub(crate) fn kubelet_version(host: &dyn Observe) -> Option<KubernetesVersion> {
     let program = host.find_program("kubelet")?;
     let told = go_program::build_info(host, &program).ok().flatten();
     told.and_then(|info| version_in(&info)).or_else(|| asked_version(host).ok().flatten())
 }
 
-/// Releases of Kubernetes are told their version by the linker; others know that of their source.
+/// The version in a Go binary's build information. Official builds set it with a linker flag; other builds have their
+/// module version.
 fn version_in(build_info: &str) -> Option<KubernetesVersion> {
     let marks = ["component-base/version.gitVersion=", "\tk8s.io/kubernetes\t"];
     let mut versions = marks.iter().filter_map(|mark| {
@@ -181,7 +183,7 @@ mod tests {
         let older = || output(true, "Kubernetes v1.35.2\n");
         host.says("KubeletVersion", older());
         let nothing = Asked::default;
-        // In the middle of an upgrade there are a new kubeadm and an old kubelet.
+        // During an upgrade, kubeadm is new while the kubelet is still old.
         check(&host, CalledAs::Kubeadm, nothing(), (37, Rule::Newest));
         check(&host, CalledAs::Kubewright, nothing(), (35, Rule::Kubelet));
         let wanted = || Asked { kubernetes_version: Some("v1.35.4".into()), ..nothing() };

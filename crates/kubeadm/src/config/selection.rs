@@ -1,18 +1,17 @@
-//! Which phases of an operation take part.
+//! Which phases of an operation run.
 //!
-//! Answers to upstream `cmd/kubeadm/app/cmd/phases/workflow`.
+//! Corresponds to upstream's `cmd/kubeadm/app/cmd/phases/workflow`.
 
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain};
 use thiserror::Error;
 
-/// A name that is no phase.
+/// A phase name that does not exist.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("invalid phase name: {name}")]
 pub struct UnknownPhase {
-    /// What was given.
     pub name: String,
-    /// The phases there are.
+    /// All valid phase names.
     known: &'static [&'static str],
 }
 
@@ -33,12 +32,12 @@ impl Explain for UnknownPhase {
     }
 }
 
-/// A phase that takes part without phases that it needs.
+/// A selected phase depends on phases that are not selected.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("unresolved dependencies:\n\tmissing [{}] phase(s) needed by {phase:?} phase", .missing.join(" "))]
 pub struct MissingPhases {
     pub phase: &'static str,
-    /// What it needs.
+    /// The dependencies that are not selected.
     pub missing: Vec<&'static str>,
 }
 
@@ -56,7 +55,7 @@ impl Explain for MissingPhases {
     }
 }
 
-/// The phases that take part.
+/// The phases that run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Selection {
     only: Option<String>,
@@ -82,14 +81,14 @@ impl Selection {
         Self { only: Some(phase.trim_end_matches("/all").to_owned()), skipped: Vec::new() }
     }
 
-    /// Whether a phase takes part.
+    /// Whether a phase runs.
     pub fn includes(&self, phase: &str) -> bool {
         let within =
             |outer: &str| phase == outer || phase.strip_prefix(outer).is_some_and(|r| r.starts_with('/'));
         self.only.as_deref().is_none_or(within) && !self.skipped.iter().any(|skipped| within(skipped))
     }
 
-    /// Makes sure that a phase doesn't take part without those that it needs.
+    /// Fails if `phase` is selected and any of the `needed` phases is not.
     pub fn require(&self, phase: &'static str, needed: &[&'static str]) -> Result<(), MissingPhases> {
         let missing: Vec<_> = needed.iter().copied().filter(|needed| !self.includes(needed)).collect();
         if missing.is_empty() || !self.includes(phase) {

@@ -1,6 +1,6 @@
-//! The configuration for commands beside `init`: of a file, or of flags and defaults.
+//! Loads the configuration for commands other than `init`: from a file, or from flags and defaults.
 //!
-//! Answers to `LoadOrDefaultInitConfiguration` upstream.
+//! Corresponds to upstream's `LoadOrDefaultInitConfiguration`.
 
 use std::path::Path;
 
@@ -12,17 +12,17 @@ use host::Observe;
 use crate::Context;
 use crate::config::load::{self, LoadError};
 
-/// What becomes of a version label such as `stable-1`.
+/// How a version label such as `stable-1` is treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Labels {
-    /// The release server is asked.
+    /// The label is resolved at the release server.
     Resolved,
-    /// The version does not matter, so nobody is asked.
-    // DIFFERS: the reference asks all the same, and makes hosts without internet wait and warns them.
+    /// The version does not matter, so the release server is not queried.
+    // DIFFERS: kubeadm queries it anyway, so a host without internet access waits and gets a warning.
     OfNoConsequence,
 }
 
-/// Whether runtimes are looked for.
+/// Whether the container runtime's socket is detected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Runtimes {
     LookedFor,
@@ -31,7 +31,7 @@ pub enum Runtimes {
 }
 
 impl Labels {
-    /// The version that the cluster of a draft gets.
+    /// The Kubernetes version for a draft.
     pub(crate) async fn version(
         self,
         context: Context<'_>,
@@ -40,14 +40,14 @@ impl Labels {
         match (self, draft.version_request()) {
             (Self::OfNoConsequence, _) => Ok(Some(context.release.tag())),
             (Self::Resolved, Ok(wanted)) => load::version_for_cluster(context, wanted).await,
-            // A wrong version is reported together with everything else that is wrong.
+            // An invalid version is reported later, together with all other validation errors.
             (Self::Resolved, Err(_)) => Ok(None),
         }
     }
 }
 
 impl Runtimes {
-    /// The sockets of the runtimes of a host.
+    /// The sockets of the host's container runtimes, if they matter.
     pub(crate) fn sockets(self, host: &dyn Observe) -> CriSockets {
         match self {
             Self::LookedFor => load::sockets(host),
@@ -56,7 +56,7 @@ impl Runtimes {
     }
 }
 
-/// What is not in a file.
+/// The settings from flags, which apply without a file.
 #[derive(Clone, Debug, Default)]
 pub struct Flags {
     /// This node's part.
@@ -64,7 +64,7 @@ pub struct Flags {
     pub cluster: ClusterConfiguration,
 }
 
-/// Loads a file, or what flags say if there is none; resolves and validates it.
+/// Loads the file, or the flags if there is none, and resolves and validates the result.
 pub async fn load_or_default(
     context: Context<'_>,
     file: Option<&Path>,

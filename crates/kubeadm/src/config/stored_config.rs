@@ -1,6 +1,6 @@
 //! The configuration that a cluster stores in ConfigMaps.
 //!
-//! Answers to `getInitConfigurationFromCluster` and `FetchFromCluster` upstream.
+//! Corresponds to upstream's `getInitConfigurationFromCluster` and `FetchFromCluster`.
 
 use std::time::Duration;
 
@@ -14,23 +14,23 @@ use thiserror::Error;
 
 /// The ConfigMap with the configuration of the cluster.
 const KUBEADM_CONFIG: &str = "kubeadm-config";
-/// Kind of what kube-proxy is configured with.
+/// The API version of kube-proxy's configuration.
 const KUBE_PROXY: &str = "kubeproxy.config.k8s.io/v1alpha1";
 
-/// Why the stored configuration is unknown.
+/// Why the stored configuration cannot be read.
 #[derive(Debug, Error)]
 pub enum StoredError {
-    /// The API server refused, or did not answer in time.
+    /// The API server refused, or did not respond in time.
     #[error("failed to get config map")]
     Api {
         /// The ConfigMap that was asked for.
         name: &'static str,
         source: ApiError,
     },
-    /// An entry is missing.
+    /// A key of the ConfigMap is missing.
     #[error("unexpected error when reading kubeadm-config ConfigMap: {entry} key value pair missing")]
     Entry { entry: &'static str },
-    /// Somebody has changed what only this program writes.
+    /// An entry that only Kubewright writes has been changed, and cannot be parsed.
     #[error("cannot read {entry} in the ConfigMap {name} of {KUBE_SYSTEM}")]
     Unreadable { name: &'static str, entry: &'static str, source: serde_json::Error },
 }
@@ -73,7 +73,7 @@ impl Explain for StoredError {
     }
 }
 
-/// The ConfigMaps.
+/// The ConfigMaps with the configurations of kubeadm, kube-proxy and the kubelet.
 pub struct StoredMaps {
     kubeadm: Value,
     /// A cluster may have no kube-proxy.
@@ -82,7 +82,7 @@ pub struct StoredMaps {
 }
 
 impl StoredMaps {
-    /// Reads them, each within a limit.
+    /// Reads the ConfigMaps. `limit` is the timeout for each of them.
     pub async fn read(
         client: &Client,
         limit: Duration,
@@ -93,7 +93,7 @@ impl StoredMaps {
         let kubeadm = first_config_map(client, KUBEADM_CONFIG, deadline()).await?;
         let kube_proxy = match config_map(client, "kube-proxy", deadline()).await {
             Ok(found) => Some(found),
-            // A bootstrap token need not be allowed to know.
+            // A bootstrap token may lack the permission to read this ConfigMap.
             Err(StoredError::Api { source, .. }) if source.is_not_found() || source.is_forbidden() => {
                 let text = format!("No {KUBE_PROXY} config is loaded. Continuing without it: {source}");
                 warnings.push(Warning::new(WarningCode::NoComponentConfig, text));
@@ -104,12 +104,12 @@ impl StoredMaps {
         Ok(Self { kubeadm, kube_proxy, kubelet: config_map(client, "kubelet-config", deadline()).await? })
     }
 
-    /// All that there are, in the order in which they were read.
+    /// The ConfigMaps that exist, in the order in which they were read.
     pub fn all(&self) -> impl Iterator<Item = &Value> {
         [Some(&self.kubeadm), self.kube_proxy.as_ref(), Some(&self.kubelet)].into_iter().flatten()
     }
 
-    /// What they hold.
+    /// The configurations in the ConfigMaps.
     pub fn configuration(&self) -> Result<StoredConfiguration, StoredError> {
         const CLUSTER: &str = "ClusterConfiguration";
         Ok(StoredConfiguration {
@@ -128,8 +128,8 @@ fn entry(config_map: &Value, key: &str) -> Option<String> {
     config_map.get("data")?.get(key)?.as_str().map(str::to_owned)
 }
 
-/// An API server that has just begun forbids everybody everything until it has read the roles, also to ask whether it is
-/// ready. So a refusal counts only once it says that it is.
+/// Reads the first ConfigMap. A starting API server forbids every request, including `/readyz`, until it has loaded the
+/// RBAC roles, so "forbidden" is final only once the server is ready.
 async fn first_config_map(
     client: &Client,
     name: &'static str,

@@ -1,4 +1,4 @@
-//! Configuration files on a machine in memory.
+//! Tests of configuration files on an in-memory machine.
 
 use std::sync::Mutex;
 
@@ -106,7 +106,7 @@ fn only_as_kubeadm_documents_for_other_commands_are_called_ignored() {
     }
 }
 
-/// What `kubewright` says of a file.
+/// The result of validating a file as `kubewright`.
 fn judged(file: &str) -> Result<(), String> {
     let mut machine = machine(file);
     machine.file("/disc.conf", "");
@@ -128,7 +128,7 @@ fn what_init_refuses_is_not_valid() {
         assert_eq!(refused.is_some(), expected.is_some(), "{cluster}: {refused:?}");
         let refused = refused.unwrap_or_default();
         assert!(refused.contains(expected.unwrap_or_default()), "{cluster}: {refused}");
-        // The reference lets all of it pass.
+        // kubeadm accepts all of these files.
         check(&format!("{CLUSTER}{cluster}{INIT}"), Ok(()));
     };
     judge("", None);
@@ -185,7 +185,7 @@ fn only_as_kubewright_a_file_with_nothing_to_convert_is_refused() {
     }
 }
 
-/// What `config migrate` makes of a file as `kubewright`, with its warnings.
+/// The output and the warnings of `config migrate` as `kubewright`.
 fn migrate_with_warnings(file: &str) -> (String, Vec<String>) {
     let mut testbed = Testbed::new(machine(file));
     testbed.called_as = CalledAs::Kubewright;
@@ -242,7 +242,7 @@ fn what_is_gone_is_replaced_in_every_old_file() {
     }
 }
 
-/// Keeps what checks have found.
+/// Collects the findings of checks.
 #[derive(Default)]
 struct Findings(Mutex<Vec<Finding>>);
 
