@@ -1,5 +1,5 @@
-//! A machine that is to become a node, beside the nodes that a cluster has: values that no two may share, and DaemonSets without an image
-//! for its processor.
+//! Compares a joining machine with the cluster: values that must be unique among nodes, and DaemonSets without an image for
+//! the machine's architecture.
 
 use std::path::Path;
 use std::time::Duration;
@@ -18,15 +18,16 @@ use crate::preflight::objection::{Objection, UniqueValue};
 use crate::preflight::{Check, PreflightError, run_checks};
 use crate::{Context, Event};
 
-/// Nobody waits longer for a warning.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// Where a machine has values that no two nodes may share, and where its Node tells them.
+/// The timeout for all registry queries together. It is short, because the result is only a warning.
+const REGISTRY_TIMEOUT: Duration = Duration::from_secs(5);
+/// The values that must be unique: the file on the machine, and the field in the Node's `nodeInfo`.
 const UNIQUE: [(UniqueValue, &str, &str); 2] = [
     (UniqueValue::ProductUuid, "/sys/class/dmi/id/product_uuid", "systemUUID"),
     (UniqueValue::MachineId, "/etc/machine-id", "machineID"),
 ];
 
-/// Warns of what the cluster has against this machine, as far as it lets those look who join: with a bootstrap token nobody may.
+/// Warns about conflicts between this machine and the cluster, if the joining credentials may list Nodes. A bootstrap token
+/// may not.
 pub(crate) async fn warn(
     context: Context<'_>,
     kubeconfig: &Kubeconfig,
@@ -46,11 +47,11 @@ pub(crate) async fn warn(
     }
 }
 
-/// What the cluster has against this machine as a node of this name, as checks that find it.
+/// The conflicts of this machine as a node of this name, as preflight checks.
 pub async fn objections(context: Context<'_>, client: &Client, name: &str) -> Result<Vec<Check>, ApiError> {
     let nodes = client.list(&ObjectPath::collection("v1", "Node", "")?, None).await?;
     let mut objections = shared_values(context.host, &nodes, name);
-    // Where nodes like this one work already, images are there.
+    // If nodes of this architecture exist already, the images exist too.
     if !nodes.iter().any(|node| node["status"]["nodeInfo"]["architecture"] == architecture()) {
         let daemon_sets = client.list(&ObjectPath::collection("apps/v1", "DaemonSet", "")?, None).await?;
         let without = without_image(context, &daemon_sets, name).await;
@@ -62,7 +63,8 @@ pub async fn objections(context: Context<'_>, client: &Client, name: &str) -> Re
     Ok(objections.into_iter().map(|objection| Check::Extra(Extra::Objection(objection))).collect())
 }
 
-/// Values that other nodes have as well. A Node of the same name may be what the machine was before.
+/// The values that other nodes have too. A Node of the same name is skipped, because it may be this machine's earlier
+/// registration.
 fn shared_values(host: &dyn Observe, nodes: &[Value], name: &str) -> Vec<Objection> {
     let mut shared = Vec::new();
     for (value, path, field) in UNIQUE {
@@ -79,19 +81,19 @@ fn shared_values(host: &dyn Observe, nodes: &[Value], name: &str) -> Vec<Objecti
     shared
 }
 
-/// DaemonSets whose Pods this machine would have, if there were images for it.
+/// The DaemonSets that would run on this machine but have no image for its architecture.
 async fn without_image(context: Context<'_>, daemon_sets: &[Value], name: &str) -> Vec<String> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + REGISTRY_TIMEOUT;
     let proxies = |host: &str, port: u16| context.proxy_for(host, port);
     let mirrors = Mirrors::default();
-    let patience = Patience { answer: PATIENCE, attempts: 1, ..Patience::USUAL };
+    let patience = Patience { answer: REGISTRY_TIMEOUT, attempts: 1, ..Patience::USUAL };
     let source =
         Source { proxies: &proxies, mirrors: &mirrors, patience, follower: &|_| {}, pauses: &|_, _| {} };
     let mut without = Vec::new();
     for (daemon_set, images) in candidates(daemon_sets, name) {
         let mut is_without = images.is_empty();
         for image in images {
-            // A registry that does not answer, or only to those who have a password, tells nothing.
+            // A registry that does not respond, or requires credentials, gives no result.
             let found = timeout_at(deadline, processors(&source, image)).await;
             is_without |=
                 matches!(found, Ok(Ok(found)) if !found.iter().any(|found| found == architecture()));
@@ -103,7 +105,8 @@ async fn without_image(context: Context<'_>, daemon_sets: &[Value], name: &str) 
     without
 }
 
-/// DaemonSets that are meant for such a machine, with their images; without any, if only those of another processor are meant.
+/// The DaemonSets that would select this machine, with their images. A DaemonSet that selects only other architectures is
+/// listed without images.
 fn candidates<'a>(daemon_sets: &'a [Value], name: &str) -> Vec<(String, Vec<&'a str>)> {
     let labels = json!({
         "kubernetes.io/arch": architecture(), "kubernetes.io/os": "linux", "kubernetes.io/hostname": name,
@@ -128,7 +131,7 @@ fn candidates<'a>(daemon_sets: &'a [Value], name: &str) -> Vec<(String, Vec<&'a 
     daemon_sets.iter().filter_map(candidate).collect()
 }
 
-/// Some projects have a DaemonSet for each processor, named after it.
+/// Whether a similar DaemonSet exists for this architecture. Some projects have one for each architecture, named after it.
 fn has_sibling(daemon_set: &Value, all: &[Value]) -> bool {
     let processor = daemon_set["spec"]["template"]["spec"]["nodeSelector"]["kubernetes.io/arch"].as_str();
     let name = |daemon_set: &Value| daemon_set["metadata"]["name"].as_str().map(str::to_owned);
@@ -152,7 +155,7 @@ mod tests {
         let shared = |value| Objection::SharedValue { value, node: "b".into() };
         let expected = [shared(UniqueValue::ProductUuid), shared(UniqueValue::MachineId)];
         assert_eq!(shared_values(&host, &nodes, "d"), expected);
-        // It was that node itself.
+        // The Node of the same name is the machine itself.
         assert_eq!(shared_values(&host, &nodes, "b"), []);
         assert_eq!(shared_values(&FakeHost::ready(), &nodes, "d"), []);
     }
