@@ -1,9 +1,9 @@
-//! Making the control plane of this node use renewed certificates.
+//! Makes this node's control plane use renewed certificates.
 //!
-//! A component is restarted by ending its container: the kubelet starts it again, and the manifest is where it was all
-//! the time. The next one's turn comes when it is healthy again, so that a mistake stops one component at most.
+//! A component is restarted by stopping its container, which the kubelet then starts again. The manifest is never moved.
+//! The next component is restarted only when the previous one is healthy, so a mistake stops at most one of them.
 //!
-//! The reference leaves this to people.
+//! kubeadm leaves this to the administrator.
 
 use std::path::Path;
 use std::time::Duration;
@@ -37,28 +37,28 @@ use crate::observed::etcd::members::GateError;
 use crate::observed::kubelet_settings::KubeletSettings;
 use crate::observed::this_node::ThisNode;
 
-/// How long a component may take to end. An API server takes all it gets: it waits for watches, which have no end, and
-/// accepts no request meanwhile. Controllers give up after ten seconds without it.
-const GRACE: Duration = Duration::from_secs(5);
-/// How long members of etcd may take to find each other, and a leader.
-const ELECTION: Duration = Duration::from_secs(60);
+/// How long a component may take to stop. An API server uses all of this time: it waits for watches, which never end, and
+/// accepts no requests meanwhile. Controllers give up after ten seconds without it.
+const STOP_GRACE_PERIOD: Duration = Duration::from_secs(5);
+/// How long etcd members may take to find each other and elect a leader.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(60);
 const NAMESPACE: &str = "kube-system";
 
-/// What becomes of the components that use new certificates.
+/// Whether the components that use renewed certificates are restarted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Components {
-    /// They are restarted, one after the other.
+    /// Kubewright restarts them, one at a time.
     Restarted,
-    /// Somebody else restarts them.
+    /// The user restarts them.
     Left,
 }
 
-/// What is left to be done.
+/// The result of a renewal, and what the user still has to do.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Aftermath {
-    /// The components that still use former certificates.
+    /// The components that still use old certificates.
     pub stale: Vec<&'static str>,
-    /// What has become of each certificate, if some were to be renewed.
+    /// The outcome for each certificate that was to be renewed.
     pub renewals: Vec<Renewal>,
 }
 
@@ -69,14 +69,14 @@ pub(super) enum Kubelet {
     HasNone,
 }
 
-/// A component, and what it has to load anew.
+/// A component, and the certificates that it has to reload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Stale {
     component: Component,
     certificates: Vec<&'static str>,
 }
 
-/// Makes kubelet and components use new certificates, or tells which ones do not.
+/// Restarts the kubelet and the components that use new certificates, or returns the ones that need a restart.
 pub(super) async fn put_to_use(
     context: Context<'_>,
     config: &InitConfiguration,
@@ -90,7 +90,7 @@ pub(super) async fn put_to_use(
         let names = stale.iter().map(|stale| stale.component.name());
         return Ok(Aftermath { stale: kubelet.into_iter().chain(names).collect(), ..Aftermath::default() });
     }
-    // Before `init` there is a kubelet, but nothing for it to run with.
+    // Before `init`, the kubelet has no configuration to start with.
     if kubelet == Kubelet::HasNew && context.host.info(Path::new(KUBELET_CONFIG))?.is_some() {
         mutation::enter("restart/kubelet");
         service::restart_kubelet(context, config.timeouts.kubelet_health_check).await?;
@@ -107,8 +107,8 @@ fn using(renewed: &[Renewable]) -> Vec<Stale> {
     stale.filter(|stale| !stale.certificates.is_empty()).collect()
 }
 
-/// Of kubeconfigs with the times at which their certificates were made, those whose component runs since before that. None if the container
-/// runtime cannot tell.
+/// The kubeconfigs whose component has been running since before their certificate was issued. Empty if the container
+/// runtime cannot be queried.
 pub(super) async fn started_before(
     context: Context<'_>,
     kubeconfigs: &[(Renewable, Timestamp)],
@@ -130,7 +130,7 @@ fn runs_since_before(container: &Container, time: Timestamp) -> bool {
     container.state == ContainerState::Running && created.is_ok_and(|created| created < time)
 }
 
-/// Restarts the components that use these certificates; returns those that somebody else has to restart.
+/// Restarts the components that use these certificates. Returns those that the user has to restart.
 pub(super) async fn restart_users(
     context: Context<'_>,
     config: &InitConfiguration,
@@ -150,7 +150,7 @@ async fn wait_for_kubelet(
     Ok(health::wait_for_kubelet(address, port, limit, context.reporter).await?)
 }
 
-/// Restarts components, one after the other; returns those of this node that somebody else has to restart.
+/// Restarts components one at a time. Returns those of this node that the user has to restart.
 async fn restart(
     context: Context<'_>,
     config: &InitConfiguration,
@@ -161,7 +161,7 @@ async fn restart(
         context.host.info(Path::new(&manifest)).is_ok_and(|info| info.is_some())
     };
     let (here, elsewhere): (Vec<&Stale>, Vec<&Stale>) = stale.iter().partition(here);
-    // Without a control plane there is nothing to tell.
+    // A node without a control plane has nothing to report.
     if here.is_empty() {
         return Ok(Vec::new());
     }
@@ -198,17 +198,17 @@ async fn restart(
         end(&runtime, component)
             .await
             .map_err(|source| CertsError::Restart { component: component.name(), source })?;
-        // Nothing works without etcd.
+        // While etcd has no quorum, the other components cannot become healthy, so do not wait for them.
         if !waiting.is_empty() {
             waiting.push(component.name());
             continue;
         }
-        // Where the certificates of all members have expired, they find each other when most of them have new ones. Whoever was given a
-        // turn had a majority until then: its member has a fault of its own.
+        // If the certificates of all members have expired, etcd has a quorum only after a majority was renewed. With the
+        // lock, there was a quorum until now, so an unhealthy member is a real failure.
         let may_lack_others =
             component == Component::Etcd && lock.is_none() && has_other_members(context.host)?;
         let limit = config.timeouts.control_plane_component_health_check;
-        let limit = if may_lack_others { limit.min(ELECTION) } else { limit };
+        let limit = if may_lack_others { limit.min(ELECTION_TIMEOUT) } else { limit };
         match wait_until_healthy(context, config, component, limit).await {
             Err(_) if may_lack_others => waiting.push(component.name()),
             healthy => healthy?,
@@ -243,25 +243,25 @@ async fn pause_etcd(context: Context<'_>, config: &InitConfiguration) -> Result<
     }
 }
 
-/// Ends a component. What is left of containers goes as well: for each that has ended lately the kubelet lets the next
-/// one wait, up to five minutes where a component has failed again and again for want of a valid certificate.
+/// Stops a component and removes its containers. Exited containers would make the kubelet back off, for up to five minutes
+/// if the component has been crashing because of an expired certificate.
 async fn end(runtime: &Runtime, component: Component) -> Result<(), cri::Error> {
     let (sandboxes, containers) = (runtime.pod_sandboxes().await?, runtime.containers().await?);
     let _mutation = Mutation::begin("end", component.name());
     for container in containers_of(component, &sandboxes, &containers) {
         if container.state == ContainerState::Running {
-            runtime.stop_container(&container.id, GRACE).await?;
+            runtime.stop_container(&container.id, STOP_GRACE_PERIOD).await?;
         }
-        // The kubelet may have been faster.
+        // The kubelet may have removed the container already.
         let _: Result<(), cri::Error> = runtime.remove_container(&container.id).await;
     }
     Ok(())
 }
 
-/// The runtime, if containers that are ended would be started again.
+/// Connects to the container runtime, provided that the kubelet is running and would restart stopped containers.
 async fn open(context: Context<'_>, settings: &KubeletSettings) -> Result<Runtime, String> {
     let host = context.host;
-    // Without a service manager its health has to tell.
+    // Without a service manager, the kubelet's health check decides later.
     let is_active = match host.service_manager() {
         None => true,
         Some(_) => host.query(Query::ServiceActive("kubelet")).is_ok_and(|answer| answer.success),
@@ -322,7 +322,7 @@ fn api(context: Context<'_>, config: &InitConfiguration) -> ApiAccess {
     ApiAccess::new(valid_kubeconfig(context).into(), None, limit)
 }
 
-/// A kubeconfig whose certificate the API server accepts: that of the administrator may be another one that has expired.
+/// A kubeconfig with a valid certificate. That of `admin.conf` may have expired too.
 fn valid_kubeconfig(context: Context<'_>) -> &'static str {
     let is_valid = |path: &&str| {
         let text = context.host.read(Path::new(path)).ok().flatten();
