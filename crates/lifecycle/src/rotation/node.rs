@@ -185,7 +185,7 @@ impl<'a> ControlPlaneNode<'a> {
             let api = ApiAccess::new(ADMIN_KUBECONFIG.into(), None, RESTART_TIMEOUT);
             let mut pods = StaticPodHost::observe(context.host, RESTART_TIMEOUT);
             pods.api_server_address.clone_from(&self.api_server.advertise_address);
-            pods.restart(context, &api, &components).await?;
+            pods.restart_pods(context, &api, &components).await?;
             proof::wait_until_serving(self).await?;
         }
         state.restarts.clear();

@@ -1,4 +1,4 @@
-//! Changes of what control-plane components run from, and waiting for them.
+//! The changes that pull images for control-plane components, test their arguments, and wait for them.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -15,13 +15,13 @@ use crate::plan::Touch;
 /// A change that concerns control-plane components.
 #[derive(Clone, Debug)]
 pub enum ComponentChange {
-    /// Makes images be present in the runtime.
+    /// Pulls images into the container runtime.
     PullImages(PullImages),
-    /// Makes sure that components take their arguments.
+    /// Checks that components accept their arguments.
     Trial(Trial),
-    /// Waits until they are healthy.
+    /// Waits until the components are healthy.
     Healthy {
-        /// Where the manifests are.
+        /// The manifest directory.
         manifests: PathBuf,
         /// The API server's address unless its manifest names another.
         api_server_address: String,
@@ -39,7 +39,7 @@ impl Act for ComponentChange {
 
     async fn rehearse(&self, _run: &mut DryRun<'_>) -> Result<(), ChangeError> {
         match self {
-            // The plan of a dry run says so itself, in the words of the reference.
+            // The plan of a dry run has its own notices for these changes, in kubeadm's words.
             Self::PullImages(_) | Self::Trial(_) | Self::Healthy { .. } => Ok(()),
         }
     }

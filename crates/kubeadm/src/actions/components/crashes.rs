@@ -1,4 +1,4 @@
-//! Components that end again and again although everything that they need is there: waiting for them longer is in vain.
+//! Detects a component that keeps crashing although its dependencies are healthy, so that waiting longer is pointless.
 
 use std::convert::Infallible;
 use std::path::Path;
@@ -14,34 +14,36 @@ use super::health;
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::error::ChangeError;
 
-/// A component in the order in which they need each other.
+/// The components in dependency order.
 const ORDER: [Component; 4] =
     [Component::Etcd, Component::KubeApiServer, Component::KubeControllerManager, Component::KubeScheduler];
-/// After so many ends there is no hope, if they took at least this time: the kubelet waits longer and longer between them.
-const ENDS: u32 = 3;
-const LEAST: Duration = Duration::from_secs(20);
-const PAUSE: Duration = Duration::from_secs(2);
+/// A component is given up after this many exits and at least [`MIN_CRASH_LOOP_TIME`]. The kubelet's back-off grows with
+/// each exit.
+const MAX_EXITS: u32 = 3;
+const MIN_CRASH_LOOP_TIME: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The component that others wait for.
+/// The first unhealthy component, which the others are waiting for.
 #[derive(Debug, Default)]
 struct Awaited {
     component: Option<&'static str>,
-    /// How long it is waited for.
+    /// How long it has been the first unhealthy one.
     time: Duration,
-    /// The number of its container when its Pod was first seen: it may be the same one as before, and then counts on.
+    /// The attempt number of its container when it was first seen. The Pod may be an existing one, whose count does not
+    /// start at zero.
     first_attempt: Option<u32>,
 }
 
 impl Awaited {
-    /// Whether there is no hope for the first component that is not healthy. `latest` tells the number of its container, if there
-    /// is one, and whether that runs.
+    /// Whether to give up on the first unhealthy component. `latest` returns the attempt number of a component's newest
+    /// container, and whether it is running.
     fn is_hopeless(
         &mut self,
         first: Option<&'static str>,
         passed: Duration,
         latest: impl Fn(&str) -> Option<(u32, bool)>,
     ) -> bool {
-        // It may have ended before, because what it needs was not there yet.
+        // Start counting again: earlier exits may be due to a dependency that was not healthy yet.
         if self.component != first {
             *self = Self { component: first, ..Self::default() };
         }
@@ -49,11 +51,11 @@ impl Awaited {
         let Some((attempt, runs)) = first.and_then(latest) else { return false };
         let before = *self.first_attempt.get_or_insert(attempt);
         let ends = attempt.saturating_sub(before) + u32::from(!runs);
-        self.time >= LEAST && ends >= ENDS
+        self.time >= MIN_CRASH_LOOP_TIME && ends >= MAX_EXITS
     }
 }
 
-/// Returns when one of them will never be healthy.
+/// Watches the components, and returns only with the error that one of them is crash-looping.
 pub(super) async fn watch(
     runtime: &Runtime,
     manifests: &Path,
@@ -64,22 +66,22 @@ pub(super) async fn watch(
     let mut awaited = Awaited::default();
     loop {
         let begin = Instant::now();
-        sleep(PAUSE).await;
+        sleep(POLL_INTERVAL).await;
         let mut first = None;
         for component in ORDER {
-            // Without a member on this host, etcd is of no concern.
+            // Skip etcd if this host has no member.
             let Ok(target) = health::target(host, manifests, component, api_server_address) else { continue };
             if !health::is_healthy(&target, api, host).await {
                 first = Some(component.name());
                 break;
             }
         }
-        // A runtime that does not answer now may do so in a moment.
+        // The runtime may respond again in the next round.
         let (Ok(mut containers), Ok(pods)) = (runtime.containers().await, runtime.pod_sandboxes().await)
         else {
             continue;
         };
-        // Others may run components of the same names here.
+        // Pods in other namespaces may have containers of the same names.
         containers.retain(|container| {
             pods.iter().any(|pod| pod.id == container.sandbox && pod.namespace == KUBE_SYSTEM)
         });
@@ -92,7 +94,7 @@ pub(super) async fn watch(
     }
 }
 
-/// The number of a component's latest container, and whether it runs; `None`: there is none.
+/// The attempt number of a component's newest container, and whether it is running.
 fn latest(containers: &[Container], component: &str) -> Option<(u32, bool)> {
     let own = containers.iter().filter(|container| container.name == component);
     let latest = own.max_by_key(|container| container.attempt)?;
@@ -107,7 +109,7 @@ mod tests {
     fn only_ends_count_that_come_when_nothing_is_missing() {
         let mut awaited = Awaited::default();
         let mut check = |first: Option<&'static str>, latest: Option<(u32, bool)>, expected: bool| {
-            let passed = LEAST / 2;
+            let passed = MIN_CRASH_LOOP_TIME / 2;
             assert_eq!(awaited.is_hopeless(first, passed, |_| latest), expected, "{first:?} {latest:?}");
         };
         check(Some("etcd"), None, false);

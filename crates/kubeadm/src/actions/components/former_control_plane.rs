@@ -1,4 +1,6 @@
-//! What a self-hosted control plane leaves on its node. At the next boot, the node would start that control plane again.
+//! Removes the leftovers of a self-hosted control plane, which would start it again at the next boot.
+//!
+//! `init`, `join` and `reset` only call [`forget`], which does nothing on a node that was never self-hosted.
 
 use std::path::{Path, PathBuf};
 
@@ -9,10 +11,10 @@ use crate::Context;
 use crate::actions::unit::{DIRECTORY, forget_program};
 use crate::observed::self_hosted;
 
-/// The service that puts the kept manifests of static Pods back at each boot.
+/// The service that restores the saved static Pod manifests at each boot.
 pub const UNIT: &str = "kubewright-selfhosting.service";
 
-/// Removes everything that would start the former control plane of a node that is reset, or becomes one of another cluster.
+/// Removes everything that would restart the former control plane of a node that is reset or joins another cluster.
 pub fn forget(context: Context<'_>) -> Result<(), HostError> {
     remove_unit(context)?;
     let manifests = self_hosted::directory(context);
@@ -22,7 +24,7 @@ pub fn forget(context: Context<'_>) -> Result<(), HostError> {
     }
 }
 
-/// Removes the service. It may be the one that does this.
+/// Removes the service. The service may call this itself.
 pub fn remove_unit(context: Context<'_>) -> Result<(), HostError> {
     let host = context.host;
     if host.info(&unit_path())?.is_none() {
@@ -34,7 +36,7 @@ pub fn remove_unit(context: Context<'_>) -> Result<(), HostError> {
     forget_program(host)
 }
 
-/// Where the service is.
+/// The path of the service's unit file.
 pub fn unit_path() -> PathBuf {
     Path::new(DIRECTORY).join(UNIT)
 }

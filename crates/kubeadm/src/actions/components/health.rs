@@ -1,4 +1,4 @@
-//! Waiting until the kubelet and the control-plane components say that they are healthy.
+//! Waits until the kubelet and the control-plane components report that they are healthy.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -18,10 +18,10 @@ use crate::context::told::Told;
 use crate::observed::manifest;
 use crate::{Event, Reporter};
 
-/// How long one question may take.
-const REQUEST_LIMIT: Duration = Duration::from_secs(2);
+/// The timeout of one health request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A component and the URL of its health.
+/// A component and the URL of its health endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HealthTarget {
     /// `kube-apiserver`, ...
@@ -32,7 +32,7 @@ pub struct HealthTarget {
     pub path: String,
 }
 
-/// What is looked at: component, arguments that hold address and port, their defaults, endpoint.
+/// How to find a component's health endpoint: the argument with its address, the default address and port, and the path.
 struct Endpoint {
     component: Component,
     address_argument: &'static str,
@@ -65,7 +65,7 @@ const ENDPOINTS: [Endpoint; 3] = [
     },
 ];
 
-/// Where the health of the components released with Kubernetes is asked for.
+/// The health endpoints of the API server, the controller manager and the scheduler.
 pub(crate) fn targets(
     host: &dyn Observe,
     manifests: &Path,
@@ -75,7 +75,7 @@ pub(crate) fn targets(
     Component::CONTROL_PLANE.into_iter().map(target).collect()
 }
 
-/// Reads a manifest as it is on disk (it may have been edited) and tells where health is asked for.
+/// The health endpoint of a component according to its manifest on disk, which may have been edited.
 pub fn target(
     host: &dyn Observe,
     manifests: &Path,
@@ -110,7 +110,7 @@ fn by_arguments(endpoint: &Endpoint, pod: &Value, api_server_address: &str) -> O
     Some(HealthTarget { name, server: url("https", address, &port), path: endpoint.path.to_owned() })
 }
 
-/// etcd has a port for its health whose place only the probes tell.
+/// The health endpoint from the startup probe. etcd has a separate port for health checks, which only its probes name.
 fn by_probe(component: Component, pod: &Value) -> Option<HealthTarget> {
     let containers = pod.pointer("/spec/containers")?.as_array()?;
     let container = containers.iter().find(|container| container["name"] == component.name())?;
@@ -138,7 +138,7 @@ fn url(scheme: &str, address: &str, port: &str) -> String {
     format!("{scheme}://{host}:{port}")
 }
 
-/// Waits for all components at once and tells of each as it becomes healthy.
+/// Waits for all components at once, and reports each as it becomes healthy.
 pub async fn wait_for_components(
     targets: &[HealthTarget],
     api: &ApiAccess,
@@ -189,7 +189,8 @@ pub async fn wait_for_components(
     }
 }
 
-/// Anonymous requests may be off at the API server, so it is asked as the administrator.
+/// The client for a health check. The API server is queried as the administrator, because anonymous requests may be
+/// disabled.
 async fn client_for(
     target: &HealthTarget,
     api: &ApiAccess,
@@ -212,7 +213,7 @@ pub(super) async fn is_healthy(target: &HealthTarget, api: &ApiAccess, host: &dy
     }
 }
 
-/// Whether a component that asks for no identity answers that all is well.
+/// Whether a component reports that it is healthy to an anonymous request.
 pub(crate) async fn answers(target: &HealthTarget) -> bool {
     match anonymous(&target.server).await {
         Ok(client) => look(&client, target).await.is_ok(),
@@ -220,7 +221,7 @@ pub(crate) async fn answers(target: &HealthTarget) -> bool {
     }
 }
 
-/// Why a component is not healthy, if it is not. One that wants to know who asks is there.
+/// Why a component is not healthy, if it is not. A response of 401 or 403 counts as healthy.
 pub async fn complaint(target: &HealthTarget) -> Option<String> {
     let client = match anonymous(&target.server).await {
         Ok(client) => client,
@@ -249,11 +250,11 @@ async fn anonymous(server: &str) -> Result<Client, cluster::kube::ConnectError> 
          clusters: [{name: c, cluster: {server: \"https://localhost\"}}], \
          contexts: [{name: c, context: {cluster: c, user: u}}], users: [{name: u, user: {}}]}";
     let connection =
-        Connection { server: Some(server), trust: Trust::Unverified, request_timeout: REQUEST_LIMIT };
+        Connection { server: Some(server), trust: Trust::Unverified, request_timeout: REQUEST_TIMEOUT };
     Client::from_kubeconfig(kubeconfig, &connection).await
 }
 
-/// Waits until the kubelet answers `ok` on its plain-text health port, and tells of it.
+/// Waits until the kubelet's plain HTTP health endpoint returns `ok`, and reports the result.
 pub(crate) async fn wait_for_kubelet(
     address: &str,
     port: u16,
@@ -286,7 +287,7 @@ pub async fn kubelet_health(address: &str, port: u16, limit: Duration) -> Result
     let deadline = Deadline::after(limit);
     let mut poll = Poll::local();
     loop {
-        let attempt = tokio::time::timeout(REQUEST_LIMIT, ask_kubelet(address, port)).await;
+        let attempt = tokio::time::timeout(REQUEST_TIMEOUT, ask_kubelet(address, port)).await;
         let reason = match attempt {
             Ok(Ok(200)) => return Ok(()),
             Ok(Ok(status)) => format!("status code: {status}"),
@@ -310,7 +311,7 @@ async fn ask_kubelet(address: &str, port: u16) -> std::io::Result<u16> {
     status.ok_or_else(|| std::io::Error::from(std::io::ErrorKind::InvalidData))
 }
 
-/// Tells how to look for the reason when components do not become healthy.
+/// The notice that explains how to troubleshoot unhealthy components.
 pub(crate) fn help(cri_socket: &str) -> Event {
     Notice::ControlPlaneHelp { cri_socket: cri_socket.to_owned() }.into()
 }

@@ -1,6 +1,6 @@
 //! Images in the container runtime.
 //!
-//! Answers to `ImagePullCheck` in upstream `cmd/kubeadm/app/preflight/checks.go`.
+//! Corresponds to `ImagePullCheck` in upstream's `cmd/kubeadm/app/preflight/checks.go`.
 
 use cri::{Detail, Limits, Runtime};
 use tokio::task::{JoinSet, LocalSet};
@@ -18,17 +18,17 @@ pub struct PullImages {
     pub cri_socket: String,
     /// References, in the order they are pulled.
     pub images: Vec<String>,
-    /// The one of them that Pod sandboxes are to be made of.
+    /// The image that Pod sandboxes should use.
     pub sandbox_image: String,
     /// `Always`, `IfNotPresent` or `Never`.
     pub policy: String,
-    /// Whether failures share a line, as with the reference when it pulls all at once.
+    /// Whether images are pulled one at a time. As with kubeadm, the failures of parallel pulls share a line.
     pub order: PullOrder,
-    /// Checks whose errors are shown, but don't stop anything.
+    /// The checks whose errors are only warnings.
     pub ignored: IgnoredChecks,
 }
 
-/// Pulls images; the error names every one that could not be had.
+/// Pulls the images. The error lists every image that failed.
 pub(crate) async fn perform(pull: &PullImages, reporter: &dyn Reporter) -> Result<(), ChangeError> {
     let mut report = Report { findings: try_pull(pull, reporter).await, verification: None };
     report.ignore(&pull.ignored);
@@ -55,7 +55,7 @@ async fn try_pull(pull: &PullImages, reporter: &dyn Reporter) -> Vec<Finding> {
     image_pull::failures(&pull_all(&runtime, wanted, pull.order).await, pull.order)
 }
 
-/// What is logged of a runtime that would start Pods from another image. Most runtimes don't tell theirs.
+/// The warning for a runtime that uses another sandbox image. Most runtimes do not report theirs.
 async fn other_sandbox_image(runtime: &Runtime, wanted: &str) -> Option<Event> {
     let used = runtime.status(Detail::Configuration).await.ok()?.sandbox_image()?;
     let message = image_pull::sandbox_image_warning(&used, wanted)?;
@@ -66,7 +66,7 @@ async fn other_sandbox_image(runtime: &Runtime, wanted: &str) -> Option<Event> {
 async fn wanted(runtime: &Runtime, images: &[String], policy: PullPolicy) -> Vec<String> {
     let mut wanted = Vec::new();
     for image in images {
-        // A runtime that cannot say is asked to pull, as the reference does.
+        // As in kubeadm, an image is also pulled if the runtime cannot say whether it is present.
         if policy == PullPolicy::Always || !runtime.has_image(image).await.unwrap_or(false) {
             wanted.push(image.clone());
         }
@@ -74,7 +74,7 @@ async fn wanted(runtime: &Runtime, images: &[String], policy: PullPolicy) -> Vec
     wanted
 }
 
-/// Pulls images; returns those that could not be had, in their order.
+/// Pulls images, and returns the failures in the order of the images.
 async fn pull_all(runtime: &Runtime, images: Vec<String>, order: PullOrder) -> Vec<(String, cri::Error)> {
     let mut ended = Vec::new();
     let mut pulls = JoinSet::new();
@@ -94,7 +94,7 @@ async fn pull_all(runtime: &Runtime, images: Vec<String>, order: PullOrder) -> V
         }
     };
     LocalSet::new().run_until(all).await;
-    // Nothing in a pull panics, and nobody cancels one.
+    // Join errors cannot occur: a pull does not panic, and is never cancelled.
     let mut ended: Vec<_> = ended.into_iter().filter_map(Result::ok).collect();
     ended.sort_by_key(|(index, _)| *index);
     ended.into_iter().filter_map(|(_, failure)| failure).collect()

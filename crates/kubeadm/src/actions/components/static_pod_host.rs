@@ -1,9 +1,10 @@
-//! Manifests take the place of others, and the Pods that run by them with them.
+//! Replaces static Pod manifests, and restarts their Pods.
 //!
-//! Left alone, the kubelet ends a Pod whose manifest has changed and tries the new one only 10 to 15 s later, one wait
-//! for each component. So all manifests take their places at once, the old Pods are ended through the runtime, and the
-//! kubelet is restarted: it then starts what it finds, as on the first day. A manifest is there at every instant, so
-//! whatever ends this program, the kubelet brings the new Pods up by itself, only later.
+//! On its own, the kubelet stops a Pod whose manifest has changed, and starts the new one only 10 to 15 s later, for each
+//! component. Kubewright therefore replaces all manifests at once, stops the old Pods through the container runtime, and
+//! restarts the kubelet, which then starts what it finds without delay.
+//!
+//! A manifest exists at every moment. If Kubewright is killed, the kubelet still brings up the new Pods, only later.
 
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
@@ -28,22 +29,22 @@ use crate::actions::kubelet::service;
 use crate::observed::kubelet_settings::KubeletSettings;
 use crate::{Context, Difference};
 
-/// How long a component may take to end. An API server takes all it gets, because it waits for watches.
+/// How long a component may take to stop. An API server uses all of this time, because it waits for watches.
 pub(crate) const GRACE: Duration = Duration::from_secs(3);
-/// Where a newer etcd is kept while an older one tries to take its place again.
+/// The backup of the newer etcd manifest during a rollback, in case the older etcd does not start.
 const NEWER_ETCD: &str = "etcd-newer.yaml";
-/// How long an etcd may take to tell that it has begun to work.
-const ETCD_LIMIT: Duration = Duration::from_secs(20);
+/// How long a rollback waits for the new etcd to become healthy.
+const NEW_ETCD_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The static Pods of this host, and how to reach them.
 #[derive(Clone, Debug)]
 pub struct StaticPodHost {
-    /// Where manifests are.
+    /// The manifest directory.
     pub manifests: PathBuf,
-    /// Where the API server is asked for its health, unless its manifest names another address.
+    /// The address for the API server's health check, unless its manifest names another one.
     pub api_server_address: String,
     pub cri_socket: String,
-    /// How long the Pods may take to be healthy.
+    /// How long the Pods may take to become healthy.
     pub limit: Duration,
 }
 
@@ -51,7 +52,7 @@ pub struct StaticPodHost {
 pub type Manifest<'a> = (&'a str, &'a [u8]);
 
 impl StaticPodHost {
-    /// That of this machine, whose API server listens at all addresses unless its manifest says otherwise.
+    /// The static Pods of this machine. The API server listens on all addresses, unless its manifest says otherwise.
     pub fn observe(host: &dyn Observe, limit: Duration) -> Self {
         Self {
             manifests: MANIFESTS_DIR.into(),
@@ -61,12 +62,12 @@ impl StaticPodHost {
         }
     }
 
-    /// Where the manifest of a component is.
+    /// The path of a component's manifest.
     pub fn manifest(&self, component: &str) -> PathBuf {
         self.manifests.join(format!("{component}.yaml"))
     }
 
-    /// Makes sure that the runtime answers: without it nothing can be ended or started.
+    /// Connects to the container runtime, without which nothing can be stopped or started.
     pub async fn runtime(&self) -> Result<Runtime, ChangeError> {
         Runtime::connect(&self.cri_socket, Limits::default()).await.map_err(|source| ChangeError::Runtime {
             context: "the container runtime does not respond".into(),
@@ -82,20 +83,21 @@ impl StaticPodHost {
         manifests: &[Manifest<'_>],
     ) -> Result<(), ChangeError> {
         let paths: Vec<PathBuf> = manifests.iter().map(|(component, _)| self.manifest(component)).collect();
-        // The kubelet reads whatever is in its directory.
+        // Stage the files elsewhere, because the kubelet reads every file in the manifest directory.
         let staging = self.manifests.parent().map_or(Staging::Beside, Staging::In);
         let files = paths.iter().zip(manifests);
         let files =
             files.map(|(path, (_, content))| FileSpec { staging, ..FileSpec::new(path, 0o600, content) });
         context.host.write_files(&files.collect::<Vec<_>>())?;
         let components: Vec<&str> = manifests.iter().map(|(component, _)| *component).collect();
-        self.restart(context, api, &components).await
+        self.restart_pods(context, api, &components).await
     }
 
-    /// Puts manifests back that were kept in a directory, which takes no space, and waits until the control plane is healthy.
+    /// Moves the manifests back from the backup directory, which needs no free space, and waits until the control plane is
+    /// healthy.
     ///
-    /// An etcd of a new minor version stays if it has begun to work: older ones refuse to run in a cluster that it has led, and API
-    /// servers do not mind.
+    /// An etcd of a newer minor version is kept if it has become healthy: older versions refuse to run in a cluster that it
+    /// has led, and API servers work with either.
     pub(crate) async fn put_back(
         &self,
         context: Context<'_>,
@@ -115,12 +117,12 @@ impl StaticPodHost {
             host.replace_file(&kept.join(format!("{component}.yaml")), &self.manifest(component))?;
         }
         let begun = match components.as_slice() {
-            // A run that was killed here may have been waiting.
+            // A killed run may have restored the manifests, but not finished waiting.
             [] => self.wait(context, api).await,
-            _ => self.restart(context, api, &components).await,
+            _ => self.restart_pods(context, api, &components).await,
         };
         match host.read(&aside)? {
-            // It had led the cluster after all.
+            // The old etcd does not start, so the newer one had led the cluster after all.
             Some(newer) if begun.is_err() => {
                 self.put(context, api, &[(Component::Etcd.name(), &newer)]).await
             }
@@ -128,7 +130,7 @@ impl StaticPodHost {
         }
     }
 
-    /// The components whose manifests are others than those that were kept.
+    /// The components whose current manifest differs from the backup.
     pub(crate) fn replaced(&self, host: &dyn Observe, kept: &Path) -> Result<Vec<&'static str>, ChangeError> {
         let mut replaced = Vec::new();
         for name in Component::ALL.map(Component::name) {
@@ -140,7 +142,7 @@ impl StaticPodHost {
         Ok(replaced)
     }
 
-    /// The manifest of etcd that is there, if it is of a later minor version than the one that was kept.
+    /// The current etcd manifest, if it has a later minor version than the backup.
     fn newer_etcd(&self, host: &dyn Observe, kept: &Path) -> Result<Option<Vec<u8>>, ChangeError> {
         let name = Component::Etcd.name();
         let (there, kept) =
@@ -158,11 +160,11 @@ impl StaticPodHost {
                 tokio::time::sleep(Duration::from_millis(200)).await;
             }
         };
-        timeout(ETCD_LIMIT, works).await.is_ok()
+        timeout(NEW_ETCD_TIMEOUT, works).await.is_ok()
     }
 
-    /// Ends components, and waits until the kubelet has started them by their manifests.
-    pub async fn restart(
+    /// Stops components, and waits until the kubelet has started them from their manifests.
+    pub async fn restart_pods(
         &self,
         context: Context<'_>,
         api: &ApiAccess,
@@ -171,7 +173,7 @@ impl StaticPodHost {
         let host = context.host;
         let runtime = self.runtime().await?;
         let mut components = components.to_vec();
-        // Without its etcd an API server answers nobody, and a kubelet that starts would wait two minutes for it.
+        // An API server without its etcd does not respond, and a starting kubelet would wait two minutes for it.
         let (etcd, api_server) = (Component::Etcd.name(), Component::KubeApiServer.name());
         if components.contains(&etcd) && !components.contains(&api_server) {
             components.push(api_server);
@@ -186,7 +188,7 @@ impl StaticPodHost {
         self.wait(context, api).await
     }
 
-    /// Waits until the control plane is healthy. As `kubeadm` that is all; otherwise components that never will be end the wait.
+    /// Waits until the control plane is healthy. `kubewright` also stops waiting if a component is crash-looping.
     pub(crate) async fn wait(&self, context: Context<'_>, api: &ApiAccess) -> Result<(), ChangeError> {
         let host = context.host;
         let targets = health::targets(host, &self.manifests, &self.api_server_address)?;
@@ -214,7 +216,7 @@ pub(crate) fn image_tag(manifest: &[u8]) -> Option<String> {
     Some(image_reference::tag(pod.pointer("/spec/containers/0/image")?.as_str()?).to_owned())
 }
 
-/// Ends components and removes their Pods. The kubelet does the same, and either may be first.
+/// Stops components and removes their Pods. Errors are ignored, because the kubelet may do the same first.
 pub(crate) async fn end(runtime: &Runtime, components: &[&str]) -> Result<(), cri::Error> {
     let mut containers = containers(runtime, components).await?;
     // etcd stops last, so that the API server can answer the requests that it has accepted.
@@ -229,8 +231,8 @@ pub(crate) async fn end(runtime: &Runtime, components: &[&str]) -> Result<(), cr
     Ok(())
 }
 
-/// Ends the container of a component, in whose place the kubelet starts another. Not if one has ended before: the kubelet would start
-/// the next one only after 10 s.
+/// Stops a component's container, so that the kubelet starts a new one. Does nothing if a container of the Pod has exited
+/// before, because the kubelet would then back off for 10 s.
 pub(crate) async fn restart(runtime: &Runtime, component: &str) -> Result<(), cri::Error> {
     let containers = containers(runtime, &[component]).await?;
     let ended = |sandbox: &str| {

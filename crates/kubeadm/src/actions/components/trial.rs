@@ -1,7 +1,7 @@
-//! Whether components take their arguments: each is started with all of them and asked for its version alone.
+//! Tests whether components accept their arguments, by running each with all of them and `--version`.
 //!
-//! Components read every argument before they tell their version. So what is gone or misspelt in a new version shows before
-//! anything is stopped, and so does an image of another processor.
+//! A component parses all arguments before it prints its version. A removed or misspelled argument, or an image for another
+//! architecture, therefore shows before anything is stopped.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -21,28 +21,28 @@ use crate::{Event, Reporter};
 
 const POD: &str = "trial";
 const LOGS: &str = "/run/kubewright-trial";
-/// To tell one's version takes a moment.
-const LIMIT: Duration = Duration::from_secs(60);
-/// The kubelet looks for Pods that it does not know every 2 s, and ends them: then a component is tried again.
+/// The timeout for one run of a component. Printing the version takes only a moment.
+const RUN_TIMEOUT: Duration = Duration::from_secs(60);
+/// The kubelet stops unknown Pods every 2 s, so a run may need several attempts.
 const ATTEMPTS: usize = 5;
-const LOG_LIMIT: Duration = Duration::from_secs(3);
-/// By SIGKILL or SIGTERM.
+const LOG_TIMEOUT: Duration = Duration::from_secs(3);
+/// The exit codes after SIGKILL and SIGTERM.
 const KILLED: [i32; 2] = [128 + 9, 128 + 15];
 
-/// Components that are to prove that they take their arguments.
+/// The components whose arguments are tested.
 #[derive(Clone, Debug)]
 pub struct Trial {
     pub cri_socket: String,
-    /// What the kubelet is to use, should neither the runtime nor the kubelet tell.
+    /// The cgroup driver to use if neither the runtime nor the kubelet's configuration names one.
     pub cgroup_driver: Option<CgroupDriver>,
     pub manifests: Vec<(&'static str, String)>,
-    /// What to do if one of them does not.
+    /// The help for a component that rejects its arguments.
     pub remedy: &'static str,
-    /// Checks whose errors are shown, but don't stop anything.
+    /// The checks whose errors are only warnings.
     pub ignored: IgnoredChecks,
 }
 
-/// Tries all; what one of them refuses is an error, and nothing has changed.
+/// Tests all components. A rejected argument is an error, and nothing has been changed at that point.
 pub(crate) async fn perform(
     host: &dyn Host,
     trial: &Trial,
@@ -53,7 +53,7 @@ pub(crate) async fn perform(
         Ok(runtime) => find_refusals(host, &runtime, trial).await,
         Err(e) => Err(e),
     };
-    // Old runtimes do not tell what a Pod needs; that nobody can try is no reason to stop.
+    // Old runtimes do not report what a trial Pod needs. That the test cannot run is no reason to stop.
     let findings = findings
         .unwrap_or_else(|e| vec![warning(format!("could not test whether the components start: {e}"))]);
     let mut report = Report { findings, verification: None };
@@ -62,7 +62,7 @@ pub(crate) async fn perform(
     report.error().map_or(Ok(()), |error| Err(ChangeError::Preflight(error)))
 }
 
-/// Runs each component once whose image is there.
+/// Runs each component whose image is present.
 async fn find_refusals(
     host: &dyn Host,
     runtime: &Runtime,
@@ -71,7 +71,7 @@ async fn find_refusals(
     let mut findings = Vec::new();
     for (component, manifest) in &trial.manifests {
         let Some(program) = program(component, manifest) else { continue };
-        // Some registries give images only to the kubelet.
+        // Some registries give images only to the kubelet, so the image may not be pulled yet.
         if !runtime.has_image(&program.image).await? {
             let message = format!("did not test whether {component} starts: its image is not there yet");
             findings.push(warning(message));
@@ -85,7 +85,7 @@ async fn find_refusals(
     Ok(findings)
 }
 
-/// Why a component does not start; `None`: it does, or nobody can tell.
+/// Why a component does not start; `None` if it starts, or the result is unclear.
 async fn refusal(
     host: &dyn Host,
     runtime: &Runtime,
@@ -98,18 +98,18 @@ async fn refusal(
     })
 }
 
-/// What came of a program that is over in a moment.
+/// The result of a short-lived container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It ended well, and wrote this log.
+    /// The container succeeded, and wrote this log file.
     Done(PathBuf),
-    /// Why it did not.
+    /// The container failed, for this reason.
     Refused(String),
-    /// The kubelet ended it each time.
+    /// The kubelet stopped the container in every attempt.
     Unclear,
 }
 
-/// Runs a program to its end, again if the kubelet interferes.
+/// Runs a program to completion, and retries if the kubelet interferes.
 pub async fn try_once(
     host: &dyn Host,
     runtime: &Runtime,
@@ -119,8 +119,8 @@ pub async fn try_once(
     let mut outcome = Outcome::Unclear;
     for _ in 0..ATTEMPTS {
         let workbench = runtime.workbench(POD, Path::new(LOGS), driver).await?;
-        let ended = workbench.run(program, LIMIT).await;
-        // The kubelet may have been first.
+        let ended = workbench.run(program, RUN_TIMEOUT).await;
+        // The kubelet may have removed the Pod already.
         let _ = workbench.remove().await;
         match ended {
             Ok(ended) if KILLED.contains(&ended.exit_code) => outcome = Outcome::Unclear,
@@ -137,19 +137,19 @@ pub async fn try_once(
     Ok(outcome)
 }
 
-/// Nobody needs what programs have said any more.
+/// Removes the logs of all trials.
 pub fn clear(host: &dyn Host) {
     let _ = host.remove_tree(Path::new(LOGS), host::KeepTop::Remove);
 }
 
-/// The last words of a program that tell something. The runtime may still be writing them down.
+/// The last meaningful lines of a program's log.
 async fn last_words(host: &dyn Host, log: &Path) -> Option<String> {
     read_log(host, log, telling).await
 }
 
-/// Looks for something in what a program has written. The runtime may still be writing it down.
+/// Searches a program's log with `find`. Retries for a moment, because the runtime may still be writing the log.
 pub async fn read_log<T>(host: &dyn Host, log: &Path, find: impl Fn(&[&str]) -> Option<T>) -> Option<T> {
-    let deadline = Deadline::after(LOG_LIMIT);
+    let deadline = Deadline::after(LOG_TIMEOUT);
     let mut poll = Poll::local();
     loop {
         let log = host.read(log).ok().flatten().unwrap_or_default();
@@ -160,7 +160,7 @@ pub async fn read_log<T>(host: &dyn Host, log: &Path, find: impl Fn(&[&str]) -> 
     }
 }
 
-/// The first container of a manifest, asked for its version.
+/// The first container of a manifest, with `--version` appended to its command.
 fn program(component: &str, manifest: &str) -> Option<Program> {
     let pod = yaml::parse(manifest).ok()?.root.to_json();
     let container = pod.pointer("/spec/containers/0")?;
