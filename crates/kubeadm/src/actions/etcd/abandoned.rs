@@ -1,4 +1,5 @@
-//! Learners that nodes have left which were killed while they joined: without a vote they do no harm, but keep all others out.
+//! Removes the learners of nodes that were killed while joining. A learner has no vote and does no harm, but keeps other
+//! members from joining.
 
 use std::time::{Duration, Instant};
 
@@ -8,19 +9,19 @@ use super::join_etcd::{is_at, retry};
 use super::membership_lock::MembershipLock;
 use crate::actions::error::ChangeError;
 
-/// How long a member that has all data may wait for its vote, before its `join` counts as dead.
-const PROMOTION_LIMIT: Duration = Duration::from_secs(10);
+/// How long a learner that has caught up may wait for its promotion before its `join` counts as dead.
+const PROMOTION_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Removes what nodes have left that had the turn before, and are gone. One whose member lives may only have lost the API server: its
-/// member is given the time to get its vote, which takes a moment once it has all data.
+/// Removes the learners of earlier holders of the lock that have disappeared. A holder whose member is alive may only have
+/// lost the API server, so the member gets time to be promoted, which takes a moment once it has caught up.
 pub(super) async fn remove_abandoned(
     client: &Client,
     turn: Option<&MembershipLock>,
     limit: Duration,
 ) -> Result<(), ChangeError> {
     for abandoned in turn.iter().flat_map(|turn| &turn.abandoned) {
-        let mut patience = Patience::new(limit);
-        retry(limit + PROMOTION_LIMIT, async || {
+        let mut grace_period = GracePeriod::new(limit);
+        retry(limit + PROMOTION_TIMEOUT, async || {
             let members = client.members().await?;
             let learner = members.iter().find(|member| member.is_learner && is_at(member, abandoned));
             let Some(learner) = learner else { return Ok(()) };
@@ -29,7 +30,7 @@ pub(super) async fn remove_abandoned(
                 false if client.is_listening(learner).await => Life::CatchesUp,
                 false => Life::None,
             };
-            if patience.waits_for(life, Instant::now()) {
+            if grace_period.waits_for(life, Instant::now()) {
                 let message = format!("the member at {abandoned} is joining");
                 return Err(EtcdError::Refused { message });
             }
@@ -40,25 +41,25 @@ pub(super) async fn remove_abandoned(
     Ok(())
 }
 
-/// What a learner shows of itself.
+/// The observed state of a learner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Life {
-    /// Nothing: its machine is gone, or it was never started.
+    /// The learner does not listen: its machine is gone, or it never started.
     None,
-    /// It runs, and does not answer clients yet.
+    /// The learner is running, but does not serve clients yet.
     CatchesUp,
-    /// It has all data. Whoever lets it join gives it its vote within seconds.
+    /// The learner has caught up. A live `join` promotes it within seconds.
     Serves,
 }
 
-/// How long a learner is waited for whose node is silent.
-struct Patience {
-    /// As long as its own `join` would try.
+/// Decides how long to wait for a learner whose node no longer renews the lock.
+struct GracePeriod {
+    /// The time at which the learner's own `join` would give up.
     end: Instant,
     served: Option<Instant>,
 }
 
-impl Patience {
+impl GracePeriod {
     fn new(limit: Duration) -> Self {
         Self { end: Instant::now() + limit, served: None }
     }
@@ -67,7 +68,7 @@ impl Patience {
         match life {
             Life::None => false,
             Life::CatchesUp => now < self.end,
-            Life::Serves => now < *self.served.get_or_insert(now) + PROMOTION_LIMIT,
+            Life::Serves => now < *self.served.get_or_insert(now) + PROMOTION_TIMEOUT,
         }
     }
 }
@@ -81,10 +82,10 @@ mod tests {
         let limit = Duration::from_secs(120);
         let begin = Instant::now();
         let check = |lives: &[(Life, u64, bool)]| {
-            let mut patience = Patience::new(limit);
+            let mut grace_period = GracePeriod::new(limit);
             for (life, seconds, waits) in lives {
                 let now = begin + Duration::from_secs(*seconds);
-                assert_eq!(patience.waits_for(*life, now), *waits, "{life:?} after {seconds} s");
+                assert_eq!(grace_period.waits_for(*life, now), *waits, "{life:?} after {seconds} s");
             }
         };
         check(&[(Life::None, 0, false)]);

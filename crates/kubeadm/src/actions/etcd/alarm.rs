@@ -1,6 +1,7 @@
-//! Alarms of etcd. While there is one, the cluster takes no writes.
+//! Lists and disarms etcd alarms. While an alarm is raised, the cluster accepts no writes.
 //!
-//! An alarm belongs to the whole cluster: it stays when its member goes, and in every snapshot that was taken under it.
+//! An alarm belongs to the whole cluster: it outlives its member, and is part of every snapshot that is taken while it is
+//! raised.
 
 use std::time::Duration;
 
@@ -16,18 +17,18 @@ use crate::observed::etcd::access;
 pub use crate::observed::etcd::status::Raised;
 use crate::observed::etcd::status::{Answer, ClusterStatus, raised, survey};
 
-/// How long a member that was made anew may take to answer.
-const ANSWER_LIMIT: Duration = Duration::from_secs(120);
+/// How long a restored member may take to respond.
+const RESTORED_MEMBER_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The alarms there are.
+/// Lists the raised alarms.
 pub async fn list(context: Context<'_>) -> Result<Vec<Raised>, CareError> {
     let client = access::connect(context).await?;
-    // A cluster without a majority cannot tell its alarms, which is not the same as none.
+    // A cluster without a quorum cannot list its alarms. That is an error, not an empty list.
     let alarms = client.alarms().await?;
     Ok(raised(&alarms, &client.known_members().await?))
 }
 
-/// Ends all alarms, if what they were raised for is over.
+/// Disarms all alarms, provided that their causes are fixed.
 pub async fn disarm(context: Context<'_>) -> Result<Vec<Raised>, CareError> {
     let client = access::connect(context).await?;
     let alarms = client.alarms().await?;
@@ -35,8 +36,8 @@ pub async fn disarm(context: Context<'_>) -> Result<Vec<Raised>, CareError> {
     Ok(raised(&alarms, &client.known_members().await?))
 }
 
-/// Ends the alarms that a cluster of one member has from the one whose snapshot it was made of, as soon as the member answers. Under
-/// them it would take no writes, and with some its API server would never be ready.
+/// Disarms the alarms that a restored single-member cluster has inherited from its snapshot, as soon as the member
+/// responds. They would block all writes, and some keep the API server from becoming ready.
 pub async fn end_inherited(context: Context<'_>) {
     let ended = match access::client(context.host) {
         Ok(client) => end_of_single(&client).await,
@@ -48,8 +49,10 @@ pub async fn end_inherited(context: Context<'_>) {
 }
 
 async fn end_of_single(client: &Client) -> Result<(), CareError> {
-    let alarms = Poll::shared().retry(Deadline::after(ANSWER_LIMIT), async || client.alarms().await).await?;
-    // Who is alone differs from nobody. etcd forgets nothing while it takes its data for wrong, so that comes first.
+    let alarms = Poll::shared()
+        .retry(Deadline::after(RESTORED_MEMBER_TIMEOUT), async || client.alarms().await)
+        .await?;
+    // A single member cannot differ from others. Disarm CORRUPT first, because etcd does not compact while it is raised.
     let (corrupt, full): (Vec<_>, Vec<_>) =
         alarms.into_iter().partition(|alarm| alarm.kind() == AlarmKind::Corrupt);
     end(client, &corrupt).await?;
@@ -74,7 +77,7 @@ async fn end(client: &Client, alarms: &[Alarm]) -> Result<(), CareError> {
     Ok(())
 }
 
-/// Every database has to be smaller than it may be; otherwise the next write raises the alarm anew.
+/// Fails unless every database is below its quota. Otherwise the next write would raise the alarm again.
 fn has_space(status: &ClusterStatus) -> Result<(), CareError> {
     for (member, answer) in status.answers() {
         let size = answer.status.db_size;
@@ -92,11 +95,11 @@ async fn store_the_same(client: &Client, status: &ClusterStatus) -> Result<(), C
     }
 }
 
-/// The members, by identity, with which a cluster can go on: they follow a leader and, while there is an alarm CORRUPT, store what most
-/// do. Who has raised it tells nothing, because etcd takes its leader for right.
+/// The IDs of the members that the cluster can rely on: they have a leader and, during a CORRUPT alarm, the same data as
+/// the majority. The member that the alarm names proves nothing, because etcd assumes that its leader is right.
 pub async fn reliable(client: &Client, members: &[Member]) -> Result<Vec<u64>, EtcdError> {
     let mut healthy = client.healthy(members).await;
-    // Without a majority nobody tells of alarms.
+    // Without a quorum, alarms cannot be listed.
     if healthy.is_empty() || !client.alarms().await?.iter().any(|alarm| alarm.kind() == AlarmKind::Corrupt) {
         return Ok(healthy);
     }
@@ -107,22 +110,22 @@ pub async fn reliable(client: &Client, members: &[Member]) -> Result<Vec<u64>, E
     Ok(healthy)
 }
 
-/// Asks all members what they store, and tells whose differs.
+/// Compares the data hashes of all members, and returns the members that differ.
 async fn compare<'s>(client: &Client, status: &'s ClusterStatus) -> Result<Vec<&'s Member>, EtcdError> {
-    // What the slowest has, all have.
+    // Compare at the lowest revision, which every member has.
     let revision_of = |answer: &Answer| answer.status.header.map(|header| header.revision);
     let revision = status.answers().filter_map(|(_, answer)| revision_of(answer)).min();
     let mut stored = Vec::new();
-    // Learners do not tell, and are filled by the others.
+    // Learners do not report a hash, and get their data from the others.
     for found in status.members.iter().filter(|found| !found.member.is_learner) {
         let hash = client.at(&found.member.client_urls).hash(revision.unwrap_or_default()).await?;
-        // Nothing is written under the alarm: one that is behind lacks something.
+        // Compare revisions too: nothing is written during the alarm, so a member that is behind has lost data.
         stored.push((&found.member, (hash, found.answer.as_ref().ok().and_then(revision_of))));
     }
     Ok(differing(&stored))
 }
 
-/// Who stores something else than most; all if there is no majority.
+/// The members whose data differs from the majority's; all of them if there is no majority.
 fn differing<M: Copy, S: PartialEq>(stored: &[(M, S)]) -> Vec<M> {
     let holders = |it: &S| stored.iter().filter(|(_, other)| other == it).count();
     let others = stored.iter().filter(|(_, it)| holders(it) * 2 <= stored.len());

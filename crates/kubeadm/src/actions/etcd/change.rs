@@ -1,4 +1,4 @@
-//! Changes of the members of a stacked etcd.
+//! The changes to the members of a stacked etcd.
 
 use super::join_etcd::{self, CheckEtcd, JoinEtcd};
 use crate::actions::act::{Act, DryRun, Executor};
@@ -9,9 +9,9 @@ use crate::plan::Touch;
 /// A change of etcd's members.
 #[derive(Clone, Debug)]
 pub enum EtcdChange {
-    /// Makes sure that all are healthy, and takes the turn to join.
+    /// Takes the membership lock, and checks that a majority of members is healthy.
     Check(CheckEtcd),
-    /// Removes the member that the next node in turn has left, if that node is gone.
+    /// Removes the learner of the next holder of the lock, if that node has disappeared.
     Tidy(CheckEtcd),
     /// Adds a member on this node.
     Join(Box<JoinEtcd>),
@@ -46,7 +46,7 @@ impl Act for EtcdChange {
         match self {
             Self::Check(wanted) => run.turn = join_etcd::check(context, &client, wanted).await?,
             Self::Tidy(wanted) => {
-                // The node has joined; whoever joins next removes it as well.
+                // Errors are ignored: this node has joined, and the next `join` removes the learner too.
                 let _: Result<(), ChangeError> = join_etcd::tidy(context, &client, wanted).await;
             }
             Self::Join(wanted) => join_etcd::perform(context, &client, wanted, run.turn.take()).await?,

@@ -1,4 +1,4 @@
-//! Why etcd is left as it is.
+//! Why maintenance of etcd fails or is refused.
 
 use std::time::Duration;
 
@@ -11,42 +11,41 @@ use crate::actions::error::ChangeError;
 use crate::observed::etcd::members::GateError;
 use crate::observed::stacked_etcd::EtcdAccessError;
 
-/// Why members are not defragmented, or alarms not ended.
+/// Why members were not defragmented, or alarms were not disarmed.
 #[derive(Debug, Error)]
 pub enum CareError {
     #[error(transparent)]
     Access(#[from] EtcdAccessError),
-    /// A member refused, or does not answer.
+    /// A member refused, or does not respond.
     #[error(transparent)]
     Etcd(#[from] EtcdError),
     /// Members are down, or disagree.
     #[error(transparent)]
     Gate(#[from] GateError),
-    /// This host cannot be observed, or another run is at work.
+    /// This host cannot be inspected, or another run holds the lock.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// Other members keep joining or pausing.
+    /// The membership lock was not obtained, because other members keep joining or pausing.
     #[error(transparent)]
     Turn(#[from] ChangeError),
-    /// A member was still at work when the kubelet ended it.
+    /// The kubelet stopped a member while it was still defragmenting.
     #[error("etcd member {member} was restarted by the kubelet, because defragmenting its database took longer than {} s", .took.as_secs())]
     Ended {
         member: String,
-        /// How long it was at work.
+        /// How long the member had been defragmenting.
         took: Duration,
-        /// What its client saw of that.
+        /// The error that the client got.
         source: EtcdError,
     },
-    /// The next write would raise the alarm anew.
+    /// A database is still over its quota, so the next write would raise the alarm again.
     #[error("the database of etcd member {member} is still too large: {size} bytes, with a quota of {quota}")]
     Full {
         member: String,
-        /// What it takes.
+        /// The size of the database, in bytes.
         size: i64,
-        /// What it may take.
         quota: i64,
     },
-    /// Members do not store the same.
+    /// Members have different data.
     #[error("these etcd members store different data than the others: {}", .members.join(", "))]
     Corrupt { members: Vec<String> },
 }

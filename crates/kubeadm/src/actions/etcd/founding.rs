@@ -1,7 +1,8 @@
-//! Keeping a member of a cluster from founding one of its own.
+//! Keeps an etcd member that has lost its data from bootstrapping a new cluster.
 //!
-//! etcd reads `--initial-cluster-state` whenever it starts without data, also years after it has joined: a disk that is not mounted is
-//! enough. With `new` it would found an empty cluster then, whose API server is ready, and gets its share of all connections.
+//! etcd reads `--initial-cluster-state` whenever it starts without data, even years after it has joined; an unmounted disk
+//! is enough. With `new`, it would bootstrap an empty cluster, whose API server becomes ready and gets its share of all
+//! connections.
 
 use cluster::artifacts::static_pod::Component;
 use host::{Host, HostError, Observe};
@@ -11,21 +12,21 @@ use crate::observed::etcd::access;
 use crate::observed::manifest::Manifest;
 
 const STATE: &str = "initial-cluster-state";
-/// Without data, a member asks the others. Where it is told of none, it ends with an error.
+/// With this state, a member without data contacts its peers. If it knows of none, it exits with an error.
 const EXISTING: &str = "existing";
 
-/// Tells the member of this node, if there is one, that its cluster exists.
+/// Sets `--initial-cluster-state=existing` in this node's etcd manifest, if there is one.
 pub fn found_no_cluster(host: &dyn Host) -> Result<(), HostError> {
     set_arguments(host, &[(STATE, EXISTING)])
 }
 
-/// The manifest that is to take the place of the one that is there. It says that the cluster exists, if that one does, or if there
-/// are other members by now.
+/// Sets `--initial-cluster-state=existing` in a new manifest, if the current manifest has it, or if the cluster has other
+/// members by now.
 ///
-/// DIFFERS: the reference takes that away with the first upgrade, and never tells it to the first member.
+/// DIFFERS: kubeadm drops that argument at the first upgrade, and never sets it for the first member.
 pub(crate) async fn keep_from_founding(host: &dyn Observe, manifest: String) -> Result<String, HostError> {
     let Some(site) = EtcdMemberHost::observe(host)? else { return Ok(manifest) };
-    // Who has removed the data wants a new cluster.
+    // An administrator who has removed the data wants a new cluster.
     if host.info(&site.data())?.is_none() {
         return Ok(manifest);
     }
@@ -38,7 +39,7 @@ pub(crate) async fn keep_from_founding(host: &dyn Observe, manifest: String) -> 
     Ok(Manifest::parse(&manifest, Component::Etcd).map_or(manifest, |new| new.with_arguments(&arguments)))
 }
 
-/// Whether a manifest is the planned one, but for what the member has or has not been told meanwhile.
+/// Whether a manifest equals the planned one, apart from `--initial-cluster-state=existing`.
 pub(crate) fn is_planned(found: &str, planned: &str) -> bool {
     let told =
         |text: &str| Some(Manifest::parse(text, Component::Etcd)?.with_arguments(&[(STATE, EXISTING)]));
@@ -50,7 +51,7 @@ async fn has_others(host: &dyn Observe, site: &EtcdMemberHost) -> bool {
         Ok(client) => client.known_members().await.ok(),
         Err(_) => None,
     };
-    // Who does not answer at this moment is not alone for that.
+    // If the member does not respond, read the member list from its data instead of assuming that it is alone.
     told.unwrap_or_else(|| stored_members(host, &site.directory)).len() > 1
 }
 

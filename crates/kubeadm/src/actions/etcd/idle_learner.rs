@@ -1,8 +1,9 @@
-//! A new member of etcd that has all data and does not serve them.
+//! Restarts a new etcd member that has caught up but does not serve clients.
 //!
-//! A member writes its name into the log of the cluster, and serves once it reads it there. etcd since 3.6 drops old entries early, so
-//! a new member is filled with a snapshot, and its name is often a part of that already: it waits for the entry in vain, and writes
-//! another one after seven seconds. Started anew, it serves at once. As a learner it has no vote that would be missed.
+//! A member writes its name to the Raft log, and serves clients once it reads that entry back. Since 3.6, etcd compacts the
+//! log early, so a new member is filled from a snapshot, which often includes the entry already. The member then waits
+//! seven seconds before it writes another one. After a restart it serves at once, and as a learner it has no vote that
+//! would be missed.
 
 use std::path::Path;
 use std::time::Duration;
@@ -16,13 +17,13 @@ use tokio::time::timeout;
 use crate::actions::components::health::{self, HealthTarget};
 use crate::actions::components::static_pod_host::restart;
 
-/// A member that has all data serves them after milliseconds.
-const PATIENCE: Duration = Duration::from_millis(300);
+/// The timeout for the learner's status. A member that serves clients responds within milliseconds.
+const STATUS_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// The new member of this node, until it serves.
+/// This node's new member, until it serves clients.
 pub struct Learner {
     runtime: Runtime,
-    /// Tells whether it has all data, also while it does not serve them.
+    /// The endpoint that reports whether the member has caught up, even while it does not serve clients.
     readiness: Option<HealthTarget>,
     was_restarted: bool,
 }
@@ -30,7 +31,7 @@ pub struct Learner {
 impl Learner {
     /// The member whose manifest is in this directory.
     pub fn new(host: &dyn Observe, manifests: &Path, runtime: Runtime) -> Self {
-        // Only etcd whose manifest has this probe can tell.
+        // Only an etcd whose manifest probes `/readyz` has that endpoint.
         let readiness = health::target(host, manifests, Component::Etcd, "").ok();
         let readiness = readiness.filter(|target| target.path == "/readyz");
         let readiness =
@@ -38,10 +39,10 @@ impl Learner {
         Self { runtime, readiness, was_restarted: false }
     }
 
-    /// Fails while the member does not serve. The first time that nothing keeps it from that, it is started anew.
+    /// Fails while the member does not serve clients. Restarts it once if it has caught up and still does not.
     pub async fn serve(&mut self, cluster: &Client, member: &Member) -> Result<(), EtcdError> {
         let own = cluster.at(&member.client_urls);
-        if matches!(timeout(PATIENCE, own.status()).await, Ok(Ok(_))) {
+        if matches!(timeout(STATUS_TIMEOUT, own.status()).await, Ok(Ok(_))) {
             return Ok(());
         }
         let is_idle = !member.name.is_empty()
@@ -51,7 +52,7 @@ impl Learner {
             };
         if is_idle {
             self.was_restarted = true;
-            // It serves without that too, only later.
+            // If the restart fails, the member still starts serving, only later.
             let _: Result<(), cri::Error> = restart(&self.runtime, Component::Etcd.name()).await;
         }
         let message = format!("etcd member {} is not ready yet", member.title());

@@ -1,8 +1,8 @@
-//! A further member of a stacked etcd.
+//! Adds a member to a stacked etcd.
 //!
-//! It joins as a learner, which has no vote, so that a member that never comes up costs the cluster nothing; it is
-//! promoted once it has caught up. Whatever a killed run left is found in the list of members: the position is
-//! derived from it, not remembered. Answers to `CreateStackedEtcdStaticPodManifestFile` upstream.
+//! The member joins as a learner, which has no vote, so a member that never starts does not affect the quorum. It is
+//! promoted once it has caught up. A resumed run derives its progress from the member list, not from a record. Corresponds
+//! to upstream's `CreateStackedEtcdStaticPodManifestFile`.
 
 use std::cell::Cell;
 use std::path::{Path, PathBuf};
@@ -30,13 +30,13 @@ use crate::context::event::etcd::EtcdNotice;
 use crate::observed::stacked_etcd;
 use crate::{Context, Reporter};
 
-/// How long members may take to be healthy after a new one has its vote.
-const AVAILABLE_LIMIT: Duration = Duration::from_secs(40);
+/// How long members may take to become healthy after the promotion.
+const HEALTHY_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// No member has this identity.
+/// An ID that no member has.
 const NOBODY: u64 = 0;
 
-/// What a further member is made from.
+/// The inputs for adding a member.
 #[derive(Clone, Debug)]
 pub struct JoinEtcd {
     pub cluster: ClusterConfiguration,
@@ -46,17 +46,16 @@ pub struct JoinEtcd {
     pub local: ApiEndpoint,
     /// The node, whose name the member takes.
     pub node: String,
-    /// Changes to the manifest.
+    /// The patches for the manifest.
     pub patches: Patches,
-    /// As whom the control plane runs.
+    /// The users that the control plane runs as.
     pub run_as: RunAs,
-    /// The certificates of this node.
+    /// This node's certificate directory.
     pub certificates: PathBuf,
-    /// Where manifests go.
+    /// The manifest directory.
     pub manifests: PathBuf,
-    /// Where the container runtime listens.
     pub cri_socket: String,
-    /// How long the Pod may take to be healthy.
+    /// How long the Pod may take to become healthy.
     pub health_limit: Duration,
     /// How long calls to the API server may take.
     pub api_limit: Duration,
@@ -64,23 +63,23 @@ pub struct JoinEtcd {
     pub etcd_limit: Duration,
 }
 
-/// Whom to ask whether a stacked etcd is healthy.
+/// The inputs for checking the health of a stacked etcd.
 #[derive(Clone, Debug)]
 pub struct CheckEtcd {
-    /// The member that will join next, by its address, and before which no other may.
+    /// The peer URL of the member that this run will add, for which the membership lock is taken.
     ///
-    /// Its turn begins before its kubelet does: an API server whose etcd is not there yet would end again and again, and be
-    /// started ever later.
+    /// The lock is taken before the kubelet starts. Otherwise the API server would crash while it waits for its etcd, with
+    /// a growing back-off.
     pub next: Option<String>,
-    /// The certificates of this node.
+    /// This node's certificate directory.
     pub certificates: PathBuf,
     /// How long calls to the API server may take.
     pub api_limit: Duration,
-    /// How long etcd may take to be healthy.
+    /// How long etcd may take to become healthy.
     pub etcd_limit: Duration,
 }
 
-/// Makes sure that a majority of the members is healthy, once nobody else changes them.
+/// Waits for the membership lock, and checks that a majority of the members is healthy.
 pub(crate) async fn check(
     context: Context<'_>,
     administrator: &kube::Client,
@@ -110,7 +109,7 @@ fn require_health(members: &[Member], healthy: &[u64]) -> Result<(), EtcdError> 
     }
 }
 
-/// Waits until no other member joins, and removes what one has left whose node is gone.
+/// Waits for the membership lock, and removes the learners of earlier holders that have disappeared.
 async fn take_turn(
     context: Context<'_>,
     administrator: &kube::Client,
@@ -125,7 +124,7 @@ async fn take_turn(
     Ok(turn)
 }
 
-/// Removes what the next node in turn has left, if it was killed and nobody comes after it.
+/// Removes the learner of the next holder of the lock, in case that node was killed and no other node joins after it.
 pub(crate) async fn tidy(
     context: Context<'_>,
     administrator: &kube::Client,
@@ -150,7 +149,7 @@ pub(crate) async fn tidy(
     Ok(())
 }
 
-/// Announces the member, starts it, and waits until it votes.
+/// Adds the member as a learner, starts it, and promotes it.
 pub(crate) async fn perform(
     context: Context<'_>,
     administrator: &kube::Client,
@@ -172,7 +171,7 @@ pub(crate) async fn perform(
     write_manifest(host, wanted, &members, reporter)?;
     let mut learner = Learner::new(host, &wanted.manifests, runtime(&wanted.cri_socket).await?);
     promote(&client, &url, &mut learner, wanted.etcd_limit).await?;
-    reporter.event(&Notice::WaitingForEtcdMember(AVAILABLE_LIMIT).into());
+    reporter.event(&Notice::WaitingForEtcdMember(HEALTHY_TIMEOUT).into());
     wait_until_healthy(&client, &url).await?;
     if let Some(turn) = turn {
         turn.release().await;
@@ -180,8 +179,8 @@ pub(crate) async fn perform(
     Ok(())
 }
 
-/// Keeps data of the member that this node will be, and tells whether there are any. Those of a member that the cluster has removed,
-/// because an earlier run was killed, are of no use to any other: they are moved aside.
+/// Returns whether the data directory holds data of this node's current member. Data of a member that the cluster has
+/// removed, after an earlier run was killed, is useless and is moved aside.
 async fn keep_own_data(
     context: Context<'_>,
     client: &Client,
@@ -210,7 +209,7 @@ async fn runtime(cri_socket: &str) -> Result<Runtime, ChangeError> {
     Runtime::connect(cri_socket, Limits::default()).await.map_err(failed)
 }
 
-/// What a dry-run says and writes.
+/// Reports the changes of a dry run, and writes the manifest to its overlay.
 pub(crate) fn rehearse(
     host: &dyn Host,
     wanted: &JoinEtcd,
@@ -237,7 +236,7 @@ fn write_manifest(
         path: wanted.manifests.join("etcd.yaml"),
         mode: 0o600,
         content: content.clone().into_bytes(),
-        // The kubelet reads every file in the directory.
+        // Stage the file elsewhere, because the kubelet reads every file in the manifest directory.
         staging: wanted.manifests.parent().map(Path::to_path_buf),
         notice: None,
     };
@@ -248,16 +247,16 @@ fn write_manifest(
 /// A member that is to join.
 pub struct Newcomer<'a> {
     pub name: &'a str,
-    /// Where other members will reach it.
+    /// The member's peer URL.
     pub url: &'a str,
-    /// Whether it has been started before, and has its data still.
+    /// Whether the member has run before and still has its data.
     pub has_data: bool,
 }
 
-/// Makes the cluster expect a member, and returns all members.
+/// Adds the member as a learner, and returns all members.
 ///
-/// DIFFERS: a former member at the same address or of the same name, whose machine is gone, makes room. The reference starts
-/// an etcd that refuses to be it.
+/// DIFFERS: a dead member with the same address or name is removed first. kubeadm starts an etcd that refuses to take that
+/// member's place.
 pub async fn announce(
     client: &Client,
     newcomer: &Newcomer<'_>,
@@ -322,7 +321,7 @@ fn render(wanted: &JoinEtcd, members: &[Member]) -> Result<(String, Vec<String>)
     Ok((pod.render(), log))
 }
 
-/// The members as the new one must know them. One that has never started has no name yet: its identity serves.
+/// The members for `--initial-cluster`. A member that has never started has no name yet, so its ID is used.
 pub fn initial_cluster(members: &[Member], own_url: &str, node: &str) -> Vec<EtcdMember> {
     let named = |member: &Member| EtcdMember {
         name: match member.name.as_str() {
@@ -335,7 +334,7 @@ pub fn initial_cluster(members: &[Member], own_url: &str, node: &str) -> Vec<Etc
     members.iter().map(named).collect()
 }
 
-/// Gives the member its vote once it serves, which etcd refuses until the member has caught up.
+/// Promotes the learner once it serves clients. etcd refuses the promotion until the learner has caught up.
 pub async fn promote(
     client: &Client,
     url: &str,
@@ -355,9 +354,9 @@ pub async fn promote(
     .await
 }
 
-/// The new member has to be healthy, and a majority. One that was down before is no reason to fail.
+/// Waits until the new member and a majority are healthy. A member that was down before does not fail the join.
 async fn wait_until_healthy(client: &Client, url: &str) -> Result<(), ChangeError> {
-    retry(AVAILABLE_LIMIT, async || {
+    retry(HEALTHY_TIMEOUT, async || {
         let members = client.members().await?;
         let healthy = client.healthy(&members).await;
         require_own_health(&members, &healthy, url)?;
@@ -366,7 +365,7 @@ async fn wait_until_healthy(client: &Client, url: &str) -> Result<(), ChangeErro
     .await
 }
 
-/// The member at an address is one, votes, and is healthy.
+/// Fails unless the member at `url` exists, votes, and is healthy.
 fn require_own_health(members: &[Member], healthy: &[u64], url: &str) -> Result<(), EtcdError> {
     let refused = |message| Err(EtcdError::Refused { message });
     match members.iter().find(|member| is_at(member, url)) {

@@ -1,7 +1,7 @@
-//! The member of this node: what it is called, where it keeps its data, and stopping and starting it.
+//! This node's etcd member: its name, its data directory, and how to stop and start it.
 //!
-//! A member is stopped with the kubelet, and what uses it with it: manifests stay where they are, so that whatever ends this
-//! program, starting the kubelet brings all of it back.
+//! The member and the components that use it are stopped by stopping the kubelet first. The manifests stay in place, so
+//! even if Kubewright is killed, starting the kubelet brings everything back.
 
 use std::path::{Path, PathBuf};
 
@@ -25,31 +25,27 @@ use crate::actions::kubelet::service;
 use crate::observed::kubelet_settings::KubeletSettings;
 use crate::observed::manifest::Manifest;
 
-/// What etcd keeps its data in, below its data directory.
+/// The subdirectory of the data directory that holds etcd's data.
 pub const DATA: &str = "member";
-/// Its database, there.
+/// The database file, relative to [`DATA`].
 const DATABASE: &str = "snap/db";
-/// How former data beside a data directory are called.
+/// The name prefix of old data that was moved aside.
 const FORMER: &str = "before-";
-/// How the snapshots are called that a recovery has taken.
+/// The name prefix of the snapshots that a recovery takes.
 pub const SAVED: &str = "recovery-";
-/// How data are called that are being made.
+/// The name of the directory in which data is being restored.
 pub const STAGE: &str = "restoring";
 
-/// The member of a node.
+/// The etcd member of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EtcdMemberHost {
     pub name: String,
-    /// Where other members reach it.
     pub peer_url: String,
-    /// Where clients reach it.
     pub client_url: String,
     pub directory: PathBuf,
-    /// The image that it runs from.
     pub image: String,
-    /// Where the container runtime listens.
     pub cri_socket: String,
-    /// Who makes the cgroups of containers, if the runtime doesn't tell.
+    /// The cgroup driver to use if the container runtime does not report one.
     pub cgroup_driver: Option<CgroupDriver>,
 }
 
@@ -74,7 +70,7 @@ impl EtcdMemberHost {
         })())
     }
 
-    /// The member that `init` would make with this configuration; `None` if etcd is elsewhere.
+    /// The member that `init` would create with this configuration; `None` if etcd is external.
     pub fn planned(host: &dyn Observe, config: &InitConfiguration) -> Option<Self> {
         let Etcd::Local(etcd) = &config.cluster.etcd else { return None };
         let kubelet = &config.cluster.component_configs.kubelet.document;
@@ -89,23 +85,23 @@ impl EtcdMemberHost {
         })
     }
 
-    /// Its data.
+    /// The directory with the member's data.
     pub fn data(&self) -> PathBuf {
         self.directory.join(DATA)
     }
 
-    /// A directory on the same file system as the data: beside the data directory, where no `reset` looks, or in it if it is a
-    /// mount.
+    /// A path on the same file system as the data. It is next to the data directory, where `reset` deletes nothing, or
+    /// inside it if the data directory is a mount point.
     pub fn beside(&self, host: &dyn Observe, name: &str) -> Result<PathBuf, HostError> {
         beside(host, &self.directory, name)
     }
 
-    /// Moves the data out of the way, and tells where they are now. Does nothing if there are none.
+    /// Moves the data aside, and returns its new directory. Does nothing if there is no data.
     pub fn move_aside(&self, host: &dyn Host, now: Timestamp) -> Result<Option<PathBuf>, HostError> {
         move_aside(host, &self.directory, now)
     }
 
-    /// Puts other data in place, and gives them to the user that owned those before.
+    /// Moves new data into place, and gives it to the owner of the data directory.
     pub fn move_in(&self, host: &dyn Host, data: &Path) -> Result<(), HostError> {
         host.create_directories(&self.directory, 0o700)?;
         if let Some(info) = host.info(&self.directory)?.filter(|info| (info.uid, info.gid) != (0, 0)) {
@@ -114,7 +110,7 @@ impl EtcdMemberHost {
         host.rename(data, &self.data())
     }
 
-    /// The container runtime.
+    /// Connects to the container runtime.
     pub async fn runtime(&self) -> Result<Runtime, cri::Error> {
         Runtime::connect(&self.cri_socket, Limits::default()).await
     }
@@ -132,8 +128,7 @@ fn beside(host: &dyn Observe, directory: &Path, name: &str) -> Result<PathBuf, H
     Ok(path.into())
 }
 
-/// Copies that earlier runs have left there: former data, snapshots that recoveries have taken, and what a run that was killed had
-/// not finished.
+/// The copies that earlier runs have left: old data, snapshots from recoveries, and unfinished restores.
 pub(super) fn copies(host: &dyn Observe, directory: &Path) -> Result<Vec<PathBuf>, HostError> {
     let mut copies = Vec::new();
     for name in [FORMER, SAVED, STAGE] {
@@ -142,7 +137,7 @@ pub(super) fn copies(host: &dyn Observe, directory: &Path) -> Result<Vec<PathBuf
     Ok(copies)
 }
 
-/// What is there with a name that begins so, in the order of names.
+/// The copies whose name starts with `begin`, sorted by name.
 pub fn all_beside(host: &dyn Observe, directory: &Path, begin: &str) -> Result<Vec<PathBuf>, HostError> {
     let begin = beside(host, directory, begin)?;
     let (Some(directory), Some(begin)) = (begin.parent(), begin.file_name()) else { return Ok(Vec::new()) };
@@ -152,12 +147,12 @@ pub fn all_beside(host: &dyn Observe, directory: &Path, begin: &str) -> Result<V
     Ok(found.map(|name| directory.join(name)).collect())
 }
 
-/// The members that a data directory lists, also where etcd does not run; none if what it stores is damaged.
+/// The member list in a data directory. Works while etcd is stopped; empty if the database is damaged.
 pub fn stored_members(host: &dyn Observe, directory: &Path) -> Vec<Member> {
     snapshot::members_in(host, &directory.join(DATA).join(DATABASE)).unwrap_or_default()
 }
 
-/// Moves what a data directory has out of the way, and tells where it is now. Does nothing if there is nothing.
+/// Moves the data of a data directory aside, and returns its new directory. Does nothing if there is no data.
 pub(crate) fn move_aside(
     host: &dyn Host,
     directory: &Path,
@@ -169,7 +164,7 @@ pub(crate) fn move_aside(
     }
     let name = format!("{FORMER}{}", now.strftime("%Y%m%dT%H%M%SZ"));
     let mut former = beside(host, directory, &name)?;
-    // A run that was killed in this very second has used the name.
+    // A run that was killed within the same second may have used this name.
     let mut number = 1;
     while host.info(&former.join(DATA))?.is_some() {
         number += 1;
@@ -194,7 +189,7 @@ fn give(host: &dyn Host, path: &Path, user: u32, group: u32) -> Result<(), HostE
 pub fn set_arguments(host: &dyn Host, arguments: &[(&str, &str)]) -> Result<(), HostError> {
     let Some(manifest) = Manifest::read(host, Component::Etcd)? else { return Ok(()) };
     host.write_file(&FileSpec {
-        // The kubelet reads every file in the directory.
+        // Stage the file elsewhere, because the kubelet reads every file in the manifest directory.
         staging: Staging::In(Path::new(KUBERNETES_DIR)),
         ..FileSpec::new(
             Path::new(&Component::Etcd.manifest()),
@@ -212,10 +207,10 @@ pub fn kubelet(context: Context<'_>, action: ServiceAction) -> Result<(), Change
     Ok(())
 }
 
-/// Ends the control plane of this node, which the kubelet would start again if it ran.
+/// Stops this node's control plane. The kubelet must be stopped, or it would start the components again.
 pub async fn end_control_plane(runtime: &Runtime) -> Result<(), cri::Error> {
     end(runtime, &Component::ALL.map(Component::name)).await?;
-    // Data must not be replaced while a member writes them.
+    // Make sure that etcd has stopped: its data must not be replaced while it writes.
     for container in containers(runtime, &[Component::Etcd.name()]).await? {
         if container.state == ContainerState::Running {
             runtime.stop_container(&container.id, GRACE).await?;
@@ -224,7 +219,7 @@ pub async fn end_control_plane(runtime: &Runtime) -> Result<(), cri::Error> {
     Ok(())
 }
 
-/// Starts the kubelet, and waits until it has brought back what this node has of the control plane.
+/// Starts the kubelet, and waits until this node's control-plane components are healthy.
 pub async fn start_control_plane(context: Context<'_>) -> Result<(), ChangeError> {
     kubelet(context, ServiceAction::Start)?;
     let host = context.host;

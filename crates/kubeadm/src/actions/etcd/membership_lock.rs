@@ -1,15 +1,17 @@
-//! One change of etcd's members at a time, in the whole cluster.
+//! A cluster-wide lock that allows one change to etcd's members at a time.
 //!
-//! etcd takes in one learner at a time, and none while another has not got its vote. So nodes that join at once would refuse one
-//! another until their time is over, and a node that is killed in between would leave a learner that keeps all others out. A
-//! Lease tells whose turn it is, and where its member is: who takes over from somebody that is gone knows what to clean up, also
-//! what others would have cleaned up that are gone as well. Members that pause, for another version or to write their database anew,
-//! take the same turns: two at once could be the majority.
+//! etcd accepts only one learner at a time. Nodes that join at once would therefore block each other until they time out,
+//! and a node that is killed halfway would leave a learner that keeps all others out. A Lease names the holder of the lock
+//! by its peer URL. A node that takes the Lease over from a dead holder thus knows which learner to remove, including those
+//! that the dead holder had inherited.
 //!
-//! Whoever holds the Lease renews it. Who waits watches whether it changes, by its own clock, as client-go does: times in it are of
-//! another machine, whose clock may be hours ahead.
+//! A member that pauses for an upgrade or a defragmentation takes the same lock, because two paused members could cost the
+//! quorum.
 //!
-//! DIFFERS: the reference tries again and again. The Lease is there only while somebody has the turn.
+//! The holder renews the Lease. As in client-go, a waiting node watches whether the Lease changes, and measures the time
+//! with its own clock: the timestamps come from another machine, whose clock may be hours off.
+//!
+//! DIFFERS: kubeadm only retries. The Lease exists only while a node holds the lock.
 
 use std::time::{Duration, Instant};
 
@@ -21,37 +23,37 @@ use tokio::task::JoinHandle;
 
 const NAME: &str = "kubewright-etcd-members";
 const API_VERSION: &str = "coordination.k8s.io/v1";
-/// Where members may be whose nodes are gone, one after the other with a space between.
+/// The annotation with the peer URLs of dead holders, separated by spaces. Each may have left a learner.
 const ABANDONED: &str = "kubewright.dev/abandoned";
-/// Who has not said anything for so long is gone. API servers of busy machines take seconds to answer.
-const DURATION: Duration = Duration::from_secs(30);
-const RENEWAL: Duration = Duration::from_secs(5);
-/// How long somebody waits while others have their turn.
-const LIMIT: Duration = Duration::from_secs(900);
-/// How long an API server that fails may keep a member from pausing: that is often part of what makes it better.
-const PAUSE_PATIENCE: Duration = Duration::from_secs(10);
+/// A holder that has not renewed the Lease for this long counts as dead. A busy API server takes seconds to respond.
+const LEASE_DURATION: Duration = Duration::from_secs(30);
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(5);
+/// How long to wait for the lock while others hold it.
+const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(900);
+/// How long a failing API server may delay a pause. The pause is often part of the repair.
+const API_FAILURE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The right to change etcd's members. While it is there, others are told that it is in use.
+/// The right to change etcd's members. The Lease is renewed as long as this value exists.
 pub struct MembershipLock {
     cluster: Client,
     own: String,
     renewal: JoinHandle<()>,
-    /// Where nodes that held it before, and are gone, may have left members.
+    /// The peer URLs of dead earlier holders, which may have left learners.
     pub(super) abandoned: Vec<String>,
 }
 
-/// What a look at the Lease came to.
+/// The result of one attempt to take the Lease.
 #[derive(Debug, PartialEq, Eq)]
 enum Turn {
-    /// It is ours. Others who had it are gone, and may have left members.
+    /// This node has the Lease. The values are the peer URLs of dead holders, which may have left learners.
     Own(Vec<String>),
-    /// Somebody else has it.
+    /// The member with this peer URL holds the Lease.
     Other(String),
 }
 
-/// Why there is no turn.
+/// Why the lock was not obtained.
 enum Refusal {
-    /// The member at this address has it, and goes on.
+    /// The member with this peer URL holds the Lease, and keeps renewing it.
     Busy(String),
     /// The API server fails.
     Api(ApiError),
@@ -71,46 +73,46 @@ impl Refusal {
     }
 }
 
-/// When the Lease was seen to change last.
+/// The last observed state of the Lease, and when it was first seen.
 struct Seen {
     spec: Value,
     at: Instant,
 }
 
 impl MembershipLock {
-    /// Waits for the turn of the member at an address, and tells for which other one it waits. `None`: this user may have no
-    /// Lease, and joins without one.
+    /// Waits for the lock on behalf of the member with the peer URL `own`, and calls `tell` with each holder that it waits
+    /// for. Returns `None` if the user may not access Leases; the member then joins without the lock.
     pub async fn take(cluster: &Client, own: &str, tell: impl Fn(&str)) -> Result<Option<Self>, ApiError> {
-        Self::wait(cluster, own, LIMIT, tell).await.map_err(Refusal::into_error)
+        Self::wait(cluster, own, ACQUIRE_TIMEOUT, tell).await.map_err(Refusal::into_error)
     }
 
-    /// The same for a member that is going to pause. `None` also where the API server fails: a cluster without space takes no Lease,
-    /// and defragmenting is what helps it.
+    /// Like [`Self::take`], for a member that is about to pause. Also returns `None` if the API server fails: an etcd that
+    /// is out of space cannot store a Lease, and defragmenting is the cure.
     pub async fn take_to_pause(
         cluster: &Client,
         own: &str,
         tell: impl Fn(&str),
     ) -> Result<Option<Self>, ApiError> {
-        match Self::wait(cluster, own, PAUSE_PATIENCE, tell).await {
+        match Self::wait(cluster, own, API_FAILURE_TIMEOUT, tell).await {
             Err(Refusal::Api(_)) => Ok(None),
             settled => settled.map_err(Refusal::into_error),
         }
     }
 
-    /// Bears failures of the API server for so long, one after the other.
+    /// Waits for the lock, and tolerates consecutive failures of the API server for `patience`.
     async fn wait(
         cluster: &Client,
         own: &str,
         patience: Duration,
         tell: impl Fn(&str),
     ) -> Result<Option<Self>, Refusal> {
-        let deadline = Deadline::after(LIMIT);
+        let deadline = Deadline::after(ACQUIRE_TIMEOUT);
         let mut poll = Poll::patient();
         let mut seen = None;
         let mut told = String::new();
         let mut failing: Option<Deadline> = None;
         loop {
-            // An attempt that fails takes its time as well.
+            // The duration of a failed attempt counts too.
             let bearable = failing.unwrap_or_else(|| Deadline::after(patience));
             let refusal = match attempt(&cluster.until(bearable), own, &mut seen).await {
                 Ok(Turn::Own(abandoned)) => return Ok(Some(Self::hold(cluster, own, abandoned))),
@@ -123,7 +125,7 @@ impl MembershipLock {
                     Refusal::Busy(member)
                 }
                 Err(e) if e.is_forbidden() => return Ok(None),
-                // Waiting renews no certificate.
+                // Retrying does not fix an untrusted certificate.
                 Err(e @ ApiError::Untrusted { .. }) => return Err(Refusal::Api(e)),
                 Err(e) if bearable.passed() => return Err(Refusal::Api(e)),
                 Err(e) => {
@@ -138,14 +140,14 @@ impl MembershipLock {
         }
     }
 
-    /// Takes the turn of somebody who is gone, and tells of whom it is not sure yet. `None`: there is nobody, or who has the turn
-    /// renews it.
+    /// Takes the lock only from a dead holder, and calls `tell` while the holder may still be alive. Returns `None` if
+    /// there is no Lease, or its holder renews it.
     pub async fn take_over(
         cluster: &Client,
         own: &str,
         tell: impl Fn(&str),
     ) -> Result<Option<Self>, ApiError> {
-        let deadline = Deadline::after(LIMIT);
+        let deadline = Deadline::after(ACQUIRE_TIMEOUT);
         let mut poll = Poll::patient();
         let mut seen: Option<Seen> = None;
         while let Some(lease) = cluster.find(&path()?).await? {
@@ -170,21 +172,22 @@ impl MembershipLock {
         Self { cluster: cluster.clone(), own: own.to_owned(), renewal, abandoned }
     }
 
-    /// Ends the turn of a member that has paused. What others have left stands in the Lease alone, which stays then, and is nobody's: the
-    /// next one that joins removes it.
+    /// Releases the lock after a pause. If the Lease lists abandoned learners, it is kept without a holder, because it is
+    /// their only record. The next node that joins removes them.
     pub async fn resume(self) {
         let is_needed = !self.abandoned.is_empty();
         self.end(is_needed).await;
     }
 
-    /// Lets the next one have its turn at once.
+    /// Releases the lock, so that the next node gets it at once.
     pub async fn release(self) {
         self.end(false).await;
     }
 
     async fn end(self, lease_stays: bool) {
         self.renewal.abort();
-        // A renewal that is on its way changes the Lease once more. If it stays ours, the next one waits until it has run out.
+        // Try twice, because a renewal in flight may change the Lease once more. If both fail, the next node waits until
+        // the Lease expires.
         for _ in 0..2 {
             let Ok(Some(mut lease)) = find_own(&self.cluster, &self.own).await else { return };
             let ended = if lease_stays {
@@ -200,7 +203,8 @@ impl MembershipLock {
     }
 }
 
-/// Whoever fails keeps the right until it runs out: the same command goes on, and others know what it has left.
+/// A run that fails keeps the Lease until it expires. The same command can then resume, and other nodes know which learner
+/// it has left.
 impl Drop for MembershipLock {
     fn drop(&mut self) {
         self.renewal.abort();
@@ -209,8 +213,8 @@ impl Drop for MembershipLock {
 
 async fn renew(cluster: Client, own: String) {
     loop {
-        tokio::time::sleep(RENEWAL).await;
-        // One that is lost is made up for by the next.
+        tokio::time::sleep(RENEWAL_INTERVAL).await;
+        // A failed renewal is made up for by the next one.
         if let Ok(Some(mut lease)) = find_own(&cluster, &own).await {
             lease["spec"]["renewTime"] = json!(now());
             let _: Result<Value, ApiError> = cluster.replace(&lease).await;
@@ -218,7 +222,7 @@ async fn renew(cluster: Client, own: String) {
     }
 }
 
-/// The Lease, if nobody else has taken it over.
+/// The Lease, unless another node has taken it over.
 async fn find_own(cluster: &Client, own: &str) -> Result<Option<Value>, ApiError> {
     Ok(cluster.find(&path()?).await?.filter(|lease| holder(lease) == own))
 }
@@ -235,7 +239,7 @@ async fn attempt(cluster: &Client, own: &str, seen: &mut Option<Seen>) -> Result
     Ok(turn)
 }
 
-/// Only one of those who wait gets it.
+/// Takes the Lease over. The `resourceVersion` ensures that only one waiting node succeeds.
 async fn claim(cluster: &Client, own: &str, lease: &Value, abandoned: &[String]) -> Result<(), ApiError> {
     let mut taken = document(own, abandoned);
     taken["metadata"]["resourceVersion"] = lease["metadata"]["resourceVersion"].clone();
@@ -259,18 +263,20 @@ fn holder(lease: &Value) -> &str {
     lease["spec"]["holderIdentity"].as_str().unwrap_or_default()
 }
 
-/// Whether who holds the Lease is gone.
+/// Whether the Lease has not changed for so long that its holder counts as dead.
 fn is_silent(spec: &Value, seen: &mut Option<Seen>) -> bool {
     let since = match seen {
         Some(seen) if seen.spec == *spec => seen.at,
         _ => seen.insert(Seen { spec: spec.clone(), at: Instant::now() }).at,
     };
-    since.elapsed() >= DURATION
+    since.elapsed() >= LEASE_DURATION
 }
 
-/// Whoever holds the Lease could not renew it either while the API server failed, and has time to do so after that.
+/// Gives the holder time to renew the Lease after a failure of the API server, during which it could not renew either.
 fn excuse(seen: &mut Option<Seen>) {
-    if let (Some(seen), Some(earliest)) = (seen, Instant::now().checked_sub(DURATION - 2 * RENEWAL)) {
+    if let (Some(seen), Some(earliest)) =
+        (seen, Instant::now().checked_sub(LEASE_DURATION - 2 * RENEWAL_INTERVAL))
+    {
         seen.at = seen.at.max(earliest);
     }
 }
@@ -290,14 +296,14 @@ fn document(holder: &str, abandoned: &[String]) -> Value {
         },
         "spec": {
             "holderIdentity": holder,
-            "leaseDurationSeconds": DURATION.as_secs(),
+            "leaseDurationSeconds": LEASE_DURATION.as_secs(),
             "acquireTime": now(),
             "renewTime": now(),
         },
     })
 }
 
-/// As the API has times with parts of a second.
+/// The current time as a Kubernetes `MicroTime`.
 fn now() -> String {
     Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S.%6fZ").to_string()
 }
@@ -310,9 +316,9 @@ mod tests {
     const SECOND: &str = "https://10.0.0.3:2380";
     const THIRD: &str = "https://10.0.0.4:2380";
 
-    /// Lets it be so long ago that the Lease was seen to change.
+    /// Makes the Lease look unchanged for its whole duration.
     fn wait(seen: &mut Option<Seen>) {
-        if let (Some(seen), Some(long_ago)) = (seen, Instant::now().checked_sub(DURATION)) {
+        if let (Some(seen), Some(long_ago)) = (seen, Instant::now().checked_sub(LEASE_DURATION)) {
             seen.at = long_ago;
         }
     }
@@ -361,7 +367,7 @@ mod tests {
     #[test]
     fn what_several_have_left_is_known_to_the_next() {
         let lease = document(SECOND, &[FIRST.into()]);
-        // Given again, a command goes on to clean up.
+        // A repeated command resumes the cleanup.
         assert_eq!(turn_of(&lease, SECOND, &mut None), Turn::Own(vec![FIRST.into()]));
         let mut seen = None;
         turn_of(&lease, THIRD, &mut seen);

@@ -1,4 +1,4 @@
-//! The turn of this node's etcd member to pause: two members that pause at once could be the majority.
+//! Lets this node's etcd member pause safely. Two members that pause at once could cost the quorum.
 
 use super::member_host::EtcdMemberHost;
 use super::membership_lock::MembershipLock;
@@ -9,7 +9,8 @@ use crate::context::event::Notice;
 use crate::observed::etcd::access;
 use crate::observed::etcd::members::{self, GateError};
 
-/// Waits for the turn. `None`: this node has no member, or no API server can tell whose turn it is, as on hosts of an external etcd.
+/// Waits for the membership lock. Returns `None` if this node has no member, or no API server can grant the lock, as on the
+/// hosts of an external etcd.
 pub async fn take_turn(
     context: Context<'_>,
     api: &mut ApiAccess,
@@ -21,8 +22,8 @@ pub async fn take_turn(
     turn.map_err(ChangeError::api("other etcd members keep joining or pausing"))
 }
 
-/// Passes unless other members are down, so that etcd would lose its majority while this node's pauses. Where nobody can be asked,
-/// as with expired certificates, the pause is part of what makes it better.
+/// Fails if etcd would lose its quorum while this node's member pauses. Passes if etcd cannot be reached, as with expired
+/// certificates: the pause is then part of the repair.
 pub async fn require_spare(context: Context<'_>) -> Result<(), GateError> {
     let Ok(Some(member)) = EtcdMemberHost::observe(context.host) else { return Ok(()) };
     match access::connect(context).await {

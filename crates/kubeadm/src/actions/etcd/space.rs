@@ -1,5 +1,5 @@
-//! Whether there is room for a copy of what etcd stores, before any of it is written: a member whose disk is full ends itself, and
-//! doesn't start again until there is space.
+//! Checks that a copy of etcd's data fits on the disk before any of it is written. A member whose disk is full exits, and
+//! does not start again until there is space.
 
 use std::path::{Path, PathBuf};
 
@@ -8,23 +8,22 @@ use thiserror::Error;
 
 use super::member_host;
 
-/// What stays free where etcd writes: its logs, of which there are several of 64 MB, and room for everybody else.
+/// The space that stays free on etcd's file system: for several write-ahead logs of 64 MB, and for other programs.
 const MARGIN: u64 = 256 << 20;
 
-/// Why there is no room.
+/// Why the space check failed.
 #[derive(Debug, Error)]
 pub enum SpaceError {
-    /// The host cannot be observed.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// There is less than it takes.
+    /// There is not enough free space.
     #[error("{} has {} MiB of free space, but {} MiB are needed", directory.display(), free >> 20, needed.div_ceil(1 << 20))]
     Full {
-        /// Where something was to be written.
+        /// The directory that was to be written to.
         directory: PathBuf,
-        /// The bytes that it has left.
+        /// The free space, in bytes.
         free: u64,
-        /// Those that are needed, with what etcd keeps for itself.
+        /// The required space in bytes, including the margin for etcd.
         needed: u64,
         /// Copies that earlier runs have left beside the data of this node's member.
         copies: Vec<PathBuf>,
@@ -57,8 +56,8 @@ impl Explain for SpaceError {
     }
 }
 
-/// Passes if a directory, which need not be there yet, has room for so many bytes. `data` is where this node's member writes: on the same
-/// file system it keeps what it needs.
+/// Checks that a directory, which need not exist yet, has room for `bytes`. `data` is the data directory of this node's
+/// member; on the same file system, a margin for etcd is required too.
 pub fn require(
     host: &dyn Observe,
     directory: &Path,
@@ -79,7 +78,7 @@ pub fn require(
     Err(SpaceError::Full { directory, free, needed, copies })
 }
 
-/// The directory itself, or the nearest above it that is there.
+/// The directory itself, or its nearest ancestor that exists.
 fn existing(host: &dyn Observe, directory: &Path) -> Result<PathBuf, HostError> {
     let mut found = directory.ancestors().filter_map(|it| host.canonical(it).transpose());
     found.next().unwrap_or_else(|| Ok("/".into()))

@@ -1,4 +1,4 @@
-//! A snapshot on its way from a member to a file.
+//! Streams a snapshot from an etcd member to a file.
 
 use std::path::{Path, PathBuf};
 
@@ -12,34 +12,31 @@ use thiserror::Error;
 use crate::actions::error::ChangeError;
 use crate::actions::etcd::space::{self, SpaceError};
 
-/// What came.
+/// The size and hash of a saved snapshot.
 pub struct Taken {
-    /// Bytes.
+    /// The size in bytes.
     pub size: u64,
-    /// The SHA-256 that it ends with, in hexadecimal digits.
+    /// The SHA-256 at the end of the snapshot, in hexadecimal.
     pub hash: String,
 }
 
-/// Why a snapshot did not arrive. No file is left then.
+/// Why a snapshot was not saved. No file is left behind.
 #[derive(Debug, Error)]
 pub enum TakeError {
     /// A member refused, or stopped half-way.
     #[error(transparent)]
     Etcd(#[from] EtcdError),
-    /// It cannot be written.
+    /// The file cannot be written.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// There is no room for it.
+    /// The disk has no room for the snapshot.
     #[error(transparent)]
     Space(#[from] SpaceError),
-    /// What came is not what was sent.
+    /// The received data does not match etcd's hash.
     #[error(
         "the snapshot for {path} is incomplete or damaged: its SHA-256 differs from the one that etcd sent"
     )]
-    Altered {
-        /// Where it was to go.
-        path: PathBuf,
-    },
+    Altered { path: PathBuf },
     /// The cryptographic library refused.
     #[error("the snapshot cannot be encrypted")]
     Encryption(#[from] pki::SealError),
@@ -83,8 +80,8 @@ impl From<TakeError> for ChangeError {
     }
 }
 
-/// Writes a snapshot while it comes, encrypted if there is a key. The file has its name only once all of it is on disk, and what came
-/// is what was sent. `data` is where this node's member writes, if room is to be kept for it.
+/// Streams a snapshot to a file, encrypted if a key is given. The file gets its final name only when it is complete, on
+/// disk, and verified. `data` is the data directory of this node's member, if space must stay free for it.
 pub async fn take(
     host: &dyn Host,
     client: &Client,
@@ -92,7 +89,7 @@ pub async fn take(
     key: Option<&CertificateKey>,
     data: Option<&Path>,
 ) -> Result<Taken, TakeError> {
-    // Removes what a run that was killed has left of it.
+    // Begin the file first: that removes the partial file of a killed run, and frees its space.
     let mut arriving = Arriving::begin(host, path, key)?;
     let size = client.status().await?.db_size.try_into().unwrap_or_default();
     space::require(host, path.parent().unwrap_or(path), size, data)?;
@@ -100,7 +97,7 @@ pub async fn take(
     arriving.complete(path)
 }
 
-/// A snapshot of which not everything has come.
+/// A snapshot that is being received.
 struct Arriving<'a> {
     file: Box<dyn PartialFile + 'a>,
     sealer: Option<StreamSealer>,
@@ -136,7 +133,7 @@ impl<'a> Arriving<'a> {
     }
 }
 
-/// Writes a file as if a member had sent this.
+/// Writes a file as if a member had sent these bytes.
 #[cfg(any(test, feature = "testbed"))]
 pub fn take_from(
     host: &dyn Host,
