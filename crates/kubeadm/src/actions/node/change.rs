@@ -16,15 +16,15 @@ use crate::plan::Touch;
 /// A change of a node.
 #[derive(Clone, Debug)]
 pub enum NodeChange {
-    /// Empties it of Pods that can run elsewhere.
+    /// Cordons the node and evicts its Pods.
     Drain(Drain),
-    /// Lets it take Pods again that [`NodeChange::Drain`] has cordoned.
+    /// Uncordons a node that [`NodeChange::Drain`] has cordoned.
     Reopen { node: String },
-    /// Ends all Pods of this host. The kubelet starts them again.
+    /// Stops all Pods of this host. The kubelet starts them again.
     EndPods { cri_socket: String },
     /// Restarts the runtime.
     RestartRuntime(RestartRuntime),
-    /// Waits until the kubelet that was started last says that the node is Ready.
+    /// Waits until the most recently started kubelet reports the node as Ready.
     Ready { node: String, limit: Duration },
 }
 
@@ -66,7 +66,7 @@ impl Act for NodeChange {
             }
             Self::EndPods { cri_socket } => {
                 context.tell(Notice::from(NodeNotice::EndingPods).into());
-                // A network plugin may have to ask others before it gives back an address.
+                // A network plugin may need remote calls to release an address.
                 let limits = Limits { call: Duration::from_secs(10), ..Limits::default() };
                 let ended = sandboxes::remove_all(cri_socket, limits, Needed::Stay).await;
                 ended.map_err(|e| ChangeError::Refused {

@@ -13,14 +13,14 @@ use toml_edit::{DocumentMut, Item, Table, TableLike, value};
 
 pub use registries::{directory as registries_directory, tells as tells_of_registries};
 
-/// Where containerd is told what to do.
+/// containerd's configuration file.
 pub const CONFIG: &str = "/etc/containerd/config.toml";
 
-/// Where it is told of registries, a directory for each.
+/// The directory with one subdirectory of settings for each registry.
 pub const REGISTRIES: &str = "/etc/containerd/certs.d";
 
 pub(super) const SETTING: &str = "SystemdCgroup";
-/// The part that serves kubelets, images included, and the part that has images since version 3 of the configuration.
+/// The CRI plugin, which includes images up to configuration version 2, and the separate image plugin of version 3.
 const OLD_PLUGIN: &str = "io.containerd.grpc.v1.cri";
 const IMAGES: &str = "io.containerd.cri.v1.images";
 /// The runtime that containerd uses unless Pods ask for another.
@@ -30,38 +30,38 @@ pub(super) const SHIM: &str = "io.containerd.runc.v2";
 /// Why a configuration can't be edited.
 #[derive(Debug, PartialEq, thiserror::Error)]
 pub enum Unfit {
-    /// It is no TOML, or no JSON.
+    /// The file is not valid TOML or JSON.
     #[error("it cannot be read: {0}")]
     Malformed(String),
-    /// It is of a form that containerd itself has to convert first.
+    /// The configuration has an old version, which containerd has to migrate first.
     #[error("its version is {0}, but version 2 or later is required")]
     Version(i64),
-    /// Where tables belong there is something else.
+    /// A value of another type is where a table or list belongs.
     #[error("{0} is not a table")]
     Shape(&'static str),
-    /// It tells of registries in the old way, at this place.
+    /// The configuration has legacy registry settings at this key.
     #[error("{0} tells of registries, and containerd accepts no files for registries beside it")]
     Registries(String),
-    /// It imports a file that containerd cannot use.
+    /// The configuration imports a file that containerd cannot use.
     #[error("it imports {}, which {reason}", path.display())]
     Import { path: PathBuf, reason: String },
 }
 
-/// What a configuration has to say so that a kubelet can be served on this machine.
+/// What containerd's configuration needs so that a kubelet can use it on this machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Needs {
-    /// It comes from a package, which may serve others than kubelets, with this release of the image `pause` for sandboxes.
+    /// The tag of the `pause` image. Set if the configuration comes from a package, which may not be meant for Kubernetes.
     pub pause: Option<&'static str>,
-    /// Containers cannot be protected from the end of memory.
+    /// This machine may not lower the OOM score of containers.
     pub restricted_scores: bool,
-    /// There are files that tell of registries.
+    /// Registry settings exist in [`REGISTRIES`].
     pub has_registries: bool,
-    /// The machine is a node: its kubelet and its Pods go by the cgroup driver that it has.
+    /// Keep the cgroup driver: the machine is a node already, and its kubelet and Pods depend on the driver.
     pub keeps_driver: bool,
 }
 
 impl Needs {
-    /// The configuration that says all of it. Whatever else it says stays.
+    /// Adapts a configuration to these needs, and keeps all its other settings.
     pub fn adapt(&self, config: &str) -> Result<String, Unfit> {
         let mut config = config.to_owned();
         if let Some(pause) = self.pause {
@@ -80,7 +80,8 @@ impl Needs {
     }
 }
 
-/// Packages of Docker turn off what serves kubelets, and those of Debian look for network plugins elsewhere.
+/// Enables the CRI plugin, which Docker's packages disable, and corrects the CNI directory, which Debian's packages change.
+/// Also sets the sandbox image.
 fn serving_kubelets(config: &str, pause: &str) -> Result<String, Unfit> {
     let mut document = parse(config)?;
     if !document.contains_key("version") && !document.contains_key("plugins") {
@@ -100,7 +101,7 @@ fn serving_kubelets(config: &str, pause: &str) -> Result<String, Unfit> {
     Ok(document.to_string())
 }
 
-/// Newer versions look there unless they are told otherwise, and have no use for the setting of older ones.
+/// Sets the directory of CNI plugins. Newer versions use the right one by default, and do not need the old setting.
 fn look_for_plugins(runtime: &mut dyn TableLike, name: &str) -> Result<(), Unfit> {
     const OLD: &str = "bin_dir";
     const NEW: &str = "bin_dirs";
@@ -121,7 +122,7 @@ fn look_for_plugins(runtime: &mut dyn TableLike, name: &str) -> Result<(), Unfit
     Ok(())
 }
 
-/// The table that names the image of sandboxes, and its name there.
+/// The table and the key that name the sandbox image.
 fn images<'a>(
     plugins: &'a mut dyn TableLike,
     runtime: &'static str,
@@ -132,8 +133,8 @@ fn images<'a>(
     }
 }
 
-/// The configuration with which containers keep the score of the runtime where they should be ended later than others:
-/// giving them a better one takes a right that some containers do not have.
+/// Sets `restrict_oom_score_adj`, so that no container gets a lower OOM score than the runtime. Lowering a score takes a
+/// capability that a machine which is itself a container may lack.
 fn with_restricted_scores(config: &str) -> Result<String, Unfit> {
     let mut document = parse(config)?;
     let plugin = plugin(&document)?;
@@ -141,8 +142,7 @@ fn with_restricted_scores(config: &str) -> Result<String, Unfit> {
     Ok(document.to_string())
 }
 
-/// The configuration with this driver for all runtimes that make cgroups by runc; layout, comments and everything else
-/// stay as they are.
+/// Sets the cgroup driver of all runc runtimes. Layout, comments and all other settings are kept.
 pub fn with_driver(config: &str, driver: CgroupDriver) -> Result<String, Unfit> {
     let mut document = parse(config)?;
     let plugin = plugin(&document)?;
@@ -158,7 +158,7 @@ pub fn with_driver(config: &str, driver: CgroupDriver) -> Result<String, Unfit> 
         if shim == SHIM {
             let options = inner(runtime, "options")?;
             match options.get_mut(SETTING).and_then(Item::as_value_mut) {
-                // What stands around the value stays.
+                // Keep the whitespace and comments around the value.
                 Some(old) => {
                     let mut new = toml_edit::Value::from(driver == CgroupDriver::Systemd);
                     *new.decor_mut() = old.decor().clone();
@@ -177,12 +177,12 @@ pub(super) fn parse(config: &str) -> Result<DocumentMut, Unfit> {
     config.parse().map_err(|e: toml_edit::TomlError| Unfit::Malformed(e.message().to_owned()))
 }
 
-/// The version of a configuration. What doesn't tell is of the first one.
+/// The version of a configuration. Without a `version` key, it is 1.
 fn version(document: &DocumentMut) -> i64 {
     document.get("version").and_then(Item::as_integer).unwrap_or(1)
 }
 
-/// The part of containerd that runs containers for the kubelet.
+/// The name of the plugin that runs containers for the kubelet.
 fn plugin(document: &DocumentMut) -> Result<&'static str, Unfit> {
     match version(document) {
         version @ ..2 => Err(Unfit::Version(version)),
@@ -191,14 +191,14 @@ fn plugin(document: &DocumentMut) -> Result<&'static str, Unfit> {
     }
 }
 
-/// A table in a table, made if it is not there.
+/// A nested table, which is created if it is missing.
 pub(super) fn inner<'a>(
     table: &'a mut dyn TableLike,
     name: &'static str,
 ) -> Result<&'a mut dyn TableLike, Unfit> {
     let item = table.entry(name).or_insert_with(|| {
         let mut table = Table::new();
-        // Only what holds a value gets a line of its own.
+        // An implicit table gets a header only if it holds a value.
         table.set_implicit(true);
         Item::Table(table)
     });
@@ -260,7 +260,7 @@ mod tests {
             assert_eq!(needs.adapt(&adapted).unwrap(), adapted);
         };
         let usual = ["version = 2", "SystemdCgroup = true", "bin_dir = \"/opt/cni/bin\""];
-        // That of containerd.io, and that of Debian.
+        // The configurations of the containerd.io package and of Debian's.
         check("# By Docker.\ndisabled_plugins = [\"cri\"]\n\n#root = \"/var/lib/containerd\"\n", &usual);
         check("disabled_plugins = [\"cri\"]\n", &["disabled_plugins = []"]);
         let debian = "version = 2\n\n[plugins]\n  [plugins.\"io.containerd.grpc.v1.cri\"]\n    \
@@ -268,7 +268,7 @@ mod tests {
         check(debian, &usual);
         check(debian, &["sandbox_image = \"registry.k8s.io/pause:3.10.2\""]);
         check("version = 3\n", &["sandbox = \"registry.k8s.io/pause:3.10.2\"", "SystemdCgroup = true"]);
-        // These look there by themselves.
+        // These versions use the right directory by default.
         let network = "[plugins.'io.containerd.cri.v1.runtime'.cni]\n";
         for (found, expected) in [
             ("", ""),

@@ -1,4 +1,4 @@
-//! What CRI-O has to know to serve kubelets, in a file of our own beside its configuration.
+//! The CRI-O settings that Kubernetes needs, in a drop-in file.
 
 use std::path::Path;
 
@@ -8,26 +8,26 @@ use toml_edit::{DocumentMut, Item, value};
 
 use super::containerd::{Unfit, inner, parse};
 
-/// Read after the files of packages, whose names begin with smaller numbers.
+/// The drop-in. CRI-O reads it after those of packages, whose names begin with lower numbers.
 pub const CONFIG: &str = "/etc/crio/crio.conf.d/90-kubernetes.conf";
-/// Everything else that it reads.
+/// CRI-O's main configuration file, and its drop-in directory.
 const MAIN: &str = "/etc/crio/crio.conf";
 const FURTHER: &str = "/etc/crio/crio.conf.d";
-/// The image of Pod sandboxes.
+/// The key of the sandbox image.
 const SANDBOX: &str = "pause_image";
 
-/// The file with this driver.
+/// Sets the cgroup driver in the drop-in.
 pub fn with_driver(config: &str, driver: CgroupDriver) -> Result<String, Unfit> {
     let mut document = parse(config)?;
     let runtime = inner(inner(document.as_table_mut(), "crio")?, "runtime")?;
     runtime.insert("cgroup_manager", value(driver.name()));
-    // The only place for the monitors of containers that both drivers accept.
+    // `pod` is the only cgroup for conmon that both drivers accept.
     runtime.insert("conmon_cgroup", value("pod"));
     Ok(document.to_string())
 }
 
-/// The file with this image for sandboxes, unless somebody has chosen one: what CRI-O prefers changes with its releases, not with the
-/// node's.
+/// Sets the sandbox image, unless another file does. CRI-O's default follows its own releases, not the node's Kubernetes
+/// version.
 pub fn with_sandbox(host: &dyn Observe, config: &str, pause: &str) -> Result<String, Unfit> {
     let further = host.list(Path::new(FURTHER)).ok().flatten().unwrap_or_default();
     let further = further.into_iter().map(|name| Path::new(FURTHER).join(name));

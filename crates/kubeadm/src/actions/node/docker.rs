@@ -1,4 +1,4 @@
-//! The cgroup driver of Docker Engine, which cri-dockerd lets kubelets use.
+//! The cgroup driver of Docker Engine, which kubelets use through cri-dockerd.
 
 use cri::CgroupDriver;
 use serde_json::{Map, Value};
@@ -10,7 +10,7 @@ pub const CONFIG: &str = "/etc/docker/daemon.json";
 const OPTIONS: &str = "exec-opts";
 const DRIVER: &str = "native.cgroupdriver=";
 
-/// The file with this driver.
+/// Sets the cgroup driver in daemon.json.
 pub fn with_driver(config: &str, driver: CgroupDriver) -> Result<String, Unfit> {
     let mut settings: Map<String, Value> = match config.trim() {
         "" => Map::new(),

@@ -1,7 +1,7 @@
-//! A node emptied of Pods that can run elsewhere, and opened again.
+//! Drains and uncordons a node.
 //!
-//! Pods are evicted, not deleted, so that budgets of disruption are kept. That works with the kubelet's own credentials,
-//! too: the API server lets a node close itself and evict its own Pods. Answers to `kubectl drain` and `kubectl uncordon`.
+//! Pods are evicted, not deleted, so PodDisruptionBudgets are respected. This also works with the kubelet's credentials:
+//! the API server lets a node cordon itself and evict its own Pods. Corresponds to `kubectl drain` and `kubectl uncordon`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,49 +15,50 @@ use crate::actions::error::ChangeError;
 use crate::context::event::Notice;
 use crate::context::event::node::NodeNotice;
 
-/// Says on a node that this program has closed it, and for what, so that it opens only what it has closed.
+/// The annotation that says that Kubewright cordoned a node, and why. Kubewright uncordons only such nodes.
 const CLOSED_FOR: &str = "kubewright.dev/closed-for";
 const MIRROR: &str = "kubernetes.io/config.mirror";
-/// How long the API server may be away before anything is changed.
-const ANSWER_LIMIT: Duration = Duration::from_secs(30);
+/// How long the API server may be unavailable before the first change.
+const API_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Empties a node.
+/// The options of a drain.
 #[derive(Clone, Debug)]
 pub struct Drain {
     pub node: String,
-    /// For what, as others read it on the node, which is opened again then. `None`: only people open it.
+    /// The reason in the node's annotation, if Kubewright will uncordon the node later. With `None`, only the user
+    /// uncordons it.
     pub reason: Option<&'static str>,
     /// What may be lost.
     pub losses: Losses,
-    /// How long the last Pod may take to be gone.
+    /// How long to wait until the last Pod is gone.
     pub limit: Duration,
 }
 
-/// What may be lost when Pods go.
+/// What the user allows a drain to destroy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Losses {
-    /// What Pods keep in `emptyDir` volumes.
+    /// The data in `emptyDir` volumes.
     pub local_data: bool,
-    /// Pods that nobody starts again elsewhere.
+    /// Pods without a controller that would recreate them.
     pub unmanaged: bool,
 }
 
-/// What becomes of a Pod.
+/// What a drain does with a Pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Fate {
-    /// It belongs to the node, and stays.
+    /// The Pod stays, because it is a static Pod or belongs to a DaemonSet.
     Stays,
-    /// It goes.
+    /// The Pod is evicted.
     Goes,
-    /// It would go, and something with it that nobody has given up.
+    /// Evicting the Pod would destroy something that the user has not allowed.
     Loses(String),
 }
 
-/// Closes the node, and waits until the Pods that can run elsewhere are gone. If one of them would lose something, nothing is
-/// changed.
+/// Cordons the node, evicts its Pods, and waits until they are gone. Changes nothing if an eviction would destroy something
+/// that is not allowed.
 pub async fn perform(client: &Client, wanted: &Drain, reporter: &dyn Reporter) -> Result<(), ChangeError> {
     let tell = |notice: NodeNotice| reporter.event(&Notice::from(notice).into());
-    let asked = || Deadline::after(ANSWER_LIMIT).told_to(&reporter);
+    let asked = || Deadline::after(API_TIMEOUT).told_to(&reporter);
     let pods = pods_of(client, &wanted.node, asked()).await?;
     let lost: Vec<String> = pods
         .iter()
@@ -125,7 +126,7 @@ fn stuck(wanted: &Drain, left: &BTreeMap<String, Option<String>>) -> ChangeError
     }
 }
 
-/// Lets a node take Pods again if this program has closed it.
+/// Uncordons a node, if Kubewright cordoned it.
 pub async fn reopen(
     client: &Client,
     node: &str,
@@ -152,8 +153,8 @@ async fn open(client: &Client, path: &ObjectPath) -> Result<bool, ApiError> {
     client.patch_strategic(path, &patch).await.map(|_| true)
 }
 
-/// Waits until a kubelet that was started at some time says that its node is Ready. What it said before it was stopped is still
-/// there for a while.
+/// Waits until the kubelet that started at `started` reports the node as Ready. The status from before its restart stays
+/// visible for a while.
 pub(crate) async fn wait_until_ready(
     client: &Client,
     node: &str,
@@ -177,7 +178,7 @@ pub(crate) async fn wait_until_ready(
     }
 }
 
-/// Times in the API are whole seconds.
+/// Whether the node is Ready with a heartbeat since `started`. API timestamps have whole seconds.
 fn is_ready_since(node: &Value, started: Timestamp) -> bool {
     let conditions = node.pointer("/status/conditions").and_then(Value::as_array);
     let ready = conditions.into_iter().flatten().find(|condition| condition["type"] == "Ready");
@@ -187,13 +188,13 @@ fn is_ready_since(node: &Value, started: Timestamp) -> bool {
     })
 }
 
-/// Closes a node; `false`: somebody else had done so.
+/// Cordons a node. Returns `false` if somebody else had cordoned it already.
 async fn close(client: &Client, wanted: &Drain, deadline: Deadline<'_>) -> Result<bool, ChangeError> {
     let path = node_path(&wanted.node)?;
     let close = async |client: &Client| {
         let node = client.get(&path).await?;
         let is_ours = closed_for(&node).is_some();
-        // Somebody who closes what this program has closed keeps it closed.
+        // A drain without a reason drops the annotation, so that the node stays cordoned.
         if is_closed(&node) && (wanted.reason.is_some() || !is_ours) {
             return Ok(is_ours);
         }
@@ -207,10 +208,10 @@ async fn close(client: &Client, wanted: &Drain, deadline: Deadline<'_>) -> Resul
     closed.map_err(ChangeError::api(format!("cannot cordon node {}", wanted.node)))
 }
 
-/// For what this program has closed a node; `None`: it has not.
+/// Why Kubewright cordoned a node; `None` if it did not.
 ///
-/// Who opens a node by other means leaves the annotation behind. The API server knows who has set a field last: it is in the same entry
-/// as the annotation if this program has closed the node.
+/// Uncordoning by other means leaves the annotation behind. `managedFields` shows who set a field last: if Kubewright
+/// cordoned the node, `unschedulable` and the annotation are in the same entry.
 pub fn closed_for(node: &Value) -> Option<&str> {
     let reason = node.pointer("/metadata/annotations")?.get(CLOSED_FOR)?.as_str()?;
     let managers = node.pointer("/metadata/managedFields").and_then(Value::as_array);
@@ -231,7 +232,7 @@ fn node_path(node: &str) -> Result<ObjectPath, ChangeError> {
     Ok(path.map_err(ChangeError::api("cannot locate nodes"))?.named(node))
 }
 
-/// The Pods of a node. The API server may be away for a while: it may be what is being replaced.
+/// Lists the Pods of a node. Retries, because the API server itself may be restarting.
 async fn pods_of(client: &Client, node: &str, deadline: Deadline<'_>) -> Result<Vec<Value>, ChangeError> {
     let list = async |client: &Client| {
         let path = ObjectPath::collection("v1", "Pod", "")?;
@@ -241,7 +242,7 @@ async fn pods_of(client: &Client, node: &str, deadline: Deadline<'_>) -> Result<
     listed.map_err(ChangeError::api(format!("cannot list the Pods of node {node}")))
 }
 
-/// Asks a Pod to go; what forbids that for now, in the API server's words.
+/// Requests the eviction of a Pod. Returns the API server's reason if it is blocked for now.
 async fn evict(client: &Client, pod: &Value) -> Result<Option<String>, ChangeError> {
     let text = |pointer: &str| pod.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
     let (namespace, name) = (text("/metadata/namespace"), text("/metadata/name"));
@@ -249,7 +250,7 @@ async fn evict(client: &Client, pod: &Value) -> Result<Option<String>, ChangeErr
         "apiVersion": "policy/v1",
         "kind": "Eviction",
         "metadata": { "namespace": namespace, "name": name },
-        // A Pod of the same name that was started meanwhile is another one.
+        // Do not evict a new Pod that has the same name.
         "deleteOptions": { "preconditions": { "uid": text("/metadata/uid") } },
     });
     let path = ObjectPath::collection("v1", "Pod", namespace).map_err(ApiError::from);
@@ -260,7 +261,7 @@ async fn evict(client: &Client, pod: &Value) -> Result<Option<String>, ChangeErr
     match asked {
         Ok(_) => Ok(None),
         Err(e) if e.is_not_found() || e.is_conflict() => Ok(None),
-        // The API server forbids evictions in a namespace that goes, until its Pods are marked.
+        // The API server forbids evictions in a terminating namespace until its Pods are marked for deletion.
         Err(e) if e.is_namespace_terminating() || e.is_disruption_budget() => {
             let budget = e.disruption_budget().unwrap_or_default();
             Ok(Some(format!("{} {budget}", e.cause()).trim_end().to_owned()))
@@ -338,7 +339,7 @@ mod tests {
         check(json!({ "deletionTimestamp": "now" }), json!({}), "Running", both(Fate::Goes));
     }
 
-    /// Empties node `a` of one Pod, whose evictions are answered in turn; after the last of them it is gone.
+    /// Drains node `a`, which has one Pod. Its evictions get `answers` in order; after the last one the Pod is gone.
     fn empty(
         answers: Vec<(u16, Value)>,
         trouble: (u16, Value),
@@ -371,7 +372,7 @@ mod tests {
         (emptied.map_err(|e| e.to_string()), evictions)
     }
 
-    /// A node with the annotation, and who has set what last.
+    /// A node with the annotation, and with these `managedFields` entries.
     fn node(is_closed: bool, entries: &[&[&str]]) -> Value {
         let entry = |fields: &&[&str]| {
             let mut entry = json!({ "f:metadata": { "f:annotations": {} }, "f:spec": {} });
@@ -407,11 +408,11 @@ mod tests {
                 }
                 (200, node.clone())
             });
-            let wanted = Drain { node: "a".into(), reason, losses: Losses::default(), limit: ANSWER_LIMIT };
+            let wanted = Drain { node: "a".into(), reason, losses: Losses::default(), limit: API_TIMEOUT };
             let (closed, _) = Testbed::new(FakeHost::ready()).run(async |_| {
                 let client =
                     Client::from_kubeconfig(&api.kubeconfig(""), &Connection::default()).await.unwrap();
-                close(&client, &wanted, Deadline::after(ANSWER_LIMIT)).await
+                close(&client, &wanted, Deadline::after(API_TIMEOUT)).await
             });
             assert!(closed.is_ok());
             assert_eq!(

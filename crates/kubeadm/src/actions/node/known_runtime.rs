@@ -1,4 +1,4 @@
-//! The container runtimes whose settings this program knows: where each is told what to do, and what restarts then.
+//! The container runtimes that Kubewright can configure: their configuration files and their services.
 
 use cri::{CgroupDriver, Limits, Runtime};
 use host::action::Importer;
@@ -11,21 +11,21 @@ use super::{crio, docker};
 /// A container runtime.
 #[derive(Debug)]
 pub struct KnownRuntime {
-    /// As it calls itself over CRI.
+    /// The name that the runtime reports over CRI.
     pub name: &'static str,
     /// Its services, in the order in which they start.
     pub services: &'static [&'static str],
     /// The file that says which cgroup driver it uses.
     pub config: &'static str,
-    /// What that file has to say for a driver. Everything else in it stays.
+    /// Sets the cgroup driver in the text of that file, and keeps everything else.
     pub with_driver: fn(&str, CgroupDriver) -> Result<String, Unfit>,
-    /// The same with an image for Pod sandboxes, where the file can name one.
+    /// Sets the sandbox image in the text of that file, if the runtime supports that.
     pub with_sandbox: fn(&dyn Observe, &str, &str) -> Result<String, Unfit>,
-    /// What would keep it from using the driver that its configuration names.
+    /// Finds a setting that would override the driver in that file.
     pub overridden: fn(&dyn Observe, &Wanted<'_>) -> Result<Option<Elsewhere>, HostError>,
-    /// Where else the driver can be set.
+    /// The other places that can set the driver, for messages.
     pub elsewhere: &'static str,
-    /// What gives it archives of images. The next one is tried where one fails.
+    /// The tools that import image archives. If one fails, the next is tried.
     pub importers: &'static [Importer],
 }
 
@@ -51,7 +51,7 @@ static OTHERS: [&KnownRuntime; 2] = [
         elsewhere: "later files in /etc/crio/crio.conf.d, and the flags of crio.service",
         importers: &[Importer::Podman],
     },
-    // The second one asks the first for its driver when it starts.
+    // cri-docker reads the driver from Docker when it starts, so it is restarted second.
     &KnownRuntime {
         name: "docker",
         services: &["docker", "cri-docker"],
@@ -69,23 +69,23 @@ fn unchanged(_: &dyn Observe, config: &str, _: &str) -> Result<String, Unfit> {
 }
 
 impl KnownRuntime {
-    /// The one that calls itself so.
+    /// The runtime with this CRI name.
     pub fn find(name: &str) -> Option<&'static Self> {
         OTHERS.into_iter().chain([&CONTAINERD]).find(|runtime| runtime.name == name)
     }
 
-    /// The one that listens there. `None`: it is not known here.
+    /// The runtime at an endpoint; `None` if Kubewright does not know it.
     pub async fn on(endpoint: &str) -> Result<Option<&'static Self>, cri::Error> {
         let runtime = Runtime::connect(endpoint, Limits::default()).await?;
         Ok(Self::find(&runtime.version().await?.name))
     }
 
-    /// Whether this machine has what gives it images.
+    /// Whether a tool that imports its images is installed.
     pub fn takes_archives(&self, host: &dyn Observe) -> bool {
         self.importers.iter().any(|importer| host.find_program(importer.program()).is_some())
     }
 
-    /// Its services in a sentence.
+    /// The names of its services, for messages.
     pub fn services_in_words(&self) -> String {
         self.services.join(" and ")
     }

@@ -9,27 +9,26 @@ use serde_json::{Value, json};
 
 use crate::actions::error::ChangeError;
 
-/// Marks a node.
+/// A change to a Node's labels, taints or annotations.
 #[derive(Clone, Debug)]
 pub struct MarkNode {
     pub node: String,
-    /// As what.
     pub mark: Mark,
 }
 
-/// What is said of a node.
+/// What is set on a Node.
 #[derive(Clone, Debug)]
 pub enum Mark {
-    /// It runs a control plane.
+    /// The label and taints of a control-plane node.
     ControlPlane {
-        /// Taints it gets beside those it has.
+        /// The taints to add to the existing ones.
         taints: Vec<Taint>,
     },
-    /// Where its runtime listens.
+    /// The annotation with the container runtime's socket.
     Runtime {
         /// `unix:///run/containerd/containerd.sock`.
         socket: String,
-        /// Through whose kubeconfig it is said; the administrator's by default.
+        /// The kubeconfig for the request; by default, the administrator's.
         kubeconfig: Option<PathBuf>,
     },
 }
@@ -46,7 +45,7 @@ pub(crate) async fn perform(
     let mut patience = Patience::with(client.address(), deadline, Poll::local());
     loop {
         let error = match patience.attempt(client.get(&path)).await {
-            // The kubelet sets this label at registration; before that the object is not its own yet.
+            // The kubelet sets this label when it registers. A Node without it was created by somebody else.
             Ok(node) if node.pointer("/metadata/labels/kubernetes.io~1hostname").is_some() => {
                 match client.patch_strategic(&path, &patch(&node, &mark.mark)).await {
                     Ok(_) => return Ok(()),
@@ -72,7 +71,8 @@ pub(crate) async fn perform(
     }
 }
 
-/// Taints are one atomic list, so a change by somebody else in between must be a conflict, not a loss.
+/// The patch, with the Node's `resourceVersion`. Taints are one atomic list, so a concurrent change must cause a conflict
+/// instead of being lost.
 fn patch(node: &Value, mark: &Mark) -> Value {
     let mut patch = match mark {
         Mark::ControlPlane { taints } => mark_control_plane_patch(node, taints),

@@ -1,4 +1,4 @@
-//! A container runtime that starts anew, with other settings.
+//! Restarts a container runtime, so that it uses new settings.
 
 use std::time::Duration;
 
@@ -14,15 +14,15 @@ use crate::actions::error::ChangeError;
 #[derive(Clone, Debug)]
 pub struct RestartRuntime {
     pub runtime: &'static KnownRuntime,
-    /// Where it listens.
+    /// The runtime's CRI endpoint.
     pub cri_socket: String,
-    /// What it must use afterwards; `None`: it never told.
+    /// The cgroup driver that the runtime must report afterwards; `None` if it reported none before.
     pub driver: Option<CgroupDriver>,
-    /// How long it may take to answer.
+    /// How long the runtime may take to respond.
     pub limit: Duration,
 }
 
-/// Restarts it, and makes sure that it has read the setting.
+/// Restarts the runtime, and checks that it uses the expected cgroup driver.
 pub(crate) async fn perform(host: &dyn Host, wanted: &RestartRuntime) -> Result<(), ChangeError> {
     let RestartRuntime { runtime, cri_socket, driver, limit } = wanted;
     for service in runtime.services {
@@ -42,7 +42,7 @@ pub(crate) async fn perform(host: &dyn Host, wanted: &RestartRuntime) -> Result<
     }
 }
 
-/// The driver it uses; `None`: it doesn't tell.
+/// The runtime's cgroup driver; `None` if it does not report one.
 async fn ask(cri_socket: &str) -> Result<Option<CgroupDriver>, cri::Error> {
     let runtime = Runtime::connect(cri_socket, Limits::default()).await?;
     Ok(runtime.runtime_config().await?.and_then(|config| config.cgroup_driver))

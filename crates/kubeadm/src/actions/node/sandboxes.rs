@@ -1,39 +1,40 @@
-//! The Pods that Kubernetes runs on this host.
+//! Removes the Pod sandboxes of this host.
 
 use cri::{Limits, PodSandbox, Runtime};
 
-/// What could not be removed.
+/// Why not all Pods were removed.
 #[derive(Debug, thiserror::Error)]
 pub enum SandboxError {
-    /// The runtime does not answer.
+    /// The runtime does not respond.
     #[error("{0}")]
     Runtime(#[from] cri::Error),
-    /// Some Pods stay.
+    /// Some Pods could not be removed.
     #[error("[{}]", .0.join(", "))]
     Left(Vec<String>),
 }
 
-/// What becomes of those that others need, if a Pod cannot be ended.
+/// What happens to the Pods that others depend on, if a Pod cannot be removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Needed {
-    /// They end as well.
+    /// They are removed anyway.
     End,
-    /// They stay, so that it can be tried again.
+    /// They are kept, so that the removal can be retried.
     Stay,
 }
 
-/// When a Pod ends. To take back an address, some network plugins ask the API server.
+/// The order in which Pods are removed. Some network plugins need the API server to release an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Turn {
-    /// It has an address of its own.
+    /// The Pod has its own IP address.
     Addressed,
-    /// It uses the host's, as agents of networks do.
+    /// The Pod uses the host's network, as the Pods of network plugins do.
     OnHostNetwork,
     ApiServer,
     Etcd,
 }
 
-/// Stops and removes every Pod, those last that others need. Each call has a limit, so a runtime that hangs cannot hang the caller.
+/// Stops and removes all Pods, ending with those that others depend on. Each call has a timeout, so a hanging runtime
+/// cannot block the caller.
 pub async fn remove_all(cri_socket: &str, limits: Limits, needed: Needed) -> Result<(), SandboxError> {
     let runtime = Runtime::connect(cri_socket, limits).await?;
     let mut sandboxes = Vec::new();
@@ -89,7 +90,7 @@ mod tests {
             pod("etcd", true),
         ];
         assert!(expected.is_sorted_by(|one, next| one < next), "{expected:?}");
-        // Somebody's Pod that is called so.
+        // A user's Pod that happens to have the label of etcd.
         assert_eq!(pod("etcd", false), Turn::Addressed);
     }
 }

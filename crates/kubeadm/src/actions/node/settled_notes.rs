@@ -1,4 +1,4 @@
-//! The file in which a node remembers its settings. `cluster apply` writes it, and a node that is no more forgets it.
+//! The file in which `cluster apply` records a node's settings. `reset` removes it.
 
 use std::path::PathBuf;
 
@@ -6,12 +6,12 @@ use host::HostError;
 
 use crate::Context;
 
-/// Where it is.
+/// The path of the file.
 pub fn path(context: Context<'_>) -> PathBuf {
     context.state_directory.join("settled.json")
 }
 
-/// Removes it.
+/// Removes the file.
 pub(crate) fn forget(context: Context<'_>) -> Result<(), HostError> {
     context.host.remove_file(&path(context)).map(drop)
 }

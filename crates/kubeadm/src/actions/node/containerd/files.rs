@@ -1,4 +1,4 @@
-//! The files that containerd reads: its configuration, and everything that this imports. Answers to `LoadConfig` of containerd's
+//! The files that containerd reads: its configuration, and everything that this imports. Corresponds to `LoadConfig` of containerd's
 //! `cmd/containerd/server/config`.
 
 use std::collections::{BTreeSet, VecDeque};
@@ -9,7 +9,7 @@ use toml_edit::{DocumentMut, Item};
 
 use super::{Unfit, parse, version};
 
-/// The first release of containerd that converts each file before it puts them together.
+/// The first containerd release that migrates each file before it merges them.
 const CONVERTS_EACH: [u32; 3] = [2, 3, 5];
 
 /// A file that containerd reads.
@@ -19,8 +19,8 @@ pub struct File {
     pub document: DocumentMut,
 }
 
-/// The files that containerd reads if its configuration is in this place and says this. That comes first, and later ones count more.
-/// Fails with an import that keeps containerd from starting.
+/// Parses `config`, which is at `place`, and all files that it imports. Later files override earlier ones. The inner error
+/// is an import that keeps containerd from starting.
 pub fn read(host: &dyn Observe, place: &Path, config: &str) -> Result<Result<Vec<File>, Unfit>, HostError> {
     let mut files = Vec::new();
     let mut known = BTreeSet::new();
@@ -43,8 +43,8 @@ pub fn read(host: &dyn Observe, place: &Path, config: &str) -> Result<Result<Vec
     Ok(Ok(files))
 }
 
-/// Passes unless a file has a higher version than the configuration that imports it. Most releases of containerd do not start then, or
-/// forget what the configuration says. `release`: that of containerd, if it is known.
+/// Fails if an imported file has a higher version than the main configuration. Most containerd releases then do not start,
+/// or drop the main configuration's settings. `release` is containerd's version, if it is known.
 pub fn refuse_newer(files: &[File], release: Option<&str>) -> Result<(), Unfit> {
     let Some((config, imported)) = files.split_first() else { return Ok(()) };
     if release.is_some_and(converts_each) {
@@ -72,7 +72,7 @@ fn imported(host: &dyn Observe, path: &Path) -> Result<Result<DocumentMut, Unfit
     Ok(parse(&String::from_utf8_lossy(&text)).map_err(|e| unfit(format!("is damaged: {e}"))))
 }
 
-/// The files that an import names: it may begin at the file that has it, and have patterns.
+/// The files that an import names. It may be relative to the importing file, and may contain `*`.
 fn resolve(host: &dyn Observe, parent: &Path, import: &str) -> Result<Vec<PathBuf>, HostError> {
     let import = clean(&parent.parent().unwrap_or(parent).join(import));
     if !import.as_os_str().as_encoded_bytes().contains(&b'*') {
@@ -98,7 +98,7 @@ fn resolve(host: &dyn Observe, parent: &Path, import: &str) -> Result<Vec<PathBu
     Ok(found)
 }
 
-/// The same path without steps upwards: a file that imports itself would get a longer name each time.
+/// Resolves `..` in a path. Otherwise a file that imports itself would get a longer name each time.
 fn clean(path: &Path) -> PathBuf {
     let mut cleaned = PathBuf::new();
     for component in path.components() {

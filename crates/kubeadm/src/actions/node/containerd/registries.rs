@@ -1,4 +1,5 @@
-//! How containerd is told of registries: by a directory with a file for each, or in its configuration. With both it does not serve kubelets.
+//! containerd's registry settings: either a directory with a file for each registry, or inline in the configuration. With
+//! both, its CRI plugin does not start.
 
 use std::path::PathBuf;
 
@@ -9,7 +10,7 @@ use super::{IMAGES, OLD_PLUGIN, REGISTRIES, Unfit, inner, parse, plugin, version
 
 const DIRECTORY: &str = "config_path";
 
-/// The configuration that names the directory, unless it names another one, or tells of registries itself.
+/// Sets `config_path`, unless the configuration has one already or has inline registry settings.
 pub(super) fn with_directory(config: &str) -> Result<String, Unfit> {
     let mut document = parse(config)?;
     let images = match plugin(&document)? {
@@ -24,25 +25,25 @@ pub(super) fn with_directory(config: &str) -> Result<String, Unfit> {
     Ok(document.to_string())
 }
 
-/// Whether a file names a directory, or tells of registries itself.
+/// Whether a file has a `config_path` or inline registry settings.
 pub fn tells(document: &DocumentMut) -> bool {
     named(document).is_some() || own(document).is_some()
 }
 
-/// The directory whose files containerd reads where these are its own, or is going to.
+/// The registry directory that containerd reads, or will read, with these configuration files.
 pub fn directory(files: &[File]) -> Result<PathBuf, Unfit> {
     if let Some((place, File { path, .. })) = files.iter().find_map(|file| Some((own(&file.document)?, file)))
     {
         return Err(Unfit::Registries(format!("{place} in {}", path.display())));
     }
     let directories = files.iter().rev().find_map(|file| named(&file.document)).unwrap_or(REGISTRIES);
-    // The first one that knows a registry counts.
+    // `config_path` is a list, in which the first directory that has a registry wins.
     let mut all = directories.split(':');
     let first = all.next().unwrap_or(REGISTRIES);
     Ok(if all.any(|it| it == REGISTRIES) { REGISTRIES } else { first }.into())
 }
 
-/// Where a file tells of registries, each time with the part of containerd that it is for.
+/// The `registry` tables of a file, each with the name of its plugin.
 fn registries(document: &DocumentMut) -> impl Iterator<Item = (&'static str, &dyn TableLike)> {
     let parts: &[&str] = match version(document) {
         ..2 => &["cri", OLD_PLUGIN, IMAGES],
@@ -58,7 +59,7 @@ fn named(document: &DocumentMut) -> Option<&str> {
     paths.find(|path| !path.is_empty())
 }
 
-/// The place of what containerd accepts only without a directory.
+/// The key of an inline setting that containerd accepts only without `config_path`.
 fn own(document: &DocumentMut) -> Option<String> {
     registries(document)
         .find_map(|(part, registry)| Some(format!("plugins.\"{part}\".registry.{}", setting(registry)?)))

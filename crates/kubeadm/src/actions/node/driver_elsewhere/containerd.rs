@@ -1,5 +1,5 @@
-//! What containerd makes of its configuration and everything that it imports. Answers to `mergeConfig` of containerd's
-//! `cmd/containerd/server/config`.
+//! The cgroup driver that results from containerd's configuration and its imports. Corresponds to `mergeConfig` in
+//! containerd's `cmd/containerd/server/config`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -13,16 +13,16 @@ use crate::actions::node::containerd::files::{self, File};
 use crate::actions::node::containerd::{CONFIG, DEFAULT, SETTING, SHIM};
 use crate::observed::service_words;
 
-/// A runtime for containers, as far as the files have told by now.
+/// The settings of one runtime, merged from the files so far.
 #[derive(Clone, Debug, Default)]
 struct Shim {
     kind: Option<String>,
     has_systemd: Option<bool>,
-    /// The last file that told of it.
+    /// The last file that configured the runtime.
     place: PathBuf,
 }
 
-/// Finds what gives any of containerd's runtimes another driver than wanted, or would keep it from starting.
+/// Finds a setting that gives a runtime another driver than the wanted one, or keeps containerd from starting.
 pub fn find(host: &dyn Observe, wanted: &Wanted<'_>) -> Result<Option<Elsewhere>, HostError> {
     let words = service_words::of(host, "containerd");
     if let Some(path) = service_words::value(&words, &["--config", "-c"]).filter(|path| *path != CONFIG) {
@@ -43,7 +43,7 @@ pub fn find(host: &dyn Observe, wanted: &Wanted<'_>) -> Result<Option<Elsewhere>
             return Ok(Some(Elsewhere { reason: e.to_string(), help }));
         }
     };
-    // Up to 1.7 an imported file replaces everything that others say of the same plugin.
+    // Up to 1.7, an imported file replaces all earlier settings of the same plugin.
     let replaces = wanted.version.trim_start_matches('v').starts_with("1.");
     let mut shims = BTreeMap::new();
     for File { path, document } in &files {
@@ -59,7 +59,7 @@ pub fn find(host: &dyn Observe, wanted: &Wanted<'_>) -> Result<Option<Elsewhere>
     }))
 }
 
-/// Adds what a file tells of runtimes.
+/// Merges a file's runtime settings into `shims`.
 fn add(document: &DocumentMut, path: &Path, replaces: bool, shims: &mut BTreeMap<String, Shim>) {
     let plugins = document.get("plugins").and_then(Item::as_table_like);
     for (name, plugin) in plugins.into_iter().flat_map(TableLike::iter) {
@@ -95,7 +95,7 @@ mod tests {
         )
     }
 
-    /// What is said of a drop-in if the node is to use `cgroupfs`.
+    /// Compares the finding for a drop-in when the node is to use `cgroupfs`.
     #[track_caller]
     fn check(version: &str, drop_in: &str, expected: Option<&str>) {
         let plugin = "io.containerd.cri.v1.runtime";

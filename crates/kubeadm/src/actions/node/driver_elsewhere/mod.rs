@@ -1,5 +1,5 @@
-//! Where else a container runtime is told its cgroup driver: in files that its configuration imports, in later ones beside it, and
-//! in flags. What stands there counts more than the file that is changed here, so it is looked at before anything is.
+//! Finds other places that set a container runtime's cgroup driver: imported files, later drop-ins, and flags. They
+//! override the file that Kubewright edits, so they are checked before any change.
 
 mod containerd;
 
@@ -18,22 +18,22 @@ pub(super) use containerd::find as in_containerd;
 /// A place that keeps a runtime from using the driver that its configuration names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Elsewhere {
-    /// What is wrong there, after the name of the place.
+    /// What is wrong, including the name of the place.
     pub reason: String,
-    /// What to do about it.
+    /// How to fix it.
     pub help: String,
 }
 
-/// What decides it.
+/// The intended driver, and the runtime that is to use it.
 pub struct Wanted<'a> {
-    /// The configuration as it is going to be.
+    /// The new content of the runtime's configuration.
     pub config: &'a str,
     pub driver: CgroupDriver,
-    /// The version of the runtime, as it tells it.
+    /// The version that the runtime reports.
     pub version: &'a str,
 }
 
-/// Files of CRI-O that are read after the one that is changed here, and its flags.
+/// Checks CRI-O's flags, and the drop-ins that are read after Kubewright's.
 pub(super) fn in_crio(host: &dyn Observe, wanted: &Wanted<'_>) -> Result<Option<Elsewhere>, HostError> {
     let words = service_words::of(host, "crio");
     let other = |name: &&str| *name != wanted.driver.name();
@@ -64,7 +64,7 @@ pub(super) fn in_crio(host: &dyn Observe, wanted: &Wanted<'_>) -> Result<Option<
     Ok(None)
 }
 
-/// Docker does not start if both its flags and its configuration have such options.
+/// Checks Docker's flags. Docker does not start if `exec-opts` is both a flag and in its configuration.
 pub(super) fn in_docker(host: &dyn Observe, _: &Wanted<'_>) -> Result<Option<Elsewhere>, HostError> {
     let words = service_words::of(host, "docker");
     Ok(service_words::value(&words, &["--exec-opt"]).map(|option| Elsewhere {
