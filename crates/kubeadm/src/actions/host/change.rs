@@ -22,27 +22,19 @@ use crate::plan::{Survey, Touch};
 /// A change of the host itself.
 #[derive(Clone, Debug)]
 pub enum HostChange {
-    /// Makes a directory.
+    /// Creates a directory.
     Directory {
         path: PathBuf,
-        /// Permission bits, should it be made.
+        /// The mode, if the directory has to be created.
         mode: u32,
     },
-    /// Makes a file hold exactly this.
+    /// Writes a file with exactly this content.
     File(FileContent),
-    /// Gives a file of somebody else other content. Its owner and its mode stay.
-    Rewrite {
-        path: &'static str,
-        /// Everything in it.
-        content: Vec<u8>,
-    },
-    /// Copies a file that somebody else provides to where a dry run looks for it.
-    CopyFile {
-        from: PathBuf,
-        /// Where it is looked for.
-        to: PathBuf,
-    },
-    /// Takes a file of a bundle to its place, or images to the runtime.
+    /// Replaces the content of a file that belongs to another program, and keeps its owner and mode.
+    Rewrite { path: &'static str, content: Vec<u8> },
+    /// Copies a file: as a backup, or to where a dry run looks for a file that the user provides.
+    CopyFile { from: PathBuf, to: PathBuf },
+    /// Installs a file from a bundle, or imports its images into the container runtime.
     Bundled(Bundled),
     /// Removes a file.
     RemoveFile { path: PathBuf },
@@ -50,14 +42,14 @@ pub enum HostChange {
     SystemUsers(Box<SystemUsers>),
     /// Gives a path to the user of a component.
     Own(Owner),
-    /// Lets etcd have a user of its own.
+    /// Sets up a separate user for etcd.
     EtcdUser(EtcdOwnership),
-    /// Lets systemd run a command of this program again and again.
+    /// Installs a systemd timer that runs a Kubewright command periodically.
     Timer(Timer),
 }
 
 impl HostChange {
-    /// What only writes files, and so is the same in an overlay.
+    /// Makes the change through `host`. Changes that only write files work on an overlay too.
     fn write(&self, host: &dyn Host) -> Result<(), ChangeError> {
         match self {
             Self::Directory { path, mode } => Ok(host.create_directories(path, *mode)?),

@@ -1,6 +1,6 @@
-//! etcd as a system user of its own: its data, and copies of the certificates and keys that it reads (`--hardened`).
+//! Runs etcd as a separate system user (`--hardened`), who owns the data and copies of the certificates and keys.
 //!
-//! The certificates of the cluster stay root's. Whoever replaces one of them brings the copies up to date.
+//! The cluster's certificates stay owned by root. Code that replaces one of them must call [`follow`] to update the copies.
 
 use std::path::{Path, PathBuf};
 
@@ -14,7 +14,7 @@ use host::{Host, HostError, KeepTop, Observe};
 use super::system_users::{self, Owner, UsersError};
 use crate::actions::error::ChangeError;
 
-/// What etcd reads, and what people who run `etcdctl` in its Pod name: anything but the authority's key.
+/// The files that etcd reads, and that `etcdctl` needs in its Pod: all but the CA key.
 const NAMES: [&str; 7] = [
     "ca.crt",
     "server.crt",
@@ -25,19 +25,19 @@ const NAMES: [&str; 7] = [
     "healthcheck-client.key",
 ];
 
-/// As whom a control plane runs.
+/// The users that a control plane runs as.
 #[derive(Clone, Debug)]
 pub enum RunAs {
-    /// Everything as root.
+    /// All components run as root.
     Root,
-    /// Every component as a user of its own (feature gate `RootlessControlPlane`).
+    /// Each component runs as a separate user (feature gate `RootlessControlPlane`).
     Users(SystemUsers),
-    /// etcd as a user of its own, everything else as root.
+    /// etcd runs as a separate user, and the other components as root.
     EtcdUser(EtcdUser),
 }
 
 impl RunAs {
-    /// A Pod that runs so.
+    /// Sets the user of a static Pod accordingly.
     pub fn apply_to(&self, pod: StaticPod) -> StaticPod {
         match self {
             Self::Users(users) => {
@@ -50,18 +50,18 @@ impl RunAs {
     }
 }
 
-/// What is given to the user.
+/// The etcd user, and the directories that it needs.
 #[derive(Clone, Debug)]
 pub struct EtcdOwnership {
     /// The user that the manifest names.
     pub user: EtcdUser,
-    /// Where the certificates of etcd are.
+    /// The directory with etcd's original certificates.
     pub certificates: PathBuf,
-    /// Where its data is.
+    /// etcd's data directory.
     pub data: PathBuf,
 }
 
-/// The user that there is or would be.
+/// The existing etcd user, or the one that would be created.
 pub(crate) fn plan(host: &dyn Observe) -> Result<EtcdUser, UsersError> {
     let (login_defs, tables) = system_users::read(host)?;
     Ok(plan_etcd_user(login_defs.as_deref(), &tables)?.0)
@@ -74,20 +74,20 @@ pub(crate) fn observe(host: &dyn Observe) -> Result<Option<EtcdUser>, HostError>
     Ok(pod.and_then(|pod| EtcdUser::of_pod(&pod.root.to_json())))
 }
 
-/// Makes the user, and gives it what it needs.
+/// Creates the user, copies the certificates, and gives the user the data directory.
 pub(crate) fn perform(host: &dyn Host, wanted: &EtcdOwnership) -> Result<(), ChangeError> {
     let EtcdOwnership { user, certificates, data } = wanted;
     system_users::change(host, |login_defs, tables| {
         let (now, tables) = plan_etcd_user(login_defs, tables)?;
         if now == *user { Ok(tables) } else { Err(UsersError::Changed) }
     })?;
-    // root's, so that etcd cannot put links in the way of the next copies.
+    // The directory belongs to root, so that etcd cannot plant symbolic links for later copies.
     host.create_directories(Path::new(ETCD_CERTIFICATES), 0o755)?;
     copy(host, certificates, *user)?;
     give_data(host, data, *user)
 }
 
-/// Gives a directory to the user, with what etcd has put there.
+/// Gives the data directory and etcd's data in it to the user.
 pub(crate) fn give_data(host: &dyn Host, data: &Path, user: EtcdUser) -> Result<(), ChangeError> {
     let own = |path: PathBuf, mode| {
         let (component, user, group) = (Component::Etcd.name(), user.user, user.group);
@@ -98,7 +98,7 @@ pub(crate) fn give_data(host: &dyn Host, data: &Path, user: EtcdUser) -> Result<
     if host.info(&member)?.is_some() { own(member, None) } else { Ok(()) }
 }
 
-/// Brings the copies up to date, if there are any, after something in a directory of certificates was replaced.
+/// Updates etcd's copies, if there are any, after a file in a certificate directory was replaced.
 pub fn follow(host: &dyn Host, directory: &Path) -> Result<(), HostError> {
     match host.info(&Path::new(ETCD_CERTIFICATES).join("server.key"))? {
         Some(copied) if directory.ends_with("etcd") => {
@@ -119,7 +119,7 @@ fn copy(host: &dyn Host, certificates: &Path, user: EtcdUser) -> Result<(), Host
     Ok(())
 }
 
-/// Removes the copies, and the user if it was made for this.
+/// Removes the copies, and the user if Kubewright created it.
 pub(crate) fn remove(host: &dyn Host) -> Result<(), UsersError> {
     system_users::change(host, |_, tables| Ok(without_etcd_user(tables)))?;
     Ok(host.remove_tree(Path::new(ETCD_CERTIFICATES), KeepTop::Remove)?)

@@ -15,11 +15,10 @@ use crate::plan::Survey;
 pub struct FileContent {
     pub path: PathBuf,
     pub mode: u32,
-    /// Everything in it.
     pub content: Vec<u8>,
-    /// Where it is written before it takes its place; beside it when absent.
+    /// The directory for the temporary file; by default, the directory of the file itself.
     pub staging: Option<PathBuf>,
-    /// Told when it is written.
+    /// The notice to report when the file is written.
     pub notice: Option<Notice>,
 }
 
@@ -31,7 +30,7 @@ pub(crate) fn survey(host: &dyn Observe, file: &FileContent) -> Result<Survey, C
     Ok(if same { Survey::Done } else { Survey::Needed })
 }
 
-/// Where people have put a link to a file of their own, that file changes.
+/// Writes the file. If the path is a symbolic link, its target is replaced.
 pub(crate) fn perform(host: &dyn Host, file: &FileContent) -> Result<(), ChangeError> {
     let path = place(host, &file.path)?;
     let staging = file.staging.as_deref().filter(|_| path == file.path).map_or(Staging::Beside, Staging::In);

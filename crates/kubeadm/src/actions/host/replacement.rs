@@ -1,22 +1,23 @@
-//! Files that take the place of others: who could read the former one can read the new one.
+//! Replaces files so that everybody who could read the old file can read the new one.
 
 use std::path::{Path, PathBuf};
 
 use host::files::FileSpec;
 use host::{Host, HostError};
 
-/// Writes a file in the place of another one, which may be behind a link.
+/// Replaces a file, following symbolic links.
 pub(crate) fn replace(host: &dyn Host, file: FileSpec<'_>) -> Result<(), HostError> {
     let path = place(host, file.path)?;
     host.write_file(&in_place_of(host, FileSpec { path: &path, ..file })?)
 }
 
-/// Where the file is to which links may lead.
+/// The path with symbolic links resolved, or the path itself if the file does not exist.
 pub fn place(host: &dyn Host, path: &Path) -> Result<PathBuf, HostError> {
     Ok(host.canonical(path)?.unwrap_or_else(|| path.into()))
 }
 
-/// The components that read a file may run as other users, and people open files to others: owner, mode and access list stay.
+/// Copies the owner, mode and ACL of the existing file: components may run as other users, and administrators grant access
+/// to files.
 pub fn in_place_of<'a>(host: &dyn Host, file: FileSpec<'a>) -> Result<FileSpec<'a>, HostError> {
     Ok(match host.info(file.path)? {
         Some(former) => {

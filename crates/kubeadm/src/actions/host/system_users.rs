@@ -1,6 +1,6 @@
 //! Users of the control plane, and the files they own (feature gate `RootlessControlPlane`).
 //!
-//! Answers to upstream `cmd/kubeadm/app/util/users`.
+//! Corresponds to upstream's `cmd/kubeadm/app/util/users`.
 
 use std::path::{Path, PathBuf};
 
@@ -18,46 +18,46 @@ const PASSWD: &str = "/etc/passwd";
 const GROUP: &str = "/etc/group";
 const LOGIN_DEFS: &str = "/etc/login.defs";
 
-/// Who shall own a path.
+/// A path and its intended owner.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Owner {
-    /// The component that needs it.
+    /// The component that needs the path.
     pub component: &'static str,
-    /// A file, or without a mode a directory with all that is in it.
+    /// The path. If `mode` is `None` and the path is a directory, its content gets the owner too.
     pub path: PathBuf,
     pub user: u32,
     pub group: u32,
-    /// Permission bits; `None`: they stay.
+    /// The new mode; `None` keeps the current one.
     pub mode: Option<u32>,
 }
 
-/// Why there are no users.
+/// Why system users cannot be added or removed.
 #[derive(Debug, Error)]
 pub enum UsersError {
-    /// A table cannot be read or written.
+    /// /etc/passwd or /etc/group cannot be read or written.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// A table isn't there.
+    /// /etc/passwd or /etc/group does not exist.
     #[error("open {table}: no such file or directory")]
     NoTable { table: &'static str },
-    /// A table is no text.
+    /// /etc/passwd or /etc/group is not UTF-8.
     #[error("{table} is not UTF-8")]
     NotText { table: &'static str },
-    /// What is in the tables doesn't fit.
+    /// The existing entries conflict with the required users.
     #[error(transparent)]
     Tables(#[from] SystemUsersError),
-    /// Somebody else has taken the numbers that the manifests were made with.
+    /// Another program has taken the IDs that the manifests were rendered with.
     #[error("{PASSWD} or {GROUP} was changed by another program at the same time")]
     Changed,
 }
 
-/// What the tables would be with the users in them.
+/// Computes the user and group tables with the control plane's users added.
 pub fn plan(host: &dyn Observe) -> Result<SystemUsers, UsersError> {
     let (login_defs, tables) = read(host)?;
     Ok(plan_system_users(login_defs.as_deref(), &tables)?)
 }
 
-/// Adds the users that were planned. The tables are read again: others may have been added meanwhile.
+/// Adds the planned users. The tables are read again, because other users may have been added since.
 pub(crate) fn add(host: &dyn Host, planned: &SystemUsers) -> Result<(), UsersError> {
     change(host, |login_defs, tables| {
         let now = plan_system_users(login_defs, tables)?;
@@ -71,8 +71,7 @@ pub fn remove(host: &dyn Host) -> Result<(), UsersError> {
     change(host, |_, tables| Ok(without_system_users(tables)))
 }
 
-/// Changes the tables as they are at that moment, while no other program does. What is given is the limits of the system, if they are
-/// written down, and the tables.
+/// Edits the current tables under the system's lock. `edit` gets the content of login.defs, if it exists, and the tables.
 pub(super) fn change(
     host: &dyn Host,
     edit: impl FnOnce(Option<&str>, &UserTables) -> Result<UserTables, UsersError>,
@@ -108,7 +107,7 @@ fn give(host: &dyn Host, path: &Path, owner: &Owner) -> Result<(), HostError> {
     Ok(())
 }
 
-/// The limits of the system, if they are written down, and the tables.
+/// Reads login.defs, if it exists, and the user and group tables.
 pub(super) fn read(host: &dyn Observe) -> Result<(Option<String>, UserTables), UsersError> {
     let login_defs = host.read(Path::new(LOGIN_DEFS)).ok().flatten();
     let login_defs = login_defs.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
@@ -119,8 +118,8 @@ pub(super) fn read(host: &dyn Observe) -> Result<(Option<String>, UserTables), U
     Ok((login_defs, UserTables { passwd: read(PASSWD)?, group: read(GROUP)? }))
 }
 
-/// DIFFERS: each table is replaced as a whole, not written over: whoever looks sees the old one or the new one.
-/// Groups come first, so that no user is ever without its group.
+/// DIFFERS: each table is replaced atomically instead of being overwritten, so readers see the old or the new one. Groups
+/// are written first, so that no user is ever without its group.
 fn write(host: &dyn Host, tables: &UserTables) -> Result<(), UsersError> {
     for (path, content) in [(GROUP, &tables.group), (PASSWD, &tables.passwd)] {
         let path = Path::new(path);
