@@ -1,4 +1,4 @@
-//! Units of systemd that run this program: their text, their timers, and where the program is that they run.
+//! The systemd units that run Kubewright: their text, their timers, and the binary that they run.
 
 mod program;
 mod renew;
@@ -13,14 +13,14 @@ pub(crate) use program::forget as forget_program;
 pub use program::{exposed, install as install_program};
 pub use renew::renew;
 
-/// Where units of this host are that no package has brought.
+/// The directory for units that do not come from a package.
 pub const DIRECTORY: &str = "/etc/systemd/system";
 
-/// The text of a unit, setting by setting. What users have named stays what it is, whatever is in it.
+/// Builds the text of a unit. Values from users are escaped or omitted, so that systemd never interprets them.
 pub struct Unit(String);
 
 impl Unit {
-    /// A unit that says what it is for.
+    /// Starts a unit with its description.
     pub fn new(description: &str) -> Self {
         Self(format!("[Unit]\nDescription={description}\n"))
     }
@@ -30,12 +30,13 @@ impl Unit {
         Self(format!("{}\n[{name}]\n", self.0))
     }
 
-    /// A setting of which no word comes from a user.
+    /// Adds a setting. The value is not escaped, so it must not come from a user.
     pub fn set(self, name: &str, value: impl Display) -> Self {
         Self(format!("{}{name}={value}\n", self.0))
     }
 
-    /// A file system that has to be there. systemd reads words here, and does without a path that is none.
+    /// Requires the file system of a path. systemd splits this setting into words, so a path with special characters is
+    /// omitted.
     pub fn mounted(self, path: &Path) -> Self {
         let is_word = |path: &&str| path.chars().all(|c| c.is_ascii_alphanumeric() || "/-_.:,@".contains(c));
         match path.to_str().filter(is_word) {
@@ -44,7 +45,7 @@ impl Unit {
         }
     }
 
-    /// A setting that names a path, which may be missing. systemd knows no way to write some of them here, and does without.
+    /// Adds a setting with a path that may be missing. A path that systemd cannot represent here is omitted.
     pub fn path(self, name: &str, path: &Path) -> Self {
         match path.to_str().filter(|path| !path.contains(char::is_control) && !path.ends_with(['\\', ' '])) {
             Some(path) => self.set(name, format_args!("-{}", path.replace('%', "%%"))),
@@ -52,12 +53,13 @@ impl Unit {
         }
     }
 
-    /// The command: this program, called `kubewright` whatever its file is called, since the name decides what it may be asked.
+    /// Adds `ExecStart`. `argv[0]` is `kubewright` whatever the binary is called, because the name decides which commands
+    /// exist.
     pub fn runs(self, program: &Path, words: &[impl AsRef<OsStr>]) -> Self {
         self.command("ExecStart", program, words)
     }
 
-    /// A command of this program that comes before it.
+    /// Adds a Kubewright command as `ExecStartPre`.
     pub fn runs_first(self, program: &Path, words: &[impl AsRef<OsStr>]) -> Self {
         self.command("ExecStartPre", program, words)
     }
@@ -67,24 +69,24 @@ impl Unit {
         self.set(setting, format_args!("@{} kubewright{words}", program.display()))
     }
 
-    /// What its file holds.
+    /// The content of the unit file.
     pub fn text(self) -> String {
         self.0
     }
 }
 
-/// Whether a word means itself wherever it stands.
+/// Whether a word needs no quoting anywhere in a unit.
 fn is_plain(word: &OsStr) -> bool {
     !word.is_empty()
         && word.as_bytes().iter().all(|byte| byte.is_ascii_alphanumeric() || b"/._-+=:,".contains(byte))
 }
 
-/// A command as a unit writes it.
+/// A command line, quoted for a unit.
 pub fn command_line(words: &[OsString]) -> String {
     words.iter().map(|word| quote(word)).collect::<Vec<_>>().join(" ")
 }
 
-/// A word of a command, see systemd.service(5), "Command lines": `%` and `$` stand for something unless they are doubled.
+/// Quotes one word of a command. `%` and `$` must be doubled: see "Command lines" in systemd.service(5).
 fn quote(word: &OsStr) -> String {
     if is_plain(word) {
         return word.to_string_lossy().into_owned();
@@ -106,7 +108,7 @@ fn quote(word: &OsStr) -> String {
     quoted + "\""
 }
 
-/// The words of the command that a unit of this program runs, without the program; `None`: it runs none.
+/// The arguments of the Kubewright command that a unit runs; `None` if it runs none.
 pub fn words_of(unit: &str) -> Option<Vec<OsString>> {
     let started = unit.lines().find_map(|line| line.strip_prefix("ExecStart=@"))?;
     let (_, line) = started.split_once(" kubewright ")?;

@@ -1,6 +1,8 @@
-//! The program that units run as root, long after somebody has started it: also from `/tmp`, a home directory or a stick.
+//! Provides the Kubewright binary that units run as root. The user may have started it from `/tmp`, a home directory or a
+//! USB stick.
 //!
-//! It is run from where it is if only root can change it there, and if it is there after the next boot. Otherwise units have a copy.
+//! Units run the binary in place if only root can change it, and if it will still exist after a reboot. Otherwise they run
+//! a copy.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,17 +13,19 @@ use host::{FileKind, Host, HostError, KeepTop, Observe};
 
 use super::{DIRECTORY, is_plain};
 
-/// Where programs are installed for good. The last two are what `/usr/local` and `/opt` lead to where `/usr` cannot be written.
+/// The directories of permanent installations. The last two are the targets of `/usr/local` and `/opt` on systems with a
+/// read-only `/usr`.
 const INSTALLED: [&str; 4] = ["/usr", "/opt", "/var/usrlocal", "/var/opt"];
-/// What may be a file system of its own there. Another one is a stick or a share, and may be away after the next boot.
+/// The usual mount points of those directories. Any other mount may be removable or remote, and missing after a reboot.
 const MOUNTS: [&str; 5] = ["/", "/usr", "/usr/local", "/opt", "/var"];
-/// Debian gives it to the group `staff`, whose members are as good as root: the programs that root calls by name are looked for here first.
+/// On Debian, the group `staff` can write here. Its members are as good as root already, because this directory comes first
+/// in root's `PATH`.
 const LOCAL: &str = "/usr/local";
 const STAFF: u32 = 50;
 const COPIES: &str = "/usr/local/lib/kubewright";
 const COPY: &str = "/usr/local/lib/kubewright/kubewright";
 
-/// Makes sure that units can run this program, and returns where it is for them.
+/// Makes sure that units can run this binary, and returns the path that they must use.
 pub fn install(host: &dyn Host) -> Result<PathBuf, HostError> {
     let program = host.read_link(Path::new(THIS_PROGRAM))?;
     if is_installed(host, &program)? {
@@ -54,7 +58,7 @@ pub(crate) fn forget(host: &dyn Host) -> Result<(), HostError> {
     host.remove_tree(Path::new(COPIES), KeepTop::Remove)
 }
 
-/// Whether units can run a program for as long as they like: it was installed for that, and not copied by an earlier release.
+/// Whether units can keep running a binary: it is permanently installed, and not a copy of an earlier release.
 pub(super) fn stays(host: &dyn Observe, program: &Path) -> Result<bool, HostError> {
     Ok(program != Path::new(COPY) && is_installed(host, program)?)
 }
@@ -65,11 +69,12 @@ fn is_installed(host: &dyn Observe, program: &Path) -> Result<bool, HostError> {
     let mount = above.max_by_key(|target| target.components().count());
     let stays = INSTALLED.iter().any(|place| program.starts_with(place))
         && mount.is_none_or(|mount| MOUNTS.iter().any(|usual| mount == Path::new(usual)));
-    // systemd takes no program whose path has quotes, backslashes or line breaks.
+    // systemd rejects a program path with quotes, backslashes or line breaks.
     Ok(stays && is_plain(program.as_os_str()) && exposed(host, program)?.is_none())
 }
 
-/// Makes the copy this program; returns what others could change of its path.
+/// Updates the copy to this binary. Returns the part of its path that users other than root can change, if any; nothing is
+/// copied then.
 fn copy(host: &dyn Host) -> Result<Option<PathBuf>, HostError> {
     let (copies, copy) = (Path::new(COPIES), Path::new(COPY));
     host.create_directories(copies, 0o755)?;
@@ -85,7 +90,7 @@ fn copy(host: &dyn Host) -> Result<Option<PathBuf>, HostError> {
     Ok(None)
 }
 
-/// The first part of a path that is missing, a link, or can be changed by others than root.
+/// The first component of a path that is missing, is a symbolic link, or can be changed by users other than root.
 pub fn exposed(host: &dyn Observe, path: &Path) -> Result<Option<PathBuf>, HostError> {
     let parts: Vec<&Path> = path.ancestors().collect();
     for part in parts.into_iter().rev() {
@@ -110,7 +115,7 @@ mod tests {
     use crate::plan::overlay::Overlay;
     use crate::testbed::fake_host::FakeHost;
 
-    /// A machine on which this program was started from a file.
+    /// A machine on which Kubewright was started from this path.
     fn machine(program: &str) -> FakeHost {
         let mut machine = FakeHost::ready();
         machine.file(program, "program").link(THIS_PROGRAM, program).directory("/usr/local/lib");
@@ -134,12 +139,12 @@ mod tests {
         check(machine("/opt/kubewright").owned("/opt/kubewright", 1000, 1000, 0o755), COPY);
         check(machine("/opt/ann/kubewright").owned("/opt/ann", 0, 0, 0o777), COPY);
         check(machine("/usr/local/bin/kubewright").owned("/usr/local/bin", 0, 100, 0o775), COPY);
-        // The group `staff` of Debian.
+        // GID 50 is Debian's group `staff`.
         check(
             machine("/usr/local/bin/kubewright").owned("/usr/local", 0, 50, 0o775),
             "/usr/local/bin/kubewright",
         );
-        // Whoever replaces the file meanwhile leaves its old name with a remark.
+        // If the file is replaced while it runs, the kernel appends "(deleted)" to the link.
         let mut replaced = machine("/usr/bin/kubewright");
         replaced
             .link(THIS_PROGRAM, "/usr/bin/kubewright (deleted)")

@@ -1,6 +1,6 @@
-//! Units that an earlier release has written go on with this one.
+//! Points the units of an earlier release at this release's binary.
 //!
-//! The first release let them run its program from wherever somebody had started it, also from `/tmp`.
+//! The first release made units run its binary from wherever the user had started it, even from `/tmp`.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use host::{Host, HostError};
 
 use super::{DIRECTORY, program};
 
-/// The services that stay, and what each does. The guard of an upgrade goes with it.
+/// The permanent services and their commands. The upgrade guard is not listed, because it ends with its upgrade.
 const STAYING: [(&str, &str); 5] = [
     ("kubewright-approver.service", " kubewright certs kubelet-serving approve"),
     ("kubewright-certs-renewal.service", " kubewright certs renew due"),
@@ -19,8 +19,8 @@ const STAYING: [(&str, &str); 5] = [
     ("kubewright-etcd-snapshot.service", " kubewright etcd snapshot save"),
 ];
 
-/// Lets units run this program if theirs can be changed by others than root, or is a copy that an earlier release has made. What they
-/// do stays as it was asked for.
+/// Points units at this binary if theirs can be changed by users other than root, or is a copy of an earlier release. Their
+/// arguments are kept.
 pub fn renew(host: &dyn Host) -> Result<(), HostError> {
     let mut is_changed = false;
     for (name, command) in STAYING {
@@ -42,11 +42,11 @@ pub fn renew(host: &dyn Host) -> Result<(), HostError> {
     if is_changed {
         host.act(Action::ReloadUnits)?;
     }
-    // The last unit that ran a copy may run it no longer.
+    // No unit may need the copy any more.
     program::forget(host)
 }
 
-/// The program of a unit that does this.
+/// The binary of a unit, if the unit runs this command.
 fn program_of<'a>(text: &'a str, command: &str) -> Option<&'a str> {
     let started = text.lines().find_map(|line| line.strip_prefix("ExecStart=@"))?;
     started.split_once(command).map(|(program, _)| program)
@@ -105,7 +105,7 @@ mod tests {
             installed,
             installed,
         );
-        // Somebody else's.
+        // A unit that runs another command is not Kubewright's.
         check(
             "kubewright-approver.service",
             "certs renew all",

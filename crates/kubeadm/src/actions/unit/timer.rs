@@ -1,4 +1,4 @@
-//! What this program does again and again, by a timer of systemd.
+//! Runs Kubewright commands periodically with systemd timers.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -11,27 +11,29 @@ use host::{Host, HostError, Observe};
 
 use super::{DIRECTORY, Unit, program, renew, words_of};
 
-/// A command of this program that is given again and again.
+/// A Kubewright command that runs periodically.
 #[derive(Clone, Debug)]
 pub struct Timer {
     /// The name of its units, without extension.
     pub name: &'static str,
-    /// What it does, for people.
+    /// The description of the units.
     pub description: &'static str,
-    /// The words of the command.
+    /// The arguments of the command.
     pub words: Vec<OsString>,
-    /// How long after the start of the timer it is given first.
+    /// The delay between the start of the timer and the first run.
     pub first: Duration,
-    /// The time between two.
+    /// The interval between runs.
     pub every: Duration,
-    /// Where the command writes, if that may be on a disk of its own: without the disk, it would fill another one.
+    /// The directory that the command writes to, if it may be on a separate disk. Without that disk mounted, the command
+    /// would fill another one.
     pub directory: Option<PathBuf>,
-    /// A file without which there is nothing to do. It may go with the node while the timer stays: the reference's `reset` knows no timers.
+    /// A file without which the command does not run. The timer may outlive the node, because kubeadm's `reset` does not
+    /// remove timers.
     pub needs: Option<&'static str>,
 }
 
 impl Timer {
-    /// Starts it, now and at every boot.
+    /// Installs the timer, and starts it now and at every boot.
     pub fn begin(&self, host: &dyn Host) -> Result<(), HostError> {
         if host.service_manager() != Some(ServiceManager::Systemd) {
             return Err(HostError::NoServiceManager);
@@ -43,12 +45,12 @@ impl Timer {
         }
         host.act(Action::ReloadUnits)?;
         host.act(Action::Enable(&unit(self.name)))?;
-        // One that runs already counts from its former start.
+        // Restart it, because a running timer would keep counting from its earlier start.
         host.service(ServiceAction::Restart, &unit(self.name))?;
         renew(host)
     }
 
-    /// Whether it runs already, with the same command at the same times.
+    /// Whether the timer is running already, with the same command and schedule.
     pub fn is_running(&self, host: &dyn Observe) -> Result<bool, HostError> {
         let [service, timer] = files(self.name);
         let (Some(service), Some(timer)) = (host.read(&service)?, host.read(&timer)?) else {
@@ -83,13 +85,13 @@ impl Timer {
     }
 }
 
-/// Whether there is a timer.
+/// Whether the timer is installed.
 pub fn is_there(host: &dyn Observe, name: &str) -> Result<bool, HostError> {
     let [_, timer] = files(name);
     Ok(host.info(&timer)?.is_some())
 }
 
-/// Removes a timer; reports whether there was one.
+/// Removes a timer. Returns whether it existed.
 pub fn end(host: &dyn Host, name: &str) -> Result<bool, HostError> {
     let [service, timer] = files(name);
     let is_there = is_there(host, name)?;
@@ -97,7 +99,7 @@ pub fn end(host: &dyn Host, name: &str) -> Result<bool, HostError> {
         host.service(ServiceAction::Stop, &unit(name))?;
         host.act(Action::Disable(&unit(name)))?;
     }
-    // Whoever began it may have been killed between the two.
+    // A killed run may have written only one of the two files.
     if host.remove_file(&service)? | host.remove_file(&timer)? {
         host.act(Action::ReloadUnits)?;
     }
