@@ -1,7 +1,7 @@
-//! What every kind of change can do, and what it does it with.
+//! The trait that every kind of change implements, and the state that changes work with.
 //!
-//! A real run has an [`Executor`]. A dry run has a [`DryRun`]: the host in it is an overlay, which holds a view of the real one that
-//! has no method that writes, and there is no way to the API server.
+//! A real run has an [`Executor`]. A dry run has a [`DryRun`]: its host is an overlay that cannot write to the real one,
+//! and it has no client for the API server.
 
 use std::time::{Duration, Instant};
 
@@ -22,10 +22,10 @@ use crate::{Context, Event};
 
 /// One kind of change.
 pub(crate) trait Act {
-    /// What it touches, for the record; `None`: it only looks, waits or reports.
+    /// The entry for the record; `None` if the change only reads, waits or reports.
     fn touch(&self) -> Option<Touch>;
 
-    /// Whether it is still to be made.
+    /// Whether the change is still needed.
     fn survey(&self, _host: &dyn Observe) -> Result<Survey, ChangeError> {
         Ok(Survey::Needed)
     }
@@ -33,18 +33,18 @@ pub(crate) trait Act {
     /// Reports what would be done. Files are written, to an overlay in memory.
     async fn rehearse(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError>;
 
-    /// Does it. Doing it again must be harmless: a run may have been killed right after it.
+    /// Makes the change. Repeating it must be harmless, because a run may have been killed right after it.
     async fn perform(&self, run: &mut Executor<'_>) -> Result<(), ChangeError>;
 }
 
-/// What certificates and tokens are made with, and what was made.
+/// The state that real runs and dry runs share: keys, tokens and times.
 pub(crate) struct Progress<'a> {
     pub context: Context<'a>,
     pub keys: KeyForge,
-    /// The bootstrap tokens that there are now.
+    /// The bootstrap tokens that the run has created.
     pub tokens: Vec<BootstrapTokenString>,
     pub watch: PeriodWatch,
-    /// Everything that one run makes begins to be valid at the same time.
+    /// The start of the run. All certificates of one run are valid from the same time.
     pub began: Timestamp,
     pub entered: Instant,
 }
@@ -71,12 +71,12 @@ impl<'a> Progress<'a> {
     }
 }
 
-/// Whether an earlier run of the same intent was killed on its way.
+/// Whether a run resumes an interrupted one with the same settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Beginning {
-    /// There was none, or it is of no concern.
+    /// There is no earlier run to resume.
     Anew,
-    /// There was one, so what it has made in the cluster is this run's.
+    /// An earlier run is resumed, so the objects that it created belong to this run.
     GoingOn,
 }
 
@@ -88,12 +88,12 @@ pub struct Executor<'a> {
     pub(crate) beginning: Beginning,
     /// When the kubelet was started last.
     pub(crate) kubelet_started: Timestamp,
-    /// No other node's member joins etcd meanwhile.
+    /// The membership lock, which keeps other nodes from joining etcd while it is held.
     pub(crate) turn: Option<MembershipLock>,
 }
 
 impl<'a> Executor<'a> {
-    /// One that begins anew.
+    /// An executor for a run that resumes nothing.
     pub fn new(context: Context<'a>, keys: KeyForge, api: ApiAccess, cri_socket: String) -> Self {
         Self {
             progress: Progress::new(context, keys),
@@ -105,39 +105,39 @@ impl<'a> Executor<'a> {
         }
     }
 
-    /// The same, for a run with this beginning.
+    /// Sets whether the run resumes an earlier one.
     pub fn beginning(self, beginning: Beginning) -> Self {
         Self { beginning, ..self }
     }
 
-    /// The bootstrap tokens that there are now; none before they were made.
+    /// The bootstrap tokens that the run has created so far.
     pub fn tokens(&self) -> &[BootstrapTokenString] {
         &self.progress.tokens
     }
 
-    /// The time one call may take, from now; who watches is told if it does.
+    /// The deadline for one API call, starting now. A long wait is reported.
     pub(crate) fn deadline(&self) -> Deadline<'_> {
         self.api.deadline().told_to(&self.progress.context.reporter)
     }
 
-    /// The same with a limit of its own.
+    /// Like [`Self::deadline`], with another timeout.
     pub(crate) fn deadline_after(&self, limit: Duration) -> Deadline<'_> {
         Deadline::after(limit).told_to(&self.progress.context.reporter)
     }
 }
 
-/// Reports what changes would be.
+/// Reports the changes that would be made.
 pub struct DryRun<'a> {
     pub(crate) progress: Progress<'a>,
 }
 
 impl<'a> DryRun<'a> {
-    /// One that writes files to an overlay, and nothing else anywhere.
+    /// A dry run that writes files to the overlay, and changes nothing else.
     pub fn new(context: Context<'a>, overlay: &'a Overlay<'a>, keys: KeyForge) -> Self {
         Self { progress: Progress::new(Context { host: overlay, ..context }, keys) }
     }
 
-    /// The bootstrap tokens that there would be.
+    /// The bootstrap tokens that would be created.
     pub fn tokens(&self) -> &[BootstrapTokenString] {
         &self.progress.tokens
     }

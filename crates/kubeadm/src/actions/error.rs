@@ -24,77 +24,75 @@ use crate::preflight::PreflightError;
 pub enum ChangeError {
     #[error(transparent)]
     Host(#[from] HostError),
-    /// A file the change needs is not there.
+    /// A file that the change needs does not exist.
     #[error("open {path}: no such file or directory")]
     Missing {
         path: PathBuf,
-        /// Which command makes it.
+        /// The command that creates the file.
         made_by: &'static str,
     },
     /// A file's content cannot be used.
     #[error("{path} cannot be used: {reason}")]
     Content { path: PathBuf, reason: String },
-    /// A certificate or key is wrong or cannot be made.
+    /// A certificate or key is invalid, or cannot be created.
     #[error("{context}")]
     Pki {
-        /// What was attempted, as the reference words it.
+        /// What was attempted, in kubeadm's words.
         context: String,
-        /// Why it failed.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// A certificate or key file that is there cannot be used.
+    /// An existing certificate or key file cannot be used.
     #[error("{context}")]
     PkiFile {
-        /// What it is for, as the reference words it.
+        /// The file's purpose, in kubeadm's words.
         context: String,
         source: FileFault,
     },
-    /// A kubeconfig that is there cannot be used.
+    /// An existing kubeconfig cannot be used.
     #[error(transparent)]
     ExistingKubeconfig(#[from] ExistingKubeconfigError),
-    /// The administrator has no rights, and cannot be given them.
+    /// The administrator's ClusterRoleBinding is missing, and cannot be created.
     #[error("could not bootstrap the admin user in file admin.conf")]
     AdminBinding(#[source] Box<ChangeError>),
-    /// No client for the API server.
+    /// No client for the API server can be created.
     #[error("cannot make a client from {kubeconfig}")]
     Connect { kubeconfig: PathBuf, source: ConnectError },
-    /// The API server refused, or did not answer in time.
+    /// The API server refused, or did not respond in time.
     #[error("{context}")]
     Api {
-        /// What was attempted, as the reference words it.
+        /// What was attempted, in kubeadm's words.
         context: String,
-        /// The server's answer, or why there was none.
         source: ApiError,
     },
-    /// The cluster does not know the token that lets a node in, or not any more.
+    /// The bootstrap token is unknown to the cluster, or has expired.
     #[error("{context}")]
     TokenUnknown {
-        /// What was attempted, as the reference words it.
+        /// What was attempted, in kubeadm's words.
         context: &'static str,
         source: ApiError,
     },
-    /// The CoreDNS that runs is one that nobody knows, or a newer one.
+    /// The installed CoreDNS has an unknown or a newer version.
     #[error("unable to get list of changes to the configuration.")]
     Corefile(#[source] MigrationError),
-    /// The users of the control plane cannot be made.
+    /// The system users of the control plane cannot be created.
     #[error("failed to create users and groups")]
     Users(#[from] UsersError),
-    /// A component cannot be given what it needs.
+    /// A path cannot be given to a component's user.
     #[error(
         "{}failed to run component {:?} as non-root: failed to update owner of {:?} to uid: {} and gid: {}: {reason}",
         manifest_failure(.owner.component), .owner.component, .owner.path, .owner.user, .owner.group
     )]
     Owner {
-        /// Who should own what.
+        /// The path and its intended owner.
         owner: Owner,
         reason: String,
     },
-    /// etcd refused, or nobody can be asked.
+    /// etcd refused a request, or cannot be reached.
     #[error(transparent)]
     Etcd(#[from] EtcdAccessError),
     #[error("{context}")]
     Runtime { context: String, source: cri::Error },
-    /// A preflight check failed that needs what was done before it: images that cannot be pulled, or do not start.
+    /// A preflight check that runs as a step failed: an image cannot be pulled, or a component does not start.
     #[error(transparent)]
     Preflight(PreflightError),
     /// The kubelet did not become healthy.
@@ -102,46 +100,42 @@ pub enum ChangeError {
         "failed while waiting for the kubelet to start: The HTTP call equal to 'curl -sSL {url}' returned {reason}\n"
     )]
     KubeletUnhealthy { url: String, reason: String },
-    /// The kubelet does not take its new settings.
+    /// The kubelet does not start with its new settings.
     #[error("the kubelet does not start with its new settings, so it has the former ones again: {reason}")]
     KubeletSettings { reason: String },
     /// Components did not become healthy.
     #[error("failed while waiting for the control plane to start: {}", .failures.join(", "))]
     ComponentsUnhealthy {
-        /// One line each.
+        /// One line for each component.
         failures: Vec<String>,
     },
-    /// A wait ended without what it waited for.
+    /// A wait timed out.
     #[error("{what} did not happen within {}", GoDuration::from(*limit))]
-    Deadline {
-        /// What was waited for.
-        what: String,
-        limit: Duration,
-    },
+    Deadline { what: String, limit: Duration },
     /// A bundle cannot be used.
     #[error(transparent)]
     Bundle(#[from] PrepareError),
     /// Certificates cannot be renewed.
     #[error("failed to renew certificates")]
     Renewal {
-        /// The stable name of what went wrong.
+        /// The error code of the failure.
         code: Code,
-        /// What to do about it.
+        /// The help for the failure.
         help: Option<String>,
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// New static Pods did not become healthy, so that the old ones were put back.
+    /// New static Pods did not become healthy, so the old manifests were restored.
     #[error(
         "couldn't upgrade control plane. kubeadm has tried to recover everything into the earlier state. Errors faced"
     )]
     RolledBack {
         source: Box<ChangeError>,
-        /// What etcd stored before, if it was replaced, too.
+        /// The snapshot from before the upgrade, if etcd was replaced too.
         snapshot: Option<PathBuf>,
-        /// Why the old ones are not healthy either.
+        /// Why the old Pods are not healthy either, if they are not.
         remaining: Option<String>,
     },
-    /// Something that must not be done here.
+    /// The change is refused.
     #[error("{reason}")]
     Refused {
         reason: String,
@@ -150,11 +144,11 @@ pub enum ChangeError {
     },
 }
 
-/// What to do about a token that nobody knows.
+/// The help for an unknown bootstrap token.
 pub(crate) const NEW_TOKEN: &str = "the token may have expired; create a new one on a control-plane node: kubeadm \
                                     token create --print-join-command";
 
-/// How the reference begins when a component's manifest cannot be made.
+/// The prefix of kubeadm's error if a component's manifest cannot be created.
 pub(crate) fn manifest_failure(component: &str) -> &'static str {
     if component == "etcd" { "error creating local etcd static pod manifest file: " } else { "" }
 }
@@ -166,13 +160,13 @@ impl From<EtcdError> for ChangeError {
 }
 
 impl ChangeError {
-    /// An API call that failed.
+    /// Wraps the error of an API call.
     pub(super) fn api(context: impl Into<String>) -> impl FnOnce(ApiError) -> Self {
         let context = context.into();
         move |source| Self::Api { context, source }
     }
 
-    /// A certificate or key operation that failed.
+    /// Wraps the error of a certificate or key operation.
     pub fn pki<E>(context: impl Into<String>) -> impl FnOnce(E) -> Self
     where
         E: std::error::Error + Send + Sync + 'static,

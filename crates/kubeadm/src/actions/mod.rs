@@ -1,4 +1,5 @@
-//! How single things are done: files, certificates, components, objects, etcd members. Plans decide which, and when.
+//! The single actions on files, certificates, components, objects and etcd members. Plans decide which of them run, and
+//! when.
 
 pub mod act;
 pub mod bundled;

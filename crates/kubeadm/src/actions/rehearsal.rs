@@ -1,7 +1,7 @@
-//! What a dry-run says instead of calling the API server: the calls of the reference, in their order.
+//! The API calls that a dry run prints instead of making them: kubeadm's calls, in kubeadm's order.
 //!
-//! The reference also looks at a real cluster where there is one; here every answer is that there is nothing, as on a
-//! host that is yet to become a control plane. Answers to upstream `cmd/kubeadm/app/util/apiclient/dryrun.go`.
+//! kubeadm also reads from a real cluster if there is one. Here every lookup finds nothing, as on a host that has no
+//! control plane yet. Corresponds to upstream's `cmd/kubeadm/app/util/apiclient/dryrun.go`.
 
 use cluster::artifacts::addons::coredns;
 use cluster::artifacts::bootstrap_token;
@@ -15,47 +15,47 @@ use crate::context::event::Notice;
 
 const SECRET_FIELDS: [&str; 2] = ["data", "stringData"];
 
-/// Making an object be there.
+/// The calls that create an object.
 pub(crate) fn object(object: &Object) -> Vec<Notice> {
     let mut notices = Vec::new();
     if object.document.get("type").and_then(Value::as_str) == Some(bootstrap_token::SECRET_TYPE) {
         notices.extend(found_nothing("Secret", "v1", object.name()));
     }
     if object.kind() == "ConfigMap" && object.name() == coredns::COREDNS {
-        // An installed CoreDNS would keep its settings.
+        // kubeadm looks for an installed CoreDNS, to keep its settings.
         notices.extend(found_nothing("ConfigMap", "v1", object.name()));
     }
     notices.push(call("CREATE", &object.document, Some(&object.document)));
     notices
 }
 
-/// Looking for a CoreDNS that is installed, which would keep its number of replicas.
+/// The lookup of an installed CoreDNS, whose number of replicas would be kept.
 pub(crate) fn found_no_deployment() -> Vec<Notice> {
     vec![call("LIST", &named("Deployment", "apps/v1", ""), None), Notice::RealObjectMissing("LIST")]
 }
 
-/// Looking at an object that belongs to the system and is not there.
+/// The lookup of an object in `kube-system` that does not exist.
 pub(super) fn found_nothing(kind: &str, api_version: &str, name: &str) -> [Notice; 2] {
     [call("GET", &named(kind, api_version, name), None), Notice::RealObjectMissing("GET")]
 }
 
-/// Looking at an object that is there.
+/// The lookup of an object that exists.
 pub(crate) fn found(object: &Value) -> Notice {
     call("GET", object, Some(object))
 }
 
-/// Looking for a node that has not registered yet, and is taken to have.
+/// The lookup of a Node that is not registered yet, for which a stand-in is used.
 pub(crate) fn found_no_node(name: &str, release: &Release) -> [Notice; 3] {
     let node = node(name, release);
     let text = yaml::to_string(&node);
     [call("GET", &node, None), Notice::RealObjectMissing("GET"), Notice::StandInObject(text)]
 }
 
-/// Marking a node, which is taken to have registered.
+/// The calls that patch a Node, which is assumed to be registered.
 pub(crate) fn mark(mark: &MarkNode, release: &Release) -> Vec<Notice> {
     let node = node(&mark.node, release);
     let mut notices = match mark.mark {
-        // A joining node says this before anybody else has asked for it.
+        // In a join, this is the first lookup of the Node.
         Mark::Runtime { kubeconfig: Some(_), .. } => found_no_node(&mark.node, release).into(),
         _ => vec![call("GET", &node, Some(&node))],
     };
@@ -117,7 +117,7 @@ fn call(verb: &'static str, object: &Value, shown: Option<&Value>) -> Notice {
     }
 }
 
-/// DIFFERS: of a token, the secret half is withheld; of other Secrets, everything.
+/// DIFFERS: the secret half of a token is withheld, and so is all data of other Secrets.
 fn without_secrets(object: &Value) -> Value {
     let mut shown = object.clone();
     if shown.get("kind").and_then(Value::as_str) != Some("Secret") {

@@ -1,6 +1,6 @@
-//! Files for another host, by its SSH server and with nothing on it but a shell.
+//! Copies files to another host over SSH. That host needs only a shell.
 //!
-//! Everything goes through the standard input of that shell, so that no secret shows in a list of processes.
+//! Everything goes through the shell's standard input, so that no secret appears in a process list.
 
 use std::fmt::Write as _;
 
@@ -11,28 +11,27 @@ use host::{Host, HostError, ShellWord};
 
 /// A file for another host.
 pub struct RemoteFile {
-    /// Where it goes.
+    /// The path on the other host.
     pub path: String,
     pub mode: u32,
     pub content: Vec<u8>,
-    /// What becomes of one that is there and holds something else.
     pub former: Former,
 }
 
-/// What becomes of a file that is there and holds something else.
+/// What to do if the file exists with other content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Former {
-    /// It stays, and nothing is put in place.
+    /// Keep the existing file, and install none of the files.
     Respected,
-    /// It is replaced.
+    /// Replace the existing file.
     Replaced,
 }
 
-/// Certificates begin to be valid so many seconds before they are made.
+/// The tolerated clock skew in seconds. Certificates are backdated by this much.
 const CLOCK_DIFFERENCE: i64 = 300;
 
-/// Puts files in place, all or none. `before` and `after` are commands of a shell that
-/// end with a reason on standard error if something is wrong.
+/// Installs all files, or none. `before` and `after` are shell commands that exit with a reason on standard error if
+/// something is wrong.
 pub fn put(
     host: &dyn Host,
     target: &str,
@@ -43,7 +42,7 @@ pub fn put(
     host.act(Action::Remote { host: target, script: script(files, before, after).as_bytes() })
 }
 
-/// Makes sure that certificates made now are valid there.
+/// A shell command that checks that certificates issued now are valid on the other host.
 pub fn check_clock(now: jiff::Timestamp) -> String {
     format!(
         "ahead=$(($(date +%s) - {now}))\n[ \"${{ahead#-}}\" -lt {CLOCK_DIFFERENCE} ] || \
@@ -52,8 +51,8 @@ pub fn check_clock(now: jiff::Timestamp) -> String {
     )
 }
 
-/// A shell carries out nothing of what stands in braces before it has read all, so that a connection which is lost on the way
-/// changes nothing.
+/// The script that installs the files. It is enclosed in braces: the shell then reads all of it before running any, so a
+/// lost connection changes nothing.
 fn script(files: &[RemoteFile], before: &str, after: &str) -> String {
     let new = |file: &RemoteFile| ShellWord::new(&temporary(&file.path));
     let all_new = files.iter().map(|file| new(file).to_string()).collect::<Vec<_>>().join(" ");
@@ -63,7 +62,7 @@ fn script(files: &[RemoteFile], before: &str, after: &str) -> String {
     );
     for file in files {
         let (path, new, mode) = (ShellWord::new(&file.path), new(file), file.mode);
-        // Who may read a file also gets to it.
+        // The directories of a world-readable file must be accessible too.
         let umask = if mode & 0o004 == 0 { "077" } else { "022" };
         let content = STANDARD.encode(&file.content);
         let _ = writeln!(
@@ -84,8 +83,8 @@ fn script(files: &[RemoteFile], before: &str, after: &str) -> String {
     script + after + "}\n"
 }
 
-/// Where a file is until all are there: `reset` knows it by this name, and a kubelet reads every file beside its manifests but those
-/// whose names begin with a dot.
+/// The temporary name of a file until all have arrived. `reset` recognizes this name, and the kubelet ignores it because of
+/// the leading dot.
 fn temporary(path: &str) -> String {
     let (directory, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
     format!("{directory}.{name}.kubewright-copy")
@@ -99,7 +98,7 @@ mod tests {
 
     use super::*;
 
-    /// A directory of this test alone, and what a shell makes of a script.
+    /// A temporary directory that stands in for the other host.
     struct Target(tempfile::TempDir);
 
     impl Target {
@@ -117,7 +116,7 @@ mod tests {
             RemoteFile { path: self.path(name), mode, content, former: Former::Respected }
         }
 
-        /// Lets a shell read it as it comes from afar.
+        /// Runs a script from standard input, as over SSH.
         fn run(&self, script: &str) -> (bool, String) {
             let mut input = tempfile::tempfile().unwrap();
             input.write_all(script.as_bytes()).unwrap();
@@ -126,7 +125,7 @@ mod tests {
             (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
         }
 
-        /// Everything that is there, and the mode of each.
+        /// All paths in the directory, each with its mode.
         fn found(&self) -> Vec<(String, u32)> {
             let mut find = Command::new("find");
             find.arg(self.0.path()).args(["-mindepth", "1", "-printf", "%P %m\n"]);
@@ -162,7 +161,7 @@ mod tests {
     #[test]
     fn a_copy_that_fails_leaves_no_key() {
         let target = Target::new();
-        // There is no directory where there is a file, as there is no room on a disk that is full.
+        // A file in place of a directory makes the copy fail, as a full disk would.
         assert!(target.run(&script(&[target.file("taken", "")], "", "")).0);
         let files = [target.file("ca.key", "secret"), target.file("taken/ca.key", "secret")];
         assert!(!target.run(&script(&files, "", "")).0);
