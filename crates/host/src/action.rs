@@ -1,4 +1,4 @@
-//! The closed list of programs that change a host, besides those for services.
+//! The closed list of commands that change a host. Commands that start and stop services are in `service`.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -7,78 +7,74 @@ use crate::commands::Invocation;
 use crate::packages::{PackageAction, PackageManager};
 use crate::packet_filter::PacketFilter;
 
-/// What is changed by a program that every host has.
+/// A change that is made by running a program on the host.
 #[derive(Clone, Copy, Debug)]
 pub enum Action<'a> {
-    /// Changes rules of the packet filter, all of these or none.
+    /// Applies a set of changes to the packet filter. Changes to rules are applied all together or not at all.
     ChangeRules(PacketFilter, &'a str),
-    /// Removes a network interface.
     RemoveInterface(&'a str),
-    /// Loads a module of the kernel.
+    /// Loads a kernel module.
     LoadModule(&'a str),
-    /// Sets a parameter of the kernel until the next boot.
+    /// Sets a sysctl until the next boot.
     SetParameter {
-        /// Its name: `net.ipv4.ip_forward`.
+        /// For example `net.ipv4.ip_forward`.
         name: &'a str,
-        /// Its value.
         value: &'a str,
     },
-    /// Uses a file or device as swap space no longer.
+    /// Stops swapping to a file or device.
     SwapOff(&'a Path),
-    /// Uses it again.
+    /// Starts swapping to a file or device.
     SwapOn(&'a Path),
-    /// Lets a service of systemd start at boot.
+    /// Makes a systemd service start at boot.
     Enable(&'a str),
-    /// Lets it no longer.
+    /// Stops a systemd service from starting at boot.
     Disable(&'a str),
-    /// Lets a service of OpenRC start at boot.
+    /// Makes an OpenRC service start at boot.
     AddToRunlevel(&'a str),
-    /// Lets systemd read all units anew.
+    /// Makes systemd reload all unit files.
     ReloadUnits,
-    /// Lets a package manager work.
+    /// Runs a package manager.
     Packages(PackageManager, PackageAction<'a>),
-    /// Lets SELinux enforce its policy until the next boot, or only log what it would forbid.
+    /// Sets SELinux to enforcing (`true`) or permissive (`false`) until the next boot.
     Enforce(bool),
-    /// Gives files the labels that the policy of SELinux has for their paths.
+    /// Gives files the labels that the SELinux policy defines for their paths.
     Relabel(&'a [PathBuf]),
-    /// Puts a program behind a name that several have; `None`: the one that the distribution prefers.
+    /// Selects one of the alternatives for a command name. `None` selects the distribution's default.
     Choose(&'a str, Option<&'a Path>),
-    /// Lets a shell of another host carry out a script. It asks nobody for a password.
+    /// Runs a script on another host over SSH, without ever prompting for a password.
     Remote {
-        /// The host, as `ssh` knows it.
+        /// The destination argument of `ssh`.
         host: &'a str,
-        /// The script.
         script: &'a [u8],
     },
-    /// Tells a program of the user's choice something.
+    /// Runs a program that the user has chosen, and passes it a report.
     Notify {
-        /// Its full path.
+        /// The absolute path of the program.
         program: &'a Path,
-        /// What it is told.
+        /// Written to the program's standard input.
         report: &'a [u8],
     },
-    /// Gives the container runtime an archive of images, for the kubelet to use.
+    /// Imports an image archive into the container runtime, for the kubelet to use.
     ImportImages(&'a [u8], Importer),
 }
 
-/// Starts a shell of root on another host, whoever logs in there and with whichever shell.
+/// Starts a root shell on the remote host, whatever the login user and the login shell are.
 const AS_ROOT: &str = "exec sh -c '[ \"$(id -u)\" = 0 ] || exec sudo -n sh -s; exec sh -s'";
 
-/// What reads an archive of images.
+/// The tool that imports an image archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Importer {
-    /// The client of containerd, which has to be told so.
+    /// `ctr` with `--local`: the client does the import itself.
     Client,
-    /// Whatever the client chooses. Before containerd 1.7 that was itself, and it knew no flag for it.
+    /// `ctr` without that flag. Before containerd 1.7 the flag did not exist, and the client always did the import.
     Usual,
-    /// The client of Docker.
+    /// `docker load`.
     Docker,
-    /// Podman, which keeps images where CRI-O has them.
+    /// `podman load`. Podman shares its image store with CRI-O.
     Podman,
 }
 
 impl Importer {
-    /// The program.
     pub fn program(self) -> &'static str {
         match self {
             Self::Client | Self::Usual => "ctr",
@@ -90,7 +86,7 @@ impl Importer {
     fn invocation(self) -> Invocation {
         const CTR: [&str; 4] = ["--namespace", "k8s.io", "images", "import"];
         let arguments = match self {
-            // The runtime's own way of importing needs a further service; the client's needs none.
+            // Importing through the runtime needs an additional service. Importing in the client does not.
             Self::Client => [&CTR[..], &["--local", "-"]].concat(),
             Self::Usual => [&CTR[..], &["-"]].concat(),
             Self::Docker | Self::Podman => vec!["load"],
@@ -100,7 +96,7 @@ impl Importer {
 }
 
 impl Action<'_> {
-    /// The program.
+    /// The command that performs this action.
     pub fn invocation(&self) -> Invocation {
         let path = |path: &Path| path.display().to_string();
         match self {
@@ -129,7 +125,7 @@ impl Action<'_> {
             Self::Remote { host, .. } => {
                 let options = ["-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "--"];
                 let ssh = Invocation::new("ssh", &[&options[..], &[host, AS_ROOT]].concat());
-                // Keys of people are often with an agent.
+                // Users often keep their SSH keys in an agent.
                 Invocation { inherited: &["SSH_AUTH_SOCK"], ..ssh }
             }
             Self::Notify { program, .. } => Invocation::new(&path(program), &[]),
@@ -137,7 +133,7 @@ impl Action<'_> {
         }
     }
 
-    /// What it reads from its standard input.
+    /// The data for the command's standard input.
     pub fn input(&self) -> &[u8] {
         match self {
             Self::ChangeRules(_, changes) => changes.as_bytes(),
@@ -148,12 +144,12 @@ impl Action<'_> {
         }
     }
 
-    /// How long it may take on a busy host.
+    /// The timeout of the command, generous enough for a busy host.
     pub fn limit(&self) -> Duration {
         Duration::from_secs(match self {
-            // What is swapped out has to be read again.
+            // `swapoff` has to read all swapped pages back in.
             Self::ImportImages(..) | Self::SwapOff(_) => 600,
-            // They are downloaded.
+            // Packages have to be downloaded.
             Self::Packages(..) => 3600,
             _ => 120,
         })

@@ -1,4 +1,4 @@
-//! The one command runner: no shell, a cleared environment, an absolute program, a limit.
+//! The only command runner: no shell, a cleared environment, an absolute program path and a timeout.
 
 use std::io::{self, Read, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
@@ -15,51 +15,46 @@ use crate::HostError;
 /// Where programs are looked for when the caller's environment has no `PATH`.
 pub const DEFAULT_SEARCH_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/// How long the pipes of a program that has ended are listened to while nothing comes: what it has left running in the background may
-/// keep them open for as long as it likes.
-const LAST_WORDS: Duration = Duration::from_secs(1);
+/// How long to wait for more output after a program has exited. A process that it left running in the
+/// background can keep the pipes open indefinitely.
+const PIPE_IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A program and its arguments. Arguments never hold secrets: every user can read them in `/proc`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Invocation {
-    /// Its name, looked up in the host's search path.
     pub program: String,
-    /// Its arguments.
     pub arguments: Vec<String>,
-    /// The variables of this process that it gets, besides those that every program gets.
+    /// Environment variables of this process to pass on, in addition to those that every program gets.
     pub inherited: &'static [&'static str],
 }
 
 impl Invocation {
-    /// A program and its arguments.
     pub fn new(program: &str, arguments: &[&str]) -> Self {
         let arguments = arguments.iter().map(|a| (*a).to_owned()).collect();
         Self { program: program.into(), arguments, inherited: &[] }
     }
 
-    /// The command line for people.
+    /// The command line for display. Arguments are not quoted.
     pub fn line(&self) -> String {
         std::iter::once(&self.program).chain(&self.arguments).cloned().collect::<Vec<_>>().join(" ")
     }
 }
 
-/// How a program ended and what it wrote.
+/// The exit status and output of a program.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Output {
-    /// It ended with status 0.
+    /// Whether the exit status was 0.
     pub success: bool,
-    /// Its exit status; `None` if a signal ended it.
+    /// The exit status, or `None` if a signal killed the program.
     pub code: Option<i32>,
-    /// How it ended, for people: `exit status 3`, `signal: killed`.
+    /// The status for display: `exit status 3`, `signal: killed`.
     pub status: String,
-    /// Standard output.
     pub stdout: String,
-    /// Standard error.
     pub stderr: String,
 }
 
 impl Output {
-    /// An error unless the program ended with status 0.
+    /// Returns an error unless the exit status was 0.
     pub fn require_success(self, invocation: &Invocation) -> Result<Self, HostError> {
         if self.success {
             return Ok(self);
@@ -70,7 +65,7 @@ impl Output {
     }
 }
 
-/// Runs a program at an absolute path to its end, with something to read and a limit.
+/// Runs the program at an absolute path with `input` on its standard input, and kills it after `limit`.
 pub(crate) fn run(
     program: &Path,
     invocation: &Invocation,
@@ -85,13 +80,13 @@ pub(crate) fn run(
         .env_clear()
         .env("PATH", search_path)
         .env("LC_ALL", "C")
-        // Nobody is there to answer what Debian's packages may ask.
+        // Debian packages must not prompt, because no user can answer.
         .env("DEBIAN_FRONTEND", "noninteractive")
         .envs(invocation.inherited.iter().filter_map(|name| Some((*name, std::env::var_os(name)?))))
         .stdin(if input.is_empty() { Stdio::null() } else { Stdio::piped() })
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        // So that it can be ended together with everything that it has started.
+        // A separate process group lets a timeout kill the program together with its children.
         .process_group(0)
         .spawn()
         .map_err(fail)?;
@@ -116,11 +111,11 @@ pub(crate) fn run(
 /// Writes to a pipe in a thread, for the same reason as [`drain`] reads in one.
 fn feed(mut pipe: ChildStdin, input: &[u8]) {
     let input = input.to_vec();
-    // A program that ends before it has read everything says so itself.
+    // If the program exits before it has read everything, it reports the failure itself.
     thread::spawn(move || _ = pipe.write_all(&input));
 }
 
-/// Reads a pipe to its end in a thread, so that a program with much to say on both pipes never blocks.
+/// Reads a pipe to its end in a thread, so that a program that writes a lot to both pipes never blocks.
 fn drain(pipe: Option<impl Read + Send + 'static>) -> Receiver<Vec<u8>> {
     let (sender, parts) = mpsc::channel();
     thread::spawn(move || {
@@ -137,10 +132,10 @@ fn drain(pipe: Option<impl Read + Send + 'static>) -> Receiver<Vec<u8>> {
     parts
 }
 
-/// What is read until the pipe is closed, or nobody writes to it any more.
+/// Collects output until the pipe is closed or goes idle.
 fn collect(parts: &Receiver<Vec<u8>>, limit: Duration) -> String {
     let end = Instant::now() + limit;
-    let left = || end.saturating_duration_since(Instant::now()).min(LAST_WORDS);
+    let left = || end.saturating_duration_since(Instant::now()).min(PIPE_IDLE_TIMEOUT);
     let bytes: Vec<u8> = std::iter::from_fn(|| parts.recv_timeout(left()).ok()).flatten().collect();
     String::from_utf8_lossy(&bytes).into_owned()
 }
@@ -162,7 +157,7 @@ fn wait(child: &mut Child, limit: Duration) -> io::Result<Option<ExitStatus>> {
     }
 }
 
-/// Signals by the names that Go's programs print.
+/// The name of a signal as Go programs print it.
 fn signal_name(signal: i32) -> String {
     const NAMES: [&str; 15] = [
         "hangup",

@@ -1,4 +1,4 @@
-//! The shape in which every error reaches a person or a machine.
+//! The common form in which every error is reported, as text or as JSON.
 
 use std::error::Error;
 use std::io;
@@ -12,17 +12,17 @@ use crate::os_text::os_text;
 #[serde(transparent)]
 pub struct Code(pub &'static str);
 
-/// Exit statuses under the program's own name; as `kubeadm` every failure is 1.
+/// Exit statuses of the program when it is called `kubewright`. Called `kubeadm`, it exits with 1 on every failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum ExitStatus {
-    /// Anything without a status of its own.
+    /// Any failure that has no more specific status.
     General = 1,
     /// A preflight check failed; nothing was changed.
     Preflight = 2,
     /// The input is invalid; nothing was changed.
     Validation = 3,
-    /// Interrupted; the same command goes on.
+    /// The run was interrupted; the same command resumes it.
     Interrupted = 4,
     /// Another run holds the lock.
     Locked = 5,
@@ -32,19 +32,18 @@ pub enum ExitStatus {
     Unsafe = 7,
     /// A deadline passed.
     Deadline = 8,
-    /// Nothing is wrong, but something is still to be done.
+    /// Nothing failed, but work remains to be done.
     Unfinished = 9,
-    /// Some of several things are done, and the others are named.
+    /// Only some of several tasks succeeded; the output names the others.
     Partly = 10,
 }
 
-/// One of several things that are wrong at once.
+/// One of several problems that an error reports together.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Fault {
-    /// Where: `file:line:column`.
+    /// The position, as `file:line:column`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub place: Option<String>,
-    /// What is wrong there.
     pub message: String,
     /// What was probably meant.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -53,23 +52,23 @@ pub struct Fault {
 
 /// Implemented by errors whose cause is understood.
 pub trait Explain: Error {
-    /// The error that this one only passes on: it gives every answer that this one does not give itself. An error of which only some
-    /// answers fit is not named here; the methods below take those from it.
+    /// The error that this one wraps. Every method that is not overridden delegates to it. If only some
+    /// methods should delegate, return `None` and delegate in those methods.
     fn inner(&self) -> Option<&dyn Explain> {
         None
     }
 
-    /// The stable name. Each error has one, unless it only passes others on.
+    /// The stable error code. Every error defines one, unless it only wraps other errors.
     fn code(&self) -> Code {
         self.inner_code()
     }
 
-    /// The code of the error that this one only passes on.
+    /// The code of the wrapped error.
     fn inner_code(&self) -> Code {
         self.inner().map_or(Code("failed"), Explain::code)
     }
 
-    /// An action that can be copied, if there is one.
+    /// What to do next, as a command that can be copied.
     fn help(&self) -> Option<String> {
         self.inner()?.help()
     }
@@ -79,53 +78,51 @@ pub trait Explain: Error {
         self.inner()?.place()
     }
 
-    /// The phase that failed. An error without words of its own says only that: its cause is the message.
+    /// The phase that failed. An error with an empty message only adds the phase, and its cause becomes the message.
     fn phase(&self) -> Option<&'static str> {
         self.inner()?.phase()
     }
 
-    /// Everything that is wrong, where an error stands for several things. Its message is then the reference's.
+    /// The individual problems, if this error stands for several. The error's own message is then kubeadm's.
     fn faults(&self) -> Vec<Fault> {
         self.inner().map(Explain::faults).unwrap_or_default()
     }
 
-    /// The exit status under the program's own name.
+    /// The exit status when the program is called `kubewright`.
     fn exit_status(&self) -> ExitStatus {
         self.inner().map_or(ExitStatus::General, Explain::exit_status)
     }
 }
 
-/// What to do where the user may not.
+/// The help text for "permission denied".
 pub const AS_ROOT: &str = "run the command as root";
 
 /// An error ready to be shown.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Diagnostic {
-    /// Stable name.
     pub code: Code,
-    /// What happened.
     pub message: String,
     /// The phase that failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub phase: Option<&'static str>,
-    /// Where.
+    /// Where it happened; see [`Explain::place`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub place: Option<String>,
-    /// Why, outermost first.
+    /// The chain of causes, outermost first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub causes: Vec<String>,
-    /// Everything that is wrong, where that is more than the message.
+    /// The individual problems, if the message stands for several.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<Fault>,
-    /// What to do.
+    /// What to do next.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub help: Option<String>,
-    /// The exit status under the program's own name.
+    /// The exit status when the program is called `kubewright`.
     #[serde(skip)]
     pub exit_status: u8,
 }
 
-/// The first cause of an error, which says what happened where libraries wrap it several times.
+/// The root cause of an error. It says what happened even if libraries have wrapped it several times.
 pub fn innermost<'a>(error: &'a (dyn std::error::Error + 'static)) -> &'a (dyn std::error::Error + 'static) {
     let mut cause = error;
     while let Some(next) = cause.source() {
@@ -139,7 +136,7 @@ pub fn one_line(error: &dyn std::error::Error) -> String {
     [&[error.to_string()], causes(error).as_slice()].concat().join(": ")
 }
 
-/// Whether the user may not do what was attempted.
+/// Whether any cause of the error is "permission denied".
 fn is_denied(error: &dyn std::error::Error) -> bool {
     let mut next = error.source();
     while let Some(cause) = next {
@@ -176,7 +173,7 @@ impl Diagnostic {
             place: error.place(),
             causes: words.collect(),
             faults: error.faults(),
-            // Whatever else may be done about it, this comes first.
+            // Missing permissions have to be fixed before any other advice applies.
             help: if is_denied(error) { Some(AS_ROOT.to_owned()) } else { error.help() },
             exit_status: error.exit_status() as u8,
         }

@@ -1,6 +1,7 @@
-//! The encodings in which people save text: UTF-8, and UTF-16 as by `>` in PowerShell.
+//! The encodings in which users save text files: UTF-8, and UTF-16, which `>` writes in PowerShell.
 
-/// UTF-16 as UTF-8. What has no byte-order mark of it, or isn't text, stays as it is for whoever reads it to refuse.
+/// Converts UTF-16 to UTF-8. Input that has no UTF-16 byte-order mark, or is not valid UTF-16, is returned
+/// unchanged, so that the parser can reject it.
 pub(crate) fn to_utf8(bytes: Vec<u8>) -> Vec<u8> {
     let unit: fn([u8; 2]) -> u16 = match bytes.as_slice() {
         [0xff, 0xfe, ..] => u16::from_le_bytes,

@@ -1,4 +1,4 @@
-//! What can go wrong on a host.
+//! Errors of operations on a host.
 
 use std::io;
 use std::path::PathBuf;
@@ -8,7 +8,7 @@ use thiserror::Error;
 use crate::diagnostic::{AS_ROOT, Code, Explain};
 use crate::shell_word::ShellWord;
 
-/// A failed look at, or change of, the host.
+/// A failure to inspect or change the host.
 #[derive(Debug, Error)]
 pub enum HostError {
     /// A file operation failed.
@@ -16,70 +16,52 @@ pub enum HostError {
     File {
         /// `read`, `write`, `remove`, ...
         action: &'static str,
-        /// The file or directory.
         path: PathBuf,
-        /// The operating system's answer.
         source: io::Error,
     },
     /// A path that must not be a symbolic link is one.
     #[error("{path} is a symbolic link, and following it could change a file elsewhere")]
-    Link {
-        /// The link.
-        path: PathBuf,
-    },
+    Link { path: PathBuf },
     /// A program is not installed.
     #[error("{program} is not installed: not found in {searched}")]
     NoProgram {
-        /// Its name.
         program: String,
         /// The directories searched.
         searched: String,
     },
     /// A program could not be run.
     #[error("cannot run {program}")]
-    Run {
-        /// Its name or path.
-        program: String,
-        /// The operating system's answer.
-        source: io::Error,
-    },
-    /// A program ended with a failure.
+    Run { program: String, source: io::Error },
+    /// A program exited with a failure.
     #[error("`{command}` failed with {status}{}{stderr}", if stderr.is_empty() { "" } else { ": " })]
     Failed {
-        /// The command line.
         command: String,
-        /// How it ended.
+        /// For example `exit status 3`.
         status: String,
         /// The last lines it wrote to standard error.
         stderr: String,
     },
-    /// A program did not end in time.
+    /// A program ran into its timeout and was killed.
     #[error("`{command}` did not end within {seconds} s and was killed")]
-    TimedOut {
-        /// The command line.
-        command: String,
-        /// The limit.
-        seconds: u64,
-    },
-    /// Neither systemd nor OpenRC runs this host.
+    TimedOut { command: String, seconds: u64 },
+    /// The host runs neither systemd nor OpenRC.
     #[error("no supported init system detected")]
     NoServiceManager,
-    /// Units of systemd would run this program as root, and others could exchange it.
+    /// A systemd unit would run this program as root from a path where other users could replace it.
     #[error(
         "systemd cannot safely run {program} as root, and the program could not be copied to a safe place"
     )]
     UnitProgram {
-        /// Where it is.
         program: PathBuf,
-        /// Why there is no copy.
+        /// Why the program could not be copied to a safe place.
         source: io::Error,
     },
-    /// Another run of this program is at work.
+    /// Another run of this program holds the lock.
     #[error("another run holds the lock {path}: {holder}")]
     Locked {
         /// The lock file.
         path: PathBuf,
-        /// Command, process id and start of the holder.
+        /// The command, process ID and start time of the holder.
         holder: String,
     },
     /// A system call failed.
@@ -87,18 +69,16 @@ pub enum HostError {
     System {
         /// What was attempted.
         action: String,
-        /// The operating system's answer.
         source: io::Error,
     },
 }
 
 impl HostError {
-    /// A failed file operation.
     pub fn file(action: &'static str, path: impl Into<PathBuf>, source: impl Into<io::Error>) -> Self {
         Self::File { action, path: path.into(), source: source.into() }
     }
 
-    /// The operating system's error, where there is one.
+    /// The underlying I/O error, if there is one.
     pub fn io(&self) -> Option<&io::Error> {
         match self {
             Self::File { source, .. }
@@ -109,7 +89,7 @@ impl HostError {
         }
     }
 
-    /// Whether the user may not do this.
+    /// Whether the error is "permission denied".
     pub fn is_denied(&self) -> bool {
         self.io().is_some_and(|source| source.kind() == io::ErrorKind::PermissionDenied)
     }

@@ -1,4 +1,4 @@
-//! What a host is, as data.
+//! Facts about a host, as plain data.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -25,15 +25,12 @@ pub struct Facts {
 /// A network interface.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Interface {
-    /// `eth0`.
+    /// For example `eth0`.
     pub name: String,
-    /// It is up.
     pub up: bool,
-    /// It is a loopback interface.
     pub loopback: bool,
-    /// It is point-to-point.
     pub point_to_point: bool,
-    /// Its addresses with prefix lengths.
+    /// Addresses with their prefix lengths.
     pub addresses: Vec<(IpAddr, u8)>,
 }
 
@@ -42,9 +39,7 @@ pub struct Interface {
 pub struct Route {
     /// Destination and prefix length; `0.0.0.0/0` is the default route.
     pub destination: (IpAddr, u8),
-    /// Gateway, if any.
     pub gateway: Option<IpAddr>,
-    /// Interface.
     pub interface: String,
 }
 
@@ -53,22 +48,22 @@ pub struct Route {
 pub struct NetworkFacts {
     /// Interfaces in the kernel's order.
     pub interfaces: Vec<Interface>,
-    /// IPv4 and IPv6 routes in the kernel's order; `None` where `/proc` isn't mounted, as below another root.
+    /// IPv4 and IPv6 routes in the kernel's order. `None` if `/proc` is not mounted, as after a chroot.
     pub routes: Option<Vec<Route>>,
 }
 
 /// A line of `/proc/self/mountinfo`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mount {
-    /// Where it is mounted.
+    /// The mount point.
     pub target: PathBuf,
-    /// File system type.
+    /// The file system type.
     pub kind: String,
     /// Device or source.
     pub source: String,
 }
 
-/// The architecture of this program as Go, and so Kubernetes, calls it.
+/// The architecture of this program, by the name that Go and Kubernetes use.
 pub fn architecture() -> &'static str {
     match std::env::consts::ARCH {
         "x86_64" => "amd64",

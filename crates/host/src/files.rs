@@ -1,4 +1,5 @@
-//! The one file writer: mode at creation, fsync, atomic rename, fsync of the directory, no link followed.
+//! The only file writer. It sets the mode at creation, fsyncs the file, renames it atomically, fsyncs the
+//! directory, and never follows a link.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -16,59 +17,58 @@ mod stream;
 
 pub(crate) use growing::Growing;
 
-/// In bytes: the kernel keeps none that is longer.
+/// The kernel's maximum size of an ACL, in bytes.
 const LONGEST_ACCESS_LIST: usize = 65536;
 
-/// A file as it shall be.
+/// A file to write.
 #[derive(Clone, Copy, Debug)]
 pub struct FileSpec<'a> {
-    /// Where.
     pub path: &'a Path,
-    /// Permission bits, whatever the umask is.
+    /// Permission bits. The umask does not apply.
     pub mode: u32,
-    /// Everything in it.
     pub content: &'a [u8],
-    /// Where the temporary file stands until it is complete; the same file system.
+    /// Where the temporary file is written. It must be on the same file system as `path`.
     pub staging: Staging<'a>,
-    /// The numbers of its user and group; `None`: those of this program.
+    /// User and group ID of the owner. `None` means those of this process.
     pub owner: Option<(u32, u32)>,
-    /// Users and groups that the file in its place names as further readers or writers go on being that.
+    /// Whether to copy the POSIX ACL of the file that is replaced, so that its additional readers and writers
+    /// keep access.
     pub keeps_access_list: bool,
 }
 
-/// Where a file is written before it takes its place.
+/// Where a file is written before it is renamed into place.
 #[derive(Clone, Copy, Debug)]
 pub enum Staging<'a> {
-    /// Beside it, under a hidden name.
+    /// In the target directory, under a hidden name.
     Beside,
-    /// In another directory if it is on the same file system, because something watches the directory of the file (the kubelet reads
-    /// every file in the manifest directory).
+    /// In another directory, provided that it is on the same file system. Use this when something watches the
+    /// target directory: the kubelet reads every file in the manifest directory.
     In(&'a Path),
 }
 
 impl<'a> FileSpec<'a> {
-    /// A file staged beside its place.
+    /// A file that is staged in its target directory.
     pub fn new(path: &'a Path, mode: u32, content: &'a [u8]) -> Self {
         Self { path, mode, content, staging: Staging::Beside, owner: None, keeps_access_list: false }
     }
 
-    /// The same file, belonging to somebody from the moment it is there.
+    /// Sets the owner, which the file has from the moment it appears.
     pub fn owned_by(self, user: u32, group: u32) -> Self {
         Self { owner: Some((user, group)), ..self }
     }
 }
 
-/// A file that is written part by part. Nobody finds it under its name before it is complete; dropped before, it is gone.
+/// A file that is written in parts. It appears under its name only when it is complete, and is removed if it
+/// is dropped earlier.
 pub trait PartialFile {
-    /// Adds what comes next.
+    /// Appends the next part.
     fn append(&mut self, part: &[u8]) -> Result<(), HostError>;
 
-    /// Adds the rest, and gives the file its name once everything is on disk.
+    /// Appends the last part, syncs the file and renames it into place.
     fn complete(self: Box<Self>, rest: &[u8]) -> Result<(), HostError>;
 }
 
-/// Writes files as their specifications say. All are complete before the first takes its place, so that a full disk
-/// changes none of them.
+/// Writes several files. All are complete before the first is renamed into place, so a full disk changes none of them.
 pub(crate) fn write(specs: &[FileSpec<'_>]) -> Result<(), HostError> {
     let complete = |spec: &FileSpec<'_>| {
         let mut file = Temporary::create(spec.path, spec.mode, spec.staging)?;
@@ -87,13 +87,13 @@ pub(crate) fn write(specs: &[FileSpec<'_>]) -> Result<(), HostError> {
             files.push(complete(spec)?);
         }
     }
-    // Nothing else happens between them: whoever looks then finds a certificate with another one's key.
+    // Do the renames back to back: between two of them, a reader can see a certificate with the wrong key.
     files.iter_mut().try_for_each(Temporary::place)?;
     files.iter().try_for_each(Temporary::settle)?;
     streams.iter().try_for_each(|spec| stream::write(spec.path, spec.content))
 }
 
-/// A file under a hidden name, and where it belongs.
+/// A file under a temporary name, with its destination.
 struct Temporary {
     path: PathBuf,
     mode: u32,
@@ -102,7 +102,7 @@ struct Temporary {
     name: OsString,
     staging: File,
     target: File,
-    /// It has its own name now.
+    /// Whether the file has been renamed to `path`.
     is_placed: bool,
 }
 
@@ -135,18 +135,18 @@ impl Temporary {
             if let Some((user, group)) = self.owner {
                 rustix::fs::fchown(&self.file, Some(Uid::from_raw(user)), Some(Gid::from_raw(group)))?;
             }
-            // Widened only now, after the content is complete and past the umask.
+            // Widen the mode only after the content is complete. `fchmod` also ignores the umask.
             rustix::fs::fchmod(&self.file, Mode::from_raw_mode(self.mode))?;
             self.file.sync_all()
         };
         fill().map_err(|source| HostError::file("write", &self.path, source))
     }
 
-    /// Takes over the access list of the file in its place, if that has one.
+    /// Copies the ACL of the file that will be replaced, if it has one.
     fn take_access_list(&self) -> Result<(), HostError> {
         const ACCESS_LIST: &str = "system.posix_acl_access";
         let mut list = Vec::with_capacity(LONGEST_ACCESS_LIST);
-        // Few files have one, and not every file system knows them.
+        // Few files have an ACL, and not every file system supports them.
         let Ok(_) = rustix::fs::getxattr(&self.path, ACCESS_LIST, rustix::buffer::spare_capacity(&mut list))
         else {
             return Ok(());
@@ -165,7 +165,7 @@ impl Temporary {
         Ok(())
     }
 
-    /// Waits until the name is on disk.
+    /// Syncs the directory, which makes the rename durable.
     fn settle(&self) -> Result<(), HostError> {
         self.target.sync_all().map_err(|source| HostError::file("write", &self.path, source))
     }
@@ -174,13 +174,13 @@ impl Temporary {
 impl Drop for Temporary {
     fn drop(&mut self) {
         if !self.is_placed {
-            // It is useless now; that it cannot be removed matters less than why.
+            // Ignore a failure to clean up: the error that led here matters more.
             let _ = rustix::fs::unlinkat(&self.staging, &self.name, AtFlags::empty());
         }
     }
 }
 
-/// Moves a file to the place of another one, which takes no space.
+/// Renames a file over another one. This needs no free space.
 pub(crate) fn replace(from: &Path, to: &Path) -> Result<(), HostError> {
     stream::refuse_stream(to)?;
     {
@@ -190,7 +190,7 @@ pub(crate) fn replace(from: &Path, to: &Path) -> Result<(), HostError> {
     [from, to].into_iter().filter_map(Path::parent).try_for_each(sync_directory)
 }
 
-/// Gives a file or directory another name, which nobody has yet, on the same file system.
+/// Renames a file or directory within a file system. Fails if the new name exists.
 pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), HostError> {
     let fail = |e: rustix::io::Errno| HostError::file("rename", from, e);
     {
@@ -200,7 +200,7 @@ pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), HostError> {
     [from, to].iter().filter_map(|path| path.parent()).try_for_each(sync_directory)
 }
 
-/// Makes a link beside its place and moves it there.
+/// Creates a symbolic link under a temporary name and renames it into place.
 pub(crate) fn replace_link(path: &Path, target: &Path) -> Result<(), HostError> {
     let fail = |source: io::Error| HostError::file("link", path, source);
     let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
@@ -247,7 +247,7 @@ pub(crate) fn append(path: &Path, bytes: &[u8]) -> Result<(), HostError> {
     Ok(())
 }
 
-/// Removes a file or link, and what killed writers have left of it; reports whether it existed.
+/// Removes a file or link, and any temporary files that killed runs left for it. Returns whether it existed.
 pub(crate) fn remove(path: &Path) -> Result<bool, HostError> {
     let fail = |source: io::Error| HostError::file("remove", path, source);
     let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
@@ -267,13 +267,13 @@ pub(crate) fn remove(path: &Path) -> Result<bool, HostError> {
     }
 }
 
-/// Waits until the names in a directory are on disk.
+/// Syncs a directory, which makes changes to its entries durable.
 pub(crate) fn sync_directory(path: &Path) -> Result<(), HostError> {
     open_directory(path)?.sync_all().map_err(|e| HostError::file("sync", path, e))
 }
 
-/// An error if the path is a symbolic link. What replaces a link silently changes what others meant by it, and what
-/// follows it may write anywhere.
+/// Fails if the path is a symbolic link. Replacing a link would silently undo what its creator intended, and
+/// following it could write anywhere.
 pub(crate) fn refuse_link(path: &Path) -> Result<(), HostError> {
     match rustix::fs::lstat(path) {
         Ok(stat) if rustix::fs::FileType::from_raw_mode(stat.st_mode).is_symlink() => {
@@ -284,14 +284,14 @@ pub(crate) fn refuse_link(path: &Path) -> Result<(), HostError> {
     }
 }
 
-/// Only there files can be moved to their place.
+/// Whether two directories are on the same device, which a rename requires.
 fn is_same_disk(one: &File, other: &File) -> bool {
     let device = |directory| rustix::fs::fstat(directory).map(|found| found.st_dev).ok();
     device(one) == device(other)
 }
 
 fn open_directory(path: &Path) -> Result<File, HostError> {
-    // So the parent of a name alone is written.
+    // The parent of a bare file name is the empty path.
     let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
     rustix::fs::open(path, OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())
         .map(File::from)

@@ -1,28 +1,29 @@
-//! What a program written in Go tells of its build without being run.
+//! Reads the build information of a Go program without running it.
 //!
-//! Answers to `debug/buildinfo`: the linker puts the text at the start of the data that can be written to.
+//! Corresponds to Go's `debug/buildinfo`. The linker puts the information at the start of the writable data segment.
 
 use std::path::Path;
 
 use crate::{HostError, Observe};
 
-/// How the text begins; a description of 32 bytes comes before it.
+/// The start of the 32-byte header that precedes the build information.
 const MAGIC: &[u8] = b"\xff Go buildinf:";
-/// The flag that says that the texts follow at once, as they do since Go 1.18.
+/// The header flag that says that the strings follow the header directly, as they do since Go 1.18.
 const INLINE: u8 = 2;
-/// As far as Go itself looks for the text, and as much as the longest list of modules takes.
+/// Bytes to read from the data segment: as far as Go itself searches, plus room for the longest module list.
 const LONGEST: usize = 1 << 17;
-/// Everything before the program headers, and they.
+/// Bytes to read from the start of the file: enough for the ELF header and the program headers.
 const HEADERS: usize = 4096;
 
-/// The lines about modules and flags; `None` for programs that have none, or aren't for a 64-bit Linux.
+/// The lines that list modules and build flags. `None` if the program has none or is not a 64-bit
+/// little-endian ELF file.
 pub fn build_info(host: &dyn Observe, program: &Path) -> Result<Option<String>, HostError> {
     let headers = host.read_part(program, 0, HEADERS)?;
     let Some(offset) = writable_data(&headers) else { return Ok(None) };
     Ok(parse(&host.read_part(program, offset, LONGEST)?))
 }
 
-/// Where in an ELF file the data begins that can be written to.
+/// The file offset of the first writable segment of an ELF file.
 fn writable_data(headers: &[u8]) -> Option<u64> {
     const ELF_64_BIT_LITTLE_ENDIAN: &[u8] = b"\x7fELF\x02\x01";
     const LOADED: u64 = 1;
@@ -45,7 +46,7 @@ fn number(bytes: &[u8], at: usize, length: usize) -> Option<u64> {
     Some(bytes.iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte)))
 }
 
-/// Takes the second of the two texts behind the magic bytes; the first is Go's version.
+/// Returns the second of the two strings after the header. The first is the Go version.
 fn parse(data: &[u8]) -> Option<String> {
     let start = data.windows(MAGIC.len()).position(|window| window == MAGIC)?;
     if data.get(start + 15)? & INLINE == 0 {
@@ -56,7 +57,7 @@ fn parse(data: &[u8]) -> Option<String> {
     Some(String::from_utf8_lossy(info).into_owned())
 }
 
-/// Takes a text off that its length stands before, seven bits a byte.
+/// Splits off a string that is prefixed with its length as a varint.
 fn text(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let digits = bytes.iter().take(9).position(|byte| byte & 0x80 == 0)? + 1;
     let (length, rest) = bytes.split_at_checked(digits)?;

@@ -1,7 +1,7 @@
-//! Temporary files, by name, and those that a killed run of this program has left.
+//! Names of temporary files, and removal of those that a killed run has left behind.
 //!
-//! They may hold keys, so whoever writes or removes a file also removes what earlier attempts at it have left: the run
-//! that goes on where a killed one ended does so for exactly the file that was being written.
+//! Leftovers can contain keys, so writing or removing a file also removes the leftovers of earlier attempts
+//! to write it. A run that resumes a killed one thereby cleans up exactly the file that was being written.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
@@ -15,13 +15,13 @@ use rustix::process::Pid;
 
 use crate::mutation::Mutation;
 
-/// Stands between the name of a file and who writes it.
+/// Separates the file name from the writer's process ID in a temporary name.
 const MARK: &[u8] = b".kubewright-";
 
-/// Numbers that were given away by this process.
+/// The next sequence number for a temporary name of this process.
 static NUMBERS: AtomicU32 = AtomicU32::new(0);
 
-/// A name for a file until it is complete: `.ca.key.kubewright-812-0`.
+/// A temporary name for a file, such as `.ca.key.kubewright-812-0`.
 pub(crate) fn temporary_name(name: &OsStr) -> OsString {
     let number = NUMBERS.fetch_add(1, Ordering::Relaxed);
     let mut temporary = [b".".as_slice(), name.as_bytes(), MARK].concat();
@@ -29,13 +29,14 @@ pub(crate) fn temporary_name(name: &OsStr) -> OsString {
     OsString::from_vec(temporary)
 }
 
-/// Whether a file that bears this name was on its way to another name.
+/// Whether a name is one of this program's temporary names.
 pub fn is_temporary(name: &OsStr) -> bool {
     name.as_bytes().starts_with(b".") && name.as_bytes().windows(MARK.len()).any(|part| part == MARK)
 }
 
-/// Removes what writers that no longer live have left of a file. Only regular files and links of ours are touched, by
-/// their names in an open directory, so that nothing else can be meant.
+/// Removes the temporary files that dead processes have left for `name`. It touches only regular files and
+/// links that this user owns, and addresses them relative to the open directory, so it cannot hit anything
+/// else.
 pub(crate) fn sweep(directory: &File, name: &OsStr) -> io::Result<()> {
     for entry in Dir::read_from(directory)? {
         let entry = entry?;
@@ -73,7 +74,7 @@ fn is_stale(found: &[u8], name: &OsStr) -> bool {
         return false;
     };
     if pid == rustix::process::getpid() {
-        // A process of a killed run had the same identifier, as in containers, where all begin at 1.
+        // A killed run may have had the same process ID, as happens in containers, where IDs start at 1.
         return number >= NUMBERS.load(Ordering::Relaxed);
     }
     rustix::process::test_kill_process(pid) == Err(Errno::SRCH)
@@ -88,10 +89,10 @@ mod tests {
 
     use super::*;
 
-    /// The kernel gives no process so high a number (`pid_max` is at most 2^22).
+    /// No process can have this ID: `pid_max` is at most 2^22.
     const DEAD: &str = "5000000-0";
 
-    /// Sweeps for `ca.key` in a directory with these files; which of them are left.
+    /// Creates these files, sweeps for `ca.key`, and returns the files that remain.
     fn swept(names: &[&str]) -> Vec<String> {
         let directory = tempfile::tempdir().unwrap();
         names.iter().for_each(|name| fs::write(directory.path().join(name), "x").unwrap());

@@ -1,7 +1,9 @@
-//! The host the program runs on: looking at it ([`Observe`]) and changing it ([`Host`]).
+//! Access to the host that the program runs on: [`Observe`] inspects it, and [`Host`] changes it.
 //!
-//! This crate holds the one file writer ([`files`]), the one command runner ([`commands`]) and the shape every
-//! error is shown in ([`diagnostic`]). It knows nothing of Kubernetes.
+//! This crate holds the only file writer ([`files`]), the only command runner ([`commands`]) and the common
+//! form of all errors ([`diagnostic`]). It knows nothing about Kubernetes.
+
+#![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
 
 pub mod action;
 pub mod commands;

@@ -1,4 +1,4 @@
-//! This machine.
+//! [`Observe`] and [`Host`] for the local machine.
 
 mod cgroups;
 mod mounts;
@@ -30,12 +30,12 @@ use crate::{FileInfo, FileKind, Host, HostError, KeepTop, ListenError, Lock, Obs
 
 pub use mounts::unescape;
 
-/// How long a question to the service manager may take.
-const QUERY_LIMIT: Duration = Duration::from_secs(30);
-/// How long starting or stopping a service may take: systemd itself gives up after 90 s.
-const SERVICE_LIMIT: Duration = Duration::from_secs(120);
+/// Timeout for a command that only queries the host.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(30);
+/// Timeout for starting or stopping a service. systemd itself gives up after 90 s.
+const SERVICE_ACTION_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// This machine, with the rights of this process.
+/// The local machine, accessed with the privileges of this process.
 #[derive(Clone, Debug)]
 pub struct LocalHost {
     search_path: String,
@@ -43,14 +43,14 @@ pub struct LocalHost {
 }
 
 impl LocalHost {
-    /// This machine, programs looked up in these directories (the form of `PATH`); relative ones are left out.
+    /// `search_path` has the form of `PATH` and says where programs are looked up. Relative directories are ignored.
     pub fn new(search_path: Option<&str>) -> Self {
         let given = search_path.unwrap_or(DEFAULT_SEARCH_PATH);
         let absolute: Vec<&str> = given.split(':').filter(|directory| directory.starts_with('/')).collect();
         Self { search_path: absolute.join(":"), streams: streams::Streams::default() }
     }
 
-    /// The same machine, programs looked up in a further directory at last.
+    /// Appends a directory to the search path, unless it is already in it.
     pub fn also_searching(mut self, directory: &str) -> Self {
         if !self.searches(Path::new(directory)) {
             self.search_path = format!("{}:{directory}", self.search_path);
@@ -71,7 +71,7 @@ impl LocalHost {
     /// Runs a command that changes a service.
     fn change(&self, invocation: &Invocation) -> Result<(), HostError> {
         let _mutation = Mutation::begin("run", invocation.line());
-        self.run(invocation, &[], SERVICE_LIMIT)?.require_success(invocation)?;
+        self.run(invocation, &[], SERVICE_ACTION_TIMEOUT)?.require_success(invocation)?;
         Ok(())
     }
 }
@@ -199,7 +199,7 @@ impl Observe for LocalHost {
                 .and_then(|manager| manager.query(query))
                 .ok_or(HostError::NoServiceManager)?,
         };
-        self.run(&invocation, &[], QUERY_LIMIT)
+        self.run(&invocation, &[], QUERY_TIMEOUT)
     }
 
     fn service_manager(&self) -> Option<ServiceManager> {
@@ -293,7 +293,7 @@ impl Host for LocalHost {
         if let Some(info) = self.info(path)? {
             return match info.kind {
                 FileKind::Directory => Ok(()),
-                // A link to a directory was put there on purpose (a data disk); it is used as it is.
+                // A link to a directory is deliberate (a data disk, for example), so accept it.
                 FileKind::Link if self.canonical(path)?.is_some_and(|p| p.is_dir()) => Ok(()),
                 _ => Err(HostError::file("create directory", path, io::ErrorKind::NotADirectory)),
             };
@@ -357,8 +357,8 @@ impl Host for LocalHost {
 
     fn service(&self, action: ServiceAction, service: &str) -> Result<(), HostError> {
         let manager = self.service_manager().ok_or(HostError::NoServiceManager)?;
-        // Reading all units anew takes systemd a tenth of a second and more, so it is asked whether it has to. The
-        // reference always lets it.
+        // `daemon-reload` takes a tenth of a second or more, so ask systemd whether it is needed. kubeadm
+        // always reloads.
         if action != ServiceAction::Stop
             && let Some(reload) = manager.reload()
             && !self.query(Query::ServiceFiles(service)).is_ok_and(|answer| has_read_files(&answer.stdout))

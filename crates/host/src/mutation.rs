@@ -1,16 +1,16 @@
-//! The instants at which a run may be killed.
+//! The points at which a test can kill a run.
 //!
-//! Whatever changes the world, in any crate, does so while it holds a [`Mutation`]. In the program as it is shipped
-//! that is nothing at all. With the feature `failpoints`, which only the kill campaign builds, each mutation is
-//! numbered and written to a trace, and the process kills itself right before or right after one of them: see
-//! `docs/contributing/campaigns.md`.
+//! Code in any crate holds a [`Mutation`] while it changes external state. In the shipped program a
+//! `Mutation` does nothing. With the feature `failpoints`, which only the kill campaign builds, each mutation
+//! is numbered and written to a trace, and the process kills itself right before or right after a chosen one.
+//! See `docs/contributing/campaigns.md`.
 
 #[cfg(feature = "failpoints")]
 pub mod failpoints;
 
 use std::fmt::Display;
 
-/// A change of the world while it is made; dropped when it is complete, or has failed.
+/// A guard for a change in progress. Drop it when the change has completed or failed.
 #[must_use = "the change is made while this is held"]
 #[derive(Debug)]
 pub struct Mutation {
@@ -19,7 +19,7 @@ pub struct Mutation {
 }
 
 impl Mutation {
-    /// Announces a change: its kind (`rename`, `POST`), and what is changed.
+    /// Marks the start of a change, given its kind (`rename`, `POST`) and its target.
     #[cfg_attr(not(feature = "failpoints"), inline(always), allow(unused_variables))]
     pub fn begin(kind: &'static str, what: impl Display) -> Self {
         Self {
@@ -36,7 +36,7 @@ impl Drop for Mutation {
     }
 }
 
-/// Tells to which step the mutations from here on belong.
+/// Sets the step to which the following mutations belong.
 #[cfg_attr(not(feature = "failpoints"), inline(always), allow(unused_variables))]
 pub fn enter(step: &str) {
     #[cfg(feature = "failpoints")]

@@ -1,7 +1,7 @@
-//! Which of the known names was probably meant by a name that is none of them.
+//! Suggests the known name that was probably meant by an unknown one.
 
-/// The known name that is most like what was typed: by a few typing errors, or because it ends with it, as
-/// `certs/apiserver` ends with `apiserver`. Case does not matter.
+/// The known name that is closest to what was typed: one that differs by a few typos, or else one that ends
+/// with it, as `certs/apiserver` ends with `apiserver`. Case is ignored.
 pub fn nearest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let typed = typed.to_lowercase();
     if typed.is_empty() {
@@ -21,7 +21,7 @@ pub fn nearest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Opt
     best.map(|(_, name)| name).or(ends_with_it)
 }
 
-/// How many bytes must be inserted, removed or replaced to make one text of the other (the Levenshtein distance).
+/// The Levenshtein distance between two strings, counted in bytes.
 pub fn distance(a: &str, b: &str) -> usize {
     let mut row: Vec<usize> = (0..=b.len()).collect();
     for (i, x) in a.bytes().enumerate() {

@@ -1,4 +1,4 @@
-//! The two views of a host: one that cannot change it and one that can.
+//! The two interfaces to a host: [`Observe`] is read-only, and [`Host`] can make changes.
 
 use std::ffi::OsString;
 use std::io;
@@ -13,31 +13,25 @@ use crate::files::{FileSpec, PartialFile};
 use crate::service::{Query, ServiceAction, ServiceManager};
 use crate::{HostError, encoding};
 
-/// What a path is, links not followed.
+/// The type of a file. Links are not followed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileKind {
-    /// A regular file.
     File,
-    /// A directory.
     Directory,
-    /// A symbolic link.
     Link,
     /// A socket, device or pipe.
     Other,
 }
 
-/// What is known of a path, links not followed.
+/// The metadata of a file. Links are not followed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileInfo {
-    /// What it is.
     pub kind: FileKind,
     /// Permission bits (`0o600`).
     pub mode: u32,
-    /// Owner.
     pub uid: u32,
-    /// Group.
     pub gid: u32,
-    /// Bytes.
+    /// In bytes.
     pub size: u64,
 }
 
@@ -47,54 +41,53 @@ pub struct FileInfo {
 pub struct ListenError {
     /// `host:port`.
     pub address: String,
-    /// The operating system's answer.
     pub source: io::Error,
 }
 
-/// Looks at a host. No method writes, so whoever holds only this cannot change anything.
+/// Inspects a host. No method writes, so code that has only this trait cannot change anything.
 pub trait Observe: Send + Sync {
     /// The content of a file, links followed; `None` when it does not exist.
     fn read(&self, path: &Path) -> Result<Option<Vec<u8>>, HostError>;
 
-    /// The same for a file that people write: as UTF-8, whatever encoding its byte-order mark tells.
+    /// Reads a file that a user wrote. If it has a UTF-16 byte-order mark, the content is converted to UTF-8.
     fn read_text(&self, path: &Path) -> Result<Option<Vec<u8>>, HostError> {
         Ok(self.read(path)?.map(encoding::to_utf8))
     }
 
-    /// Whether a path leads to something, be it a pipe without a name or what this user may not read.
+    /// Whether a path exists. This includes anonymous pipes and files that this user cannot read.
     fn exists(&self, path: &Path) -> bool {
         !matches!(self.read(path), Ok(None))
     }
 
-    /// A part of a file that exists, links followed, or what there is of it.
+    /// Reads up to `length` bytes at `offset` from an existing file, following links.
     fn read_part(&self, path: &Path, offset: u64, length: usize) -> Result<Vec<u8>, HostError> {
         let content = self.read(path)?.unwrap_or_default();
         let start = usize::try_from(offset).unwrap_or(usize::MAX).min(content.len());
         Ok(content.into_iter().skip(start).take(length).collect())
     }
 
-    /// What a path is, links not followed; `None` when it does not exist.
+    /// The metadata of a path, without following links; `None` when it does not exist.
     fn info(&self, path: &Path) -> Result<Option<FileInfo>, HostError>;
 
     /// The names in a directory, sorted; `None` when it does not exist.
     fn list(&self, directory: &Path) -> Result<Option<Vec<OsString>>, HostError>;
 
-    /// Where a symbolic link points to.
+    /// The target of a symbolic link.
     fn read_link(&self, path: &Path) -> Result<PathBuf, HostError>;
 
-    /// The file a path leads to with every link resolved; `None` when it leads nowhere.
+    /// The path with every link resolved; `None` when the target does not exist.
     fn canonical(&self, path: &Path) -> Result<Option<PathBuf>, HostError>;
 
     /// The absolute path of a program, found in the fixed search path.
     fn find_program(&self, name: &str) -> Option<PathBuf>;
 
-    /// Whether programs are looked up in a directory.
+    /// Whether a directory is in the search path for programs.
     fn searches(&self, directory: &Path) -> bool;
 
-    /// Runs one of the closed list of commands that only look.
+    /// Runs one of the closed list of read-only commands.
     fn query(&self, query: Query<'_>) -> Result<Output, HostError>;
 
-    /// The service manager of this host; `None` when there is none the program knows.
+    /// The service manager of this host; `None` if it is neither systemd nor OpenRC.
     fn service_manager(&self) -> Option<ServiceManager>;
 
     /// Kernel, memory, processors, user and host name.
@@ -109,16 +102,16 @@ pub trait Observe: Send + Sync {
     /// How many bytes can still be written below a directory.
     fn free_space(&self, directory: &Path) -> Result<u64, HostError>;
 
-    /// Whether a directory is on a file system that nobody can write to, as `/usr` is where a distribution comes as an image.
+    /// Whether a directory is on a read-only file system, as `/usr` is on image-based distributions.
     fn is_read_only(&self, directory: &Path) -> Result<bool, HostError>;
 
-    /// Tries to listen on a TCP address and lets go at once.
+    /// Tries to listen on a TCP address, and closes the socket immediately.
     fn try_listen(&self, address: SocketAddr) -> Result<(), ListenError>;
 
     /// Whether something accepts connections on a unix socket; a socket file left behind has no listener.
     fn has_listener(&self, socket: &Path) -> bool;
 
-    /// The process that holds a lock of fcntl(2) on a file, as package managers do.
+    /// The ID of the process that holds an fcntl(2) lock on a file. Package managers use such locks.
     fn lock_holder(&self, path: &Path) -> Result<Option<u32>, HostError>;
 
     /// Resolves a host name through the system's resolver.
@@ -140,22 +133,23 @@ pub struct UnmountFlags {
 
 /// Changes a host.
 pub trait Host: Observe {
-    /// Makes a file hold exactly these bytes with exactly this mode, atomically: whoever looks sees the old file
-    /// or the new one, also after a power cut, and at no instant a wider mode. Missing parent directories are an error.
+    /// Writes a file atomically, with exactly this content and mode. A reader sees either the old or the new
+    /// file, even after a power loss, and the mode is never wider than requested. Fails if the parent
+    /// directory is missing.
     fn write_file(&self, file: &FileSpec<'_>) -> Result<(), HostError> {
         self.write_files(std::slice::from_ref(file))
     }
 
-    /// The same for several files, none of which changes before all are complete.
+    /// Writes several files like [`Host::write_file`]. None is replaced before all are complete.
     fn write_files(&self, files: &[FileSpec<'_>]) -> Result<(), HostError>;
 
-    /// Moves a file to the place of another one of the same file system, atomically and without taking space.
+    /// Atomically renames a file over another one on the same file system. This needs no free space.
     fn replace_file(&self, from: &Path, to: &Path) -> Result<(), HostError>;
 
-    /// Begins a file that is written part by part, and is there once it is complete.
+    /// Starts a file that is written in parts and appears only when it is complete.
     fn begin_file<'a>(&'a self, path: &Path, mode: u32) -> Result<Box<dyn PartialFile + 'a>, HostError>;
 
-    /// Gives a file or directory another name on the same file system; one that somebody has is an error.
+    /// Renames a file or directory within a file system. Fails if the new name exists.
     fn rename(&self, from: &Path, to: &Path) -> Result<(), HostError>;
 
     /// Makes a directory and its missing parents, each with this mode; existing ones are left as they are.
@@ -164,17 +158,17 @@ pub trait Host: Observe {
     /// Sets permission bits; a link is an error.
     fn set_mode(&self, path: &Path, mode: u32) -> Result<(), HostError>;
 
-    /// Gives a file or directory to a user and a group; a link is an error.
+    /// Sets the owner and group of a file or directory; a link is an error.
     fn set_owner(&self, path: &Path, user: u32, group: u32) -> Result<(), HostError>;
 
-    /// Makes a symbolic link lead to a target, atomically; a file of that name that is no link is an error.
+    /// Atomically creates or retargets a symbolic link. Fails if the path exists and is not a link.
     fn replace_link(&self, path: &Path, target: &Path) -> Result<(), HostError>;
 
     /// Removes a file or link if it exists; reports whether it did.
     fn remove_file(&self, path: &Path) -> Result<bool, HostError>;
 
-    /// Removes a directory tree, or only what is in it, never through a link and never into another mount. Something that is mounted
-    /// on the directory itself is emptied only if that stays.
+    /// Removes a directory tree, or only its content. Never follows a link or enters another mount. If the
+    /// directory itself is a mount point, it is emptied only with [`KeepTop::Keep`].
     fn remove_tree(&self, path: &Path, keep: KeepTop) -> Result<(), HostError>;
 
     /// Unmounts one mount point.
@@ -183,7 +177,7 @@ pub trait Host: Observe {
     /// Starts, stops or restarts a service, and waits until the service manager has done so.
     fn service(&self, action: ServiceAction, service: &str) -> Result<(), HostError>;
 
-    /// Removes a cgroup with those below it, by its path from the root of cgroups; one in which processes run is an error.
+    /// Removes a cgroup and its descendants, given its path from the cgroup root. Fails if one still has processes.
     fn remove_cgroup(&self, name: &Path) -> Result<(), HostError>;
 
     /// Runs one of the closed list of programs that change a host.
@@ -196,23 +190,23 @@ pub trait Host: Observe {
     /// Takes the exclusive lock of a file, which the kernel releases when the process ends.
     fn lock(&self, path: &Path, holder: &str) -> Result<Lock, HostError>;
 
-    /// Keeps `useradd` and others from changing the tables of users meanwhile; waits until they are done.
+    /// Locks the user database against `useradd` and similar tools, waiting for them if necessary.
     fn lock_users(&self) -> Result<Lock, HostError>;
 
-    /// Waits without burning time; one place, so that tests need not wait.
+    /// Sleeps. Callers sleep through this method so that tests can skip the wait.
     fn sleep(&self, duration: Duration);
 }
 
 /// Whether [`Host::remove_tree`] keeps the directory itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeepTop {
-    /// Only what is in it goes.
+    /// Remove only the content.
     Keep,
-    /// It goes as well.
+    /// Remove the directory too.
     Remove,
 }
 
-/// Held until dropped.
+/// A file lock, held until it is dropped.
 #[derive(Debug)]
 pub struct Lock {
     pub(crate) _file: Option<std::fs::File>,

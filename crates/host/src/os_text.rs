@@ -1,6 +1,6 @@
-//! The operating system's answers in the words Go programs print, which scripts compare.
+//! The texts of operating system errors as Go programs print them, because scripts compare these texts.
 //!
-//! The C library's own texts differ: they begin with a capital, and musl words some of them in its own way.
+//! The C library's texts differ: they begin with a capital letter, and musl has its own wording for some.
 
 use std::io;
 
@@ -36,9 +36,9 @@ const TEXTS: &[(Errno, &str)] = &[
     (Errno::DQUOT, "disk quota exceeded"),
 ];
 
-/// The text of an error of the operating system, without its number.
+/// The text of an operating system error, without the error number.
 pub fn os_text(error: &io::Error) -> String {
-    // Libraries that pass an error on may keep its kind only.
+    // A library that wraps an error may preserve only its kind.
     let errno = Errno::from_io_error(error).or(match error.kind() {
         io::ErrorKind::ConnectionReset => Some(Errno::CONNRESET),
         io::ErrorKind::BrokenPipe => Some(Errno::PIPE),

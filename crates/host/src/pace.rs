@@ -1,18 +1,18 @@
-//! How fast the processor is on which this program runs.
+//! Detects very slow processors, such as emulated ones.
 
 use std::hint::black_box;
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 
-/// Steps that each wait for the one before.
+/// The number of steps in the benchmark. Each step depends on the previous one.
 const STEPS: u64 = 1_000_000;
-/// Processors of the last fifteen years need 2 to 10 ms for them, and emulated ones 25 and more.
+/// Processors of the last fifteen years need 2 to 10 ms for the benchmark. Emulated ones need 25 ms or more.
 const LONGEST: Duration = Duration::from_millis(15);
 
-/// Whether everything takes many times as long here as on other machines. Other programs that run meanwhile make no difference.
+/// Whether this machine is many times slower than usual. It measures CPU time, so load does not affect the result.
 pub fn is_slow() -> bool {
-    // Without optimization, the program is what is slow.
+    // In an unoptimized build the benchmark is slow on any processor.
     !cfg!(debug_assertions) && time_of_steps() > LONGEST
 }
 
@@ -20,7 +20,7 @@ fn time_of_steps() -> Duration {
     let begin = processor_time();
     let mut value = 1_u64;
     for _ in 0..STEPS {
-        // An emulator looks up where each call through a pointer leads.
+        // Indirect calls are slow in an emulator, which has to look up each target.
         value = black_box(next as fn(u64) -> u64)(value);
     }
     black_box(value);
@@ -31,7 +31,7 @@ fn next(value: u64) -> u64 {
     value.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1)
 }
 
-/// What this thread has used.
+/// The CPU time that this thread has used.
 fn processor_time() -> Duration {
     let time = clock_gettime(ClockId::ThreadCPUTime);
     Duration::new(time.tv_sec.try_into().unwrap_or_default(), time.tv_nsec.try_into().unwrap_or_default())

@@ -1,49 +1,48 @@
-//! Package managers: what they are asked to do, in the words of each.
+//! Package managers, and the command that each one needs for an action.
 
 use serde::{Deserialize, Serialize};
 
 use crate::Observe;
 use crate::commands::Invocation;
 
-/// So long, in seconds, apt waits for another program that changes packages.
-const APT_PATIENCE: &str = "DPkg::Lock::Timeout=600";
+/// Makes apt wait up to 600 s for another program to release the dpkg lock.
+const APT_LOCK_TIMEOUT: &str = "DPkg::Lock::Timeout=600";
 
-/// What package managers of rpm call the repository of Kubernetes.
+/// The ID of the Kubernetes repository in rpm-based package managers.
 pub const REPOSITORY: &str = "kubernetes";
 
-/// A package manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum PackageManager {
-    /// Of Debian's family.
+    /// The Debian family.
     Apt,
-    /// Of Red Hat's family.
+    /// The Red Hat family.
     Dnf,
-    /// The same before there was dnf.
+    /// The Red Hat family before dnf.
     Yum,
-    /// Of SUSE's family.
+    /// The SUSE family.
     Zypper,
 }
 
-/// What it is to do, with packages by their names.
+/// An action of a package manager. Packages are given by name.
 #[derive(Clone, Copy, Debug)]
 pub enum PackageAction<'a> {
-    /// Learns which packages there are.
+    /// Updates the package index.
     Refresh,
-    /// Installs packages with what they need, held or not.
+    /// Installs packages and their dependencies, even if they are held.
     Install(&'a [String]),
-    /// Removes these, and their configuration. rpm removes none that others need, and keeps among its packages the keys that it trusts.
+    /// Removes packages and their configuration. rpm refuses to remove a package that others depend on. It
+    /// also lists trusted keys as packages.
     Remove(&'a [String]),
-    /// Leaves them alone when the system is upgraded.
+    /// Excludes packages from system upgrades.
     Hold(&'a [String]),
-    /// Does so no longer.
+    /// Includes packages in system upgrades again.
     Unhold(&'a [String]),
 }
 
 impl PackageManager {
     const ALL: [Self; 4] = [Self::Apt, Self::Dnf, Self::Yum, Self::Zypper];
 
-    /// Its program.
     pub fn program(self) -> &'static str {
         match self {
             Self::Apt => "apt-get",
@@ -53,12 +52,12 @@ impl PackageManager {
         }
     }
 
-    /// Those of a host.
+    /// The package managers that are installed on a host.
     pub fn found(host: &dyn Observe) -> Vec<Self> {
         Self::ALL.into_iter().filter(|manager| host.find_program(manager.program()).is_some()).collect()
     }
 
-    /// Files that are locked while somebody changes packages.
+    /// The files that are locked while packages are being changed.
     pub fn locks(self) -> &'static [&'static str] {
         match self {
             Self::Apt => &["/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock", "/var/lib/apt/lists/lock"],
@@ -66,7 +65,7 @@ impl PackageManager {
         }
     }
 
-    /// The command of an action.
+    /// The command that performs an action.
     pub fn invocation(self, action: PackageAction<'_>) -> Invocation {
         use PackageAction as A;
         let (program, options, names): (_, &[&str], &[String]) = match (self, action) {
@@ -79,15 +78,21 @@ impl PackageManager {
                     "--no-install-recommends",
                     "--allow-change-held-packages",
                     "--option",
-                    APT_PATIENCE,
+                    APT_LOCK_TIMEOUT,
                     "--option",
                     "Dpkg::Options::=--force-confold",
                 ];
                 ("apt-get", options, names)
             }
             (Self::Apt, A::Remove(names)) => {
-                let options =
-                    &["purge", "--yes", "--quiet", "--allow-change-held-packages", "--option", APT_PATIENCE];
+                let options = &[
+                    "purge",
+                    "--yes",
+                    "--quiet",
+                    "--allow-change-held-packages",
+                    "--option",
+                    APT_LOCK_TIMEOUT,
+                ];
                 ("apt-get", options, names)
             }
             (Self::Apt, A::Hold(names)) => ("apt-mark", &["hold"], names),
@@ -99,7 +104,8 @@ impl PackageManager {
                 ("yum", &["install", "--assumeyes", "--disableexcludes=kubernetes"], names)
             }
             (Self::Dnf | Self::Yum | Self::Zypper, A::Remove(names)) => ("rpm", &["--erase"], names),
-            // With all repositories, new keys of all would be accepted. The others are refreshed when packages are installed.
+            // Refresh only this repository, because otherwise new keys of every repository would be accepted.
+            // The others are refreshed when packages are installed.
             (Self::Zypper, A::Refresh) => {
                 ("zypper", &["--non-interactive", "--gpg-auto-import-keys", "refresh", REPOSITORY], &[])
             }

@@ -1,32 +1,32 @@
-//! Rules of the kernel's packet filter, listed and changed by the programs that each kind of them has.
+//! The tools that list and change the rules of the kernel's packet filter.
 
 use crate::commands::Invocation;
 
-/// A kind of rules. A host may have several side by side: what one of the programs has made, the others may not show.
+/// A packet filter back end. A host can use several at once, and one tool may not show the rules of another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PacketFilter {
-    /// iptables, in the form that the host's distribution prefers.
+    /// iptables with the distribution's default back end.
     Iptables,
-    /// The same for IPv6.
+    /// ip6tables with the distribution's default back end.
     Ip6tables,
-    /// iptables as a layer over nftables.
+    /// iptables on top of nftables.
     IptablesNft,
-    /// The same for IPv6.
+    /// ip6tables on top of nftables.
     Ip6tablesNft,
-    /// iptables of its own.
+    /// iptables with the legacy back end.
     IptablesLegacy,
-    /// The same for IPv6.
+    /// ip6tables with the legacy back end.
     Ip6tablesLegacy,
-    /// nftables.
     Nftables,
-    /// Sets of addresses, to which rules of iptables refer.
+    /// IP sets, which iptables rules refer to.
     IpSets,
-    /// Virtual servers of IPVS.
+    /// IPVS virtual servers.
     VirtualServers,
 }
 
 impl PacketFilter {
-    /// All kinds of rules. Sets and virtual servers are none, and to list them would load modules of the kernel.
+    /// The back ends that hold rules. IP sets and IPVS are left out: they are not rules, and listing them
+    /// would load kernel modules.
     pub const RULES: [Self; 7] = [
         Self::IptablesNft,
         Self::Ip6tablesNft,
@@ -37,7 +37,8 @@ impl PacketFilter {
         Self::Nftables,
     ];
 
-    /// The program that lists rules, in the form that [`PacketFilter::change`] reads; of nftables only the names of tables.
+    /// The command that lists the rules, in the format that [`PacketFilter::change`] reads. For nftables it
+    /// lists only the table names.
     pub fn list(self) -> Invocation {
         match self {
             Self::Nftables => Invocation::new("nft", &["list", "tables"]),
@@ -47,13 +48,14 @@ impl PacketFilter {
         }
     }
 
-    /// The program that reads changes from its standard input. Of rules it makes all or none.
+    /// The command that reads changes from its standard input. Changes to rules are applied all together or not at all.
     pub fn change(self) -> Invocation {
         match self {
             Self::Nftables => Invocation::new("nft", &["--file", "-"]),
             Self::IpSets => Invocation::new("ipset", &["restore"]),
             Self::VirtualServers => Invocation::new("ipvsadm", &["--restore"]),
-            // Others change rules as well, and hold the lock meanwhile. Without `--noflush` everything that is not mentioned would go.
+            // `--wait` is for other programs that hold the lock while they change rules. Without `--noflush`,
+            // every rule that the input does not mention would be deleted.
             _ => Invocation::new(&format!("{}-restore", self.name()), &["--wait", "5", "--noflush"]),
         }
     }

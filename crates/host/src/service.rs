@@ -1,63 +1,60 @@
-//! Service managers and the closed list of commands that only look.
+//! Service managers, and the closed list of read-only commands.
 //!
-//! Answers to upstream `cmd/kubeadm/app/util/initsystem`.
+//! Corresponds to upstream `cmd/kubeadm/app/util/initsystem`.
 
 use crate::commands::Invocation;
 use crate::packet_filter::PacketFilter;
 use crate::{HostError, Observe};
 
-/// Who starts and stops services here.
+/// The init system that starts and stops services.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ServiceManager {
-    /// systemd.
     Systemd,
-    /// OpenRC.
     OpenRc,
 }
 
 /// What can be done to a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ServiceAction {
-    /// Start it, its unit files read anew.
+    /// Starts the service, after reloading its unit files if they have changed.
     Start,
-    /// Stop it.
     Stop,
-    /// Restart it, its unit files read anew.
+    /// Restarts the service, after reloading its unit files if they have changed.
     Restart,
-    /// Let it read its configuration anew and go on.
+    /// Makes the running service reload its configuration.
     Reload,
 }
 
 /// Commands that change nothing. Preflight checks can run these and no others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Query<'a> {
-    /// Is there such a service?
+    /// Whether the service exists.
     ServiceExists(&'a str),
-    /// Is it started at boot?
+    /// Whether the service starts at boot.
     ServiceEnabled(&'a str),
-    /// Has the service manager read the files of the service as they are now?
+    /// Whether the service manager has loaded the current unit files of the service.
     ServiceFiles(&'a str),
-    /// Does it run?
+    /// Whether the service is running.
     ServiceActive(&'a str),
-    /// Which process is it? 0: none.
+    /// The main process ID of the service, or 0 if it has none.
     ServiceProcess(&'a str),
-    /// Which files with variables does it read?
+    /// The environment files of the service.
     ServiceVariables(&'a str),
-    /// What has a service said lately?
+    /// The recent log lines of the service.
     Journal(&'a str),
     /// `kubelet --version`.
     KubeletVersion,
     /// The version of `kubectl`, as JSON.
     KubectlVersion,
-    /// Is the clock kept right by a time server?
+    /// Whether the clock is synchronized with a time server.
     ClockSynchronized,
-    /// Name and version of these packages of rpm, a line each; of all if none is named.
+    /// The name and version of these rpm packages, one per line. An empty list means all packages.
     RpmPackages(&'a [&'a str]),
-    /// Which rules does the packet filter have?
+    /// The rules of a packet filter.
     Rules(PacketFilter),
     /// `modprobe configs` makes `/proc/config.gz` readable on some kernels.
     KernelConfigModule,
-    /// `modprobe -r configs` undoes that.
+    /// `modprobe -r configs` unloads that module again.
     KernelConfigModuleAway,
 }
 
@@ -70,7 +67,7 @@ impl ServiceManager {
         }
     }
 
-    /// The command of an action.
+    /// The command that performs an action.
     pub fn action(self, action: ServiceAction, service: &str) -> Invocation {
         let verb = match action {
             ServiceAction::Start => "start",
@@ -84,7 +81,7 @@ impl ServiceManager {
         }
     }
 
-    /// The command that makes all files of services be read anew, where that is needed at all.
+    /// The command that reloads all unit files; `None` if the service manager does not need one.
     pub fn reload(self) -> Option<Invocation> {
         match self {
             Self::Systemd => Some(Invocation::new("systemctl", &["daemon-reload"])),
@@ -147,7 +144,7 @@ impl ServiceManager {
     }
 }
 
-/// Whether there is such a service. Only a clear no is one.
+/// Whether a service exists. With systemd, only `LoadState=not-found` counts as no.
 pub fn exists(host: &dyn Observe, service: &str) -> Result<bool, HostError> {
     let manager = host.service_manager().ok_or(HostError::NoServiceManager)?;
     let answer = host.query(Query::ServiceExists(service))?;
@@ -157,18 +154,19 @@ pub fn exists(host: &dyn Observe, service: &str) -> Result<bool, HostError> {
     })
 }
 
-/// Whether a service runs or is being started, as one that ends again and again is.
+/// Whether a service is running or starting. A service in a restart loop counts as starting.
 pub fn is_active(host: &dyn Observe, service: &str) -> Result<bool, HostError> {
     let manager = host.service_manager().ok_or(HostError::NoServiceManager)?;
     let answer = host.query(Query::ServiceActive(service))?;
     Ok(match manager {
         ServiceManager::Systemd => matches!(answer.stdout.trim(), "active" | "activating"),
-        // 1: there is none; 2 and 3: it does not run. Others are given while it starts, waits or has crashed.
+        // 1 means no such service, 2 and 3 mean not running. Other codes mean starting, waiting or crashed.
         ServiceManager::OpenRc => !matches!(answer.code, None | Some(1..=3)),
     })
 }
 
-/// Whether an answer to [`Query::ServiceFiles`] says that they were read as they are. Anything unclear is a no.
+/// Whether the output of [`Query::ServiceFiles`] says that the loaded unit files are current. Unclear output
+/// counts as no.
 pub(crate) fn has_read_files(answer: &str) -> bool {
     let says = |line: &str| answer.lines().any(|found| found == line);
     says("LoadState=loaded") && says("NeedDaemonReload=no")

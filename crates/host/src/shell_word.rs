@@ -1,14 +1,14 @@
-//! Words of commands that a shell reads: in scripts, and in what people copy.
+//! Shell quoting, for scripts and for commands that users copy.
 
 use std::fmt;
 use std::path::Path;
 
-/// A text as one word of a shell, whatever is in it.
+/// Arbitrary text, quoted so that a shell reads it as one word.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShellWord(String);
 
 impl ShellWord {
-    /// Quotes it, unless it means the same without: people read some of what is made of it.
+    /// Quotes the text only if necessary, because people read some of these commands.
     pub fn new(text: &str) -> Self {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./:,@=".contains(&byte);
         if !text.is_empty() && text.bytes().all(is_plain) {
@@ -17,12 +17,12 @@ impl ShellWord {
         Self(format!("'{}'", text.replace('\'', r"'\''")))
     }
 
-    /// The same of a path.
+    /// Quotes a path.
     pub fn of(path: &Path) -> Self {
         Self::new(&path.to_string_lossy())
     }
 
-    /// Several words as a line.
+    /// Quotes each word and joins them with spaces.
     pub fn line<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
         words.into_iter().map(|word| Self::new(word).0).collect::<Vec<_>>().join(" ")
     }

@@ -1,4 +1,4 @@
-//! A large file that goes to the disk while it grows, so that nobody waits for all of it at the end.
+//! A large file that is synced while it grows, so that the final sync is short.
 
 use std::io::{self, Write};
 use std::path::Path;
@@ -8,15 +8,15 @@ use super::{PartialFile, Staging, Temporary};
 use crate::HostError;
 use crate::mutation::Mutation;
 
-/// So many bytes go to the disk at once.
+/// A background sync starts after this many bytes.
 const PORTION: usize = 16 << 20;
 
-/// A file that is written part by part.
+/// A file that is written in parts.
 pub(crate) struct Growing {
     file: Temporary,
-    /// How many bytes have come since the disk was last told to write.
+    /// Bytes written since the last sync started.
     unsettled: usize,
-    /// Waits for the disk while more comes.
+    /// The thread that syncs while more data is written.
     settling: Option<JoinHandle<io::Result<()>>>,
 }
 
@@ -38,7 +38,7 @@ impl Growing {
         Ok(())
     }
 
-    /// How the last portion fared. The system tells an error of the disk once only, so that nobody may leave this out.
+    /// Waits for the background sync. Its result must be checked, because the kernel reports a write error only once.
     fn settled(&mut self) -> io::Result<()> {
         let Some(settling) = self.settling.take() else { return Ok(()) };
         settling.join().unwrap_or_else(|_| Err(io::Error::other("it could not be written to the disk")))

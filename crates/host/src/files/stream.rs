@@ -1,4 +1,4 @@
-//! Devices and pipes: they take what is written to them, and nothing ever takes their place.
+//! Devices and pipes as output files: they are written to directly and never replaced.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -8,11 +8,11 @@ use rustix::fs::{FileType, Mode, OFlags};
 
 use crate::HostError;
 
-/// Links there lead to what a process has open, such as `/dev/stdout` and what a shell makes of `>(command)`.
+/// Links in these directories lead to open file descriptors, such as `/dev/stdout` and the shell's `>(command)`.
 const OPEN_FILES: [&str; 3] = ["/dev", "/dev/fd", "/proc/self/fd"];
 
-/// Whether a device or pipe stands at a path, and no file can. Other links are refused, as by [`super::refuse_link`], and so is what takes
-/// no text.
+/// Whether the path is a character device, a pipe or a link to an open descriptor. Other links are refused,
+/// as in [`super::refuse_link`], and so are block devices and sockets.
 pub(crate) fn is_stream(path: &Path) -> Result<bool, HostError> {
     let kind = match rustix::fs::lstat(path) {
         Ok(stat) => FileType::from_raw_mode(stat.st_mode),
@@ -32,7 +32,7 @@ pub(crate) fn is_stream(path: &Path) -> Result<bool, HostError> {
     }
 }
 
-/// An error unless a file can stand at the path.
+/// Fails unless a regular file may be put at the path.
 pub(crate) fn refuse_stream(path: &Path) -> Result<(), HostError> {
     if is_stream(path)? { Err(not_a_file(path)) } else { Ok(()) }
 }

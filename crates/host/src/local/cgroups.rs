@@ -1,4 +1,4 @@
-//! Groups of processes that are over.
+//! Removal of empty cgroups.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,26 +10,27 @@ use crate::HostError;
 
 const ROOT: &str = "/sys/fs/cgroup";
 
-/// Removes a cgroup with those below it, in the one hierarchy of version 2 or in each of version 1. One in which processes run
-/// is an error.
+/// Removes a cgroup and its descendants from the v2 hierarchy or from every v1 hierarchy. Fails if one of
+/// them still has processes.
 pub(super) fn remove(name: &Path) -> Result<(), HostError> {
     let root = Path::new(ROOT);
     let hierarchies = std::iter::once(root.to_path_buf()).chain(directories(root)?);
     let mut groups = hierarchies.map(|hierarchy| hierarchy.join(name));
-    // With version 1 the root is a read-only file system, where removing what is not there fails in another way.
+    // With cgroup v1 the root is read-only, so removing a missing directory there fails with an error other
+    // than ENOENT.
     groups.try_for_each(|group| if group.is_dir() { remove_with_children(&group) } else { Ok(()) })
 }
 
 fn remove_with_children(group: &Path) -> Result<(), HostError> {
     directories(group)?.iter().try_for_each(|child| remove_with_children(child))?;
-    // Its files are the kernel's, and go with it.
+    // The files in a cgroup belong to the kernel and disappear with the directory.
     match rustix::fs::rmdir(group) {
         Ok(()) | Err(Errno::NOENT) => Ok(()),
         Err(e) => Err(HostError::file("remove", group, e)),
     }
 }
 
-/// The directories in a directory, none where it does not exist; version 1 has links beside them.
+/// The subdirectories of `path`, or none if it does not exist. Skips the links that cgroup v1 has next to them.
 fn directories(path: &Path) -> Result<Vec<PathBuf>, HostError> {
     let failed = |e: Errno| HostError::file("list", path, io::Error::from(e));
     let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;

@@ -1,4 +1,4 @@
-//! Mount points, and which of them something lies on.
+//! Mount points, and finding the mount that contains a directory.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -27,7 +27,7 @@ fn parse_line(line: &[u8]) -> Option<Mount> {
     })
 }
 
-/// A path as the kernel lists it: space, tab, newline and backslash are three octal digits.
+/// Decodes a path from the kernel's mount table, where space, tab, newline and backslash are octal escapes.
 pub fn unescape(field: &[u8]) -> OsString {
     let mut out = Vec::with_capacity(field.len());
     let mut rest = field;
@@ -51,9 +51,10 @@ pub fn unescape(field: &[u8]) -> OsString {
     OsString::from_vec(out)
 }
 
-/// The mount that a directory lies on, of which the kernel has said this; a device number would not tell bind mounts apart.
+/// The ID of the mount that contains a directory, given its `statx` result. A device number would not
+/// distinguish bind mounts.
 pub(super) fn mount_of(directory: BorrowedFd<'_>, stat: &Statx) -> Result<u64, Errno> {
-    // Before Linux 5.8 the field means nothing, and only the mask says so.
+    // Linux before 5.8 does not fill in this field, which only the mask reveals.
     if stat.stx_mask & StatxFlags::MNT_ID.bits() != 0 {
         return Ok(stat.stx_mnt_id);
     }

@@ -1,4 +1,4 @@
-//! Addresses by getifaddrs(3), routes from `/proc/net`.
+//! Reads addresses with getifaddrs(3), and routes from `/proc/net`.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -11,7 +11,6 @@ use nix::sys::socket::SockaddrStorage;
 use crate::facts::{Interface, NetworkFacts, Route};
 use crate::{HostError, Observe};
 
-/// Looks at interfaces and routes.
 pub(super) fn observe(host: &dyn Observe) -> Result<NetworkFacts, HostError> {
     let text = |path: &str| -> Result<Option<String>, HostError> {
         Ok(host.read(Path::new(path))?.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
@@ -63,7 +62,7 @@ fn prefix_length(netmask: IpAddr) -> u8 {
     u8::try_from(ones).unwrap_or(u8::MAX)
 }
 
-/// `/proc/net/route`: little-endian hexadecimal words.
+/// Parses `/proc/net/route`, in which addresses are little-endian hexadecimal words.
 fn parse_ipv4_routes(text: &str) -> Vec<Route> {
     let word = |field: &str| u32::from_str_radix(field, 16).ok().map(|w| Ipv4Addr::from(w.swap_bytes()));
     text.lines()
@@ -82,7 +81,7 @@ fn parse_ipv4_routes(text: &str) -> Vec<Route> {
         .collect()
 }
 
-/// `/proc/net/ipv6_route`: 32 hexadecimal digits an address.
+/// Parses `/proc/net/ipv6_route`, in which an address is 32 hexadecimal digits.
 fn parse_ipv6_routes(text: &str) -> Vec<Route> {
     let address = |field: &str| u128::from_str_radix(field, 16).ok().map(Ipv6Addr::from);
     text.lines()

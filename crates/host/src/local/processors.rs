@@ -6,9 +6,9 @@ use std::thread::available_parallelism;
 
 use rustix::thread::sched_getaffinity;
 
-/// Counts them. `read` reads a file of the kernel.
+/// Counts the usable processors. `read` reads a file in `/proc` or `/sys`.
 pub(super) fn count(read: impl Fn(&str) -> Option<Vec<u8>>) -> usize {
-    // The kernel refuses this on machines that can have more than 1024.
+    // This call fails on machines that can have more than 1024 processors.
     if let Ok(set) = sched_getaffinity(None) {
         return usize::try_from(set.count()).unwrap_or(usize::MAX);
     }
@@ -21,7 +21,7 @@ pub(super) fn count(read: impl Fn(&str) -> Option<Vec<u8>>) -> usize {
     }
 }
 
-/// Those that a process may use and that are switched on.
+/// Counts the processors that are both online and in the process's affinity list.
 fn listed(status: &str, online: &str) -> usize {
     let allowed = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:"));
     let online = ranges(online);
@@ -29,7 +29,7 @@ fn listed(status: &str, online: &str) -> usize {
     allowed.filter(|processor| online.iter().any(|range| range.contains(processor))).count()
 }
 
-/// `0-3,8`
+/// Parses a list such as `0-3,8`.
 fn ranges(list: &str) -> Vec<RangeInclusive<u16>> {
     let parse = |range: &str| {
         let (first, last) = range.split_once('-').unwrap_or((range, range));

@@ -189,7 +189,7 @@ fn a_pipe_is_read_to_its_end_once_however_slow_its_writer_is() {
     let host = host();
     assert_eq!(host.read(&path).unwrap().unwrap(), b"apiVersion: v1\n");
     writer.join().unwrap();
-    // Nobody writes any more, and whoever needs it later gets what came.
+    // The writer is gone, and a later read returns the cached content.
     assert_eq!(host.read(&path).unwrap().unwrap(), b"apiVersion: v1\n");
     assert!(host.exists(&path));
 }
@@ -197,7 +197,7 @@ fn a_pipe_is_read_to_its_end_once_however_slow_its_writer_is() {
 #[test]
 fn who_was_named_as_a_reader_stays_one() {
     const NAME: &str = "system.posix_acl_access";
-    // Version 2, then tag, permissions and number of each: the owner, user 1000, the group, the mask, everybody else.
+    // Version 2, then tag, permissions and ID of each entry: owner, user 1000, group, mask, others.
     let entries =
         [(1_u16, 6_u16, u32::MAX), (2, 4, 1000), (4, 0, u32::MAX), (16, 4, u32::MAX), (32, 0, u32::MAX)];
     let mut list = 2_u32.to_le_bytes().to_vec();

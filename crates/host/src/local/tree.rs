@@ -1,4 +1,4 @@
-//! Removing directory trees without leaving them.
+//! Removes directory trees without following links or crossing mount points.
 
 use std::ffi::{CStr, CString, OsStr};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -11,8 +11,9 @@ use rustix::io::Errno;
 use super::mounts::mount_of;
 use crate::{HostError, KeepTop};
 
-/// Removes a tree. Every step is relative to an open directory that was reached without following a link, and
-/// whatever lies on another mount is an error, not a victim. What can be removed is, whatever cannot.
+/// Removes a tree. Every step is relative to an open directory that was reached without following a link. A
+/// mount point inside the tree is an error, and its content is left alone. After an error, the rest is still
+/// removed.
 pub(super) fn remove(path: &Path, keep: KeepTop) -> Result<(), HostError> {
     let fail = |e: Errno| HostError::file("remove", path, e);
     let stat = match rustix::fs::lstat(path) {
@@ -26,7 +27,7 @@ pub(super) fn remove(path: &Path, keep: KeepTop) -> Result<(), HostError> {
         _ => return rustix::fs::unlink(path).map_err(fail),
     }
     let (here, place) = open(CWD, path).map_err(fail)?;
-    // It could not be removed in the end, and what is in it may be anybody's.
+    // A mount point cannot be removed anyway, and its content may belong to something else.
     if keep == KeepTop::Remove && is_mounted(&here, &place).map_err(fail)? {
         return Err(fail(Errno::BUSY));
     }
@@ -38,7 +39,7 @@ pub(super) fn remove(path: &Path, keep: KeepTop) -> Result<(), HostError> {
     }
 }
 
-/// What tells a directory from every other one.
+/// The unique identity of a directory.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Place {
     mount: u64,
@@ -48,20 +49,20 @@ struct Place {
 
 /// A directory that is being emptied.
 struct Level {
-    /// Its name in the one above.
+    /// The name of the directory in its parent.
     name: CString,
     place: Place,
-    /// The directories in it that are still there.
+    /// Subdirectories that have not been visited yet.
     directories: Vec<CString>,
 }
 
-/// The way through a tree. Only the directory at its end is open, so that a tree may be of any depth; the way back is `..`, if that
-/// leads to where the way came from.
+/// A depth-first walk. Only the current directory is open, so the tree can have any depth. The walk goes back
+/// up through `..` and checks that it arrives where it came from.
 struct Walk<'a> {
     top: &'a Path,
     here: OwnedFd,
     levels: Vec<Level>,
-    /// The first thing that could not be removed.
+    /// The first error, if any.
     outcome: Result<(), HostError>,
 }
 
@@ -77,7 +78,7 @@ impl Walk<'_> {
         self.outcome
     }
 
-    /// Removes everything here but directories, which are noted.
+    /// Removes everything in the current directory except subdirectories, which are queued.
     fn remove_files(&mut self) {
         let entries = match Dir::read_from(&self.here) {
             Ok(entries) => entries,
@@ -111,22 +112,22 @@ impl Walk<'_> {
                 self.levels.push(Level { name, place, directories: Vec::new() });
                 self.remove_files();
             }
-            // This is what rmdir would say of a mount point.
+            // `rmdir` returns the same error for a mount point.
             Ok(_) => self.fail("remove", &name, Errno::BUSY),
-            // A file that is protected from being removed.
+            // The entry is not a directory but a file that is protected against removal.
             Err(Errno::NOTDIR) => self.fail("remove", &name, Errno::PERM),
             Err(Errno::NOENT) => {}
             Err(e) => self.fail("remove", &name, e),
         }
     }
 
-    /// Removes the directory that is open, unless it is the top.
+    /// Goes up to the parent and removes the current directory, unless it is the top of the tree.
     fn ascend(&mut self) -> Result<(), HostError> {
         let (Some(done), Some(above)) = (self.levels.pop(), self.levels.last()) else { return Ok(()) };
         let moved = |e| HostError::file("go back up from", self.path_of(&done.name), e);
         let (directory, place) = open(self.here.as_fd(), c"..").map_err(moved)?;
         if place != above.place {
-            // Somebody has moved it meanwhile, and what is around it is none of ours.
+            // The directory was moved during the walk, so its new parent is outside the tree.
             return Err(moved(Errno::STALE));
         }
         self.here = directory;
@@ -149,12 +150,12 @@ impl Walk<'_> {
     }
 }
 
-/// Whether something is mounted on a directory that is open.
+/// Whether an open directory is a mount point.
 fn is_mounted(directory: &OwnedFd, place: &Place) -> Result<bool, Errno> {
     Ok(open(directory.as_fd(), c"..")?.1.mount != place.mount)
 }
 
-/// Opens a directory, and tells which it is.
+/// Opens a directory and returns it with its identity.
 fn open(at: BorrowedFd<'_>, name: impl rustix::path::Arg) -> Result<(OwnedFd, Place), Errno> {
     let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let directory = rustix::fs::openat(at, name, flags, Mode::empty())?;

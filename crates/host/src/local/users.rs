@@ -1,4 +1,4 @@
-//! The lock of the tables of users, which `useradd`, `systemd-sysusers` and others take as well: lckpwdf(3).
+//! The lock on the user database, which `useradd`, `systemd-sysusers` and others also take. See lckpwdf(3).
 
 use std::fs::File;
 use std::io;
@@ -11,11 +11,10 @@ use rustix::io::Errno;
 use crate::{HostError, Lock};
 
 pub(super) const PATH: &str = "/etc/.pwd.lock";
-/// The C library waits as long.
+/// The attempts add up to 15 s, the timeout of the C library.
 const ATTEMPTS: u32 = 150;
-const PAUSE: Duration = Duration::from_millis(100);
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Waits for the lock.
 pub(super) fn lock(path: &Path) -> Result<Lock, HostError> {
     let fail = |e: Errno| HostError::file("lock", path, io::Error::from(e));
     let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC;
@@ -23,7 +22,7 @@ pub(super) fn lock(path: &Path) -> Result<Lock, HostError> {
     for _ in 0..ATTEMPTS {
         match rustix::fs::fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => return Ok(Lock { _file: Some(file) }),
-            Err(Errno::AGAIN | Errno::ACCESS) => std::thread::sleep(PAUSE),
+            Err(Errno::AGAIN | Errno::ACCESS) => std::thread::sleep(LOCK_RETRY_INTERVAL),
             Err(e) => return Err(fail(e)),
         }
     }

@@ -1,4 +1,5 @@
-//! Numbers mutations, writes them to a trace, and ends the process like a power cut at one of them, or lets it wait there.
+//! Numbers mutations and writes them to a trace. At a chosen one, kills the process as abruptly as a power
+//! loss would, or pauses it.
 
 use std::fmt::Display;
 use std::fs::File;
@@ -14,12 +15,12 @@ use rustix::process::{Signal, getpid, kill_process};
 
 use crate::HostError;
 
-/// Where the process ends.
+/// The point at which the process kills itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KillPoint {
-    /// Before the mutation with this number, from 1.
+    /// Before the mutation with this number. Numbers start at 1.
     Before(u64),
-    /// After it.
+    /// After the mutation with this number.
     After(u64),
     /// When this step is entered.
     Entering(String),
@@ -53,14 +54,14 @@ impl FromStr for KillPoint {
     }
 }
 
-/// Where the process waits, once, while somebody else changes the world.
+/// A point at which the process pauses once, so that a test can change something in the meantime.
 ///
-/// When it gets there it makes a file, and goes on when that is gone.
+/// The process creates a file when it gets there, and resumes when the file is removed.
 #[derive(Debug)]
 pub struct Pause {
-    /// What the step, or the mutation that comes next, has in its name: `etcd promote`.
+    /// A substring of the name of the step or mutation to pause before, such as `etcd promote`.
     pub words: String,
-    /// The file.
+    /// The file that signals the pause.
     pub sign: PathBuf,
 }
 
@@ -78,12 +79,12 @@ static MADE: Mutex<Vec<String>> = Mutex::new(Vec::new());
 static PAUSED: AtomicBool = AtomicBool::new(false);
 static STEP: Mutex<String> = Mutex::new(String::new());
 
-/// Writes mutations to a trace from here on, kills the process at a point, and lets it wait at another. Unarmed, nothing happens.
+/// Starts tracing mutations, and sets the kill point and the pause. Until this is called, mutations have no effect.
 pub fn arm(trace: &Path, kill: Option<KillPoint>, pause: Option<Pause>) -> Result<(), HostError> {
     let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::TRUNC | OFlags::CLOEXEC;
     let trace = rustix::fs::open(trace, flags, Mode::from_raw_mode(0o600))
         .map_err(|e| HostError::file("write the trace", trace, e))?;
-    // Whoever armed first is obeyed.
+    // The first call wins.
     let _ = ARMED.set(Armed { trace: trace.into(), kill, pause });
     Ok(())
 }
@@ -105,7 +106,7 @@ pub(super) fn begun(kind: &str, what: &dyn Display) -> u64 {
     pause_at(&format!("{kind} {what}"));
     let step = STEP.lock().unwrap_or_else(PoisonError::into_inner).clone();
     let step = if step.is_empty() { "begin" } else { &step };
-    // A line that is missing in the trace is found by the campaign.
+    // The campaign notices if a line is missing from the trace.
     let line = format!("{step}\t{kind}\t{what}\n");
     let _ = (&armed.trace).write_all(line.as_bytes());
     if let Some(KillPoint::AfterNew(list)) = &armed.kill
@@ -145,14 +146,14 @@ fn pause_at(place: &str) {
     if !place.contains(&pause.words) || PAUSED.swap(true, Ordering::SeqCst) {
         return;
     }
-    // Without the file nobody knows of the pause, and it is none.
+    // If the file cannot be created, the test cannot see the pause, and the process does not wait.
     let _ = File::create(&pause.sign);
     while pause.sign.exists() {
         std::thread::sleep(Duration::from_millis(20));
     }
 }
 
-/// As `kill -9` does: nothing is dropped, flushed or tidied up.
+/// Dies like `kill -9`: nothing is dropped, flushed or cleaned up.
 fn end_process() -> ! {
     let _ = kill_process(getpid(), Signal::KILL);
     loop {
