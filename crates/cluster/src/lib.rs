@@ -7,7 +7,9 @@
 //! - [`kube`]: the client of the API server.
 //! - [`etcd`]: the client of a stacked etcd.
 //!
-//! Nothing here decides *when* something happens: that is the business of `kubeadm` and `lifecycle`.
+//! Nothing here decides *when* something happens: the crates `kubeadm` and `lifecycle` do.
+
+#![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
 
 pub mod api;
 pub mod artifacts;

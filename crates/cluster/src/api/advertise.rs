@@ -1,6 +1,6 @@
-//! Which of a host's addresses an API server advertises.
+//! Chooses the host address that an API server advertises.
 //!
-//! Answers to `apimachinery/pkg/util/net/interface.go` and to `ChooseAPIServerBindAddress` upstream.
+//! Corresponds to upstream `apimachinery/pkg/util/net/interface.go` and `ChooseAPIServerBindAddress`.
 
 use std::net::IpAddr;
 
@@ -10,25 +10,25 @@ use thiserror::Error;
 use super::ip::{is_global_unicast, parse_ip};
 use super::warning::{Warning, WarningCode};
 
-/// What stands for an address when a host has none.
+/// The address that is used when the host has none.
 const UNSPECIFIED: &str = "0.0.0.0";
 
 /// No address can be advertised.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum AdvertiseError {
-    /// The address given is none.
+    /// The given value is not an IP address.
     #[error("couldn't use \"{0}\" as \"apiserver-advertise-address\", must be ipv4 or ipv6 address")]
     NotAnAddress(String),
-    /// Loopback was given, but the loopback interface has no global address.
+    /// A loopback address was given, but the loopback interface has no global address.
     #[error("unable to select an IP from lo network interface")]
     NoAddressOnLoopback,
     /// There are default routes, but none over an interface with a global address.
     #[error("unable to select an IP from default routes.")]
     NoAddressOnRoutes,
-    /// The routes can't be seen, and there is nothing to see.
+    /// The routing table cannot be read, and the host has no interfaces.
     #[error("no interfaces found on host.")]
     NoInterfaces,
-    /// The routes can't be seen, and no interface has a global address.
+    /// The routing table cannot be read, and no interface has a global address.
     #[error("no acceptable interface with global unicast address found on host")]
     NoAddressOnInterfaces,
 }
@@ -47,9 +47,9 @@ impl Family {
 
 /// Chooses the address to advertise.
 ///
-/// An address that was asked for is taken as it is. Nothing or the unspecified address means the address of the
-/// interface with the default route (IPv4 first unless `::` was given); a loopback address means the global
-/// address found on the loopback interface.
+/// An explicit address is used as it is. An empty or unspecified address selects the address of the interface
+/// with the default route, IPv4 first unless `::` was given. A loopback address selects the global address on
+/// the loopback interface.
 pub fn choose_advertise_address(
     wanted: &str,
     network: &NetworkFacts,
@@ -100,7 +100,7 @@ fn address_of_default_route(
     for family in preference {
         for (_, interface) in routes.iter().filter(|(route, _)| *route == family) {
             let over = interfaces.iter().filter(|candidate| candidate.name == *interface);
-            // Routers without global addresses on their links carry one on the loopback interface (RFC 5549).
+            // A router without global addresses on its links has one on the loopback interface (RFC 5549).
             let loopback = interfaces.iter().filter(|candidate| candidate.loopback);
             if let Some(ip) = over.chain(loopback).find_map(|candidate| global_address(candidate, family)) {
                 return Ok((ip.to_string(), None));
@@ -110,7 +110,8 @@ fn address_of_default_route(
     Err(AdvertiseError::NoAddressOnRoutes)
 }
 
-/// Where routes can't be seen: the first global address of an interface to the outside.
+/// The fallback when routes cannot be read: the first global address of an interface that is neither loopback
+/// nor point-to-point.
 fn address_of_any_interface(
     preference: [Family; 2],
     interfaces: &[Interface],
@@ -125,7 +126,7 @@ fn address_of_any_interface(
     found.map(|ip| ip.to_string()).ok_or(AdvertiseError::NoAddressOnInterfaces)
 }
 
-/// Routes to everywhere; one of IPv6 counts only with a gateway, since the kernel lists others as well.
+/// The default routes. An IPv6 route counts only if it has a gateway, because the kernel lists others as well.
 fn default_routes(routes: &[Route]) -> impl Iterator<Item = (Family, &str)> {
     routes.iter().filter_map(|route| {
         let (destination, _) = route.destination;

@@ -1,47 +1,47 @@
-//! The versions of the configuration API, and which release reads them.
+//! The versions of the configuration API, and which kubeadm releases read them.
 //!
-//! Answers to `validateSupportedVersion` of upstream `cmd/kubeadm/app/util/config/common.go`.
+//! Corresponds to `validateSupportedVersion` of upstream `cmd/kubeadm/app/util/config/common.go`.
 
 use crate::release::Release;
 
-/// A version of `kubeadm.k8s.io` that this program knows the fields of.
+/// A version of `kubeadm.k8s.io` whose fields this program knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ApiVersion {
-    /// `v1beta1`, of 1.13.
+    /// Introduced in 1.13.
     V1Beta1,
-    /// `v1beta2`, of 1.15.
+    /// Introduced in 1.15.
     V1Beta2,
-    /// `v1beta3`, of 1.22.
+    /// Introduced in 1.22.
     V1Beta3,
-    /// `v1beta4`, of 1.31: the one that is written.
+    /// Introduced in 1.31. This is the version that the program writes.
     V1Beta4,
-    /// `v1`, not finished.
+    /// Experimental.
     V1,
 }
 
-/// How far a release supports a version.
+/// How a kubeadm release supports an API version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Support {
-    /// It reads it.
+    /// Fully supported.
     Read,
-    /// It reads it, and says that a later one will not.
+    /// Read, with a warning that a later release will drop it.
     Deprecated,
-    /// It reads it where that is allowed.
+    /// Read only if experimental APIs are allowed.
     Experimental,
-    /// It does not read it any more; the minor version of the last release that did.
+    /// No longer read. Holds the minor version of the last release that read it.
     Old(u64),
-    /// There is no such version for it.
+    /// The release does not know this version.
     Unknown,
 }
 
-/// Versions before `v1beta4`, and the minor version of the last release that reads them.
+/// The versions before `v1beta4`, each with the minor version of the last release that reads it.
 const LAST_READERS: [(&str, u64); 6] =
     [("v1alpha1", 11), ("v1alpha2", 12), ("v1alpha3", 14), ("v1beta1", 15), ("v1beta2", 22), ("v1beta3", 36)];
-/// The first release that has the unfinished version.
+/// The first release that has the experimental version `v1`.
 const FIRST_EXPERIMENTAL: u64 = 37;
 
 impl ApiVersion {
-    /// `v1beta4`.
+    /// The name without the group, such as `v1beta4`.
     pub fn name(self) -> &'static str {
         match self {
             Self::V1Beta1 => "v1beta1",
@@ -52,7 +52,7 @@ impl ApiVersion {
         }
     }
 
-    /// Reads `v1beta4`.
+    /// Parses a name such as `v1beta4`.
     pub fn parse(text: &str) -> Option<Self> {
         let all = [Self::V1Beta1, Self::V1Beta2, Self::V1Beta3, Self::V1Beta4, Self::V1];
         all.into_iter().find(|version| version.name() == text)
@@ -60,7 +60,7 @@ impl ApiVersion {
 }
 
 impl Support {
-    /// How far a release supports the version of that name.
+    /// How a release supports the API version with this name.
     pub fn of(version: &str, release: &Release) -> Self {
         let minor = release.version.minor;
         match LAST_READERS.iter().find(|(name, _)| *name == version) {
@@ -73,7 +73,7 @@ impl Support {
     }
 }
 
-/// Which versions the newest release reads, and what reads the others.
+/// A message that lists the API versions of the newest release, and the last kubeadm that reads each older one.
 pub(super) fn known_versions() -> String {
     let old: Vec<String> =
         LAST_READERS.iter().map(|(name, last)| format!("{name} (kubeadm v1.{last})")).collect();

@@ -1,4 +1,4 @@
-//! From a draft to a configuration that can be acted on: resolved, validated, and only then converted.
+//! Turns a draft into a usable configuration: resolve, validate, and only then convert.
 
 use super::error::ConfigError;
 use super::finding::Finding;
@@ -8,7 +8,7 @@ use super::resolve::{Resolution, ResolveFacts};
 use super::validate::DiscoveryFile;
 use super::warning::Warning;
 
-/// A draft with nothing left open and nothing wrong.
+/// A draft that is fully resolved and has passed validation.
 #[derive(Clone, Debug)]
 pub struct Valid<T>(T);
 
@@ -20,7 +20,7 @@ impl<T> Valid<T> {
 }
 
 impl InitDraft {
-    /// Works out what is open, without judging values: for a configuration that comes from a cluster.
+    /// Resolves dynamic defaults without validating. This is for a configuration that was read from a cluster.
     pub fn resolve_stored(
         mut self,
         facts: &ResolveFacts,
@@ -33,7 +33,7 @@ impl InitDraft {
         Ok(self)
     }
 
-    /// Works out what is open and validates the result.
+    /// Resolves dynamic defaults and validates the result.
     pub fn complete(
         mut self,
         facts: &ResolveFacts,
@@ -59,14 +59,13 @@ impl InitDraft {
 }
 
 impl Valid<InitDraft> {
-    /// The internal form.
     pub fn into_internal(self) -> Result<internal::InitConfiguration, ConfigError> {
         self.0.into_internal()
     }
 }
 
 impl JoinDraft {
-    /// Works out what is open and validates the result.
+    /// Resolves dynamic defaults and validates the result.
     pub fn complete(
         mut self,
         facts: &ResolveFacts,
@@ -82,14 +81,13 @@ impl JoinDraft {
 }
 
 impl Valid<JoinDraft> {
-    /// The internal form.
     pub fn into_internal(self) -> internal::JoinConfiguration {
         self.0.join.into()
     }
 }
 
 impl ResetDraft {
-    /// Works out what is open and validates the result.
+    /// Resolves dynamic defaults and validates the result.
     pub fn complete(
         mut self,
         facts: &ResolveFacts,
@@ -104,14 +102,13 @@ impl ResetDraft {
 }
 
 impl Valid<ResetDraft> {
-    /// The internal form.
     pub fn into_internal(self) -> internal::ResetConfiguration {
         self.0.reset.into()
     }
 }
 
 impl UpgradeDraft {
-    /// Validates it; nothing in it depends on the host.
+    /// Validates the draft. There is nothing to resolve, because no value depends on the host.
     pub fn complete(self) -> Result<Valid<Self>, ConfigError> {
         self.origin.judge(Vec::new(), self.validate())?;
         Ok(Valid(self))
@@ -119,7 +116,6 @@ impl UpgradeDraft {
 }
 
 impl Valid<UpgradeDraft> {
-    /// The internal form.
     pub fn into_internal(self) -> internal::UpgradeConfiguration {
         self.0.upgrade.into()
     }

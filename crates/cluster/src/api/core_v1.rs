@@ -36,7 +36,7 @@ impl Shaped for Taint {
 #[serde(transparent)]
 pub struct EnvVar(pub Json);
 
-/// The table of [`EnvVar`], embedded in a type of the configuration API.
+/// The schema of [`EnvVar`], which the configuration API embeds in a type of its own.
 pub const ENV_VAR: Object = Object {
     name: "EnvVar",
     fields: &[

@@ -1,4 +1,4 @@
-//! What is wrong with a configuration, in the program's own words and with places.
+//! Configuration errors in Kubewright's own wording, with their positions in the file.
 
 use yaml::Span;
 
@@ -7,20 +7,19 @@ use super::error::{BadDocument, ConfigError, Location, PlacedType};
 use super::registry;
 use super::schema::Problem;
 
-/// One thing wrong, in the program's own words.
+/// One problem, in Kubewright's own wording.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Detail {
-    /// Where, when it stands in a file.
+    /// The position, if the value came from a file.
     pub location: Option<Location>,
     /// The document and the field, `ClusterConfiguration networking.podSubnet`.
     pub field: String,
-    /// What is wrong.
     pub message: String,
     /// What was probably meant.
     pub suggestion: Option<String>,
 }
 
-/// Whose documents people give to kubeadm by mistake.
+/// The API groups of other tools whose files users pass to kubeadm by mistake, with the name of each tool.
 const OTHERS: [(&str, &str); 4] = [
     ("kind.x-k8s.io", "kind"),
     ("k0sctl.k0sproject.io", "k0sctl"),
@@ -29,12 +28,12 @@ const OTHERS: [(&str, &str); 4] = [
 ];
 
 impl ConfigError {
-    /// Everything that is wrong.
+    /// Lists every problem that this error stands for.
     pub fn details(&self) -> Vec<Detail> {
         match self {
             Self::Yaml { source_name, error } => {
                 let text = error.to_string();
-                // The place has a field of its own.
+                // Strip the position from the message, because `location` holds it.
                 let place = error.span().map(|span| format!("{span}: ")).unwrap_or_default();
                 vec![Detail {
                     location: error.span().map(|span| Location { source: source_name.clone(), span }),
@@ -63,7 +62,7 @@ impl ConfigError {
                 });
                 let mut details: Vec<Detail> = unresolved.collect();
                 let open = details.len();
-                // What could not be worked out is wrong once, although nothing good stands there either.
+                // A value that could not be resolved also fails validation. Report the field only once.
                 for finding in findings {
                     if !details.iter().take(open).any(|earlier| earlier.field == finding.field) {
                         details.push(finding);

@@ -1,6 +1,6 @@
-//! Names as RFC 1123 allows them, and what to say of others.
+//! Validation of RFC 1123 DNS names.
 //!
-//! Answers to `apimachinery/pkg/api/validate/content` and `apimachinery/pkg/util/validation`.
+//! Corresponds to `apimachinery/pkg/api/validate/content` and `apimachinery/pkg/util/validation`.
 
 const MAX_LENGTH: usize = 253;
 
@@ -8,12 +8,12 @@ const SUBDOMAIN: &str = "a lowercase RFC 1123 subdomain must consist of lower ca
 
 const WILDCARD: &str = "a wildcard DNS-1123 subdomain must start with '*.', followed by a valid DNS subdomain, which must consist of lower case alphanumeric characters, '-' or '.' and end with an alphanumeric character (e.g. '*.example.com', regex used for validation is '\\*\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
 
-/// What is wrong with a DNS subdomain; nothing for a valid one.
+/// The validation messages for a DNS subdomain; empty if it is valid.
 pub fn subdomain_faults(text: &str) -> Vec<String> {
     faults(text, is_subdomain(text), SUBDOMAIN)
 }
 
-/// What is wrong with a DNS subdomain that starts with a wildcard.
+/// The validation messages for a DNS subdomain that starts with a wildcard; empty if it is valid.
 pub fn wildcard_subdomain_faults(text: &str) -> Vec<String> {
     faults(text, text.strip_prefix("*.").is_some_and(is_subdomain), WILDCARD)
 }

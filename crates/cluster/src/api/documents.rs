@@ -1,7 +1,7 @@
-//! A configuration file as the documents in it, each with its group, version and kind.
+//! Splits a configuration file into its documents, each with its group, version and kind.
 //!
-//! Answers to upstream `cmd/kubeadm/app/util/marshal.go` (`SplitConfigDocuments`) and to the meta factory of
-//! `apimachinery/pkg/runtime/serializer/yaml`.
+//! Corresponds to upstream `cmd/kubeadm/app/util/marshal.go` (`SplitConfigDocuments`) and to the meta factory
+//! of `apimachinery/pkg/runtime/serializer/yaml`.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -14,16 +14,16 @@ use super::go_text::{json_number, quote};
 /// The type of a document.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupVersionKind {
-    /// `kubeadm.k8s.io`.
+    /// For example `kubeadm.k8s.io`.
     pub group: String,
-    /// `v1beta4`.
+    /// For example `v1beta4`.
     pub version: String,
-    /// `InitConfiguration`.
+    /// For example `InitConfiguration`.
     pub kind: String,
 }
 
 impl GroupVersionKind {
-    /// `kubeadm.k8s.io/v1beta4`.
+    /// The `apiVersion` field, such as `kubeadm.k8s.io/v1beta4`.
     pub fn api_version(&self) -> String {
         match (self.group.as_str(), self.version.as_str()) {
             ("", version) => version.to_owned(),
@@ -31,7 +31,7 @@ impl GroupVersionKind {
         }
     }
 
-    /// As Go prints the struct with its field names.
+    /// The struct as Go prints it, with field names.
     pub(super) fn go_syntax(&self) -> String {
         format!(
             "schema.GroupVersionKind{{Group:{}, Version:{}, Kind:{}}}",
@@ -48,21 +48,19 @@ impl fmt::Display for GroupVersionKind {
     }
 }
 
-/// One document.
+/// One YAML document of a configuration file.
 #[derive(Clone, Debug)]
 pub struct ConfigDocument {
-    /// Its type.
     pub gvk: GroupVersionKind,
-    /// Its content.
     pub yaml: yaml::Document,
 }
 
-/// A configuration file, read but not yet understood.
+/// A configuration file that is parsed as YAML but not yet decoded.
 #[derive(Clone, Debug)]
 pub struct Documents {
-    /// Where it came from, for messages: a file name, a ConfigMap.
+    /// The origin for messages: a file name or a ConfigMap.
     pub source: String,
-    /// Its documents, sorted by type, as the reference treats them.
+    /// Sorted by type, which is the order in which kubeadm processes them.
     pub documents: Vec<ConfigDocument>,
 }
 
@@ -79,7 +77,7 @@ impl Documents {
         }
     }
 
-    /// Reads a file. Every kind may occur once.
+    /// Parses a file. Each kind may occur only once.
     pub fn parse(source: &str, text: &str) -> Result<Self, ConfigError> {
         let parsed = yaml::parse_documents(text)
             .map_err(|error| ConfigError::Yaml { source_name: source.to_owned(), error })?;
@@ -112,7 +110,7 @@ impl Documents {
     }
 }
 
-/// What go-yaml says of bytes that do not start a character.
+/// go-yaml's message for an invalid UTF-8 sequence.
 fn utf8_fault(bytes: &[u8]) -> &'static str {
     let length = match bytes.first() {
         Some(0xc0..=0xdf) => 2,
@@ -128,7 +126,7 @@ fn utf8_fault(bytes: &[u8]) -> &'static str {
     }
 }
 
-/// Why nobody can tell what a document is.
+/// Explains why the type of a document cannot be determined.
 fn unidentified(root: &Node) -> &'static str {
     match root.value {
         Value::Null => "the document is empty; remove a line `---` before or after it",
@@ -140,7 +138,7 @@ fn unidentified(root: &Node) -> &'static str {
     }
 }
 
-/// Finds `apiVersion` and `kind`; the error is worded as the reference's.
+/// Finds `apiVersion` and `kind`. The error has kubeadm's wording.
 fn identify(root: &Node) -> Result<GroupVersionKind, String> {
     let unreadable = |what: String| {
         format!(
@@ -158,7 +156,7 @@ fn identify(root: &Node) -> Result<GroupVersionKind, String> {
         }
     };
     let text = |field: &str| {
-        // encoding/json takes a key in any case, the last one in byte order counts.
+        // encoding/json matches keys case-insensitively, and the last one in byte order wins.
         let keys = entries.iter().filter(|entry| entry.key.eq_ignore_ascii_case(field));
         match keys.max_by_key(|entry| &entry.key) {
             Some(entry) => scalar_text(&entry.value).ok_or_else(|| {
@@ -189,7 +187,7 @@ fn identify(root: &Node) -> Result<GroupVersionKind, String> {
     Ok(gvk)
 }
 
-/// A scalar read where text is wanted, which takes numbers and booleans for text.
+/// A scalar as a string. Numbers and booleans are converted.
 pub(super) fn scalar_text(node: &Node) -> Option<String> {
     match &node.value {
         Value::Null => Some(String::new()),
@@ -203,7 +201,7 @@ pub(super) fn scalar_text(node: &Node) -> Option<String> {
     }
 }
 
-/// What `encoding/json` calls the value.
+/// The name that `encoding/json` uses for the type of a value.
 pub(super) fn found(node: &Node) -> &'static str {
     match &node.value {
         Value::Null => "null",
@@ -215,7 +213,7 @@ pub(super) fn found(node: &Node) -> &'static str {
     }
 }
 
-/// Where the field at a path stands; for a field that is not there, where its parent stands.
+/// The position of the field at a path. If the field is absent, the position of its nearest ancestor.
 pub(crate) fn locate(root: &Node, path: &str) -> Option<Span> {
     let mut path = path;
     loop {

@@ -1,6 +1,6 @@
-//! `host[:port]`: reading, writing and the address of the control plane.
+//! Parsing and formatting of `host[:port]`, and the URL of the control plane.
 //!
-//! Answers to upstream `cmd/kubeadm/app/util/endpoint.go` and to `net.SplitHostPort`.
+//! Corresponds to upstream `cmd/kubeadm/app/util/endpoint.go` and to `net.SplitHostPort`.
 
 use std::net::Ipv6Addr;
 
@@ -12,28 +12,18 @@ use super::internal::ApiEndpoint;
 use super::ip::parse_ip;
 use super::warning::{Warning, WarningCode};
 
-/// Where API servers and what stands before them usually listen.
+/// The usual ports of API servers and their load balancers.
 const PORTS: [&str; 4] = ["443", "6443", "7443", "8443"];
 
-/// A text that is no `host[:port]`.
+/// A string that is not a valid `host[:port]`.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum EndpointError {
-    /// The port is no number from 1 to 65535.
+    /// The port is not a number from 1 to 65535.
     #[error("hostport {text}: port {port} must be a valid number between 1 and 65535, inclusive")]
-    Port {
-        /// The whole.
-        text: String,
-        /// The port.
-        port: String,
-    },
-    /// The host is neither an address nor a name.
+    Port { text: String, port: String },
+    /// The host is neither an IP address nor a DNS name.
     #[error("hostport {text}: host '{host}' must be a valid IP address or a valid RFC-1123 DNS subdomain")]
-    Host {
-        /// The whole.
-        text: String,
-        /// The host.
-        host: String,
-    },
+    Host { text: String, host: String },
 }
 
 /// Reads `host`, `host:port` or `[ipv6]:port`; the port is empty when there is none.
@@ -48,14 +38,16 @@ pub fn parse_host_port(text: &str) -> Result<(String, String), EndpointError> {
     Ok((host.to_owned(), port.to_owned()))
 }
 
-/// The address and port of a text that is an IPv6 address as it stands, and was probably meant to have a port: `fd00::1:6443`.
+/// Splits a string such as `fd00::1:6443`, which is a valid IPv6 address but was probably meant as an address
+/// and a port.
 pub fn port_without_brackets(text: &str) -> Option<(&str, &str)> {
     let (address, port) = text.rsplit_once(':')?;
     let is_address = |text: &str| text.parse::<Ipv6Addr>().is_ok();
     (PORTS.contains(&port) && is_address(address) && is_address(text)).then_some((address, port))
 }
 
-/// What to write instead of a text that is no `host:port`, if that can be told: a URL, or a name with a dot, a blank or capital letters.
+/// Suggests a correction for an invalid `host:port`, such as a URL, or a name with a stray dot, a space or
+/// capital letters.
 pub fn explain_host_port(text: &str) -> Option<String> {
     let without_scheme = text.trim().split_once("://").map_or(text.trim(), |(_, rest)| rest);
     let wanted = without_scheme.split('/').next().unwrap_or_default().to_lowercase();
@@ -74,7 +66,7 @@ pub fn join_host_port(host: &str, port: &str) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
-/// The URL under which the whole control plane is reached: the shared endpoint, or this node's own.
+/// The URL of the control plane: the control-plane endpoint if there is one, otherwise this node's API server.
 pub fn control_plane_url(
     shared: &str,
     local: &ApiEndpoint,
@@ -104,7 +96,7 @@ pub fn is_port(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit()) && text.parse::<u16>().is_ok_and(|port| port > 0)
 }
 
-/// Splits `host:port` as Go's `net.SplitHostPort` does, with its words for what is wrong.
+/// Splits `host:port` like Go's `net.SplitHostPort`, with the same error messages.
 pub(super) fn split_host_port(text: &str) -> Result<(&str, &str), String> {
     let fault =
         |what: &str| if text.is_empty() { what.to_owned() } else { format!("address {text}: {what}") };

@@ -1,7 +1,7 @@
-//! Why a configuration cannot be used: everything found, each with its place.
+//! Configuration errors, with their positions.
 //!
-//! What [`ConfigError`] displays is what the reference prints, its first complaint where it stops there.
-//! [`ConfigError::details`] lists all, for those who want to repair a file in one go.
+//! [`ConfigError`] displays what kubeadm prints, which is only the first problem wherever kubeadm stops
+//! there. [`ConfigError::details`] lists all problems, so that a user can fix a file in one pass.
 
 use std::fmt;
 
@@ -19,10 +19,10 @@ use super::registry;
 use super::schema::Problem;
 use super::v1beta4::GROUP;
 
-/// A place in a file.
+/// A position in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Location {
-    /// File name, or what the text came from.
+    /// The file name, or another origin of the text.
     pub source: String,
     /// Line and column, from 1.
     pub span: Span,
@@ -34,43 +34,38 @@ impl fmt::Display for Location {
     }
 }
 
-/// The type of a document, and where the document stands.
+/// The type of a document, and the document's position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlacedType {
-    /// The type.
     pub gvk: GroupVersionKind,
-    /// The file.
+    /// The file name.
     pub source: String,
     /// The document's first line.
     pub line: usize,
 }
 
 impl PlacedType {
-    /// That of a document.
     pub fn of(source: &str, document: &ConfigDocument) -> Self {
         Self { gvk: document.gvk.clone(), source: source.to_owned(), line: document.yaml.first_line }
     }
 }
 
-/// What is wrong with the shape of one document.
+/// A document that does not match its schema.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BadDocument {
-    /// Its type.
     pub gvk: GroupVersionKind,
-    /// Everything wrong.
     pub problems: Vec<Problem>,
 }
 
-/// A value that cannot be worked out, where the reference stops before it validates.
+/// A value that cannot be resolved. kubeadm stops at such a value before it validates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unresolved {
     /// The document and field.
     pub field: String,
-    /// Where it stands.
     pub location: Option<Location>,
-    /// Why not.
+    /// The reason, in kubeadm's wording.
     pub reason: String,
-    /// The same in plain words, where the reference's do not tell what to do.
+    /// A clearer reason, if kubeadm's does not say what to do.
     pub plain: Option<String>,
 }
 
@@ -79,114 +74,89 @@ pub struct Unresolved {
 pub enum ConfigError {
     /// The text is not YAML.
     #[error("{}", yaml_text(.error))]
-    Yaml {
-        /// The file.
-        source_name: String,
-        /// What is wrong.
-        error: yaml::ParseError,
-    },
+    Yaml { source_name: String, error: yaml::ParseError },
     /// The text is not UTF-8.
     #[error(
         "could not interpret GroupVersionKind; unmarshal error: error converting YAML to JSON: yaml: {reason}"
     )]
     NotUtf8 {
-        /// The file.
         source_name: String,
-        /// The line with the first wrong byte.
+        /// The line of the first invalid byte.
         line: usize,
-        /// What is wrong with it.
+        /// go-yaml's message.
         reason: &'static str,
     },
-    /// A document does not say what it is.
+    /// A document has no usable `apiVersion` or `kind`.
     #[error("{reason}")]
     Unidentified {
-        /// The file.
         source_name: String,
         /// The document's first line.
         line: usize,
-        /// What is missing.
+        /// The reason, in kubeadm's wording.
         reason: String,
-        /// The same in plain words.
+        /// The reason, in Kubewright's wording.
         plain: &'static str,
     },
     /// A kind occurs more than once.
     #[error("{}", repeated_text(.kinds))]
     RepeatedKinds {
-        /// The file.
         source_name: String,
-        /// The kinds and the first lines of their further documents.
+        /// Each repeated kind, with the first line of the extra document.
         kinds: Vec<(String, usize)>,
     },
     /// Documents of types that never existed.
     #[error("unknown configuration APIs: []schema.GroupVersionKind{{{}}}", .0.iter().map(|document| document.gvk.go_syntax()).collect::<Vec<_>>().join(", "))]
     UnknownTypes(Vec<PlacedType>),
-    /// A version that is not read any more.
+    /// An API version that is no longer supported.
     #[error("your configuration file uses an old API spec: {} (kind: {}). Please use kubeadm v1.{last_reader} instead and run 'kubeadm config migrate --old-config old-config-file --new-config new-config-file', which will write the new, similar spec using a newer API version.", quote(&.document.gvk.api_version()), quote(&.document.gvk.kind))]
     OldVersion {
-        /// The document.
         document: PlacedType,
         /// The minor version of the last release that read it.
         last_reader: u64,
     },
-    /// A version that is not finished.
+    /// An experimental API version, which was not allowed.
     #[error("experimental API spec: {} (kind: {}) is not allowed. You can use the --allow-experimental-api flag if the command supports it.", quote(&.0.api_version()), quote(&.0.kind))]
     Experimental(GroupVersionKind),
-    /// Documents that are read strictly and have fields they should not have.
+    /// Documents that fail strict decoding.
     #[error("{}", .documents.iter().find_map(|bad| registry::strict_text(&bad.gvk, &bad.problems)).unwrap_or_default())]
-    Strict {
-        /// The file.
-        source_name: String,
-        /// The documents.
-        documents: Vec<BadDocument>,
-    },
-    /// A document of a type that is not known, where known ones are wanted.
+    Strict { source_name: String, documents: Vec<BadDocument> },
+    /// A document of an unknown type where only known types are accepted.
     #[error("unknown configuration {}", .0.gvk.go_syntax())]
     UnknownType(PlacedType),
-    /// A document that cannot be read.
+    /// A document that cannot be decoded at all.
     #[error("{}", registry::fatal_text(&.document.problems).unwrap_or_default())]
-    Unreadable {
-        /// The file.
-        source_name: String,
-        /// The document.
-        document: BadDocument,
-    },
-    /// A document that its table admits but its type does not hold, which is an error of this program.
+    Unreadable { source_name: String, document: BadDocument },
+    /// A document that matches its schema but not its Rust type. This is a bug in this program.
     #[error("{0} cannot be held in memory")]
     Mismatch(GroupVersionKind),
     /// A document of the right kind in the wrong group or version.
     #[error("{}", registry::not_registered_text(.0))]
     NotRegistered(GroupVersionKind),
-    /// The documents wanted are not there.
+    /// A required document is missing.
     #[error("{0}")]
     Missing(&'static str),
-    /// The configuration of a component in a version that is not read.
+    /// A component configuration has an unsupported API version.
     #[error("unsupported apiVersion {}, you may have to do manual conversion to {} and run kubeadm again", quote(.found), quote(.supported))]
-    ComponentVersion {
-        /// What was found.
-        found: String,
-        /// What is read.
-        supported: String,
-    },
-    /// The configuration has values that make no sense.
+    ComponentVersion { found: String, supported: String },
+    /// The configuration has invalid values.
     #[error("{}", invalid_text(.unresolved, .findings))]
     Invalid {
-        /// What stopped the reference before validation; it reports the first of these alone.
+        /// The values that stop kubeadm before validation. kubeadm reports only the first.
         unresolved: Vec<Unresolved>,
-        /// What validation found, in the reference's order, with places.
+        /// The validation errors, in kubeadm's order, with their positions.
         findings: Vec<(Finding, Option<Location>)>,
     },
-    /// What a cluster stores cannot be used.
+    /// The configuration that is stored in the cluster cannot be used.
     #[error("{context}")]
     Stored {
         /// What was attempted.
         context: &'static str,
-        /// Why it failed.
         source: Box<ConfigError>,
     },
-    /// Flags that cannot stand beside `--config`.
+    /// Flags that cannot be combined with `--config`.
     #[error("can not mix '--config' with arguments {}", super::go_text::list(.0))]
     MixedArguments(Vec<String>),
-    /// Checks are ignored both one by one and all together.
+    /// The ignored checks include both `all` and individual names.
     #[error("ignore-preflight-errors: Invalid value: {}: don't specify individual checks if 'all' is used", quote(.0))]
     IgnoredChecks(String),
 }
@@ -212,7 +182,7 @@ fn invalid_text(unresolved: &[Unresolved], findings: &[(Finding, Option<Location
 }
 
 impl ConfigError {
-    /// What was probably meant, field by field.
+    /// A "did you mean" for each field that has a suggestion.
     fn suggestions(&self) -> Option<String> {
         let details = self.details();
         let suggestions = details.iter().filter_map(|detail| {
@@ -261,7 +231,8 @@ impl Explain for ConfigError {
                 let versions = known_versions();
                 Some(format!("{versions}; kinds and fields: kubeadm config print init-defaults"))
             }
-            // Before `v1beta1` documents had another shape, which nothing here knows. Later ones may have a kind of that time.
+            // This program cannot convert documents before `v1beta1`, which had a different structure. A
+            // later document may also use a kind from that time.
             Self::OldVersion { document, .. } if !old::is_renewable(&document.gvk) => {
                 Some("rewrite the file, starting from: kubeadm config print init-defaults".into())
             }

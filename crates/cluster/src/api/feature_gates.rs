@@ -1,6 +1,6 @@
 //! The feature gates of kubeadm itself.
 //!
-//! Answers to upstream `cmd/kubeadm/app/features`.
+//! Corresponds to upstream `cmd/kubeadm/app/features`.
 
 use std::collections::BTreeMap;
 
@@ -12,20 +12,19 @@ use crate::release::Release;
 /// A feature gate of a release.
 #[derive(Debug, PartialEq, Eq)]
 pub struct FeatureGate {
-    /// Its name.
     pub name: &'static str,
-    /// How settled it is.
+    /// The maturity of the feature.
     pub stage: Stage,
-    /// Its value unless given.
+    /// The value if the gate is not set.
     pub default: bool,
 }
 
-/// How settled a feature is.
+/// The maturity of a feature.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
-    /// Off unless asked for.
+    /// Off by default.
     Alpha,
-    /// On, and can be switched off.
+    /// On by default, and can be switched off.
     Beta,
     /// On.
     Stable,
@@ -34,17 +33,16 @@ pub enum Stage {
 }
 
 impl FeatureGate {
-    /// A feature gate.
     pub const fn new(name: &'static str, stage: Stage, default: bool) -> Self {
         Self { name, stage, default }
     }
 }
 
-/// The control plane runs as users without privileges.
+/// Runs the control plane as unprivileged users.
 pub const ROOTLESS_CONTROL_PLANE: &str = "RootlessControlPlane";
-/// Keys are ECDSA keys, whatever the configuration says.
+/// Generates ECDSA keys, whatever the configuration says.
 pub const PUBLIC_KEYS_ECDSA: &str = "PublicKeysECDSA";
-/// A node keeps the socket of its runtime to itself, in a file, and not in an annotation.
+/// Stores a node's CRI socket in a local file instead of an annotation.
 pub const NODE_LOCAL_CRI_SOCKET: &str = "NodeLocalCRISocket";
 /// The kubelet of a control-plane node talks to the API server of that node.
 pub const CONTROL_PLANE_KUBELET_LOCAL_MODE: &str = "ControlPlaneKubeletLocalMode";
@@ -60,22 +58,17 @@ pub enum FeatureGateError {
     Unknown(String),
     /// Neither true nor false.
     #[error("invalid value {value} for feature-gate key: {key}, use true|false instead")]
-    NotBoolean {
-        /// The gate.
-        key: String,
-        /// Its value.
-        value: String,
-    },
+    NotBoolean { key: String, value: String },
 }
 
-/// Gates that went long ago, and the command that does what they did.
+/// Gates that were removed long ago, each with the command that replaces it.
 const RETIRED: [(&str, &str); 2] = [
     ("SelfHosting", "kubewright alpha selfhosting pivot"),
     ("StoreCertsInSecrets", "kubewright alpha selfhosting pivot --store-certs-in-secrets"),
 ];
 
 impl FeatureGateError {
-    /// What does now what an unknown gate once did.
+    /// The command that replaces an unknown gate, if it is a retired one.
     pub fn successor(&self) -> Option<&'static str> {
         let Self::Unknown(name) = self else { return None };
         RETIRED.iter().find_map(|(retired, command)| (retired == name).then_some(*command))
@@ -102,7 +95,7 @@ impl Release {
         self.feature_gates.iter().map(describe).collect::<Vec<_>>().join("\n")
     }
 
-    /// Reads `Name=true,Other=false`; tells of those that will go.
+    /// Parses `Name=true,Other=false`, and warns about deprecated gates.
     pub fn parse_feature_gates(
         &self,
         text: &str,

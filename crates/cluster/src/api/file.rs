@@ -1,6 +1,6 @@
 //! `config validate` and `config migrate`: every document of a file at once.
 //!
-//! Answers to `ValidateConfig` and `MigrateOldConfig` upstream.
+//! Corresponds to `ValidateConfig` and `MigrateOldConfig` upstream.
 
 use super::documents::Documents;
 use super::error::ConfigError;
@@ -11,9 +11,9 @@ use super::render::SEPARATOR;
 use super::resolve::ResolveFacts;
 use super::warning::Warning;
 
-/// Reads, resolves and validates everything in a file; returns it as the newest version, one document per kind.
+/// Loads, resolves and validates a whole file. Returns it in the newest API version, one document per kind.
 ///
-/// The configurations of components take part in validation but are not returned.
+/// Component configurations are validated but not returned.
 pub fn migrate(
     documents: &Documents,
     policy: Policy,
@@ -42,8 +42,8 @@ pub fn migrate(
     Ok(migrated.join(SEPARATOR))
 }
 
-/// The configurations of components as they were given, each with a separator before it: [`migrate`] has no newer form of
-/// them, and a cluster without them would be another one.
+/// The component configurations as they were given, each preceded by a separator. [`migrate`] has no newer
+/// form for them, and dropping them would change the cluster.
 pub fn components(documents: &Documents) -> String {
     let given = documents.documents.iter().filter(|document| is_component_group(&document.gvk.group));
     let texts = given.map(|document| document.yaml.text.trim_start_matches('\u{feff}').trim_end());

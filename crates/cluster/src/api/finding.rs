@@ -1,6 +1,6 @@
-//! What validation finds: a field, its value and what is wrong with it.
+//! Validation errors: a field, its value and the problem.
 //!
-//! Answers to `apimachinery/pkg/util/validation/field`: the texts and their order are the reference's.
+//! Corresponds to `apimachinery/pkg/util/validation/field`. The texts and their order are kubeadm's.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -8,27 +8,20 @@ use std::fmt;
 use super::go_text;
 use super::token::REDACTED;
 
-/// The documents findings belong to, by kind.
+/// The kind of a configuration document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
-    /// `InitConfiguration`.
     Init,
-    /// `ClusterConfiguration`.
     Cluster,
-    /// `JoinConfiguration`.
     Join,
-    /// `ResetConfiguration`.
     Reset,
-    /// `UpgradeConfiguration`.
     Upgrade,
-    /// `KubeletConfiguration`.
     Kubelet,
-    /// `KubeProxyConfiguration`.
     KubeProxy,
 }
 
 impl Kind {
-    /// The name in documents.
+    /// The value of the `kind` field, such as `InitConfiguration`.
     pub fn name(self) -> &'static str {
         match self {
             Self::Init => "InitConfiguration",
@@ -42,25 +35,25 @@ impl Kind {
     }
 }
 
-/// One thing wrong with the meaning of a configuration.
+/// One validation error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// The kind of the document.
     pub kind: Kind,
-    /// The field as the reference names it, `bootstrapTokens.0.token`.
+    /// The field as kubeadm names it, `bootstrapTokens.0.token`.
     pub field: String,
     /// The field as a document spells it, `bootstrapTokens[0].token`.
     pub path: String,
-    /// The value as it is shown, quotes included; `None` for a missing one.
+    /// The value as it is printed, including quotes; `None` if the value is missing.
     pub shown: Option<String>,
-    /// What is wrong.
     pub detail: String,
-    /// What is wrong with which value in plain words, where the reference's do not tell what to do. Empty if another finding says it.
+    /// A clearer message that includes the value, if kubeadm's does not say what to do. An empty string means
+    /// that another finding already covers this one.
     pub plain: Option<String>,
 }
 
 impl Finding {
-    /// What is wrong with which value, without the field.
+    /// The message with the value, but without the field name.
     pub fn message(&self) -> String {
         match &self.shown {
             Some(value) => format!("Invalid value: {value}: {}", self.detail),
@@ -68,7 +61,7 @@ impl Finding {
         }
     }
 
-    /// The same finding with plain words, if there are any.
+    /// Sets the clearer message.
     pub(super) fn plainly(self, plain: Option<String>) -> Self {
         Self { plain, ..self }
     }
@@ -80,7 +73,7 @@ impl fmt::Display for Finding {
     }
 }
 
-/// Several messages on one line, the way the reference joins them: each once, in brackets from two on.
+/// Joins messages on one line as kubeadm does: without duplicates, and in brackets if there are two or more.
 pub(super) fn aggregate(messages: impl Iterator<Item = String>) -> String {
     let mut seen = BTreeSet::new();
     let different: Vec<String> = messages.filter(|message| seen.insert(message.clone())).collect();
@@ -104,13 +97,13 @@ impl Field {
         Self { kind, reference: String::new(), document: String::new() }
     }
 
-    /// A field of this one.
+    /// A field of this object.
     pub(super) fn child(&self, name: &str) -> Self {
         let join = |path: &str| if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
         Self { kind: self.kind, reference: join(&self.reference), document: join(&self.document) }
     }
 
-    /// An item of this list, which the reference names `list.0`.
+    /// An item of this list, which kubeadm names `list.0`.
     pub(super) fn item(&self, index: usize) -> Self {
         Self {
             kind: self.kind,
@@ -119,32 +112,32 @@ impl Field {
         }
     }
 
-    /// An item of this list, for which the reference names the list alone.
+    /// An item of this list, for which kubeadm names the list alone.
     pub(super) fn unnamed_item(&self, index: usize) -> Self {
         Self { document: format!("{}[{index}]", self.document), ..self.clone() }
     }
 
-    /// A missing value.
+    /// The finding for a missing value.
     pub(super) fn required(&self, detail: impl Into<String>) -> Finding {
         self.finding(None, detail.into())
     }
 
-    /// An invalid text.
+    /// The finding for an invalid string.
     pub(super) fn invalid(&self, value: &str, detail: impl Into<String>) -> Finding {
         self.finding(Some(go_text::quote(value)), detail.into())
     }
 
-    /// An invalid value that is no text, shown as JSON.
+    /// The finding for an invalid value of another type, which is shown as JSON.
     pub(super) fn invalid_json(&self, value: &impl serde::Serialize, detail: impl Into<String>) -> Finding {
         let json = serde_json::to_string(value).unwrap_or_default();
-        // Go escapes what could end a script in a web page.
+        // Go's JSON encoder escapes HTML characters.
         let shown = json.replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026");
         self.finding(Some(shown), detail.into())
     }
 
-    /// An invalid secret.
+    /// The finding for an invalid secret, which is redacted.
     ///
-    /// DIFFERS: the reference shows the secret.
+    /// DIFFERS: kubeadm shows the secret.
     pub(super) fn invalid_secret(&self, secret: &str, detail: impl Into<String>) -> Finding {
         self.invalid(if secret.is_empty() { "" } else { REDACTED }, detail)
     }

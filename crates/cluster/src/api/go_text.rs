@@ -1,4 +1,4 @@
-//! Values as Go prints them: `%q` and `%v`, which the reference's messages are made of.
+//! Formats values like Go's `%q` and `%v`, which kubeadm's messages use.
 
 /// Quotes a text as `strconv.Quote` does.
 pub fn quote(text: &str) -> String {
@@ -25,7 +25,8 @@ pub fn quote(text: &str) -> String {
     quoted
 }
 
-/// Both languages escape what does not print. Rust alone escapes a combining character, unless it follows another.
+/// Whether a character is printable. Go and Rust both escape unprintable characters. Rust also escapes a
+/// combining character at the start of a string, hence the leading `a`.
 fn prints(c: char) -> bool {
     format!("a{c}").escape_debug().count() == 2
 }

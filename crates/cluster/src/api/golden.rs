@@ -1,6 +1,6 @@
-//! The frozen answers of the reference (`testdata/*.cases`): same verdict, same warnings, same texts, same documents.
+//! Compares with kubeadm's recorded results (`testdata/*.cases`): the same outcome, warnings, messages and documents.
 //!
-//! How a case file is laid out, and how its answers were obtained, stands in `testdata/freeze.py`.
+//! `testdata/freeze.py` describes the format of a case file and how the results were recorded.
 
 use host::facts::{Interface, NetworkFacts, Route};
 
@@ -17,7 +17,7 @@ use crate::release::Release;
 mod schemas;
 
 struct Case<'a> {
-    /// Who answered.
+    /// The kubeadm release that produced the result.
     release: &'static Release,
     name: &'a str,
     command: Vec<&'a str>,
@@ -28,7 +28,7 @@ struct Case<'a> {
     output: String,
 }
 
-/// What the program answers.
+/// This program's result for a case.
 struct Answer {
     result: Result<String, ConfigError>,
     warnings: Vec<Warning>,
@@ -96,7 +96,7 @@ fn expand(line: &str) -> String {
     format!("apiVersion: {version}\nkind: {kind}\n")
 }
 
-/// The host on which the answers were frozen.
+/// The network of the host on which the results were recorded.
 fn network(environment: &str) -> NetworkFacts {
     let interface = |name: &str, addresses: &[&str]| Interface {
         name: name.into(),
@@ -205,7 +205,7 @@ fn stored(
     Ok(stored.collect::<Vec<_>>().join("---\n"))
 }
 
-/// Nobody answers to what a label stands for.
+/// Resolves a version label as if the release server were unreachable.
 fn resolve_version(draft: &InitDraft, facts: &mut ResolveFacts, warnings: &mut Vec<Warning>) {
     let Ok(VersionRequest::Label(label)) = draft.version_request() else { return };
     let url = label.url();
@@ -299,7 +299,8 @@ fn configurations_of_components_are_treated_as_by_the_reference() {
     check_file("component.cases", include_str!("testdata/component.cases"));
 }
 
-/// Documented configurations are converted as by the reference; what came of them is valid, and stays as it is.
+/// Checks that documented configurations are converted as kubeadm converts them, and that the result is valid
+/// and converts to itself.
 #[track_caller]
 fn check_examples(file: &str, text: &str, release: &'static Release) {
     let cases = parse_cases(text, release);

@@ -1,6 +1,6 @@
 //! Names of images and their repositories.
 //!
-//! Answers to the name part of `github.com/distribution/reference`.
+//! Corresponds to the name part of `github.com/distribution/reference`.
 
 /// The tag of an image: what follows the last colon, unless that is a registry's port or a digest.
 pub fn tag(image: &str) -> &str {
@@ -8,7 +8,7 @@ pub fn tag(image: &str) -> &str {
     name.rsplit_once(':').map(|(_, tag)| tag).filter(|tag| !tag.contains('/')).unwrap_or_default()
 }
 
-/// Whether images can be named below this repository: an optional host, then lower-case path components.
+/// Whether an image repository is valid: an optional host, then lower-case path components.
 pub fn is_valid_repository(repository: &str) -> bool {
     let mut components = repository.split('/');
     let Some(first) = components.next() else { return false };

@@ -1,6 +1,7 @@
-//! The configuration as every operation sees it: one shape, whatever version it was read from.
+//! The internal configuration types that all operations use, whatever API version was read.
 //!
-//! A superset of all versions, without serialization. Answers to upstream `cmd/kubeadm/app/apis/kubeadm/types.go`.
+//! They are a superset of all versions and are not serialized. Corresponds to upstream
+//! `cmd/kubeadm/app/apis/kubeadm/types.go`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,7 +21,7 @@ pub use upgrade::{UpgradeApply, UpgradeConfiguration, UpgradeDiff, UpgradeNode, 
 pub struct InitConfiguration {
     /// The part shared by all nodes, stored in the ConfigMap `kubeadm-config`.
     pub cluster: ClusterConfiguration,
-    /// Tokens made at `init`; never empty after defaulting.
+    /// The tokens that `init` creates; never empty after defaulting.
     pub bootstrap_tokens: Vec<BootstrapToken>,
     /// Change nothing, show what would change.
     pub dry_run: bool,
@@ -28,20 +29,19 @@ pub struct InitConfiguration {
     pub node_registration: NodeRegistration,
     /// Where this node's API server listens.
     pub local_api_endpoint: ApiEndpoint,
-    /// Hex AES-256 key of the Secret `kubeadm-certs`; empty: generated when needed.
+    /// Hex AES-256 key of the Secret `kubeadm-certs`. If empty, a key is generated when needed.
     pub certificate_key: String,
-    /// Phases left out (`parent` or `parent/child`).
+    /// Phases to skip (`parent` or `parent/child`).
     pub skip_phases: Vec<String>,
     /// Directory of patch files.
     pub patches_directory: Option<String>,
-    /// Limits of waits.
     pub timeouts: Timeouts,
 }
 
 /// The cluster-wide settings.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClusterConfiguration {
-    /// The release of kubeadm whose cluster this is: what does not stand here follows from it.
+    /// The kubeadm release that manages this cluster. It determines every setting that has no field here.
     pub release: &'static Release,
     /// Settings of kubelet and kube-proxy.
     pub component_configs: ComponentConfigs,
@@ -55,15 +55,11 @@ pub struct ClusterConfiguration {
     pub ci_kubernetes_version: String,
     /// `host[:port]` shared by all control-plane nodes; empty when absent.
     pub control_plane_endpoint: String,
-    /// kube-apiserver.
     pub api_server: ApiServer,
-    /// kube-controller-manager.
     pub controller_manager: ControlPlaneComponent,
-    /// kube-scheduler.
     pub scheduler: ControlPlaneComponent,
-    /// The CoreDNS addon.
     pub dns: Dns,
-    /// The kube-proxy addon is left out.
+    /// Whether to skip the kube-proxy addon.
     pub proxy_disabled: bool,
     /// Where certificates live, `/etc/kubernetes/pki`.
     pub certificates_dir: String,
@@ -79,24 +75,24 @@ pub struct ClusterConfiguration {
     pub encryption_algorithm: KeyAlgorithm,
     /// Lifetime of leaf certificates.
     pub certificate_validity_period: Duration,
-    /// Lifetime of certificate authorities.
+    /// Lifetime of CA certificates.
     pub ca_certificate_validity_period: Duration,
 }
 
 impl ClusterConfiguration {
-    /// Whether a feature is on.
+    /// Whether a feature gate is enabled, explicitly or by default.
     pub fn has_feature(&self, name: &str) -> bool {
         let default = || self.release.feature_gate(name).is_some_and(|gate| gate.default);
         self.feature_gates.get(name).copied().unwrap_or_else(default)
     }
 
-    /// Whether a feature is off that is on by default and can still be done without.
+    /// Whether the user has disabled a beta feature, which is on by default.
     pub fn is_switched_off(&self, name: &str) -> bool {
         let gate = self.release.feature_gate(name);
         gate.is_some_and(|gate| gate.stage == Stage::Beta) && !self.has_feature(name)
     }
 
-    /// The algorithm of new keys. Where there is still a feature gate for it, that decides.
+    /// The algorithm of new keys. In releases that still have the `PublicKeysECDSA` gate, an explicit gate wins.
     pub fn key_algorithm(&self) -> KeyAlgorithm {
         let gate = self.release.feature_gate(PUBLIC_KEYS_ECDSA);
         match gate.and_then(|gate| self.feature_gates.get(gate.name)) {
@@ -107,7 +103,7 @@ impl ClusterConfiguration {
     }
 }
 
-/// Component configurations, kept as documents (JSON): the program has an opinion on few of their many fields.
+/// The component configurations. They stay JSON documents, because the program uses few of their many fields.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ComponentConfigs {
     /// `kubelet.config.k8s.io/v1beta1` KubeletConfiguration.
@@ -119,9 +115,10 @@ pub struct ComponentConfigs {
 /// One component configuration.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ComponentConfig {
-    /// The document, defaulted as the reference does; `apiVersion` and `kind` included.
+    /// The document, defaulted as kubeadm does; `apiVersion` and `kind` included.
     pub document: serde_json::Value,
-    /// The user supplied it (in a file or in the cluster), so nothing computed may replace its values.
+    /// Whether the user supplied the document, in a file or in the cluster. If so, computed values must not
+    /// replace its values.
     pub user_supplied: bool,
 }
 
@@ -130,16 +127,15 @@ pub struct ComponentConfig {
 pub struct ControlPlaneComponent {
     /// Arguments that replace or extend the default ones, in order.
     pub extra_args: Vec<Arg>,
-    /// Host paths mounted in addition.
+    /// Additional host paths to mount.
     pub extra_volumes: Vec<HostPathMount>,
     /// Environment variables: `corev1.EnvVar` documents, `valueFrom` included.
     pub extra_envs: Vec<serde_json::Value>,
 }
 
-/// kube-apiserver.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ApiServer {
-    /// What it has in common with the others.
+    /// The settings that all control-plane components have.
     pub component: ControlPlaneComponent,
     /// Additional names and addresses of the serving certificate.
     pub cert_sans: Vec<String>,
@@ -150,7 +146,7 @@ pub struct ApiServer {
 pub struct Dns {
     /// Replaces the default image repository or tag.
     pub image: ImageMeta,
-    /// Leave the addon out.
+    /// Whether to skip the addon.
     pub disabled: bool,
 }
 
@@ -159,14 +155,13 @@ pub struct Dns {
 pub struct ImageMeta {
     /// Registry prefix.
     pub image_repository: String,
-    /// Tag.
     pub image_tag: String,
 }
 
 /// Where an API server listens.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ApiEndpoint {
-    /// IP address told to others.
+    /// The IP address that the API server advertises.
     pub advertise_address: String,
     /// TCP port.
     pub bind_port: i32,
@@ -175,11 +170,11 @@ pub struct ApiEndpoint {
 /// How a node registers.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct NodeRegistration {
-    /// Node name.
     pub name: String,
     /// Runtime endpoint, `unix:///run/containerd/containerd.sock`.
     pub cri_socket: String,
-    /// `None`: absent (default taint applies on a control plane); `Some(vec![])`: no taint.
+    /// `None` means the default, which is the control-plane taint on a control-plane node. An empty list
+    /// means no taints.
     pub taints: Option<Vec<Taint>>,
     /// Kubelet arguments of this node.
     pub kubelet_extra_args: Vec<Arg>,
@@ -187,7 +182,7 @@ pub struct NodeRegistration {
     pub ignore_preflight_errors: Vec<String>,
     /// `Always`, `IfNotPresent` or `Never`.
     pub image_pull_policy: String,
-    /// Pull one image after the other.
+    /// Whether to pull images one at a time.
     pub image_pull_serial: bool,
 }
 
@@ -195,9 +190,8 @@ pub struct NodeRegistration {
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Taint {
-    /// Key.
     pub key: String,
-    /// Value; may be empty.
+    /// May be empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub value: String,
     /// `NoSchedule`, `PreferNoSchedule` or `NoExecute`.
@@ -212,7 +206,7 @@ pub struct Taint {
 pub struct Networking {
     /// One CIDR, or two separated by a comma.
     pub service_subnet: String,
-    /// As above; empty when the control plane allocates nothing.
+    /// One CIDR, or two separated by a comma. Empty if the control plane does not allocate Pod ranges.
     pub pod_subnet: String,
     /// `cluster.local`.
     pub dns_domain: String,
@@ -223,7 +217,7 @@ pub struct Networking {
 pub enum Etcd {
     /// A member on each control-plane node.
     Local(LocalEtcd),
-    /// Members elsewhere.
+    /// An etcd cluster that this program does not run.
     External(ExternalEtcd),
 }
 
@@ -251,11 +245,8 @@ pub struct ExternalEtcd {
     pub endpoints: Vec<String>,
     /// URLs of the HTTP endpoints (version, health), when they differ.
     pub http_endpoints: Vec<String>,
-    /// CA file.
     pub ca_file: String,
-    /// Client certificate.
     pub cert_file: String,
-    /// Client key.
     pub key_file: String,
 }
 
@@ -270,13 +261,11 @@ pub struct JoinConfiguration {
     pub ca_cert_path: String,
     /// How the cluster is found and trusted.
     pub discovery: Discovery,
-    /// Present when the node joins as a control plane.
+    /// Present when the node joins as a control-plane node.
     pub control_plane: Option<JoinControlPlane>,
-    /// Phases left out.
     pub skip_phases: Vec<String>,
     /// Directory of patch files.
     pub patches_directory: Option<String>,
-    /// Limits of waits.
     pub timeouts: Timeouts,
 }
 
@@ -292,31 +281,30 @@ pub struct JoinControlPlane {
 /// How the cluster is found and trusted.
 #[derive(Clone, Default, PartialEq)]
 pub struct Discovery {
-    /// Through the ConfigMap `cluster-info`.
+    /// Discovery through the ConfigMap `cluster-info`.
     pub bootstrap_token: Option<BootstrapTokenDiscovery>,
     /// Path or https URL of a kubeconfig.
     pub file: Option<String>,
-    /// Token of the TLS bootstrap; defaults to the discovery token.
+    /// The token for the TLS bootstrap; defaults to the discovery token.
     pub tls_bootstrap_token: String,
 }
 
 /// Discovery through `cluster-info`.
 #[derive(Clone, Default, PartialEq)]
 pub struct BootstrapTokenDiscovery {
-    /// Validates the information's signature.
+    /// The token that verifies the signature of `cluster-info`.
     pub token: String,
     /// `host:port`.
     pub api_server_endpoint: String,
-    /// Pins, `sha256:<hex>`.
+    /// Expected hashes of the CA's public key, as `sha256:<hex>`.
     pub ca_cert_hashes: Vec<String>,
-    /// Join without any pin.
+    /// Whether to join without verifying the CA.
     pub unsafe_skip_ca_verification: bool,
 }
 
 /// Everything `reset` needs.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ResetConfiguration {
-    /// Where certificates live.
     pub certificates_dir: String,
     /// Also remove `/etc/kubernetes/tmp`.
     pub cleanup_tmp_dir: bool,
@@ -324,19 +312,17 @@ pub struct ResetConfiguration {
     pub cri_socket: String,
     /// Change nothing, show what would change.
     pub dry_run: bool,
-    /// Ask no question.
+    /// Do not ask for confirmation.
     pub force: bool,
     /// Names of checks whose errors become warnings.
     pub ignore_preflight_errors: Vec<String>,
-    /// Phases left out.
     pub skip_phases: Vec<String>,
     /// Flags of umount2(2): `MNT_FORCE`, `MNT_DETACH`, `MNT_EXPIRE`, `UMOUNT_NOFOLLOW`.
     pub unmount_flags: Vec<String>,
-    /// Limits of waits.
     pub timeouts: Timeouts,
 }
 
-/// A bootstrap token and what it may do. Answers to upstream `apis/bootstraptoken/v1`.
+/// A bootstrap token and what it may do. Corresponds to upstream `apis/bootstraptoken/v1`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BootstrapToken {
     /// `id.secret`.
@@ -345,7 +331,7 @@ pub struct BootstrapToken {
     pub description: String,
     /// Lifetime from now; `None` or zero: unlimited.
     pub ttl: Option<Duration>,
-    /// Absolute end (RFC 3339); excludes `ttl`.
+    /// The expiry time. Mutually exclusive with `ttl`.
     pub expires: Option<jiff::Timestamp>,
     /// `signing`, `authentication`.
     pub usages: Vec<String>,
@@ -356,7 +342,6 @@ pub struct BootstrapToken {
 /// A host path mounted into a static Pod.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HostPathMount {
-    /// Volume name.
     pub name: String,
     /// Path on the host.
     pub host_path: String,
@@ -373,7 +358,6 @@ pub struct HostPathMount {
 pub struct Arg {
     /// Name without leading dashes.
     pub name: String,
-    /// Value.
     pub value: String,
     /// How a repeated name combines with the default value (1.37 `v1`); `None`: replace.
     pub merge_method: Option<ArgMergeMethod>,
@@ -382,27 +366,26 @@ pub struct Arg {
 /// How an argument combines with the default value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ArgMergeMethod {
-    /// After the default values, separated by a comma.
+    /// Appended to the default value. No separator is added.
     Append,
-    /// Before them.
+    /// Prepended to the default value. No separator is added.
     Prepend,
 }
 
-/// Limits of waits.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Timeouts {
-    /// Health of control-plane components, 4 min.
+    /// Timeout for control-plane components to become healthy; 4 min by default.
     pub control_plane_component_health_check: Duration,
-    /// Health of the kubelet, 4 min.
+    /// Timeout for the kubelet to become healthy; 4 min by default.
     pub kubelet_health_check: Duration,
-    /// A call to the API server, 1 min.
+    /// Timeout for a call to the API server; 1 min by default.
     pub kubernetes_api_call: Duration,
-    /// A call to etcd, 2 min.
+    /// Timeout for a call to etcd; 2 min by default.
     pub etcd_api_call: Duration,
-    /// The kubelet's first certificate, 5 min.
+    /// Timeout for the kubelet to get its first certificate; 5 min by default.
     pub tls_bootstrap: Duration,
-    /// Finding the cluster, 5 min.
+    /// Timeout for finding the cluster; 5 min by default.
     pub discovery: Duration,
-    /// Replaced static Pods, 5 min.
+    /// Timeout for a replaced static Pod to restart; 5 min by default.
     pub upgrade_manifests: Duration,
 }

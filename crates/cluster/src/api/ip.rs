@@ -1,7 +1,7 @@
 //! IP addresses and subnets, read the way Kubernetes reads them.
 //!
-//! Answers to `k8s.io/utils/net`: leading zeros in IPv4 are tolerated and decimal, zones are not, and an IPv4
-//! address written as IPv6 is IPv4.
+//! Corresponds to `k8s.io/utils/net`: leading zeros in IPv4 are tolerated and decimal, zones are not, and an
+//! IPv4 address written as IPv6 is IPv4.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -23,8 +23,8 @@ pub fn parse_ip(text: &str) -> Option<IpAddr> {
     parts.next().is_none().then(|| IpAddr::V4(Ipv4Addr::from(octets)))
 }
 
-/// Whether the address is what Go calls global unicast: neither unspecified, loopback, multicast, link-local
-/// nor broadcast. Private addresses are.
+/// Whether the address is global unicast in Go's sense: not unspecified, loopback, multicast, link-local or
+/// broadcast. Private addresses count as global unicast.
 pub fn is_global_unicast(ip: IpAddr) -> bool {
     let link_local = match ip {
         IpAddr::V4(v4) => v4.is_link_local() || v4.is_broadcast(),
@@ -55,18 +55,18 @@ impl Subnet {
         (prefix <= subnet.bits()).then(|| Self { address: subnet.mask(address), prefix })
     }
 
-    /// Reads a list separated by commas; `None` if one of them is none.
+    /// Parses a comma-separated list; `None` if any entry is invalid.
     pub fn parse_list(text: &str) -> Option<Vec<Self>> {
         text.split(',').map(Self::parse).collect()
     }
 
-    /// 32 or 128.
+    /// The length of an address in bits: 32 or 128.
     pub fn bits(&self) -> u8 {
         if self.address.is_ipv4() { 32 } else { 128 }
     }
 
-    /// How many addresses there are, as far as they can be counted. As upstream, nearly everything counts as
-    /// nothing, because the count would not fit.
+    /// The number of addresses, capped at `i64::MAX`. As upstream, the very largest subnets count as 0,
+    /// because the count would overflow.
     pub fn size(&self) -> i64 {
         match self.bits() - self.prefix {
             31.. if self.address.is_ipv4() => 0,
@@ -85,7 +85,7 @@ impl Subnet {
         self.contains(ip).then_some(ip)
     }
 
-    /// Whether the address lies in it.
+    /// Whether the subnet contains the address.
     pub fn contains(&self, ip: IpAddr) -> bool {
         ip.is_ipv4() == self.address.is_ipv4() && self.mask(ip) == self.address
     }

@@ -1,10 +1,11 @@
-//! The kubeadm configuration API: `kubeadm.k8s.io` documents to values and back.
+//! The kubeadm configuration API: decoding and encoding of `kubeadm.k8s.io` documents.
 //!
-//! A file becomes [`Documents`]; those become a draft of what one command needs ([`InitDraft`], [`JoinDraft`],
-//! [`ResetDraft`], [`UpgradeDraft`]), decoded strictly and with static defaults; `complete` fills in what depends on
-//! the host, from [`ResolveFacts`], and validates, which gives a [`Valid`] draft; that converts to [`internal`].
-//! Flags make drafts too. Nothing here performs I/O. Answers to upstream `cmd/kubeadm/app/apis` and
-//! `app/util/config`.
+//! A file is parsed into [`Documents`]. These are decoded strictly, with static defaults, into the draft for
+//! one command ([`InitDraft`], [`JoinDraft`], [`ResetDraft`], [`UpgradeDraft`]). Flags can also produce a
+//! draft. `complete` fills in the host-dependent values from [`ResolveFacts`] and validates, which gives a
+//! [`Valid`] draft. That converts to the types of [`internal`].
+//!
+//! Nothing here performs I/O. Corresponds to upstream `cmd/kubeadm/app/apis` and `app/util/config`.
 
 pub mod advertise;
 pub mod api_version;

@@ -1,8 +1,8 @@
-//! File names in configurations, by their text alone.
+//! Purely lexical operations on the paths in configurations.
 //!
-//! Answers to `path/filepath`, whose results end up in files that are compared.
+//! Corresponds to Go's `path/filepath`. The results must match, because they end up in files that are compared.
 
-/// Joins two paths and drops what leads nowhere: `.`, doubled slashes, and `..` with the name before it.
+/// Joins two paths and cleans the result: drops `.`, doubled slashes, and `..` with the name before it.
 pub fn join(directory: &str, name: &str) -> String {
     let whole = format!("{directory}/{name}");
     let absolute = directory.starts_with('/');

@@ -1,6 +1,6 @@
 //! `config print`: the default configurations.
 //!
-//! Answers to upstream `cmd/kubeadm/app/cmd/config.go`.
+//! Corresponds to upstream `cmd/kubeadm/app/cmd/config.go`.
 
 use thiserror::Error;
 
@@ -19,10 +19,10 @@ use super::v1beta4::{
 };
 use crate::release::Release;
 
-/// A token that everyone knows, so that printing takes no randomness.
+/// A well-known token, so that the printed defaults contain nothing random.
 pub const PLACEHOLDER_TOKEN: &str = "abcdef.0123456789abcdef";
 
-/// `--component-configs` names a kind that is none.
+/// `--component-configs` names an unknown kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("--component-configs needs to contain some of [KubeProxyConfiguration KubeletConfiguration]")]
 pub struct UnknownComponent;
@@ -70,7 +70,7 @@ pub fn join_defaults(host_name: &str) -> Result<String, ConfigError> {
             bootstrap_token: Some(BootstrapTokenDiscovery {
                 token: Sensitive(PLACEHOLDER_TOKEN.into()),
                 api_server_endpoint: "kube-apiserver:6443".into(),
-                // Without pins, validation insists on this; nobody should.
+                // Validation requires this when there are no CA hashes. It is not a recommendation.
                 unsafe_skip_ca_verification: true,
                 ..BootstrapTokenDiscovery::default()
             }),
@@ -92,7 +92,7 @@ pub fn upgrade_defaults() -> Result<String, ConfigError> {
     Ok(UpgradeDraft::new(UpgradeConfiguration::default()).complete()?.draft().render())
 }
 
-/// All that printing wants to know of a host is its name.
+/// The facts for printing defaults, which need only the host name.
 fn facts(host_name: &str) -> ResolveFacts {
     ResolveFacts {
         host_name: host_name.to_owned(),

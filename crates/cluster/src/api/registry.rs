@@ -1,6 +1,6 @@
-//! The kinds of document there are, and reading one against its table.
+//! The known document kinds, and decoding a document against its schema.
 //!
-//! Answers to the schemes of upstream `apis/kubeadm/scheme` and `componentconfigs`, and to `util/config/strict`.
+//! Corresponds to the schemes of upstream `apis/kubeadm/scheme` and `componentconfigs`, and to `util/config/strict`.
 
 use serde_json::Value as Json;
 
@@ -19,7 +19,7 @@ use super::v1beta4::{
 };
 use crate::release::Release;
 
-/// The kinds, each with the version that it came with.
+/// Each kind with the API version that introduced it, and its schema.
 const KINDS: [(Kind, ApiVersion, Type); 5] = [
     (Kind::Init, ApiVersion::V1Beta1, InitConfiguration::TYPE),
     (Kind::Cluster, ApiVersion::V1Beta1, ClusterConfiguration::TYPE),
@@ -28,7 +28,7 @@ const KINDS: [(Kind, ApiVersion, Type); 5] = [
     (Kind::Upgrade, ApiVersion::V1Beta4, UpgradeConfiguration::TYPE),
 ];
 
-/// How far a release supports the version of a document.
+/// How a release supports the API version of a document.
 pub(super) fn support(gvk: &GroupVersionKind, release: &Release) -> Support {
     if gvk.group == v1beta4::GROUP { Support::of(&gvk.version, release) } else { Support::Read }
 }
@@ -38,9 +38,9 @@ pub(super) fn is_component_group(group: &str) -> bool {
     COMPONENTS.iter().any(|component| component.group == group)
 }
 
-/// The table of a type; `None` for a type that does not exist for the release.
+/// The schema of a document type; `None` if the release does not have the type.
 ///
-/// DIFFERS: the reference also knows the kubelet's other kinds (`CredentialProviderConfig` and three more) and the
+/// DIFFERS: kubeadm also knows the kubelet's other kinds (`CredentialProviderConfig` and three more) and the
 /// kinds every API group has (`ListOptions`, ...), which it then ignores or fails on.
 pub(super) fn table_of(gvk: &GroupVersionKind, release: &Release) -> Option<&'static Object> {
     if support(gvk, release) == Support::Unknown {
@@ -55,14 +55,15 @@ pub(super) fn table_of(gvk: &GroupVersionKind, release: &Release) -> Option<&'st
     Some(component.object)
 }
 
-/// The table of a kind of this API, in a version that has or had it.
+/// The schema of a `kubeadm.k8s.io` kind, if the given API version has or had that kind.
 fn own_table(gvk: &GroupVersionKind) -> Option<&'static Object> {
     let version = ApiVersion::parse(&gvk.version)?;
     let (_, _, shape) = KINDS.iter().find(|(kind, first, _)| kind.name() == gvk.kind && *first <= version)?;
     object_of(shape)
 }
 
-/// What was probably meant by a type that does not exist: a kind has one API version, and a name that can be misspelled.
+/// Suggests a correction for an unknown type: the right API version for a known kind, or the right spelling
+/// of the kind.
 pub(super) fn meant(gvk: &GroupVersionKind) -> Option<String> {
     let own = KINDS.iter().map(|(kind, ..)| (kind.name(), v1beta4::API_VERSION.to_owned()));
     let others = COMPONENTS.iter().map(|it| (it.kind.name(), format!("{}/{}", it.group, it.version)));
@@ -73,12 +74,12 @@ pub(super) fn meant(gvk: &GroupVersionKind) -> Option<String> {
     host::nearest(&gvk.kind, all.iter().map(|(kind, _)| *kind)).map(|kind| format!("kind: {kind}"))
 }
 
-/// Whether only a component has the kind, so that no version of this API ever had it.
+/// Whether the kind belongs to a component, and so to no version of `kubeadm.k8s.io`.
 pub(super) fn is_component_kind(kind: &str) -> bool {
     COMPONENTS.iter().any(|component| component.kind.name() == kind)
 }
 
-/// Whether that version of this API has or had the kind.
+/// Whether the given version of `kubeadm.k8s.io` has or had the kind.
 pub(super) fn had_kind(gvk: &GroupVersionKind) -> bool {
     own_table(gvk).is_some()
 }
@@ -105,7 +106,8 @@ pub fn json_schemas(release: &Release) -> Vec<(&'static str, Json)> {
     own.chain(components).collect()
 }
 
-/// Reads a document against a table. Duplicate keys come first, as upstream finds them in a pass of their own.
+/// Decodes a document against a schema. Duplicate keys are reported first, because upstream finds them in a
+/// separate pass.
 pub(super) fn read(document: &ConfigDocument, table: &'static Object, release: &Release) -> Decoded {
     let dialect = Dialect { package: &document.gvk.version, release };
     let mut decoded = decode(&document.yaml.root, table, dialect);
@@ -127,7 +129,7 @@ pub(super) fn read(document: &ConfigDocument, table: &'static Object, release: &
     decoded
 }
 
-/// A field that stands in the wrong document.
+/// Looks for an unknown field in the other kinds, in case it was put into the wrong document.
 fn find_in_other_kinds(path: &str, kind: &str) -> Option<String> {
     let name = path.rsplit('.').next()?;
     let others = KINDS.iter().filter(|(other, ..)| other.name() != kind);
@@ -136,13 +138,13 @@ fn find_in_other_kinds(path: &str, kind: &str) -> Option<String> {
     })
 }
 
-/// What the reference reports of a document read strictly; `None` when nothing is wrong.
+/// kubeadm's message for a document that fails strict decoding; `None` if there is no problem.
 pub(super) fn strict_text(gvk: &GroupVersionKind, problems: &[Problem]) -> Option<String> {
     let text = fatal_text(problems).or_else(|| strictness_text(problems))?;
     Some(format!("error unmarshaling configuration {}: {text}", gvk.go_syntax()))
 }
 
-/// What the reference reports of a document that cannot be read at all.
+/// kubeadm's message for a document that cannot be decoded at all.
 pub(super) fn fatal_text(problems: &[Problem]) -> Option<String> {
     let first = |severity| problems.iter().find(|problem| problem.severity == severity);
     first(Severity::Fatal).or_else(|| first(Severity::Error)).map(Problem::reference_text)
@@ -163,7 +165,7 @@ fn strictness_text(problems: &[Problem]) -> Option<String> {
     (!texts.is_empty()).then(|| format!("strict decoding error: {}", texts.join(", ")))
 }
 
-/// What the reference says of a type that its decoder does not know.
+/// kubeadm's message for a type that its decoder does not know.
 pub(super) fn not_registered_text(gvk: &GroupVersionKind) -> String {
     format!(
         "no kind {} is registered for version {} in scheme \"pkg/runtime/scheme.go:111\"",

@@ -1,6 +1,6 @@
-//! Documents as the reference writes them.
+//! Documents as kubeadm writes them.
 //!
-//! Answers to `MarshalKubeadmConfigObject` upstream.
+//! Corresponds to `MarshalKubeadmConfigObject` upstream.
 
 use serde::Serialize;
 
@@ -10,32 +10,32 @@ use super::load::{InitDraft, JoinDraft, ResetDraft, UpgradeDraft};
 use super::schema::{Shaped, Type, encode};
 use super::v1beta4::{self, ClusterConfiguration};
 
-/// What stands between documents.
+/// The separator between YAML documents.
 pub const SEPARATOR: &str = "---\n";
 
 impl InitDraft {
-    /// Both documents.
+    /// Renders the `InitConfiguration` and the `ClusterConfiguration` as YAML.
     pub fn render(&self) -> String {
         [render(&self.init, Kind::Init), render(&self.cluster, Kind::Cluster)].join(SEPARATOR)
     }
 }
 
 impl JoinDraft {
-    /// The document.
+    /// Renders the document as YAML.
     pub fn render(&self) -> String {
         render(&self.join, Kind::Join)
     }
 }
 
 impl ResetDraft {
-    /// The document.
+    /// Renders the document as YAML.
     pub fn render(&self) -> String {
         render(&self.reset, Kind::Reset)
     }
 }
 
 impl UpgradeDraft {
-    /// The document.
+    /// Renders the document as YAML.
     pub fn render(&self) -> String {
         render(&self.upgrade, Kind::Upgrade)
     }
@@ -44,7 +44,7 @@ impl UpgradeDraft {
 /// `ClusterConfiguration` as the ConfigMap `kubeadm-config` holds it.
 pub fn render_cluster_configuration(cluster: &internal::ClusterConfiguration) -> String {
     let mut cluster = cluster.clone();
-    // The label of a CI build is kept, so that whoever reads it finds the images of that build.
+    // Store the label of a CI build, so that later commands find the images of that build.
     if !cluster.ci_kubernetes_version.is_empty() {
         cluster.kubernetes_version.clone_from(&cluster.ci_kubernetes_version);
     }

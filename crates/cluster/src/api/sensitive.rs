@@ -1,4 +1,4 @@
-//! Texts that are secrets.
+//! Strings that hold secrets.
 
 use std::fmt;
 use std::ops::Deref;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::schema::{Shaped, Type};
 use super::token::REDACTED;
 
-/// A text that is written to documents but never shown otherwise.
+/// A string that is written to documents but hidden from `Debug` output.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Sensitive(pub String);

@@ -1,7 +1,6 @@
-//! Bootstrap tokens: `id.secret`, the id public, the secret not.
+//! Bootstrap tokens in documents: `id.secret`, of which only the ID is public.
 //!
-//! Owns how they stand in documents; what is a token and how one is made is `pki`'s business. Answers to upstream
-//! `apis/bootstraptoken/v1`.
+//! Parsing and generating tokens is in `pki`. Corresponds to upstream `apis/bootstraptoken/v1`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -12,19 +11,19 @@ use thiserror::Error;
 
 use super::schema::{Shaped, Type};
 
-/// What the reference shows for a well-formed token.
+/// The token pattern as kubeadm's error message shows it.
 const PATTERN: &str = r"\A([a-z0-9]{6})\.([a-z0-9]{16})\z";
 
-/// What stands for a secret in a message.
+/// The placeholder for a secret in a message.
 pub const REDACTED: &str = "<redacted>";
 
-/// A bootstrap token as configurations hold it. Showing it shows the id alone.
+/// A bootstrap token in a configuration. Formatting it shows only the ID.
 #[derive(Clone, PartialEq, Eq)]
 pub struct BootstrapTokenString(BootstrapToken);
 
-/// A text that is no bootstrap token.
+/// A string that is not a bootstrap token.
 ///
-/// DIFFERS: the reference repeats the text, which is a secret with a typing error in it.
+/// DIFFERS: kubeadm prints the string, which is a secret with a typo in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the bootstrap token \"{REDACTED}\" was not of the form {}", super::go_text::quote(PATTERN))]
 pub struct MalformedToken;
@@ -35,7 +34,6 @@ impl BootstrapTokenString {
         self.0.id()
     }
 
-    /// The token itself.
     pub fn inner(&self) -> &BootstrapToken {
         &self.0
     }
@@ -45,7 +43,7 @@ impl BootstrapTokenString {
         self.0.expose_secret()
     }
 
-    /// The whole token, for those who are meant to have it.
+    /// The whole token, including the secret. Callers must not log it.
     pub fn expose(&self) -> String {
         self.0.expose().to_string()
     }

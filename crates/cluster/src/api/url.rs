@@ -1,6 +1,6 @@
-//! URLs as Go reads them: what a scheme is, and what makes a text no URL.
+//! Parses URLs as Go does, with the same rules for schemes and the same errors.
 //!
-//! Answers to `net/url`.
+//! Corresponds to `net/url`.
 
 use super::go_text::quote;
 
@@ -13,7 +13,7 @@ pub struct Url {
     pub path: String,
 }
 
-/// What may be written where.
+/// The part of a URL, which decides the allowed characters.
 #[derive(Clone, Copy, PartialEq)]
 enum Part {
     Host,
@@ -104,7 +104,7 @@ fn check_host(scheme: &str, host: &str) -> Result<(), String> {
         }
         Some(_) => Err("invalid IP-literal".into()),
         None => {
-            // Lists of hosts are tolerated outside of HTTP.
+            // Go tolerates a list of hosts in schemes other than HTTP.
             let colon = if matches!(scheme, "http" | "https") { host.find(':') } else { host.rfind(':') };
             if let Some(port) = colon.and_then(|colon| host.get(colon..)) {
                 check_port(port)?;
@@ -114,7 +114,7 @@ fn check_host(scheme: &str, host: &str) -> Result<(), String> {
     }
 }
 
-/// Nothing, or a colon with digits.
+/// Accepts the empty string, or a colon followed by digits.
 fn check_port(text: &str) -> Result<(), String> {
     match text.strip_prefix(':') {
         None if text.is_empty() => Ok(()),
@@ -131,7 +131,7 @@ fn unescape(text: &str, part: Part) -> Result<String, String> {
             let escape = rest.get(..3).filter(|escape| escape.bytes().skip(1).all(|b| b.is_ascii_hexdigit()));
             let value = escape.and_then(|escape| u8::from_str_radix(escape.get(1..)?, 16).ok());
             let shown: String = rest.chars().take(3).collect();
-            // In a host only what is not ASCII may be escaped, and the percent sign of a zone.
+            // In a host, only non-ASCII bytes and the percent sign of a zone may be escaped.
             match value {
                 Some(value) if part == Part::Other || value >= 0x80 || value == b'%' => bytes.push(value),
                 _ => return Err(format!("invalid URL escape {}", quote(&shown))),

@@ -1,21 +1,21 @@
-//! What a user should know although the configuration is accepted.
+//! Warnings about a configuration that is accepted.
 
 use std::fmt;
 
-/// Why there is a warning. Stable; [`WarningCode::source`] is the line of the reference that says the same.
+/// The stable reason for a warning. [`WarningCode::source`] is the line of kubeadm's source that logs the same warning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum WarningCode {
     /// Unknown, duplicate or badly typed fields of a document read by `init`.
     StrictInit,
-    /// The same, read by `join`.
+    /// Schema problems in a document read by `join`.
     StrictJoin,
-    /// The same, read by `reset`.
+    /// Schema problems in a document read by `reset`.
     StrictReset,
-    /// The same, read by `upgrade`.
+    /// Schema problems in a document read by `upgrade`.
     StrictUpgrade,
-    /// The same, in the configuration stored in the cluster.
+    /// Schema problems in the configuration stored in the cluster.
     StrictCluster,
-    /// The same, in the configuration of a component.
+    /// Schema problems in a component configuration.
     StrictComponent,
     /// A document that `init` has no use for.
     IgnoredByInit,
@@ -27,13 +27,13 @@ pub enum WarningCode {
     IgnoredByUpgrade,
     /// A runtime socket without `unix://`.
     SocketWithoutScheme,
-    /// The same, at `reset`.
+    /// A runtime socket without `unix://`, during `reset`.
     SocketWithoutSchemeAtReset,
     /// No default route, so no address to advertise.
     NoDefaultRoute,
-    /// The release server could not be asked.
+    /// The release server could not be reached.
     VersionNotFetched,
-    /// The program's own version is taken instead.
+    /// The program's own version is used because a label could not be resolved.
     VersionFallback,
     /// The newest release is newer than this program.
     RemoteVersionNewer,
@@ -41,17 +41,17 @@ pub enum WarningCode {
     NoComponentConfig,
     /// The kubelet's instance configuration is missing.
     NoInstanceConfig,
-    /// Which runtime there is cannot be told.
+    /// The container runtime could not be detected.
     SocketNotDetected,
     /// A value of a component that differs from the recommended one.
     NotRecommended,
-    /// kube-proxy binds to something that is no address.
+    /// kube-proxy's `bindAddress` is not an IP address.
     BindAddressNotAnAddress,
     /// kube-proxy in mode `ipvs`.
     IpvsDeprecated,
     /// Whether systemd-resolved runs is unknown.
     ResolverUnknown,
-    /// Certificates that live longer than recommended.
+    /// A certificate validity period is longer than recommended.
     CertificateValidity,
     /// A subnet in deprecated address space.
     SiteLocalSubnet,
@@ -61,14 +61,13 @@ pub enum WarningCode {
     DeprecatedFeatureGate,
     /// A version of the configuration API that later releases do not read.
     DeprecatedVersion,
-    /// Something in a file for a version that is gone, which nothing understands any more.
+    /// An obsolete field or value in a file whose API version is no longer supported.
     OldFile,
 }
 
-/// What the reference prints before the sentence of a warning.
+/// What kubeadm prints before the sentence of a warning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WarningPrefix {
-    /// Nothing.
     None,
     /// `[reset] `
     Phase(&'static str),
@@ -80,22 +79,20 @@ pub enum WarningPrefix {
     CapitalizedWarning,
 }
 
-/// Something a user should know. It is displayed as the reference prints it.
+/// A warning about a configuration. It is displayed as kubeadm prints it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Warning {
-    /// Why.
     pub code: WarningCode,
     /// The sentence, without the prefix that belongs to the code.
     pub text: String,
 }
 
 impl Warning {
-    /// A warning.
     pub fn new(code: WarningCode, text: impl Into<String>) -> Self {
         Self { code, text: text.into() }
     }
 
-    /// The severity letter the reference's log puts in front.
+    /// The severity letter kubeadm's log puts in front.
     pub fn letter(&self) -> char {
         match self.code {
             WarningCode::RemoteVersionNewer => 'I',
@@ -131,7 +128,7 @@ impl WarningCode {
         )
     }
 
-    /// What the reference prints before the sentence.
+    /// What kubeadm prints before the sentence.
     pub fn prefix(self) -> WarningPrefix {
         match self {
             _ if self.is_about_ignored_document() => WarningPrefix::PhaseWarning("config"),
@@ -142,7 +139,7 @@ impl WarningCode {
         }
     }
 
-    /// The place the reference's log names.
+    /// The source position that kubeadm's log shows for this warning.
     pub fn source(self) -> &'static str {
         match self {
             Self::StrictInit => "initconfiguration.go:334",

@@ -1,6 +1,6 @@
-//! What the components' configurations share: short names for common types, logging, tracing, the API client.
+//! Definitions that the component configurations share: short names for common types, logging, tracing, the API client.
 //!
-//! Answers to `k8s.io/component-base` 0.37.
+//! Corresponds to `k8s.io/component-base` 0.37.
 
 use crate::api::schema::{Field, Object, Type};
 
@@ -20,7 +20,6 @@ pub(super) const OPTIONAL_DURATION: Type = Type::Pointer(&DURATION);
 
 const VERBOSITY: Type = Type::Integer { name: "v1.VerbosityLevel", min: 0, max: u32::MAX as i64 };
 
-/// Logging of a component.
 pub(super) const LOGGING: Object = Object {
     name: "v1.LoggingConfiguration",
     fields: &[
@@ -55,7 +54,6 @@ const OUTPUT_ROUTING_OPTIONS: &[Field] = &[
     Field::optional("infoBufferSize", &Type::Quantity).via("OutputRoutingOptions"),
 ];
 
-/// Tracing of a component.
 pub(super) const TRACING: Object = Object {
     name: "v1.TracingConfiguration",
     fields: &[

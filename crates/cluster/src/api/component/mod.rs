@@ -1,7 +1,7 @@
-//! The configurations of kubelet and kube-proxy: what they look like and what kubeadm puts into them.
+//! The kubelet and kube-proxy configurations: their schemas, and the values that kubeadm sets.
 //!
-//! A configuration stays a JSON document, because the program carries many fields it has no opinion on; the
-//! table of its kind says which fields exist and how they are written. Answers to upstream
+//! A configuration stays a JSON document, because the program passes most fields through untouched. The table
+//! for its kind says which fields exist and how they are written. Corresponds to upstream
 //! `cmd/kubeadm/app/componentconfigs`.
 
 mod base;
@@ -18,20 +18,18 @@ use super::finding::Kind;
 use super::schema::{Dialect, Object, Problem, decode, encode};
 use crate::release::Release;
 
-/// A component with a configuration of its own.
+/// A component that has its own configuration document.
 #[derive(Clone, Copy, Debug)]
 pub struct Component {
-    /// The kind of its document.
     pub kind: Kind,
-    /// The API group.
     pub group: &'static str,
-    /// The one version supported.
+    /// The only supported API version.
     pub version: &'static str,
-    /// The table of the document.
+    /// The schema of the document.
     pub(super) object: &'static Object,
 }
 
-/// Every component, in the order in which the reference treats them.
+/// All components, in the order in which kubeadm processes them.
 pub const COMPONENTS: [&Component; 2] = [&kube_proxy::COMPONENT, &kubelet::COMPONENT];
 
 impl Component {
@@ -40,7 +38,7 @@ impl Component {
         format!("{}/{}", self.group, self.version)
     }
 
-    /// Writes a document in full: zero values that Go shows included, unknown fields gone.
+    /// The document as Go would serialize it: with the zero values that Go writes, and without unknown fields.
     pub fn complete(&self, document: &Json) -> Json {
         let mut complete = encode(document, self.object);
         if let Json::Object(fields) = &mut complete {
@@ -50,7 +48,8 @@ impl Component {
         complete
     }
 
-    /// The first thing in a document, or in a patch of one, that the component would not read as it was meant.
+    /// The first problem that would make the component misread a document or a patch. Patch directives
+    /// (`$...`) are ignored.
     pub fn first_problem(&self, document: &Json, release: &Release) -> Option<Problem> {
         let root = yaml::parse(&yaml::to_string(document)).ok()?.root;
         let dialect = Dialect { package: self.version, release };

@@ -1,4 +1,4 @@
-//! A field with a recommended value: set where absent, kept with a warning where it differs.
+//! Fields with a recommended value. An absent field gets that value; a different value is kept, with a warning.
 
 use serde_json::{Map, Value as Json};
 
@@ -41,7 +41,7 @@ pub(super) fn not_recommended(kind: Kind, field: &str, recommended: &Json, given
     )
 }
 
-/// Go cannot tell an empty text from an absent one.
+/// Go does not distinguish an empty string from an absent one.
 fn is_unset(value: &Json) -> bool {
     matches!(value, Json::Null) || value == ""
 }

@@ -1,4 +1,4 @@
-//! What is printed and what is accepted satisfies the schema of its kind.
+//! Checks that printed and accepted documents satisfy the JSON Schema of their kind.
 
 use regex::Regex;
 use serde_json::Value as Json;
@@ -8,7 +8,7 @@ use crate::api::component::{kube_proxy, kubelet};
 use crate::api::{json_schemas, print};
 use crate::release::Release;
 
-/// The words of JSON Schema that ours use.
+/// A validator for the JSON Schema keywords that our schemas use.
 fn violations(value: &Json, schema: &Json, path: &str, found: &mut Vec<String>) {
     let types = match &schema["type"] {
         Json::Array(types) => types.as_slice(),

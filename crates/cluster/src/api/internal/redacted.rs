@@ -1,11 +1,11 @@
-//! How types with secrets in them are shown while debugging: without the secrets.
+//! `Debug` implementations that hide the secrets in configuration types.
 
 use std::fmt;
 
 use super::{BootstrapTokenDiscovery, Discovery, InitConfiguration, JoinControlPlane};
 use crate::api::token::REDACTED;
 
-/// Stands for a secret; empty ones are shown as such.
+/// The placeholder for a secret. An empty secret is shown as empty.
 fn redacted(secret: &str) -> &'static str {
     if secret.is_empty() { "" } else { REDACTED }
 }

@@ -1,19 +1,14 @@
-//! What the `upgrade` commands need.
+//! The internal configuration of the `upgrade` commands.
 
 use super::Timeouts;
 
-/// Everything the `upgrade` commands need. What is `None` was not given.
+/// The configuration of the `upgrade` commands. `None` means that a value was not given.
 #[derive(Clone, Debug, PartialEq)]
 pub struct UpgradeConfiguration {
-    /// `upgrade apply`.
     pub apply: UpgradeApply,
-    /// `upgrade diff`.
     pub diff: UpgradeDiff,
-    /// `upgrade node`.
     pub node: UpgradeNode,
-    /// `upgrade plan`.
     pub plan: UpgradePlan,
-    /// Limits of waits.
     pub timeouts: Timeouts,
 }
 
@@ -32,7 +27,7 @@ pub struct UpgradeApply {
     pub dry_run: Option<bool>,
     /// Upgrade etcd.
     pub etcd_upgrade: bool,
-    /// Ask no question.
+    /// Do not ask for confirmation.
     pub force_upgrade: Option<bool>,
     /// Names of checks whose errors become warnings.
     pub ignore_preflight_errors: Vec<String>,
@@ -40,11 +35,10 @@ pub struct UpgradeApply {
     pub patches_directory: Option<String>,
     /// Print the configuration.
     pub print_config: Option<bool>,
-    /// Phases left out.
     pub skip_phases: Vec<String>,
     /// `Always`, `IfNotPresent` or `Never`.
     pub image_pull_policy: String,
-    /// Pull one image after the other.
+    /// Whether to pull images one at a time.
     pub image_pull_serial: bool,
 }
 
@@ -53,7 +47,7 @@ pub struct UpgradeApply {
 pub struct UpgradeDiff {
     /// Target version; may be empty.
     pub kubernetes_version: String,
-    /// Lines of context; 0: not given.
+    /// Lines of context; 0 if not given.
     pub context_lines: i64,
 }
 
@@ -68,13 +62,12 @@ pub struct UpgradeNode {
     pub etcd_upgrade: bool,
     /// Names of checks whose errors become warnings.
     pub ignore_preflight_errors: Vec<String>,
-    /// Phases left out.
     pub skip_phases: Vec<String>,
     /// Directory of patch files.
     pub patches_directory: Option<String>,
     /// `Always`, `IfNotPresent` or `Never`.
     pub image_pull_policy: String,
-    /// Pull one image after the other.
+    /// Whether to pull images one at a time.
     pub image_pull_serial: bool,
 }
 

@@ -1,7 +1,7 @@
 //! The configuration as a cluster stores it.
 //!
-//! Answers to `getInitConfigurationFromCluster` in upstream `cmd/kubeadm/app/util/config/cluster.go`; fetching the
-//! ConfigMaps is not done here.
+//! Corresponds to `getInitConfigurationFromCluster` in upstream `cmd/kubeadm/app/util/config/cluster.go`;
+//! fetching the ConfigMaps is not done here.
 
 use super::Origin;
 use super::documents::read_typed;
@@ -27,17 +27,16 @@ pub struct StoredConfiguration {
     pub kube_proxy: Option<StoredComponent>,
 }
 
-/// The configuration of a component, and whether kubeadm wrote it.
+/// A stored component configuration, and whether kubeadm generated it.
 #[derive(Clone, Debug, Default)]
 pub struct StoredComponent {
-    /// The text.
     pub text: String,
-    /// Its checksum is the annotated one, so nobody has changed it since it was generated.
+    /// Whether the checksum matches the annotation, which means that the text is unchanged since it was generated.
     pub generated: bool,
 }
 
 impl InitDraft {
-    /// A draft of what a cluster stores. This node's part has defaults only.
+    /// A draft of the configuration that a cluster stores. The node's part has only defaults.
     pub fn load_stored(
         stored: &StoredConfiguration,
         release: &'static Release,
@@ -77,7 +76,8 @@ fn stored_error(context: &'static str, source: ConfigError) -> ConfigError {
     ConfigError::Stored { context, source: Box::new(source) }
 }
 
-/// Reads a stored component configuration. One that kubeadm wrote in a version now unknown is made anew.
+/// Reads a stored component configuration. One that kubeadm generated in a version that is now unknown is
+/// dropped, so that it is regenerated.
 fn load_component(
     component: &Component,
     stored: &StoredComponent,

@@ -1,4 +1,4 @@
-//! What happens to each document, whatever its kind.
+//! The checks and decoding that apply to every document, whatever its kind.
 
 use serde::de::DeserializeOwned;
 
@@ -12,65 +12,59 @@ use crate::api::v1beta4;
 use crate::api::warning::{Warning, WarningCode};
 use crate::release::Release;
 
-/// What becomes of unknown and duplicate fields.
+/// How unknown and duplicate fields are treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strictness {
-    /// They are warnings, as in the commands of kubeadm that act.
+    /// As warnings, like the kubeadm commands that change a node.
     Warn,
-    /// They are errors, as in `config validate` and `config migrate`.
+    /// As errors, like `config validate` and `config migrate`.
     Refuse,
 }
 
-/// What becomes of unfinished versions.
+/// How experimental API versions are treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Experimental {
-    /// They are refused.
     Refused,
-    /// They are read.
     Allowed,
 }
 
-/// What becomes of versions that the release does not read any more.
+/// How API versions that the release no longer supports are treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Old {
-    /// They are refused, with the name of a release that reads them.
+    /// Refuse them, and name a release that reads them.
     Refused,
-    /// They are read, as far as this program knows them.
+    /// Read them, if this program knows them.
     Read,
 }
 
-/// What becomes of versions that a later release will not read.
+/// How deprecated API versions are treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Deprecated {
-    /// They are read, with a warning.
+    /// Read them with a warning.
     Warned,
-    /// They are read.
+    /// Read them without a warning.
     Allowed,
 }
 
 /// How documents are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Policy {
-    /// What becomes of unknown and duplicate fields.
     pub strictness: Strictness,
-    /// What becomes of unfinished versions.
     pub experimental: Experimental,
-    /// What becomes of versions that the release does not read any more.
     pub old: Old,
-    /// What becomes of versions that a later release will not read.
     pub deprecated: Deprecated,
-    /// Who reads.
+    /// The kubeadm release whose rules apply.
     pub release: &'static Release,
 }
 
 impl Policy {
-    /// How the commands read that act: versions that are gone are refused, and those that will go are told of.
+    /// The policy of commands that change a node: refuse unsupported API versions, and warn about deprecated ones.
     pub const fn new(strictness: Strictness, experimental: Experimental, release: &'static Release) -> Self {
         Self { strictness, experimental, old: Old::Refused, deprecated: Deprecated::Warned, release }
     }
 }
 
-/// Refuses types that never existed, before anything else is looked at.
+/// Refuses document types that never existed. This check comes before all others.
 pub fn check_known(documents: &Documents, release: &Release) -> Result<(), ConfigError> {
     let is_unknown = |document: &&ConfigDocument| {
         let is_old = matches!(registry::support(&document.gvk, release), Support::Old(_));
@@ -81,8 +75,8 @@ pub fn check_known(documents: &Documents, release: &Release) -> Result<(), Confi
     if unknown.is_empty() { Ok(()) } else { Err(ConfigError::UnknownTypes(unknown)) }
 }
 
-/// Refuses a file with nothing for kubeadm in it, and documents that no command here reads. `config validate` and `config
-/// migrate` of the reference pass over them.
+/// Refuses a file that has no kubeadm document, and documents that no command reads. kubeadm's
+/// `config validate` and `config migrate` ignore such documents.
 pub fn check_useful(documents: &Documents, policy: Policy) -> Result<(), ConfigError> {
     check_known(documents, policy.release)?;
     let own: Vec<_> =
@@ -94,25 +88,25 @@ pub fn check_useful(documents: &Documents, policy: Policy) -> Result<(), ConfigE
         .try_for_each(|document| check_version(&documents.source, document, policy, &mut Vec::new()))
 }
 
-/// Goes through documents, collecting what is wrong with their shape.
+/// Collects the schema problems of several documents.
 pub(super) struct Inspection<'a> {
     pub(super) source: &'a str,
     pub(super) policy: Policy,
-    /// The code of warnings about the shape of a document.
+    /// The warning code for schema problems.
     pub(super) strict: WarningCode,
     pub(super) bad: Vec<BadDocument>,
 }
 
 impl Inspection<'_> {
-    /// Looks at one document. Errors wait for [`Inspection::finish`], so that all documents are looked at, unless
-    /// they concern the type of the document.
+    /// Inspects one document. Schema errors are deferred to [`Inspection::finish`], so that all documents are
+    /// inspected. An error about the type of the document is returned at once.
     pub(super) fn inspect(
         &mut self,
         document: &ConfigDocument,
         warnings: &mut Vec<Warning>,
     ) -> Result<(), ConfigError> {
         if let Err(error) = check_version(self.source, document, self.policy, warnings) {
-            // What came before is what the reference reports.
+            // kubeadm reports a problem in an earlier document first.
             return Err(self.take_bad().unwrap_or(error));
         }
         let Some(table) = registry::table_of(&document.gvk, self.policy.release) else {
@@ -135,7 +129,7 @@ impl Inspection<'_> {
         Ok(())
     }
 
-    /// One error of all that was found, or none.
+    /// Returns all collected problems as one error, if there are any.
     pub(super) fn finish(mut self) -> Result<(), ConfigError> {
         self.take_bad().map_or(Ok(()), Err)
     }
@@ -147,7 +141,7 @@ impl Inspection<'_> {
     }
 }
 
-/// Refuses a version that is gone or not finished, and warns of one that will go.
+/// Refuses an unsupported or experimental API version, and warns about a deprecated one.
 fn check_version(
     source: &str,
     document: &ConfigDocument,
@@ -178,10 +172,11 @@ fn check_version(
     Ok(())
 }
 
-/// Reads a document of the configuration API itself into its type. Shape was inspected before.
+/// Decodes a `kubeadm.k8s.io` document into its type. The schema has already been checked.
 ///
-/// DIFFERS: here the reference takes a document that starts with `{` for JSON. It refuses one in YAML's flow style,
-/// which is read like any other YAML, and of several wrong types in JSON it names the first as written.
+/// DIFFERS: kubeadm treats a document that starts with `{` as JSON here. It therefore refuses YAML's flow
+/// style, which this program reads like any other YAML, and of several type errors in JSON it names the first
+/// in file order.
 pub(super) fn read_typed<T: DeserializeOwned>(
     source: &str,
     document: &ConfigDocument,
@@ -195,11 +190,11 @@ pub(super) fn read_typed<T: DeserializeOwned>(
         fields.insert("apiVersion".into(), v1beta4::API_VERSION.into());
         fields.insert("kind".into(), kind.name().into());
     }
-    // What exactly does not fit is not shown: it could be a secret.
+    // Drop serde's message, because it could contain a secret.
     serde_json::from_value(value).map_err(|_| ConfigError::Mismatch(document.gvk.clone()))
 }
 
-/// Reads a document against its table; fails on what the reference cannot read at all.
+/// Decodes a document against its schema. Fails only where kubeadm cannot read the document at all.
 pub(super) fn read_json(
     source: &str,
     document: &ConfigDocument,

@@ -14,7 +14,7 @@ use crate::api::v1beta4::{ClusterConfiguration, InitConfiguration};
 use crate::api::warning::{Warning, WarningCode};
 use crate::release::{Practice, Release};
 
-/// What `init` is about to use.
+/// The configuration of `init`, before it is resolved and validated.
 #[derive(Clone, Debug, Default)]
 pub struct InitDraft {
     /// This node's part.
@@ -23,14 +23,14 @@ pub struct InitDraft {
     pub cluster: ClusterConfiguration,
     /// Settings of kubelet and kube-proxy.
     pub components: ComponentConfigs,
-    /// Set when the version wanted is a CI build.
+    /// Set when the requested version is a CI build.
     pub ci: CiBuild,
-    /// Who makes the cluster.
+    /// The kubeadm release that creates the cluster.
     pub release: &'static Release,
     pub(in crate::api) origin: Origin,
 }
 
-/// What differs for a CI build; empty texts otherwise.
+/// The settings that differ for a CI build. They are empty otherwise.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CiBuild {
     /// `ci/v1.38.0-alpha.0.5+abc`.
@@ -40,7 +40,7 @@ pub struct CiBuild {
 }
 
 impl InitDraft {
-    /// A draft of what flags say; static defaults are filled in.
+    /// A draft from flags, with static defaults filled in.
     pub fn new(
         release: &'static Release,
         mut init: InitConfiguration,
@@ -57,7 +57,7 @@ impl InitDraft {
         Self { release, init, cluster, ..Self::default() }
     }
 
-    /// A draft of what a file says.
+    /// Loads a draft from a file.
     pub fn load(
         documents: &Documents,
         policy: Policy,
@@ -68,7 +68,7 @@ impl InitDraft {
         let (mut init, mut cluster) = (None, None);
         for document in &documents.documents {
             inspection.inspect(document, warnings)?;
-            // A document with problems that refuse the whole file need not be readable.
+            // Do not decode a document whose problems already make the whole file fail.
             let readable = inspection.bad.last().is_none_or(|bad| bad.gvk != document.gvk);
             match document.gvk.kind.as_str() {
                 "InitConfiguration" if readable => {
@@ -103,7 +103,7 @@ impl InitDraft {
     }
 }
 
-/// The limit that stood with the API server until `v1beta3` is one of the node's now.
+/// Moves `apiServer.timeoutForControlPlane`, which existed until `v1beta3`, to the node's timeouts.
 fn take_old_timeout(init: &mut InitConfiguration, cluster: &mut ClusterConfiguration) {
     let given = cluster.api_server.timeout_for_control_plane.take();
     if let Some(timeout) = given.filter(|timeout| timeout.as_nanos() != 0) {
@@ -121,7 +121,7 @@ impl ComponentConfigs {
     }
 }
 
-/// Reads the configuration of a component; whatever its shape, only what cannot be read at all is refused here.
+/// Reads a component configuration. Schema problems are an error here only if the document cannot be decoded at all.
 pub(super) fn read_component(
     source: &str,
     component: &Component,
@@ -149,7 +149,7 @@ pub(super) fn read_component(
     Ok(value)
 }
 
-/// A document nobody asked for.
+/// The warning about a document that the command does not use.
 pub(super) fn ignored(code: WarningCode, document: &ConfigDocument) -> Warning {
     Warning::new(code, format!("Ignored configuration document with GroupVersionKind {}", document.gvk))
 }

@@ -1,6 +1,7 @@
-//! From the documents of a file to a draft: decoded, with static defaults, host-dependent values still open.
+//! Turns the documents of a file into a draft: decoded and with static defaults, but without the values that
+//! depend on the host.
 //!
-//! Answers to `documentMapTo...Configuration` in upstream `cmd/kubeadm/app/util/config`.
+//! Corresponds to `documentMapTo...Configuration` in upstream `cmd/kubeadm/app/util/config`.
 
 mod cluster;
 mod documents;
@@ -17,7 +18,7 @@ use super::error::{ConfigError, Location, Unresolved};
 use super::finding::{Finding, Kind};
 use super::resolve::Open;
 
-/// Where the fields of a draft were written.
+/// The documents that a draft came from, for looking up the positions of fields.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Origin(Option<Documents>);
 
@@ -26,7 +27,7 @@ impl Origin {
         Self(Some(documents.clone()))
     }
 
-    /// The place of a field of a kind, when it came from a file.
+    /// The position of a field, if the draft came from a file.
     pub(super) fn place(&self, kind: Kind, path: &str) -> Option<Location> {
         let documents = self.0.as_ref()?;
         let document = documents.of_kind(kind.name())?;
@@ -34,7 +35,7 @@ impl Origin {
         Some(Location { source: documents.source.clone(), span })
     }
 
-    /// One error of all that was found, or none.
+    /// Returns all problems as one error with their positions, if there are any.
     pub(super) fn judge(&self, unresolved: Vec<Open>, findings: Vec<Finding>) -> Result<(), ConfigError> {
         if unresolved.is_empty() && findings.is_empty() {
             return Ok(());

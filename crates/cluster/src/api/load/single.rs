@@ -1,4 +1,4 @@
-//! The kinds that come alone: `JoinConfiguration`, `ResetConfiguration`, `UpgradeConfiguration`.
+//! The kinds that need only one document: `JoinConfiguration`, `ResetConfiguration`, `UpgradeConfiguration`.
 
 use serde::de::DeserializeOwned;
 
@@ -11,31 +11,28 @@ use crate::api::finding::Kind;
 use crate::api::v1beta4::{JoinConfiguration, ResetConfiguration, UpgradeConfiguration};
 use crate::api::warning::{Warning, WarningCode};
 
-/// What `join` is about to use.
+/// The configuration of `join`, before it is resolved and validated.
 #[derive(Clone, Debug, Default)]
 pub struct JoinDraft {
-    /// The configuration.
     pub join: JoinConfiguration,
     pub(in crate::api) origin: Origin,
 }
 
-/// What `reset` is about to use.
+/// The configuration of `reset`, before it is resolved and validated.
 #[derive(Clone, Debug, Default)]
 pub struct ResetDraft {
-    /// The configuration.
     pub reset: ResetConfiguration,
     pub(in crate::api) origin: Origin,
 }
 
-/// What the `upgrade` commands are about to use.
+/// The configuration of the `upgrade` commands, before it is validated.
 #[derive(Clone, Debug, Default)]
 pub struct UpgradeDraft {
-    /// The configuration.
     pub upgrade: UpgradeConfiguration,
     pub(in crate::api) origin: Origin,
 }
 
-/// What is particular about reading a kind.
+/// The warning codes and the error message for loading one kind.
 struct Single {
     kind: Kind,
     strict: WarningCode,
@@ -65,9 +62,9 @@ const UPGRADE: Single = Single {
 };
 
 impl JoinDraft {
-    /// A draft of what flags say; static defaults are filled in.
+    /// A draft from flags, with static defaults filled in.
     pub fn new(mut join: JoinConfiguration) -> Self {
-        // Until `v1beta3` the limit stood with the discovery.
+        // Until `v1beta3` this timeout was `discovery.timeout`.
         if let Some(timeout) = join.discovery.timeout.take() {
             join.timeouts.get_or_insert_default().discovery = Some(timeout);
         }
@@ -75,7 +72,7 @@ impl JoinDraft {
         Self { join, origin: Origin::default() }
     }
 
-    /// A draft of what a file says.
+    /// Loads a draft from a file.
     pub fn load(
         documents: &Documents,
         policy: Policy,
@@ -87,13 +84,13 @@ impl JoinDraft {
 }
 
 impl ResetDraft {
-    /// A draft of what flags say; static defaults are filled in.
+    /// A draft from flags, with static defaults filled in.
     pub fn new(mut reset: ResetConfiguration) -> Self {
         reset.set_defaults();
         Self { reset, origin: Origin::default() }
     }
 
-    /// A draft of what a file says.
+    /// Loads a draft from a file.
     pub fn load(
         documents: &Documents,
         policy: Policy,
@@ -105,13 +102,13 @@ impl ResetDraft {
 }
 
 impl UpgradeDraft {
-    /// A draft of what flags say; static defaults are filled in.
+    /// A draft from flags, with static defaults filled in.
     pub fn new(mut upgrade: UpgradeConfiguration) -> Self {
         upgrade.set_defaults();
         Self { upgrade, origin: Origin::default() }
     }
 
-    /// A draft of what a file says.
+    /// Loads a draft from a file.
     pub fn load(
         documents: &Documents,
         policy: Policy,

@@ -1,4 +1,4 @@
-//! Arguments in old documents that the programs of today do not take. They would not start.
+//! Removes arguments from old documents that current components reject, because they would fail to start.
 
 use yaml::Value;
 
@@ -7,7 +7,7 @@ use super::values::visit;
 use crate::api::documents::ConfigDocument;
 use crate::release::{Release, takes_argument};
 
-/// Where a program's arguments stand.
+/// The path of each component's arguments in a document.
 const PLACES: [(&str, &[&str]); 4] = [
     ("kubelet", &["nodeRegistration", "kubeletExtraArgs"]),
     ("kube-apiserver", &["apiServer", "extraArgs"]),
@@ -15,7 +15,7 @@ const PLACES: [(&str, &[&str]); 4] = [
     ("kube-scheduler", &["scheduler", "extraArgs"]),
 ];
 
-/// Leaves them out.
+/// Removes the arguments that the release's components do not accept, with a remark for each.
 pub(super) fn renew(document: &mut ConfigDocument, release: &Release, remarks: &mut Remarks<'_>) {
     for (program, path) in PLACES {
         visit(&mut document.yaml.root, path, &mut |node| {

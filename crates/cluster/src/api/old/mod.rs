@@ -1,8 +1,9 @@
-//! Files in versions of the configuration API that are gone.
+//! Conversion of files in API versions that are no longer supported.
 //!
-//! What their last readers accepted is put into words that can still be read, and what has no equivalent is left out
-//! with a word. Only `config validate` and `config migrate` do so, under the program's own name: whoever acts on a file
-//! wants a current one. Places in the file stay what they are.
+//! Whatever the last release that read them accepted is rewritten into a readable form. Anything without an
+//! equivalent is dropped with a warning. Positions in the file are preserved. Only
+//! `kubewright config validate` and `kubewright config migrate` do this: a command that acts on a file
+//! requires a current one.
 
 mod arguments;
 mod shape;
@@ -18,15 +19,15 @@ use super::v1beta4;
 use super::warning::{Warning, WarningCode};
 use crate::release::Release;
 
-/// What a cluster told of its API servers until 1.21, beside the configuration in its ConfigMap.
+/// The kind that listed a cluster's API servers until 1.21. It was stored in the same ConfigMap as the configuration.
 const CLUSTER_STATUS: &str = "ClusterStatus";
 
-/// Whether a document can be put into words that can still be read: not if its version never had such a kind.
+/// Whether a document can be converted. It cannot if its API version never had that kind.
 pub fn is_renewable(gvk: &GroupVersionKind) -> bool {
     gvk.kind == CLUSTER_STATUS || registry::had_kind(gvk)
 }
 
-/// Puts old documents into words that can still be read; tells what changes its meaning.
+/// Rewrites old documents into a readable form, and returns a warning for each change of meaning.
 pub fn renew(documents: &mut Documents, release: &Release) -> Vec<Warning> {
     let source = documents.source.clone();
     let mut warnings = Vec::new();
@@ -58,7 +59,7 @@ pub fn renew(documents: &mut Documents, release: &Release) -> Vec<Warning> {
     warnings
 }
 
-/// The configuration of a component stays as it is written, unless something has to go.
+/// Keeps the text of a component configuration as written, unless a field has to be removed.
 fn renew_component(
     document: &mut ConfigDocument,
     version: ApiVersion,
@@ -73,13 +74,13 @@ fn renew_component(
     }
 }
 
-/// The version of a document of this API, if it is older than the one that is written.
+/// The API version of a kubeadm document, if it is older than `v1beta4`.
 fn old_version(document: &ConfigDocument) -> Option<ApiVersion> {
     let version = ApiVersion::parse(&document.gvk.version).filter(|_| document.gvk.group == v1beta4::GROUP);
     version.filter(|version| *version < ApiVersion::V1Beta4)
 }
 
-/// Collects what a user should know of one document.
+/// Collects the warnings about one document.
 struct Remarks<'a> {
     source: &'a str,
     kind: String,

@@ -1,7 +1,8 @@
-//! The shape of old documents.
+//! Fixes the structure of old documents.
 //!
-//! Arguments stood in mappings, where many a guide has a bare number or boolean. Until `v1beta2`, unknown fields were
-//! warned of and had no effect, so files that have them worked. What kubelets and kube-proxies pass over had none either, in any file.
+//! Arguments used to be mappings, and many guides put a bare number or boolean in them. Until `v1beta2`,
+//! unknown fields only caused a warning, so files that have them worked. Fields that the kubelet or
+//! kube-proxy ignores had no effect in any version.
 
 use yaml::{Entry, Node, Value};
 
@@ -11,10 +12,10 @@ use crate::api::documents::{ConfigDocument, scalar_text};
 use crate::api::schema::{Dialect, Object, Type, find_in_document, nearest};
 use crate::release::Release;
 
-/// Fields that kube-proxies once had, and one that kubelets had only as a flag.
+/// Fields that kube-proxy once had, and one that the kubelet had only as a flag.
 const GONE: [&str; 4] = ["conntrack.max", "dynamicConfigDir", "resourceContainer", "udpIdleTimeout"];
 
-/// Makes texts of arguments, and leaves out what no reader knows, as far as the version of the file allows it.
+/// Converts argument values to strings, and removes unknown fields where the file's API version tolerated them.
 pub(super) fn renew(
     document: &mut ConfigDocument,
     table: &'static Object,
@@ -55,7 +56,7 @@ impl Renewal<'_, '_> {
         }
     }
 
-    /// Whether a field stays.
+    /// Converts one field, and returns whether to keep it.
     fn field(&mut self, entry: &mut Entry, object: &'static Object, parent: &str) -> bool {
         let path = if parent.is_empty() { entry.key.clone() } else { format!("{parent}.{}", entry.key) };
         if let Some(field) = object.field(&entry.key, self.dialect) {

@@ -1,4 +1,4 @@
-//! Values in old documents that nothing understands any more.
+//! Replaces obsolete values in old documents.
 
 use yaml::{Node, Value};
 
@@ -11,12 +11,12 @@ use crate::api::registry;
 use crate::api::version::{VersionError, VersionRequest, check_control_plane_version};
 use crate::release::Release;
 
-/// A value that has no effect any more, or a bad one.
+/// A value that now has no effect, or a harmful one.
 struct Outdated {
     kinds: &'static [Kind],
     path: &'static [&'static str],
     value: &'static str,
-    /// What stands in its place; none: nothing.
+    /// The replacement. `None` removes the value.
     becomes: Option<&'static str>,
     remark: &'static str,
 }
@@ -69,7 +69,7 @@ const OUTDATED: &[Outdated] = &[
     },
 ];
 
-/// Replaces or leaves out such values, in files that the release does not read any more.
+/// Replaces or removes obsolete values in files whose API version the release no longer reads.
 pub(super) fn renew(document: &mut ConfigDocument, release: &Release, remarks: &mut Remarks<'_>) {
     let kind = document.gvk.kind.clone();
     let is_gone = matches!(registry::support(&document.gvk, release), Support::Old(_));
@@ -112,7 +112,7 @@ fn renew_gates(root: &mut Node, release: &Release, remarks: &mut Remarks<'_>) {
     });
 }
 
-/// A file is converted to be used, and no release here can deploy a version that old.
+/// Replaces a Kubernetes version that is too old to deploy, because the converted file is meant to be used.
 fn renew_version(root: &mut Node, release: &Release, remarks: &mut Remarks<'_>) {
     visit(root, &["kubernetesVersion"], &mut |node| {
         let Some(Ok(VersionRequest::Exact(wanted))) =
@@ -133,7 +133,7 @@ fn renew_version(root: &mut Node, release: &Release, remarks: &mut Remarks<'_>) 
     });
 }
 
-/// Hands over the nodes at a path; of a list, that of each item.
+/// Calls `change` for the node at a path. At a list, it follows the path in every item.
 pub(super) fn visit(node: &mut Node, path: &[&str], change: &mut dyn FnMut(&mut Node)) {
     match (&mut node.value, path) {
         (Value::Sequence(items), _) => items.iter_mut().for_each(|item| visit(item, path, change)),
@@ -161,7 +161,7 @@ mod tests {
             warning.to_string().ends_with("write encryptionAlgorithm: ECDSA-P256 into the new file"),
             "{warning}"
         );
-        // It still reads the version, and knows the gate.
+        // 1.36 still reads this API version and knows the gate.
         assert_eq!(warnings(Release::nearest(36)).len(), 0);
     }
 }

@@ -1,4 +1,4 @@
-//! `InitConfiguration` and `ClusterConfiguration`.
+//! Dynamic defaults of `InitConfiguration` and `ClusterConfiguration`.
 
 use super::node::{self, Taint};
 use super::{Open, Resolution, ResolveFacts};
@@ -10,17 +10,17 @@ use crate::api::load::InitDraft;
 use crate::api::version::{VersionError, VersionRequest, check_control_plane_version, is_ci_version};
 
 impl InitDraft {
-    /// How many bootstrap tokens have no token yet.
+    /// The number of bootstrap tokens whose value has to be generated.
     pub fn tokens_wanted(&self) -> usize {
         self.init.bootstrap_tokens.iter().filter(|token| token.token.is_none()).count()
     }
 
-    /// The version wanted: one, or a label for a release server to resolve.
+    /// The requested Kubernetes version: an exact one, or a label for a release server to resolve.
     pub fn version_request(&self) -> Result<VersionRequest, VersionError> {
         VersionRequest::parse(&self.cluster.kubernetes_version)
     }
 
-    /// Works out what the draft leaves open.
+    /// Fills in the dynamic defaults.
     pub(in crate::api) fn resolve(&mut self, facts: &ResolveFacts, resolution: &mut Resolution<'_>) {
         self.resolve_tokens(facts, resolution);
         node::resolve(&mut self.init.node_registration, Taint::ControlPlane, Kind::Init, facts, resolution);
@@ -82,7 +82,7 @@ impl InitDraft {
         self.cluster.kubernetes_version = version;
     }
 
-    /// Gives the shared endpoint the port of this node's own, if it has none.
+    /// If the control-plane endpoint has no port, adds this node's bind port.
     fn resolve_endpoint(&mut self, resolution: &mut Resolution<'_>) {
         let endpoint = &mut self.cluster.control_plane_endpoint;
         if endpoint.is_empty() {

@@ -1,7 +1,8 @@
-//! Values that depend on the host and the moment: pure functions of a draft and of facts observed before.
+//! Dynamic defaults, which depend on the host. They are pure functions of a draft and of facts that were
+//! observed earlier.
 //!
-//! Each function goes on after a value that cannot be worked out, so that a user learns of everything at once.
-//! Answers to the `Set...DynamicDefaults` functions of upstream `cmd/kubeadm/app/util/config`.
+//! Resolution continues after a value fails, so that the user sees all problems at once. Corresponds to the
+//! `Set...DynamicDefaults` functions of upstream `cmd/kubeadm/app/util/config`.
 
 mod init;
 mod node;
@@ -20,38 +21,38 @@ use super::token::BootstrapTokenString;
 use super::v1beta4::types::ApiEndpoint;
 use super::warning::Warning;
 
-/// What is known of the host and the moment.
+/// The inputs from the host that dynamic defaults need.
 #[derive(Clone, Debug)]
 pub struct ResolveFacts {
     /// `uname -n`.
     pub host_name: String,
-    /// Addresses and routes; `None` when the endpoint of this node's API server is of no interest.
+    /// Addresses and routes; `None` if the command does not need the address of this node's API server.
     pub network: Option<NetworkFacts>,
-    /// Sockets of runtimes that answer.
+    /// The sockets of the container runtimes that respond.
     pub cri_sockets: CriSockets,
     /// Fresh tokens, for bootstrap tokens without one: at least [`super::InitDraft::tokens_wanted`].
     pub new_tokens: Vec<BootstrapTokenString>,
     /// What [`super::InitDraft::version_request`] resolved to, when it was a label.
     pub kubernetes_version: Option<String>,
-    /// The file named in `discovery.file.kubeConfigPath` exists.
+    /// Whether the file named in `discovery.file.kubeConfigPath` exists.
     pub discovery_file_exists: bool,
 }
 
-/// A value that could not be worked out.
+/// A value that could not be resolved.
 pub(super) struct Open {
     pub kind: Kind,
-    /// The field.
+    /// The path of the field.
     pub path: &'static str,
-    /// Why not, in the words of the reference.
+    /// The reason, in kubeadm's wording.
     pub reason: String,
-    /// The same in plain words, where those do not tell what to do.
+    /// A clearer reason, if kubeadm's does not say what to do.
     pub plain: Option<String>,
 }
 
-/// What came up while values were worked out.
+/// The warnings and failures that resolution has collected.
 pub(super) struct Resolution<'a> {
     warnings: &'a mut Vec<Warning>,
-    /// Values that could not be, in the order in which the reference would meet them.
+    /// The values that failed, in the order in which kubeadm would reach them.
     pub(super) unresolved: Vec<Open>,
 }
 
@@ -60,7 +61,7 @@ impl<'a> Resolution<'a> {
         Self { warnings, unresolved: Vec::new() }
     }
 
-    /// Passes warnings on, except where the reference would have stopped before.
+    /// Records warnings, unless kubeadm would already have stopped at an earlier failure.
     fn warn(&mut self, warnings: impl IntoIterator<Item = Warning>) {
         if self.unresolved.is_empty() {
             self.warnings.extend(warnings);
@@ -89,7 +90,7 @@ impl<'a> Resolution<'a> {
 }
 
 impl JoinDraft {
-    /// Works out what the draft leaves open.
+    /// Fills in the dynamic defaults.
     pub(super) fn resolve(&mut self, facts: &ResolveFacts, resolution: &mut Resolution<'_>) {
         let taint =
             if self.join.control_plane.is_some() { node::Taint::ControlPlane } else { node::Taint::None };
@@ -103,7 +104,7 @@ impl JoinDraft {
 }
 
 impl ResetDraft {
-    /// Works out what the draft leaves open.
+    /// Fills in the dynamic defaults.
     pub(super) fn resolve(&mut self, facts: &ResolveFacts, resolution: &mut Resolution<'_>) {
         node::resolve_socket(&mut self.reset.cri_socket, Kind::Reset, &facts.cri_sockets, resolution);
     }

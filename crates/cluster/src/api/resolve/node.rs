@@ -1,4 +1,4 @@
-//! How a node registers: its name, its taint, its runtime.
+//! Dynamic defaults of the node registration: name, taint and container runtime.
 
 use super::{Resolution, ResolveFacts};
 use crate::api::defaults;
@@ -11,9 +11,9 @@ use crate::api::warning::{Warning, WarningCode};
 /// Sockets of container runtimes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CriSockets {
-    /// Nobody looked; the default will do.
+    /// Detection was skipped, so the default socket is used.
     NotLookedFor,
-    /// Those that answer, of the sockets where runtimes usually listen.
+    /// The well-known sockets on which a runtime responds.
     Found(Vec<String>),
 }
 

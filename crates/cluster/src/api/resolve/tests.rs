@@ -20,7 +20,7 @@ fn draft(version: &str) -> InitDraft {
     InitDraft::new(Release::newest(), InitConfiguration::default(), cluster)
 }
 
-/// Resolves a draft; returns the reasons for what could not be.
+/// Resolves a draft, and returns the reasons for the values that failed.
 fn resolve(draft: &mut InitDraft, facts: &ResolveFacts) -> Vec<String> {
     let mut warnings = Vec::new();
     let mut resolution = Resolution::new(&mut warnings);

@@ -1,4 +1,4 @@
-//! Reads a tree against its table: strict, and never stopping at the first problem.
+//! Decodes a YAML tree against its schema. Decoding is strict and continues after a problem.
 
 use serde_json::{Map, Value as Json, json};
 use yaml::{Entry, Node, Span, Value};
@@ -12,16 +12,16 @@ use crate::api::go_text;
 use crate::api::token::BootstrapTokenString;
 use crate::release::Practice;
 
-/// What was read of a document.
+/// The result of decoding a document.
 #[derive(Clone, Debug)]
 pub struct Decoded {
-    /// The known fields that were given a value, normalised; what has the wrong type is left out.
+    /// The known fields that have a value, normalised. Values of the wrong type are left out.
     pub value: Json,
-    /// Everything wrong, in the order in which the reference meets it.
+    /// All problems, in the order in which kubeadm finds them.
     pub problems: Vec<Problem>,
 }
 
-/// Reads a tree against a table.
+/// Decodes a YAML tree against a schema.
 pub fn decode(node: &Node, object: &'static Object, dialect: Dialect<'_>) -> Decoded {
     let mut decoder = Decoder {
         dialect,
@@ -45,19 +45,19 @@ pub fn decode(node: &Node, object: &'static Object, dialect: Dialect<'_>) -> Dec
 
 struct Decoder<'a> {
     dialect: Dialect<'a>,
-    /// The table of the whole document.
+    /// The schema of the whole document.
     root: &'static Object,
-    /// `apiServer.extraArgs[0]`.
+    /// The path of the current value, such as `apiServer.extraArgs[0]`.
     path: String,
     /// The keys without indices, embedded structs included, as type errors show them.
     go_path: Vec<&'static str>,
-    /// The Go struct that holds the field at hand.
+    /// The Go struct that holds the current field.
     owner: &'static str,
     problems: Vec<Problem>,
 }
 
 impl Decoder<'_> {
-    /// Reads a mapping with known keys. The reference meets the keys in the order of their bytes.
+    /// Decodes a mapping with known keys. kubeadm visits the keys in byte order.
     fn object(&mut self, entries: &[Entry], object: &'static Object) -> Json {
         let mut result = Map::new();
         for entry in sorted(entries) {
@@ -135,7 +135,8 @@ impl Decoder<'_> {
         self.dialect.api_version() < ApiVersion::V1Beta4
     }
 
-    /// Arguments as they were written before `v1beta4`, each name once; later versions read them in this order.
+    /// Converts the argument mapping of versions before `v1beta4` to a list. It is sorted by name, as when
+    /// kubeadm converts it.
     fn arguments(&mut self, entries: &[Entry]) -> Json {
         let Json::Object(values) = self.map(entries, &Type::STRING) else { return Json::Null };
         values.into_iter().map(|(name, value)| json!({ "name": name, "value": value })).collect()
@@ -158,7 +159,7 @@ impl Decoder<'_> {
             Type::Integer { min, max, .. } => {
                 json.as_i64().filter(|number| (min..=max).contains(&number)).map(Json::from)
             }
-            // The shortest decimal of the 32-bit number is what the reference writes.
+            // kubeadm writes the shortest decimal form of the 32-bit number.
             Type::Float32 => (json.as_f64()? as f32).to_string().parse::<f64>().ok().map(float),
             _ => Some(json.clone()),
         };
@@ -175,7 +176,7 @@ impl Decoder<'_> {
     fn duration(&mut self, node: &Node) -> Option<Json> {
         let text = match &node.value {
             Value::String(text) => text,
-            // A Go duration that is no pointer reads null as the empty text.
+            // In Go, a duration that is not a pointer decodes null as the empty string.
             Value::Null => "",
             _ => {
                 self.wrong_type(node, "string".into(), "text", Severity::Fatal);
@@ -234,7 +235,7 @@ impl Decoder<'_> {
         self.accept(node, text.parse::<BootstrapTokenString>().map(|token| token.expose()))
     }
 
-    /// Takes what a type that reads itself made of its value.
+    /// Takes the result of a type that has its own parser. A failure is a fatal problem.
     fn accept<T: Into<Json>, E: ToString>(&mut self, node: &Node, read: Result<T, E>) -> Option<Json> {
         match read {
             Ok(value) => Some(value.into()),
@@ -268,7 +269,7 @@ impl Decoder<'_> {
         self.problems.push(Problem { path: self.path.clone(), span, kind, severity });
     }
 
-    /// Extends the path by a key; returns its length before.
+    /// Appends a key to the path, and returns the previous length of the path.
     fn push_key(&mut self, key: &str) -> usize {
         let before = self.path.len();
         if before > 0 {
@@ -285,7 +286,7 @@ fn sorted(entries: &[Entry]) -> Vec<&Entry> {
     sorted
 }
 
-/// A float as JSON, integral ones as integers.
+/// A float as JSON. Whole numbers become integers.
 fn float(value: f64) -> Json {
     if value.fract() == 0.0 && value.abs() < 1e15 { Json::from(value as i64) } else { Json::from(value) }
 }

@@ -1,6 +1,6 @@
 //! Durations as Go writes and reads them: `1m30s`, `8760h0m0s`.
 //!
-//! Answers to `time.ParseDuration`, `time.Duration.String` and `metav1.Duration`.
+//! Corresponds to `time.ParseDuration`, `time.Duration.String` and `metav1.Duration`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -13,8 +13,8 @@ const SECOND: u64 = 1_000_000_000;
 const MINUTE: u64 = 60 * SECOND;
 const HOUR: u64 = 60 * MINUTE;
 
-/// The magnitude a Go duration can have below zero.
-const LIMIT: u64 = 1 << 63;
+/// The magnitude of the most negative Go duration.
+const MAX_MAGNITUDE: u64 = 1 << 63;
 
 const UNITS: [(&str, u64); 8] = [
     ("ns", 1),
@@ -31,7 +31,7 @@ const UNITS: [(&str, u64); 8] = [
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct GoDuration(i64);
 
-/// A text that is no duration, worded as Go does.
+/// An invalid duration, with Go's error messages.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum DurationError {
     /// Not a sequence of numbers with units, or too large.
@@ -42,36 +42,27 @@ pub enum DurationError {
     MissingUnit(String),
     /// A unit that does not exist.
     #[error("time: unknown unit {} in duration {}", quote(.unit), quote(.text))]
-    UnknownUnit {
-        /// What stood in its place.
-        unit: String,
-        /// The whole text.
-        text: String,
-    },
+    UnknownUnit { unit: String, text: String },
 }
 
 impl GoDuration {
-    /// That many seconds.
     pub const fn from_secs(seconds: i64) -> Self {
         Self(seconds.saturating_mul(SECOND as i64))
     }
 
-    /// That many hours.
     pub const fn from_hours(hours: i64) -> Self {
         Self::from_secs(hours.saturating_mul(3600))
     }
 
-    /// The number of nanoseconds.
     pub const fn as_nanos(self) -> i64 {
         self.0
     }
 
-    /// That many nanoseconds.
     pub const fn from_nanos(nanoseconds: i64) -> Self {
         Self(nanoseconds)
     }
 
-    /// The duration, or zero for a negative one: a wait that long is over at once.
+    /// The duration, or zero if it is negative, so that a negative timeout expires at once.
     pub fn or_zero(self) -> Duration {
         Duration::from_nanos(u64::try_from(self.0).unwrap_or(0))
     }
@@ -130,9 +121,9 @@ impl FromStr for GoDuration {
         let mut rest = unsigned;
         while !rest.is_empty() {
             let (amount, after) = parse_part(rest, text)?;
-            // Two terms of 2^63 wrap around to nothing, in Go as here.
+            // Two terms of 2^63 wrap around to zero, as they do in Go.
             total = total.wrapping_add(amount);
-            if total > LIMIT {
+            if total > MAX_MAGNITUDE {
                 return Err(invalid());
             }
             rest = after;
@@ -174,12 +165,15 @@ fn parse_part<'a>(rest: &'a str, text: &str) -> Result<(u64, &'a str), DurationE
     Ok((amount, after))
 }
 
-/// Reads digits behind a point, ignoring those that no longer fit.
+/// Reads the digits after the decimal point, ignoring those that would overflow.
 fn parse_fraction(digits: &str) -> (u64, f64) {
     let (mut value, mut scale) = (0u64, 1f64);
     for digit in digits.bytes() {
         let next = value.checked_mul(10).map(|value| value + u64::from(digit - b'0'));
-        let Some(next) = next.filter(|next| value <= (LIMIT - 1) / 10 && *next <= LIMIT) else { break };
+        let Some(next) = next.filter(|next| value <= (MAX_MAGNITUDE - 1) / 10 && *next <= MAX_MAGNITUDE)
+        else {
+            break;
+        };
         value = next;
         scale *= 10.0;
     }
@@ -190,7 +184,7 @@ fn split_digits(text: &str) -> (&str, &str) {
     text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()))
 }
 
-/// Quotes as package time does: what is not printable ASCII becomes `\x` with two digits for each byte.
+/// Quotes like Go's package `time`: each byte that is not printable ASCII becomes `\x` with two digits.
 pub(super) fn quote(text: &str) -> String {
     let mut quoted = String::from("\"");
     for c in text.chars() {

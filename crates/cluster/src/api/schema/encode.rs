@@ -1,4 +1,4 @@
-//! Writes a value by its table: zero values that upstream shows, nothing that upstream omits.
+//! Encodes a value by its schema, writing and omitting the same zero values as upstream.
 
 use serde_json::{Map, Value as Json};
 
@@ -19,7 +19,7 @@ pub fn encode(value: &Json, object: &Object) -> Json {
 }
 
 impl Type {
-    /// The value of this type that Go starts with, as JSON.
+    /// Go's zero value of this type, as JSON.
     pub(super) fn zero(&self) -> Json {
         match self {
             Self::Bool => Json::from(false),
@@ -54,7 +54,7 @@ impl Type {
         }
     }
 
-    /// Whether `omitempty` leaves a value out. A Go struct is never empty, however little it holds.
+    /// Whether `omitempty` omits a value. It never omits a Go struct, even an empty one.
     fn is_empty(&self, value: &Json) -> bool {
         match (self, value) {
             (_, Json::Null) => true,

@@ -1,13 +1,13 @@
-//! A table as a JSON Schema, for editors and linters.
+//! Converts a schema table to JSON Schema, for editors and linters.
 //!
-//! What the reference would accept with a warning (unknown fields) is no part of it. Answers to
+//! The result rejects unknown fields, which kubeadm accepts with a warning. It follows
 //! <https://json-schema.org/draft/2020-12>.
 
 use serde_json::{Map, Value as Json, json};
 
 use super::types::{Dialect, Field, Object, Type};
 
-/// How Go writes a span of time.
+/// The pattern of a Go duration.
 const DURATION: &str = r"^([+-]?(\d+(\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h))+$|^0$";
 const TOKEN: &str = r"^[a-z0-9]{6}\.[a-z0-9]{16}$";
 
@@ -37,7 +37,7 @@ fn field_schema(field: &Field, dialect: Dialect<'_>) -> Json {
     schema
 }
 
-/// Nothing may stand in the place of every value, as it does in what `config print` writes.
+/// The schema of a type. Every value may also be null, as in the output of `config print`.
 fn type_schema(shape: &Type, dialect: Dialect<'_>) -> Json {
     let mut schema = value_schema(shape, dialect);
     let types = match schema["type"].take() {

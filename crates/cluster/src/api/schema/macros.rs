@@ -1,4 +1,4 @@
-//! One declaration for a Rust struct and its table.
+//! A macro that declares a Rust struct and its schema table together.
 
 /// Declares a struct of a versioned API together with its table, so that the two cannot disagree.
 ///

@@ -1,10 +1,11 @@
-//! What documents look like, as data: one table per object, one line per field.
+//! The schemas of documents as data: one table per object, one line per field.
 //!
-//! Owns the description ([`Type`], [`Object`], [`Field`]), strict reading against it ([`decode()`]) and complete
-//! writing by it ([`encode()`]). The tables say what Go's struct tags say upstream, because three things hang on
-//! exactly that: which fields are unknown, how a message names the place of a wrong type, and which zero values
-//! are written. Meaning (defaults, validation) is not this module's business.
-//! Answers to upstream `sigs.k8s.io/json`, `encoding/json` and `apimachinery/pkg/runtime/serializer/json`.
+//! This module has the schema types ([`Type`], [`Object`], [`Field`]), strict decoding ([`decode()`]) and
+//! encoding ([`encode()`]). The tables mirror upstream's Go struct tags, because three things depend on them:
+//! which fields are unknown, how an error names the position of a wrong type, and which zero values are
+//! written. Defaults and validation are elsewhere.
+//!
+//! Corresponds to upstream `sigs.k8s.io/json`, `encoding/json` and `apimachinery/pkg/runtime/serializer/json`.
 
 mod decode;
 mod duration;

@@ -1,40 +1,36 @@
-//! What is wrong with the shape of a document.
+//! The ways in which a document can violate its schema.
 
 use yaml::Span;
 
 use crate::api::go_text::quote;
 
-/// As many unknown fields are listed by the reference, and explained here.
+/// kubeadm lists at most this many unknown fields, and only this many get a suggestion.
 pub const MOST_UNKNOWN: usize = 100;
 
-/// It looks like a space, and belongs to the name beside it.
+/// It looks like a space, but YAML treats it as part of the adjacent key.
 const NO_BREAK_SPACE: char = '\u{a0}';
 
-/// What the reference does about a problem.
+/// How kubeadm treats a problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Severity {
-    /// Strict reading only.
+    /// A problem only in strict decoding.
     Strict,
-    /// Reading fails, after the whole document was looked at.
+    /// Decoding fails after the whole document has been processed.
     Error,
-    /// Reading stops at once, and this is what is reported.
+    /// Decoding stops at once, and only this problem is reported.
     Fatal,
 }
 
-/// One thing wrong with the shape of a document.
+/// One schema violation in a document.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Problem {
     /// The field, `apiServer.extraArgs[0].name`.
     pub path: String,
-    /// Where it stands.
     pub span: Span,
-    /// What is wrong.
     pub kind: ProblemKind,
-    /// What the reference does about it.
     pub severity: Severity,
 }
 
-/// What can be wrong.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ProblemKind {
     /// No such field.
@@ -42,25 +38,25 @@ pub enum ProblemKind {
         /// The field that was probably meant.
         suggestion: Option<String>,
     },
-    /// The key stands there twice; the text is the reference's.
+    /// The key occurs twice. Holds kubeadm's message.
     Duplicate(String),
     /// A value of the wrong type.
     WrongType {
         /// What was found: `number`, `string`, `number 70000`.
         found: String,
-        /// The Go type wanted.
+        /// The expected Go type.
         wanted: String,
-        /// The same in plain words.
+        /// The expected type in plain words.
         expected: &'static str,
         /// The Go struct and path, `APIServer.apiServer.certSANs`; empty at the top.
         place: String,
     },
-    /// A text that cannot be read as what it should be; worded as the reference does, secrets left out.
+    /// A string that does not parse as its type. Holds kubeadm's message, without secrets.
     Malformed(String),
 }
 
 impl Problem {
-    /// The problem in the program's own words, without the field.
+    /// The message in Kubewright's wording, without the field.
     pub fn message(&self) -> String {
         match &self.kind {
             ProblemKind::Unknown { .. } if self.path.contains(NO_BREAK_SPACE) => {
@@ -94,7 +90,7 @@ impl Problem {
         }
     }
 
-    /// The problem as the reference words it.
+    /// The problem as kubeadm words it.
     pub fn reference_text(&self) -> String {
         match &self.kind {
             ProblemKind::Unknown { .. } => format!("unknown field {}", quote(&self.path)),
@@ -109,7 +105,7 @@ impl Problem {
     }
 }
 
-/// A kind of value without the words of JSON.
+/// Translates a JSON type name into plain words.
 fn plain(found: &str) -> &str {
     match found {
         "array" => "a list",

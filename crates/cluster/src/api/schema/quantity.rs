@@ -1,9 +1,9 @@
 //! Quantities (`512Mi`, `1500m`) in their canonical form.
 //!
-//! Answers to `apimachinery/pkg/api/resource`: a quantity is read into a number and written again, so that
-//! `1024Mi` becomes `1Gi`. A text the reference finds canonical already is kept as it is.
+//! Corresponds to `apimachinery/pkg/api/resource`: a quantity is read into a number and written again, so
+//! that `1024Mi` becomes `1Gi`. A string that kubeadm considers canonical is kept as it is.
 
-/// Why a text is no quantity, worded as the reference does.
+/// An invalid quantity, with kubeadm's error messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum QuantityError {
     /// Not a number with a suffix.
@@ -29,11 +29,12 @@ const DECIMAL: [(&str, i32); 10] =
 
 const BINARY: [(&str, u32); 6] = [("Ki", 10), ("Mi", 20), ("Gi", 30), ("Ti", 40), ("Pi", 50), ("Ei", 60)];
 
-/// As many digits as a machine number of the reference holds; beyond, it computes exactly.
+/// The number of digits that fit kubeadm's machine integers. With more digits it uses arbitrary precision.
 const EXACT_DIGITS: usize = 18;
-/// Digits beyond this are beyond any resource.
+/// No real resource needs more digits than this.
 ///
-/// DIFFERS: such a text is kept as it is, and exponents end at 100; the reference computes on, which can take forever.
+/// DIFFERS: a longer string is kept as it is, and exponents are limited to 100. kubeadm keeps computing,
+/// which can take forever.
 const MAX_DIGITS: usize = 36;
 
 /// The canonical form of a quantity.
@@ -75,7 +76,7 @@ pub fn canonical(text: &str) -> Result<String, QuantityError> {
     Ok(format!("{sign}{amount}"))
 }
 
-/// Whether the reference computes with machine numbers, where it overlooks that there are no digits.
+/// Whether kubeadm uses machine integers for this exponent. In that case it does not notice missing digits.
 fn is_small(notation: Notation, exponent: i32) -> bool {
     match notation {
         Notation::Binary => exponent <= 40,
@@ -83,7 +84,7 @@ fn is_small(notation: Notation, exponent: i32) -> bool {
     }
 }
 
-/// Whether the reference keeps the text it read.
+/// Whether kubeadm keeps the text it read.
 fn is_canonical(notation: Notation, exponent: i32, decimals: i32, value: i128, digits: &str) -> bool {
     match notation {
         _ if digits.len() > EXACT_DIGITS => false,
@@ -94,11 +95,11 @@ fn is_canonical(notation: Notation, exponent: i32, decimals: i32, value: i128, d
 
 /// `value / 10^decimals * 2^exponent`, in powers of 1024 where that is exact.
 fn render_binary(value: i128, decimals: u32, exponent: u32) -> String {
-    // As in the reference, there is no more than this.
+    // kubeadm caps the value here too.
     const MOST: i128 = i64::MAX as i128;
     let scale = 10i128.pow(decimals);
     let (mut whole, mut fraction) = (value / scale, value % scale);
-    // Doubled one time after the other, nothing overflows on the way.
+    // Double step by step, so that no intermediate result overflows.
     for _ in 0..exponent {
         fraction *= 2;
         whole = (whole * 2 + fraction / scale).min(MOST);
@@ -141,7 +142,7 @@ fn render_decimal(mut value: i128, mut exponent: i32, notation: Notation) -> Str
     }
 }
 
-/// The suffix is made of the characters the expression allows, in its order.
+/// Checks that the suffix has only the characters that the regular expression allows, in its order.
 fn check_suffix(suffix: &str) -> Result<(), QuantityError> {
     let rest = suffix.trim_start_matches(|c| "eEinumkKMGTP".contains(c));
     let rest = rest.strip_prefix(['-', '+']).unwrap_or(rest);

@@ -1,10 +1,10 @@
-//! What an unknown field was probably meant to be.
+//! Suggestions for unknown fields.
 
 use super::types::{Field, Object, Type};
 use crate::api::api_version::ApiVersion;
 
-/// The field that was meant by a name that is none of this object: one that is spelled alike, what took the place of a former
-/// one, or one elsewhere in the document.
+/// Suggests the field that an unknown name was meant to be: one with a similar spelling, the successor of a
+/// removed field, or one elsewhere in the document.
 pub fn meant(name: &str, object: &Object, root: &Object) -> Option<String> {
     let near = host::nearest(name, object.fields.iter().map(|field| field.name));
     match object.fields.iter().find(|field| Some(field.name) == near) {
@@ -14,7 +14,8 @@ pub fn meant(name: &str, object: &Object, root: &Object) -> Option<String> {
     }
 }
 
-/// Where else in the document a name of no field of this object is one. If several components have it, it was meant for this one.
+/// Finds a field of this name elsewhere in the document. If several components have such a field, there is no
+/// suggestion, because the user meant it for this component.
 pub fn find_in_document(name: &str, object: &Object, root: &Object) -> Option<String> {
     let is_clear =
         |path: &String| std::ptr::eq(object, root) || !path.contains('.') || owners(name, root) == 1;
@@ -38,7 +39,7 @@ pub fn nearest(name: &str, object: &Object) -> Option<String> {
     host::nearest(name, fields.map(|field| field.name)).map(str::to_owned)
 }
 
-/// The path at which an object, or what is in it, has a field of that name.
+/// The path of a field with this name in an object or in its nested objects.
 pub fn find_elsewhere(name: &str, object: &Object) -> Option<String> {
     let mut fields = object.fields.iter().filter(|field| is_current(field));
     if let Some(field) = fields.clone().find(|field| field.name.eq_ignore_ascii_case(name)) {
@@ -50,7 +51,7 @@ pub fn find_elsewhere(name: &str, object: &Object) -> Option<String> {
     })
 }
 
-/// Whether the version has it that is written.
+/// Whether `v1beta4` has the field.
 fn is_current(field: &Field) -> bool {
     field.is_in(ApiVersion::V1Beta4)
 }

@@ -43,7 +43,7 @@ fn an_unknown_field_is_compared_with_its_neighbours_then_with_the_rest() {
     check_problem("dns:\n  imageTga: a\n", "dns.imageTga", 2, 3, Some("imageTag"));
     check_problem("podSubnet: a", "podSubnet", 1, 1, Some("networking.podSubnet"));
     check_problem("networking: {dataDir: a}", "networking.dataDir", 1, 14, Some("etcd.local.dataDir"));
-    // Not those of the API server.
+    // Do not suggest the API server's `extraVolumes` for etcd.
     check_problem("etcd: {local: {extraVolumes: []}}", "etcd.local.extraVolumes", 1, 16, None);
     check_problem("extraVolumes: []", "extraVolumes", 1, 1, Some("apiServer.extraVolumes"));
 }

@@ -1,6 +1,6 @@
 //! Points in time as `metav1.Time` reads and writes them: RFC 3339, written in UTC with whole seconds.
 //!
-//! Answers to `time.Parse(time.RFC3339, ...)`, whose messages name the first piece that does not fit.
+//! Corresponds to `time.Parse(time.RFC3339, ...)`, whose messages name the first piece that does not fit.
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;
@@ -10,7 +10,7 @@ use super::duration::quote;
 
 const LAYOUT: &str = "2006-01-02T15:04:05Z07:00";
 
-/// What is left to read, and the whole for messages.
+/// The remaining input, and the whole input for error messages.
 struct Reader<'a> {
     whole: &'a str,
     rest: &'a str,

@@ -1,4 +1,4 @@
-//! The vocabulary of the tables.
+//! The types that schema tables are made of.
 
 use std::collections::BTreeMap;
 
@@ -6,29 +6,27 @@ use super::GoDuration;
 use crate::api::api_version::ApiVersion;
 use crate::release::Release;
 
-/// What a value must be.
+/// The type of a value.
 ///
-/// Names of Go types appear because the reference's messages show them: a name with a dot is complete
-/// (`v1.Taint`), one without belongs to the package of the document's own version (`Networking` is
+/// Go type names are recorded because kubeadm's messages show them. A name with a dot is complete
+/// (`v1.Taint`). A name without one belongs to the package of the document's API version (`Networking` is
 /// `v1beta4.Networking`).
 #[derive(Debug)]
 pub enum Type {
     /// `bool`.
     Bool,
-    /// An integer; the name of its Go type and the values it holds.
+    /// An integer, with the name of its Go type and its range.
     Integer {
         /// `int32`, `v1.VerbosityLevel`.
         name: &'static str,
-        /// Smallest value.
         min: i64,
-        /// Largest value.
         max: i64,
     },
     /// `float32`.
     Float32,
     /// `float64`.
     Float64,
-    /// A string type, `string` or a name.
+    /// A string, with the name of its Go type: `string` or a named type.
     Text(&'static str),
     /// `metav1.Duration`: text, written normalised.
     Duration,
@@ -40,13 +38,12 @@ pub enum Type {
     Quantity,
     /// A bootstrap token, `id.secret`.
     Token,
-    /// A list.
     List(&'static Type),
-    /// Arguments of a component: a list of objects with a name and a value, before `v1beta4` a mapping of texts.
+    /// The arguments of a component: a list of name and value objects, or a mapping of strings before `v1beta4`.
     Arguments(&'static Type),
-    /// A mapping from text: the name of its Go type, `map[string]bool`, and the type of the values.
+    /// A map with string keys: the name of its Go type, such as `map[string]bool`, and the type of its values.
     Map(&'static str, &'static Type),
-    /// A type with a name of its own.
+    /// A named Go type, with its underlying type.
     Named(&'static str, &'static Type),
     /// A Go pointer: absent and zero differ.
     Pointer(&'static Type),
@@ -59,7 +56,6 @@ pub enum Type {
 pub struct Object {
     /// The name of its Go type.
     pub name: &'static str,
-    /// Its fields.
     pub fields: &'static [Field],
 }
 
@@ -68,33 +64,32 @@ pub struct Object {
 pub struct Field {
     /// The key in a document.
     pub name: &'static str,
-    /// What its value must be.
     pub shape: &'static Type,
-    /// Nothing is written for an empty value.
+    /// Whether an empty value is omitted (`omitempty`).
     pub omit_empty: bool,
     /// The Go struct the field is embedded through, which messages mention.
     pub via: &'static str,
-    /// The first version of the configuration API that has it, and the last.
+    /// The first and the last API version that have the field.
     pub versions: (ApiVersion, ApiVersion),
-    /// What took its place in later versions; may be empty.
+    /// The field that replaces it in later versions; may be empty.
     pub successor: &'static str,
     /// The minor version of the first release that knows it.
     pub since_release: u64,
-    /// What it is, for people who write documents; may be empty.
+    /// The description for users who write documents; may be empty.
     pub doc: &'static str,
 }
 
-/// What decides which fields there are.
+/// The API version and the kubeadm release, which together decide which fields exist.
 #[derive(Clone, Copy, Debug)]
 pub struct Dialect<'a> {
     /// The Go package of the document's version, `v1beta4`.
     pub package: &'a str,
-    /// The release that reads it.
+    /// The release that reads the document.
     pub release: &'a Release,
 }
 
 impl Dialect<'_> {
-    /// The version of the configuration API. Other APIs have none, and no fields that depend on it.
+    /// The version of the kubeadm API. Other APIs have no version-dependent fields, so they count as `v1beta4`.
     pub(super) fn api_version(self) -> ApiVersion {
         ApiVersion::parse(self.package).unwrap_or(ApiVersion::V1Beta4)
     }
@@ -112,37 +107,36 @@ impl Field {
         Self { omit_empty: false, ..Self::optional(name, shape) }
     }
 
-    /// The same field, which came with a version of the configuration API.
+    /// Sets the first API version that has the field.
     pub const fn since(self, first: ApiVersion) -> Self {
         Self { versions: (first, self.versions.1), ..self }
     }
 
-    /// The same field, which later versions of the configuration API do not have. It is read, but never written.
+    /// Sets the last API version that has the field. The field is still read, but never written.
     pub const fn until(self, last: ApiVersion) -> Self {
         Self { versions: (self.versions.0, last), ..self }
     }
 
-    /// The same field, whose place another one has taken.
+    /// Names the field that replaces this one.
     pub const fn followed_by(self, successor: &'static str) -> Self {
         Self { successor, ..self }
     }
 
-    /// The same field, which came with a release.
+    /// Sets the minor version of the first release that knows the field.
     pub const fn since_release(self, minor: u64) -> Self {
         Self { since_release: minor, ..self }
     }
 
-    /// The same field, described.
     pub const fn described(self, doc: &'static str) -> Self {
         Self { doc, ..self }
     }
 
-    /// The same field, reached through an embedded Go struct.
+    /// Sets the embedded Go struct through which the field is reached.
     pub const fn via(self, embedded: &'static str) -> Self {
         Self { via: embedded, ..self }
     }
 
-    /// Whether a version of the configuration API has it.
+    /// Whether an API version has the field.
     pub(super) fn is_in(&self, version: ApiVersion) -> bool {
         let (first, last) = self.versions;
         (first..=last).contains(&version)
@@ -173,7 +167,7 @@ impl Type {
     /// `string`.
     pub const STRING: Self = Self::Text("string");
 
-    /// The type without pointer and name.
+    /// The type with pointers and names stripped.
     pub(in crate::api) fn underlying(&self) -> &Self {
         match self {
             Self::Pointer(target) | Self::Named(_, target) => target.underlying(),
@@ -181,7 +175,7 @@ impl Type {
         }
     }
 
-    /// What a value must be, for people who don't know Go.
+    /// The name of the type for users who don't know Go.
     pub fn plain_name(&self) -> &'static str {
         match self.underlying() {
             Self::Bool => "true or false",
@@ -189,7 +183,7 @@ impl Type {
             Self::Float32 | Self::Float64 => "a number",
             Self::Quantity => "an amount",
             Self::List(_) => "a list",
-            // Guides for versions before `v1beta4` have mappings.
+            // Show an example, because guides for versions before `v1beta4` use a mapping.
             Self::Arguments(_) => "a list of names and values, as in [{name: v, value: \"4\"}]",
             Self::Map(..) | Self::Object(_) => "a mapping",
             _ => "text",
@@ -203,7 +197,7 @@ impl Type {
             Self::Bool => "bool".into(),
             Self::Float32 => "float32".into(),
             Self::Float64 => "float64".into(),
-            // A value that reads itself complains about the text it wanted.
+            // A type with its own parser reports that it expected a string.
             Self::Duration | Self::Time | Self::Token => "string".into(),
             Self::TimeOrDuration => "time.Duration".into(),
             Self::Quantity => "resource.Quantity".into(),
@@ -218,9 +212,8 @@ impl Type {
     }
 }
 
-/// A Rust type that a table describes.
+/// A Rust type that has a schema.
 pub trait Shaped {
-    /// Its description.
     const TYPE: Type;
 }
 
@@ -256,7 +249,7 @@ impl Shaped for BTreeMap<String, bool> {
     const TYPE: Type = Type::Map("map[string]bool", &Type::Bool);
 }
 
-/// Built-in types are lower case, types of the document's package are not.
+/// Adds the package to a Go type name, unless it already has one or is a built-in type, which is lower case.
 fn qualified(name: &str, package: &str) -> String {
     if name.contains('.') || name.starts_with(|first: char| first.is_ascii_lowercase()) {
         name.to_owned()

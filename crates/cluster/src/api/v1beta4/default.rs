@@ -1,4 +1,4 @@
-//! Static defaults: what needs no look at the host.
+//! Static defaults, which do not depend on the host.
 
 use serde_json::{Value as Json, json};
 
@@ -140,7 +140,7 @@ impl LocalEtcd {
 }
 
 impl ExternalEtcd {
-    /// The same members answer HTTP unless others are named.
+    /// The HTTP endpoints default to the client endpoints.
     fn set_defaults(&mut self) {
         if self.http_endpoints.is_empty() {
             self.http_endpoints.clone_from(&self.endpoints);
@@ -149,7 +149,7 @@ impl ExternalEtcd {
 }
 
 impl EnvVar {
-    /// A field of the Pod belongs to version `v1` of its API.
+    /// The `apiVersion` of a `fieldRef` defaults to `v1`.
     fn set_defaults(&mut self) {
         if let Some(Json::Object(field)) = self.0.pointer_mut("/valueFrom/fieldRef")
             && field.get("apiVersion").and_then(Json::as_str).unwrap_or_default().is_empty()
@@ -160,7 +160,7 @@ impl EnvVar {
 }
 
 impl Timeouts {
-    /// Fills in the limits that were not given.
+    /// Fills in the timeouts that were not given.
     pub fn set_defaults(&mut self) {
         const MINUTE: i64 = 60;
         default_seconds(&mut self.control_plane_component_health_check, 4 * MINUTE);

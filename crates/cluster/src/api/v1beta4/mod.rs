@@ -1,7 +1,7 @@
-//! `kubeadm.k8s.io/v1beta4`: its types, their static defaults, and the way to the internal types and back.
+//! `kubeadm.k8s.io/v1beta4`: its types, their static defaults, and conversion to and from the internal types.
 //!
-//! `v1`, experimental in 1.37, has the same types and one field more (`mergeMethod` of an argument), so it is read
-//! into these types too. Answers to upstream `cmd/kubeadm/app/apis/kubeadm/v1beta4`.
+//! `v1`, experimental in 1.37, has the same types and one field more (`mergeMethod` of an argument), so it is
+//! read into these types too. Corresponds to upstream `cmd/kubeadm/app/apis/kubeadm/v1beta4`.
 
 mod convert;
 mod default;
@@ -16,7 +16,7 @@ pub use types::{
 
 /// The API group.
 pub const GROUP: &str = "kubeadm.k8s.io";
-/// The version written.
+/// The API version that the program writes.
 pub const VERSION: &str = "v1beta4";
-/// What documents say.
+/// The `apiVersion` field of written documents.
 pub const API_VERSION: &str = "kubeadm.k8s.io/v1beta4";

@@ -7,7 +7,7 @@ use crate::release::Release;
 
 const POLICY: Policy = Policy::new(Strictness::Refuse, Experimental::Refused, Release::newest());
 
-/// The input of a frozen case, with the header of each document written out.
+/// The input of a recorded case, with the header of each document written out.
 fn case(text: &str, name: &str) -> Documents {
     let (_, rest) = text.split_once(&format!("== case {name}: ")).unwrap();
     let (_, rest) = rest.split_once('\n').unwrap();
@@ -34,7 +34,7 @@ const NODE: &str = include_str!("../testdata/node.cases");
 fn init_configurations_survive_the_internal_form() {
     let draft = InitDraft::load(&case(INIT, "every-field"), POLICY, &mut Vec::new()).unwrap();
     let mut expected = draft.init.clone();
-    // Whole seconds are what the reference writes.
+    // kubeadm writes times in whole seconds.
     expected.node_registration.taints.iter_mut().flatten().for_each(|taint| assert!(taint.key.len() == 1));
     let internal = internal::InitConfiguration::try_from(draft).unwrap();
     assert_eq!(InitConfiguration::from(internal), expected);

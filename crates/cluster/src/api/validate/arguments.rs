@@ -1,4 +1,4 @@
-//! Command-line arguments of components.
+//! Validation of the command-line arguments of components.
 
 use crate::api::finding::{Field, Finding};
 use crate::api::v1beta4::types::Arg;

@@ -1,4 +1,4 @@
-//! `ClusterConfiguration`.
+//! Validation of `ClusterConfiguration`.
 
 use super::arguments::validate_arguments;
 use super::text::{validate_absolute, validate_alternative_names, validate_host_port, validate_repository};
@@ -11,7 +11,7 @@ use crate::api::v1beta4::ClusterConfiguration;
 use crate::api::warning::{Warning, WarningCode};
 use crate::release::Release;
 
-/// In the order of their names, as the reference lists them.
+/// Sorted by name, as kubeadm lists them.
 const ALGORITHMS: [&str; 5] = ["ECDSA-P256", "ECDSA-P384", "RSA-2048", "RSA-3072", "RSA-4096"];
 
 pub(super) fn validate(
@@ -62,7 +62,7 @@ fn validate_algorithm(algorithm: &str, field: &Field) -> Option<Finding> {
     (!ALGORITHMS.contains(&algorithm)).then(|| field.invalid_json(&algorithm, detail))
 }
 
-/// Long lives are allowed, but not recommended.
+/// Warns about validity periods that are allowed but longer than recommended.
 fn certificate_validity_warnings(cluster: &ClusterConfiguration) -> Vec<Warning> {
     let (leaf, ca) = (cluster.certificate_validity_period, cluster.ca_certificate_validity_period);
     let (Some(leaf), Some(ca)) = (leaf, ca) else { return Vec::new() };

@@ -1,4 +1,4 @@
-//! Local and external etcd.
+//! Validation of local and external etcd.
 
 use super::arguments::validate_arguments;
 use super::text::{
@@ -51,7 +51,7 @@ fn validate_external(etcd: &ExternalEtcd, release: &Release, field: &Field) -> V
         findings.extend(validate_urls(&etcd.endpoints, scheme, &endpoints));
     }
     let http = validate_urls(&etcd.http_endpoints, Scheme::Any, &field.child("httpEndpoints"));
-    // They are the same ones if the file does not name them.
+    // The HTTP endpoints default to the client endpoints. Do not report the same problem twice.
     let is_said = etcd.http_endpoints == etcd.endpoints;
     findings.extend(http.into_iter().map(|it| if is_said { it.plainly(Some(String::new())) } else { it }));
     for (name, file) in

@@ -1,10 +1,10 @@
-//! Flags next to a configuration file.
+//! Validation of flags that are used together with a configuration file.
 
 use std::collections::BTreeSet;
 
 use crate::api::error::ConfigError;
 
-/// Flags that go together with `--config`; so do all that start with `skip-`.
+/// Flags that may be combined with `--config`. So may all flags that start with `skip-`.
 const ALLOWED: [&str; 16] = [
     "config",
     "ignore-preflight-errors",
@@ -23,7 +23,7 @@ const ALLOWED: [&str; 16] = [
     "log-file",
     "yes",
 ];
-/// The same of those that only this program has, under its own name.
+/// Flags that only `kubewright` has and that may be combined with `--config`.
 const OURS: [&str; 8] = [
     "network",
     "hardened",
@@ -35,8 +35,7 @@ const OURS: [&str; 8] = [
     "allow-quorum-loss",
 ];
 
-/// Refuses flags whose values belong into the configuration file. `given` are the names of the flags on the
-/// command line.
+/// Refuses flags whose values belong in the configuration file. `given` are the names of the flags on the command line.
 pub fn validate_mixed_arguments(given: &[&str]) -> Result<(), ConfigError> {
     let is_allowed =
         |name: &str| ALLOWED.contains(&name) || OURS.contains(&name) || name.starts_with("skip-");
@@ -47,7 +46,7 @@ pub fn validate_mixed_arguments(given: &[&str]) -> Result<(), ConfigError> {
     Err(ConfigError::MixedArguments(mixed.into_iter().map(str::to_owned).collect()))
 }
 
-/// The checks whose errors are ignored, in lower case; `all` excludes others.
+/// The names of the checks whose errors are ignored, in lower case. `all` cannot be combined with other names.
 pub fn ignored_checks(flag: &[String], file: &[String]) -> Result<BTreeSet<String>, ConfigError> {
     let checks: BTreeSet<String> = file.iter().chain(flag).map(|check| check.to_lowercase()).collect();
     if checks.contains("all") && checks.len() > 1 {

@@ -1,4 +1,4 @@
-//! `JoinConfiguration`: discovery, and the rest.
+//! Validation of `JoinConfiguration`.
 
 use super::node::{validate_endpoint, validate_registration};
 use super::text::validate_certificate_key;
@@ -12,7 +12,7 @@ use crate::api::v1beta4::types::{BootstrapTokenDiscovery, Discovery};
 const NOWHERE: &str = "join needs the address of the cluster and a token; on a control-plane node, `kubewright token create \
                        --print-join-command` prints the whole command";
 
-/// Whether the file that discovery names is there.
+/// Whether the discovery file exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::api) enum DiscoveryFile {
     Present,
@@ -83,7 +83,7 @@ fn validate_bootstrap_token(discovery: &BootstrapTokenDiscovery, field: &Field) 
     findings
 }
 
-/// A file that exists, or an https URL.
+/// Accepts an existing file or an https URL.
 fn validate_kubeconfig(path: &str, file: DiscoveryFile, field: &Field) -> Option<Finding> {
     let neither = || Some(field.invalid(path, "not a valid HTTPS URL or a file on disk"));
     match Url::parse(path) {

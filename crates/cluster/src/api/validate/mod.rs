@@ -1,6 +1,6 @@
-//! Whether values make sense: everything wrong is found, in the order and words of the reference.
+//! Validation. It finds all problems, in kubeadm's order and wording.
 //!
-//! Answers to upstream `cmd/kubeadm/app/apis/kubeadm/validation`.
+//! Corresponds to upstream `cmd/kubeadm/app/apis/kubeadm/validation`.
 
 mod arguments;
 mod cluster;
@@ -22,13 +22,13 @@ use super::finding::{Field, Finding, Kind};
 use super::load::{InitDraft, JoinDraft, ResetDraft, UpgradeDraft};
 use super::warning::Warning;
 
-/// How many entries of one list or map are complained about, where each complaint shows the whole of it.
+/// At most this many entries of a list or map are reported, in cases where each message repeats the whole collection.
 ///
-/// DIFFERS: the reference goes on until there is no memory left.
+/// DIFFERS: kubeadm has no limit and runs out of memory.
 const MOST_SHOWN_WHOLE: usize = 100;
 
 impl InitDraft {
-    /// Everything wrong with it.
+    /// Returns all validation errors.
     pub(super) fn validate(&self, warnings: &mut Vec<Warning>) -> Vec<Finding> {
         let root = Field::root(Kind::Init);
         let init = &self.init;
@@ -43,14 +43,14 @@ impl InitDraft {
 }
 
 impl JoinDraft {
-    /// Everything wrong with it.
+    /// Returns all validation errors.
     pub(super) fn validate(&self, discovery_file: join::DiscoveryFile) -> Vec<Finding> {
         join::validate(&self.join, discovery_file)
     }
 }
 
 impl ResetDraft {
-    /// Everything wrong with it.
+    /// Returns all validation errors.
     pub(super) fn validate(&self) -> Vec<Finding> {
         let root = Field::root(Kind::Reset);
         let mut findings = node::validate_socket(&self.reset.cri_socket, &root.child("criSocket"));
@@ -69,7 +69,7 @@ impl ResetDraft {
 }
 
 impl UpgradeDraft {
-    /// Everything wrong with it.
+    /// Returns all validation errors.
     pub(super) fn validate(&self) -> Vec<Finding> {
         let root = Field::root(Kind::Upgrade);
         let (apply, node) = (&self.upgrade.apply, &self.upgrade.node);

@@ -1,4 +1,4 @@
-//! Address ranges and the DNS domain.
+//! Validation of address ranges and the DNS domain.
 
 use super::arguments::value_of;
 use crate::api::dns_name::subdomain_faults;
@@ -48,7 +48,7 @@ pub(super) fn validate(
     findings
 }
 
-/// One subnet, or one of each family; large enough.
+/// Accepts one subnet, or one of each IP family, with at least `minimum` addresses.
 fn validate_subnets(text: &str, minimum: i64, field: &Field, warnings: &mut Vec<Warning>) -> Vec<Finding> {
     let Some(subnets) = Subnet::parse_list(text) else {
         let has_no_mask = text.split(',').all(|range| parse_ip(range).is_some());
@@ -103,7 +103,7 @@ fn validate_service_size(text: &str, field: &Field) -> Vec<Finding> {
         .collect()
 }
 
-/// The range of all Pods is cut into one range per node.
+/// Checks that the Pod subnet can be divided into one range per node.
 fn validate_node_masks(cluster: &ClusterConfiguration, field: &Field) -> Vec<Finding> {
     let mut findings = Vec::new();
     for subnet in Subnet::parse_list(&cluster.networking.pod_subnet).unwrap_or_default() {
@@ -124,7 +124,7 @@ fn validate_node_masks(cluster: &ClusterConfiguration, field: &Field) -> Vec<Fin
     findings
 }
 
-/// The mask of a node's range, as the controller manager is told or by its default.
+/// The mask size of a node's range, from the controller manager's arguments or its default.
 fn node_mask(cluster: &ClusterConfiguration, subnet: &Subnet) -> Result<i64, String> {
     let (flag, default) = if subnet.address.is_ipv4() {
         ("node-cidr-mask-size-ipv4", 24)

@@ -1,4 +1,4 @@
-//! How a node registers and where its API server listens.
+//! Validation of the node registration and the API server's endpoint.
 
 use super::arguments::validate_arguments;
 use crate::api::defaults::CRI_SOCKET_SCHEME;

@@ -1,4 +1,4 @@
-//! What the reference takes for something else than was meant. These rules are for `kubewright` alone.
+//! Rules that only `kubewright` applies, for input that kubeadm accepts but misinterprets.
 
 use crate::api::endpoint::{join_host_port, port_without_brackets};
 use crate::api::error::ConfigError;
@@ -6,8 +6,8 @@ use crate::api::finding::{Field, Kind};
 use crate::api::load::InitDraft;
 
 impl InitDraft {
-    /// Refuses an IPv6 address whose port stands there without brackets, so that it is a part of the address. To be asked before
-    /// the draft is completed, which adds brackets and a port.
+    /// Refuses an IPv6 address that is followed by a port without brackets, which makes the port part of the
+    /// address. Call this before completing the draft, because that adds brackets and a port.
     pub fn check_brackets(&self) -> Result<(), ConfigError> {
         let endpoint = &self.cluster.control_plane_endpoint;
         let Some((address, port)) = port_without_brackets(endpoint) else { return Ok(()) };

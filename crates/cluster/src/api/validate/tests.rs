@@ -33,7 +33,7 @@ fn ignored_checks_come_from_flags_and_file_in_lower_case() {
     );
 }
 
-/// The details of what is wrong with a file for `init`, one line each.
+/// The problems of an `init` file, one line each.
 fn details(text: &str) -> Vec<String> {
     let policy = Policy::new(Strictness::Refuse, Experimental::Refused, Release::newest());
     let result = Documents::parse("a.yaml", text).and_then(|documents| {
@@ -112,7 +112,7 @@ fn an_ipv6_address_with_a_port_needs_brackets() {
     check("lb.example:6443", None);
 }
 
-/// What is said of a whole file, completed on a machine of which nothing is known.
+/// The problems of a file when it is completed without any facts about the host.
 fn completed(text: &str) -> Vec<String> {
     let policy = Policy::new(Strictness::Refuse, Experimental::Refused, Release::newest());
     let documents = Documents::parse("a.yaml", text).unwrap();

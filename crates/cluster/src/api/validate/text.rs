@@ -1,4 +1,4 @@
-//! Paths, names, URLs, keys: texts with a form.
+//! Validation of formatted strings: paths, names, URLs and keys.
 
 use crate::api::finding::{Field, Finding};
 use crate::api::go_text::quote;
@@ -54,7 +54,7 @@ pub(super) fn validate_urls(urls: &[String], scheme: Scheme, field: &Field) -> V
         let mut plain = is_bare.then(|| format!("{} has no scheme; write https://{text}", quote(text)));
         let mut add = |detail: String| {
             findings.push(field.invalid(text, detail).plainly(plain.clone()));
-            // It is said once.
+            // Give the clearer message only once per URL.
             plain = plain.take().map(|_| String::new());
         };
         match Url::parse(text) {
@@ -72,10 +72,10 @@ pub(super) fn validate_urls(urls: &[String], scheme: Scheme, field: &Field) -> V
     findings
 }
 
-/// A hex AES-256 key. It is a secret, so it is not shown.
+/// Validates a hex AES-256 key. The key is a secret, so findings do not show it.
 pub(super) fn validate_certificate_key(key: &str, field: &Field) -> Option<Finding> {
     let digits = key.len();
-    // DIFFERS: the reference also names the first wrong character, which is a character of a secret.
+    // DIFFERS: kubeadm also names the first wrong character, which is a character of a secret.
     if !key.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Some(field.invalid_secret(key, "certificate key decoding error: encoding/hex: invalid byte"));
     }

@@ -17,7 +17,7 @@ pub(super) fn validate_tokens(tokens: &[BootstrapToken], field: &Field) -> Vec<F
         let field = field.item(index);
         findings.extend(validate_usages(&token.usages, &field.child("usages")));
         findings.extend(validate_groups(token, &field.child("groups")));
-        // By now every token has a lifetime, by default if not by choice: as upstream, one with an end is refused.
+        // Defaulting has given every token a TTL by now. As upstream, a token with an expiry time is therefore refused.
         if token.expires.is_some() && token.ttl.is_some() {
             findings.push(
                 field.invalid("", "the BootstrapToken .TTL and .Expires fields are mutually exclusive"),
@@ -27,7 +27,7 @@ pub(super) fn validate_tokens(tokens: &[BootstrapToken], field: &Field) -> Vec<F
     findings
 }
 
-/// A token that is plain text in its document.
+/// Validates a token that the document holds as a plain string.
 pub(super) fn validate_token(token: &str, field: &Field) -> Option<Finding> {
     let valid = token.parse::<BootstrapTokenString>().is_ok();
     let own = "a token is 6 characters, a dot and 16 characters, all from a-z and 0-9; kubeadm token create makes one";
@@ -45,7 +45,7 @@ fn validate_usages(usages: &[String], field: &Field) -> Option<Finding> {
     })
 }
 
-/// Groups matter to tokens that authenticate, and all of them are below `system:bootstrappers:`.
+/// Groups require the usage `authentication`, and each must start with `system:bootstrappers:`.
 fn validate_groups(token: &BootstrapToken, field: &Field) -> Vec<Finding> {
     let mut findings = Vec::new();
     if !token.groups.is_empty() && !token.usages.iter().any(|usage| usage == "authentication") {

@@ -1,4 +1,4 @@
-//! What a user may write for a version: a version, or a label such as `stable-1` that a release server resolves.
+//! A requested Kubernetes version: an exact one, or a label such as `stable-1` that a release server resolves.
 
 use super::semantic::split_numbers;
 use super::{KubernetesVersion, VersionError};
@@ -7,10 +7,9 @@ use crate::api::warning::{Warning, WarningCode};
 const RELEASE_SERVER: &str = "https://dl.k8s.io";
 const CI_SERVER: &str = "https://storage.googleapis.com/k8s-release-dev";
 
-/// A wanted version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum VersionRequest {
-    /// A version, with the `v`.
+    /// An exact version, with the leading `v`.
     Exact(String),
     /// A label to be resolved.
     Label(VersionLabel),
@@ -47,15 +46,16 @@ impl VersionRequest {
 }
 
 impl VersionLabel {
-    /// Where the version stands that the label means.
+    /// The URL of the text file that contains the label's version.
     pub fn url(&self) -> String {
         format!("{}/{}.txt", self.base_url, self.label)
     }
 
-    /// What follows from fetching [`VersionLabel::url`]: the text found there, or why there is none.
+    /// Interprets the result of fetching [`VersionLabel::url`], which is the response body or the reason for
+    /// the failure.
     ///
-    /// Without a network, the program's own version is taken. A version newer than the program leads to the
-    /// label of the program's own minor version, which must be fetched in turn.
+    /// If the fetch failed, the program's own version is used. If the version is newer than the program, the
+    /// result is the label of the program's own minor version, which the caller must fetch in turn.
     pub fn answered(
         fetched: Result<&str, &str>,
         program: &KubernetesVersion,
@@ -95,14 +95,14 @@ pub fn is_ci_version(text: &str) -> bool {
     split_prefix(text).is_some_and(|(prefix, _)| prefix == Some("ci"))
 }
 
-/// The release a program of this version stands for: a pre-release means the one before it.
+/// The published release that matches a program version. A pre-release of a patch maps to the patch before it.
 fn release_of(program: &KubernetesVersion) -> String {
     let KubernetesVersion { major, minor, patch, pre_release, .. } = program;
     let mut parts = pre_release.split('.');
     match (pre_release.as_str(), *patch, parts.next(), parts.next()) {
         ("", ..) => format!("v{major}.{minor}.{patch}"),
         (_, 1.., ..) => format!("v{major}.{minor}.{}", patch - 1),
-        // Further parts count builds since, for which there are no images.
+        // Drop further parts: they count later builds, which have no images.
         (_, _, Some(stage), number) => {
             format!("v{major}.{minor}.{patch}-{stage}.{}", number.unwrap_or("0"))
         }
@@ -126,7 +126,7 @@ fn major_minor(text: &str) -> Result<(u64, u64), VersionError> {
     }
 }
 
-/// `1.37.0` with or without `v`, to one with it; anything of the right characters may follow.
+/// Normalizes `1.37.0` or `v1.37.0` to the form with `v`. Any suffix of valid characters may follow.
 fn normalized_version(text: &str) -> Option<String> {
     let bare = text.strip_prefix('v').unwrap_or(text);
     let mut parts = bare.splitn(3, '.');
@@ -142,7 +142,7 @@ fn normalized_version(text: &str) -> Option<String> {
     well_formed.then(|| format!("v{bare}"))
 }
 
-/// Splits `ci/latest` into its prefix, if any, and the rest; `None` for characters that do not occur.
+/// Splits `ci/latest` into its prefix, if any, and the rest; `None` if there are invalid characters.
 fn split_prefix(text: &str) -> Option<(Option<&str>, &str)> {
     let (prefix, rest) = match text.split_once('/') {
         Some((prefix @ ("release" | "ci"), rest)) => (Some(prefix), rest),
@@ -156,7 +156,7 @@ fn is_version_character(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-_.+".contains(&byte)
 }
 
-/// `stable`, `latest-1`, `stable-1.37`.
+/// Whether the text is a label such as `stable`, `latest-1` or `stable-1.37`.
 fn is_label(text: &str) -> bool {
     let mut rest = text;
     while let Some(after) = rest.strip_prefix("latest").or_else(|| rest.strip_prefix("stable")) {

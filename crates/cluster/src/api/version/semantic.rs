@@ -1,4 +1,4 @@
-//! Semantic versions as Kubernetes reads them: a `v` and white space around are allowed.
+//! Semantic versions as Kubernetes reads them: a leading `v` and surrounding white space are allowed.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -9,11 +9,8 @@ use super::VersionError;
 /// A version of Kubernetes. It is shown without the `v`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KubernetesVersion {
-    /// `1`.
     pub major: u64,
-    /// `37`.
     pub minor: u64,
-    /// `0`.
     pub patch: u64,
     /// `alpha.1.12`; empty for a release.
     pub pre_release: String,
@@ -22,12 +19,12 @@ pub struct KubernetesVersion {
 }
 
 impl KubernetesVersion {
-    /// A release.
+    /// A version without pre-release or build metadata.
     pub const fn new(major: u64, minor: u64, patch: u64) -> Self {
         Self { major, minor, patch, pre_release: String::new(), build: String::new() }
     }
 
-    /// The first release of its minor version moved by `offset`.
+    /// The `.0` release of the minor version that is `offset` away from this one.
     #[must_use]
     pub fn minor_release(&self, offset: i64) -> Self {
         Self::new(self.major, self.minor.saturating_add_signed(offset), 0)
@@ -51,7 +48,7 @@ impl KubernetesVersion {
     }
 }
 
-/// Numbers by value, all else by its bytes; what has more parts is later.
+/// Compares numeric parts by value and other parts by bytes. If all shared parts are equal, the longer one is later.
 fn pre_release_precedence(a: &str, b: &str) -> Ordering {
     let mut others = b.split('.');
     for part in a.split('.') {

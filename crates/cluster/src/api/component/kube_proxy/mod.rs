@@ -1,6 +1,6 @@
 //! KubeProxyConfiguration: the values kubeadm relies on.
 //!
-//! Answers to upstream `cmd/kubeadm/app/componentconfigs/kubeproxy.go`.
+//! Corresponds to upstream `cmd/kubeadm/app/componentconfigs/kubeproxy.go`.
 
 mod table;
 
@@ -25,10 +25,10 @@ pub const COMPONENT: Component = Component {
     object: &table::CONFIGURATION,
 };
 
-/// Where its Pod finds its kubeconfig.
+/// The path of the kubeconfig inside the kube-proxy Pod.
 const KUBECONFIG: &str = "/var/lib/kube-proxy/kubeconfig.conf";
 
-/// Fills in what kubeadm relies on, and warns of values that differ.
+/// Fills in the values that kubeadm relies on, and warns about given values that differ.
 pub fn set_defaults(
     document: &mut Json,
     cluster: &ClusterConfiguration,
@@ -51,7 +51,8 @@ pub fn set_defaults(
     warnings
 }
 
-/// Writes the mode down where a release does so. An upgrade to such a release does it to the configuration that there is.
+/// Sets the proxy mode explicitly, if the release does that. An upgrade to such a release also applies this
+/// to the existing configuration.
 pub fn set_mode(document: &mut Json, release: &Release) -> Option<Warning> {
     if !release.does(Practice::WritesProxyMode) {
         return None;
@@ -68,7 +69,7 @@ pub fn set_mode(document: &mut Json, release: &Release) -> Option<Warning> {
     (text(document, "mode") == "ipvs").then(deprecated)
 }
 
-/// Every address of the family is the default, and what is recommended.
+/// Defaults `bindAddress` to the wildcard address of the IP family, which is also the recommended value.
 fn set_bind_address(document: &mut Json, advertise_address: &str) -> Option<Warning> {
     let given = text(document, "bindAddress").to_owned();
     match (given.as_str(), parse_ip(&given)) {

@@ -1,6 +1,6 @@
 //! `kubeproxy.config.k8s.io/v1alpha1` KubeProxyConfiguration as a table.
 //!
-//! Answers to `k8s.io/kube-proxy/config/v1alpha1` 0.37, in its order.
+//! Corresponds to `k8s.io/kube-proxy/config/v1alpha1` 0.37, in its order.
 
 use crate::api::component::base::{
     BOOL, CLIENT_CONNECTION, DURATION, LOGGING, OPTIONAL_BOOL, OPTIONAL_DURATION, OPTIONAL_INT32, STRING,
@@ -8,7 +8,6 @@ use crate::api::component::base::{
 };
 use crate::api::schema::{Field, Object, Type};
 
-/// KubeProxyConfiguration.
 pub const CONFIGURATION: Object = Object {
     name: "KubeProxyConfiguration",
     fields: &[

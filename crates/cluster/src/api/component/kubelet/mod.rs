@@ -1,6 +1,6 @@
 //! KubeletConfiguration: the values kubeadm relies on.
 //!
-//! Answers to upstream `cmd/kubeadm/app/componentconfigs/kubelet.go` and `kubelet_unix.go`.
+//! Corresponds to upstream `cmd/kubeadm/app/componentconfigs/kubelet.go` and `kubelet_unix.go`.
 
 mod table;
 
@@ -27,15 +27,13 @@ pub const COMPONENT: Component = Component {
 /// Whether systemd-resolved runs on a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SystemdResolved {
-    /// It does.
     Active,
-    /// It does not.
     Inactive,
-    /// It could not be found out, and why.
+    /// The check failed, for this reason.
     Unknown(String),
 }
 
-/// Fills in what kubeadm relies on, and warns of values that differ.
+/// Fills in the values that kubeadm relies on, and warns about given values that differ.
 pub fn set_defaults(document: &mut Json, cluster: &ClusterConfiguration) -> Vec<Warning> {
     let dns = cluster_dns(&cluster.networking.service_subnet);
     let recommended = [
@@ -54,24 +52,25 @@ pub fn set_defaults(document: &mut Json, cluster: &ClusterConfiguration) -> Vec<
         .into_iter()
         .filter_map(|(field, value)| recommend(document, Kind::Kubelet, field, value))
         .collect();
-    // False and absent look the same in Go, so there is no telling whether false was meant.
+    // Go does not distinguish false from absent, so an explicit `false` cannot be honoured.
     document["rotateCertificates"] = json!(true);
     default_to(document, "cgroupDriver", json!("systemd"));
     warnings
 }
 
-/// The tenth address of the first service subnet; validation follows, so a fallback will do.
+/// The tenth address of the first service subnet. A fallback is good enough, because validation rejects a bad
+/// subnet later.
 fn cluster_dns(service_subnet: &str) -> String {
     let subnets = Subnet::parse_list(service_subnet).unwrap_or_default();
     let address = subnets.first().and_then(|subnet| subnet.nth(10));
     address.map_or_else(|| defaults::CLUSTER_DNS.to_owned(), |ip| ip.to_string())
 }
 
-/// Points the kubelet past the stub resolver of systemd, where that runs.
+/// If systemd-resolved is running, makes the kubelet bypass its stub resolver.
 pub fn set_resolver(document: &mut Json, resolved: &SystemdResolved) -> Option<Warning> {
     match resolved {
         SystemdResolved::Active => match &document["resolvConf"] {
-            // An empty text is a choice here: the kubelet then gives Pods no name servers of the host.
+            // An empty string is a deliberate choice here: the kubelet then gives Pods none of the host's name servers.
             Json::String(given) if given != defaults::SYSTEMD_RESOLVED => Some(not_recommended(
                 Kind::Kubelet,
                 "resolvConf",

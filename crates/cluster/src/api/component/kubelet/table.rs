@@ -1,6 +1,6 @@
 //! `kubelet.config.k8s.io/v1beta1` KubeletConfiguration as a table.
 //!
-//! Answers to `k8s.io/kubelet/config/v1beta1` 0.37, in its order.
+//! Corresponds to `k8s.io/kubelet/config/v1beta1` 0.37, in its order.
 
 use crate::api::component::base::{
     BOOL, DURATION, INT32, INT64, LOGGING, OPTIONAL_BOOL, OPTIONAL_DURATION, OPTIONAL_INT32, OPTIONAL_INT64,
@@ -9,7 +9,6 @@ use crate::api::component::base::{
 use crate::api::core_v1::{RESOURCE_LIST, TAINT};
 use crate::api::schema::{Field, Object, Type};
 
-/// KubeletConfiguration.
 pub const CONFIGURATION: Object = Object {
     name: "KubeletConfiguration",
     fields: &[

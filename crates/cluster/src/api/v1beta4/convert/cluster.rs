@@ -1,4 +1,4 @@
-//! `ClusterConfiguration`.
+//! Conversion of `ClusterConfiguration`.
 
 use pki::KeyAlgorithm;
 
@@ -14,7 +14,8 @@ use crate::api::v1beta4::types::{
 };
 use crate::release::Release;
 
-/// Converts the cluster's part, with what it has besides in the internal form.
+/// Converts a `ClusterConfiguration` to the internal form, which also holds the release, the component
+/// configurations and the CI build.
 pub fn cluster_to_internal(
     release: &'static Release,
     cluster: ClusterConfiguration,

@@ -1,4 +1,4 @@
-//! `InitConfiguration`: together with the cluster's part it makes the internal form.
+//! Conversion of `InitConfiguration`, whose internal form also contains the `ClusterConfiguration`.
 
 use super::cluster_to_internal;
 use super::shared::{convert_all, patches_in, patches_out};
@@ -36,7 +36,7 @@ impl TryFrom<InitDraft> for internal::InitConfiguration {
     }
 }
 
-/// The part of the internal form that is this node's.
+/// Extracts the node's part of the internal form.
 impl From<internal::InitConfiguration> for InitConfiguration {
     fn from(init: internal::InitConfiguration) -> Self {
         Self {

@@ -1,4 +1,4 @@
-//! `JoinConfiguration`.
+//! Conversion of `JoinConfiguration`.
 
 use super::shared::{patches_in, patches_out};
 use crate::api::finding::Kind;

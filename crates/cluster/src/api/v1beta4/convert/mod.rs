@@ -1,7 +1,7 @@
-//! Between the types of the version and the internal ones, one file per kind.
+//! Conversion between the `v1beta4` types and the internal types, one file per kind.
 //!
-//! What validation refuses has no internal form, so the way in fails with the same findings; everything else
-//! converts both ways. The way out answers to what the reference stores and prints.
+//! Invalid values have no internal form, so converting them fails with the same findings as validation.
+//! Everything else converts both ways. Converting back gives what kubeadm stores and prints.
 
 mod cluster;
 mod init;

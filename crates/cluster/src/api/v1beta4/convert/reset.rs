@@ -1,4 +1,4 @@
-//! `ResetConfiguration`.
+//! Conversion of `ResetConfiguration`.
 
 use crate::api::finding::Kind;
 use crate::api::internal;

@@ -1,4 +1,4 @@
-//! What several kinds have in common.
+//! Conversion of the types that several kinds share.
 
 use crate::api::core_v1::{ENV_VAR, EnvVar};
 use crate::api::internal;
@@ -91,7 +91,7 @@ impl From<internal::HostPathMount> for HostPathMount {
     }
 }
 
-/// Written in full, since the internal form goes into Pods as it is.
+/// Encodes all fields, because the internal form is copied into Pods as it is.
 impl From<EnvVar> for serde_json::Value {
     fn from(variable: EnvVar) -> Self {
         encode(&variable.0, &ENV_VAR)

@@ -1,4 +1,4 @@
-//! `UpgradeConfiguration`.
+//! Conversion of `UpgradeConfiguration`.
 
 use super::shared::{patches_in, patches_out};
 use crate::api::finding::Kind;

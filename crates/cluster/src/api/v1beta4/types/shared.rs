@@ -1,4 +1,4 @@
-//! What several kinds have in common.
+//! The types that several kinds share.
 
 use crate::api::api_version::ApiVersion::{V1, V1Beta2, V1Beta3, V1Beta4};
 use crate::api::core_v1::PULL_POLICY;
