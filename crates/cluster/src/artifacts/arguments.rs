@@ -1,26 +1,26 @@
-//! The arguments of a component: defaults, and what a configuration says about them.
+//! Combines a component's default arguments with the configuration's overrides into a command line.
 //!
-//! Owns how the two combine into a command line. Which arguments a component has is its own file's business.
-//! Answers to upstream `cmd/kubeadm/app/util/arguments.go` and `apis/kubeadm/argument.go`.
+//! The defaults themselves are in each component's file. Corresponds to upstream
+//! `cmd/kubeadm/app/util/arguments.go` and `apis/kubeadm/argument.go`.
 
 use std::collections::BTreeMap;
 
 use crate::api::internal::{Arg, ArgMergeMethod};
 
-/// Default arguments, each name once, in the order in which they are written.
+/// Default arguments, with unique names, sorted by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DefaultArguments(BTreeMap<&'static str, String>);
 
 impl DefaultArguments {
-    /// Sets an argument, replacing what was there.
+    /// Sets an argument, replacing any earlier value.
     pub fn set(&mut self, name: &'static str, value: impl Into<String>) {
         self.0.insert(name, value.into());
     }
 
-    /// Writes the command line: the defaults that nothing replaces, sorted, then the overrides as given.
+    /// Builds the command line: the defaults that are not overridden, sorted, then the overrides in their given order.
     ///
-    /// The last override of a name decides what happens to its default. One that merges changes the default in
-    /// its place, and is lost where there is no default.
+    /// The last override of a name decides what happens to the default. An override with a merge method
+    /// changes the default in place, and is dropped if there is no default.
     pub fn combine(&self, overrides: &[Arg]) -> Vec<String> {
         let kept = self.0.iter().filter_map(|(name, value)| match last(overrides, name) {
             None => Some(render(name, value)),
@@ -38,12 +38,12 @@ impl<const N: usize> From<[(&'static str, &str); N]> for DefaultArguments {
     }
 }
 
-/// The last argument of a name.
+/// The last argument with this name.
 pub fn last<'a>(args: &'a [Arg], name: &str) -> Option<&'a Arg> {
     args.iter().rfind(|arg| arg.name == name)
 }
 
-/// Combines a default value with an override. Nothing separates the two: a comma is part of the override's value.
+/// Merges an override into a default value. No separator is added: a comma has to be part of the override's value.
 pub fn merge(default: &str, arg: &Arg) -> String {
     match arg.merge_method {
         Some(ArgMergeMethod::Append) => format!("{default}{}", arg.value),

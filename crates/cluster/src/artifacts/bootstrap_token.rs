@@ -1,6 +1,6 @@
-//! Bootstrap tokens as Secrets.
+//! Converts bootstrap tokens to and from Secrets.
 //!
-//! Owns both directions. Answers to upstream `cmd/kubeadm/app/apis/bootstraptoken/v1/utils.go`.
+//! Corresponds to upstream `cmd/kubeadm/app/apis/bootstraptoken/v1/utils.go`.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -14,43 +14,37 @@ use crate::api::internal::BootstrapToken;
 use crate::api::schema::parse_rfc3339;
 use crate::api::token::BootstrapTokenString;
 
-/// The type of such Secrets.
+/// The `type` of a bootstrap token Secret.
 pub const SECRET_TYPE: &str = "bootstrap.kubernetes.io/token";
 const NAME_PREFIX: &str = "bootstrap-token-";
 const USAGE_PREFIX: &str = "usage-bootstrap-";
 
-/// A Secret that is no bootstrap token. The token itself is not repeated.
+/// A Secret that is not a valid bootstrap token. The messages never contain the token.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum TokenSecretError {
-    /// It lacks a part of the token.
+    /// The Secret lacks a part of the token.
     #[error("bootstrap Token Secret has no {field} data: {name}")]
     Missing {
         /// `token-id` or `token-secret`.
         field: &'static str,
-        /// The Secret.
+        /// The name of the Secret.
         name: String,
     },
-    /// Its name does not fit the token.
+    /// The name of the Secret does not match the token ID.
     #[error(
         "bootstrap token name is not of the form '{NAME_PREFIX}(token-id)'. Actual: {}. Expected: {}",
         quote(actual),
         quote(expected)
     )]
-    Name {
-        /// Its name.
-        actual: String,
-        /// The name that fits.
-        expected: String,
-    },
-    /// What it has for a token is none.
+    Name { actual: String, expected: String },
+    /// The token in the Secret is malformed.
     #[error("bootstrap Token Secret is invalid and couldn't be parsed: {0}")]
     Token(#[from] crate::api::token::MalformedToken),
-    /// Its end is no time.
+    /// The expiration is not a valid time.
     #[error("can't parse expiration time of bootstrap token {}: {reason}", quote(name))]
     Expiration {
-        /// The Secret.
+        /// The name of the Secret.
         name: String,
-        /// Why.
         reason: String,
     },
 }
@@ -60,7 +54,7 @@ pub fn secret_name(id: &str) -> String {
     format!("{NAME_PREFIX}{id}")
 }
 
-/// The Secret of a token that is made at `now`.
+/// The Secret for a token that is created at `now`.
 pub fn secret(token: &BootstrapToken, now: Timestamp) -> Object {
     let mut data = Map::new();
     let mut set = |key: &str, value: &str| _ = data.insert(key.to_owned(), STANDARD.encode(value).into());
@@ -87,7 +81,8 @@ pub fn secret(token: &BootstrapToken, now: Timestamp) -> Object {
     }))
 }
 
-/// An absolute end comes before a lifetime; without either, or past the end of time, there is none.
+/// The expiry time. An absolute time takes precedence over a TTL. `None` if there is neither, or if the time
+/// would overflow.
 fn expiration(token: &BootstrapToken, now: Timestamp) -> Option<Timestamp> {
     let lifetime = token.ttl.filter(|ttl| !ttl.is_zero());
     token.expires.or_else(|| now.checked_add(SignedDuration::try_from(lifetime?).ok()?).ok())

@@ -1,8 +1,8 @@
 //! The certificates of a control-plane node, as data.
 //!
-//! Owns the table and what of it depends on the configuration: names and addresses. Making certificates is the
-//! business of `pki`. Answers to upstream `cmd/kubeadm/app/phases/certs/certlist.go` and to the alternative names
-//! of `util/pkiutil`.
+//! This file has the table, and derives names and addresses from the configuration. `pki` issues the
+//! certificates. Corresponds to upstream `cmd/kubeadm/app/phases/certs/certlist.go` and to the alternative
+//! names of `util/pkiutil`.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -17,28 +17,29 @@ use crate::artifacts::kubeconfig_files::CLUSTER_ADMINS;
 use crate::artifacts::static_pod::Component;
 use crate::release::Practice;
 
-/// A certificate that the program makes.
+/// The description of a certificate that the program issues.
 #[derive(Debug, PartialEq, Eq)]
 pub struct CertificateSpec {
-    /// The name by which commands know it: `init phase certs <name>`, `certs renew <name>`.
+    /// The name in commands: `init phase certs <name>`, `certs renew <name>`.
     pub name: &'static str,
-    /// The phase of `init` that makes it.
+    /// The `init` phase that creates the certificate.
     pub phase: &'static str,
-    /// The help of the command that makes it.
+    /// The help text of the command that creates the certificate.
     pub generate: &'static str,
-    /// The help of the command that renews it. No command renews an authority.
+    /// The help text of the command that renews the certificate. No command renews a CA.
     pub renew: &'static str,
-    /// What it is for, in reports about certificates that exist.
+    /// The description in reports about existing certificates.
     pub purpose: &'static str,
-    /// What the reference calls it in errors.
+    /// The name in kubeadm's error messages.
     pub label: &'static str,
-    /// Its files without their extension, below the directory of certificates.
+    /// The file name without extension, relative to the certificate directory.
     pub base_name: &'static str,
-    /// The name of the authority that signs it; `None`: it is one itself.
+    /// The name of the signing CA; `None` if this is a CA.
     pub authority: Option<&'static str>,
-    /// Which component has it loaded. The others are for people, probes and tools, which read them each time.
+    /// The component that keeps the certificate loaded. `None` for certificates that users, probes and tools
+    /// read on each use.
     pub component: Option<Component>,
-    /// What it may be used for; empty for an authority.
+    /// The extended key usages; empty for a CA.
     pub usages: &'static [ExtendedUsage],
     subject: Subject,
 }
@@ -54,7 +55,7 @@ enum Subject {
 
 const CLIENT: &[ExtendedUsage] = &[ExtendedUsage::ClientAuth];
 const SERVER: &[ExtendedUsage] = &[ExtendedUsage::ServerAuth];
-/// etcd asks of its own server certificate that it can be a client as well (etcd-io/etcd#9785).
+/// etcd requires its server certificate to be usable as a client certificate too (etcd-io/etcd#9785).
 const SERVER_AND_CLIENT: &[ExtendedUsage] = &[ExtendedUsage::ServerAuth, ExtendedUsage::ClientAuth];
 
 /// Declares a certificate. Its phase and the help of its commands follow from its name and its description.
@@ -132,7 +133,7 @@ pub const FRONT_PROXY_CA: CertificateSpec = certificate! {
     subject: Subject::Named("front-proxy-ca"),
 };
 
-/// The API server's client certificate for API servers that extend it.
+/// The API server's client certificate for extension API servers.
 pub const FRONT_PROXY_CLIENT: CertificateSpec = certificate! {
     "front-proxy-client", "the certificate of the front proxy client",
     purpose: "certificate for the front proxy client",
@@ -204,54 +205,41 @@ pub const API_SERVER_ETCD_CLIENT: CertificateSpec = certificate! {
     subject: Subject::Named("kube-apiserver-etcd-client"),
 };
 
-/// The user that the API server is to kubelets.
+/// The user name with which the API server authenticates to kubelets.
 pub const KUBELET_CLIENT: &str = "kube-apiserver-kubelet-client";
-/// The key that signs the tokens of ServiceAccounts: a phase of its own, and no certificate.
+/// The name of the key that signs ServiceAccount tokens. It has its own phase, but no certificate.
 pub const SERVICE_ACCOUNT_KEY: &str = "sa";
 
-/// The names of a certificate cannot be told.
+/// The names and addresses of a certificate cannot be determined.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SubjectError {
-    /// The advertised address is none.
+    /// The advertise address is not an IP address.
     #[error(
         "error parsing LocalAPIEndpoint AdvertiseAddress {address}: is not a valid textual representation of an IP \
          address"
     )]
-    AdvertiseAddress {
-        /// What is configured.
-        address: String,
-    },
-    /// The range of the Services has no first address.
+    AdvertiseAddress { address: String },
+    /// The service subnet has no first address.
     #[error("unable to get first IP address from the given CIDR: {service_subnet}: {reason}")]
-    ServiceAddress {
-        /// What is configured.
-        service_subnet: String,
-        /// Why.
-        reason: ServiceAddressError,
-    },
-    /// The shared endpoint is no `host[:port]`.
+    ServiceAddress { service_subnet: String, reason: ServiceAddressError },
+    /// The control-plane endpoint is not a valid `host[:port]`.
     #[error("error parsing cluster controlPlaneEndpoint \"{endpoint}\": {reason}")]
-    Endpoint {
-        /// What is configured.
-        endpoint: String,
-        /// Why.
-        reason: EndpointError,
-    },
+    Endpoint { endpoint: String, reason: EndpointError },
 }
 
 impl CertificateSpec {
-    /// Whether it signs others.
+    /// Whether this is a CA.
     pub fn is_authority(&self) -> bool {
         self.authority.is_none()
     }
 
-    /// Whether a cluster has it. With an external etcd, those of etcd are somebody else's.
+    /// Whether a cluster has this certificate. With external etcd, the program does not manage the etcd certificates.
     pub fn belongs_to(&self, cluster: &ClusterConfiguration) -> bool {
         let of_etcd = self.name == "etcd-ca" || self.authority == Some("etcd-ca");
         !of_etcd || matches!(cluster.etcd, Etcd::Local(_))
     }
 
-    /// Who it is for. The names are sorted and appear once, as do the addresses, in their order.
+    /// The subject and alternative names. DNS names are sorted and unique; addresses are unique and keep their order.
     pub fn identity(
         &self,
         cluster: &ClusterConfiguration,
@@ -339,7 +327,7 @@ fn etcd_member(node_name: &str, local: &ApiEndpoint) -> Result<Identity, Subject
     })
 }
 
-/// Validation has refused what is neither an address nor a name.
+/// Adds alternative names. Validation has already ensured that each is an IP address or a DNS name.
 fn add_names(identity: &mut Identity, names: &[String]) {
     for name in names {
         match parse_ip(name) {

@@ -1,12 +1,12 @@
-//! The service accounts that kube-controller-manager has for its controllers.
+//! The ServiceAccounts that kube-controller-manager uses for its controllers.
 //!
-//! With `--use-service-account-credentials`, which is the reference's default, it looks for each account and makes it
-//! before it starts any controller, at 20 calls a second: for seconds, nobody signs certificates. Answers to upstream
-//! `k8s.io/controller-manager/pkg/clientbuilder`.
+//! With `--use-service-account-credentials`, which is kubeadm's default, it looks up and creates each account
+//! before it starts any controller, at 20 calls a second. No certificate is signed during those seconds.
+//! Corresponds to upstream `k8s.io/controller-manager/pkg/clientbuilder`.
 
 use crate::api::internal::ClusterConfiguration;
 
-/// Those of v1.37.
+/// The accounts of v1.37.
 const ACCOUNTS: [&str; 40] = [
     "attachdetach-controller",
     "bootstrap-signer",
@@ -50,11 +50,11 @@ const ACCOUNTS: [&str; 40] = [
     "volumeattributesclass-protection-controller",
 ];
 
-/// Arguments with which kube-controller-manager may make other accounts, or none.
+/// Arguments that can change which accounts kube-controller-manager creates.
 const DECIDING: [&str; 4] =
     ["use-service-account-credentials", "controllers", "feature-gates", "emulated-version"];
 
-/// The accounts that kube-controller-manager will make; none if the configuration leaves that open.
+/// The accounts that kube-controller-manager will create; `None` if they cannot be predicted from the configuration.
 pub fn accounts(cluster: &ClusterConfiguration) -> Option<&'static [&'static str]> {
     let arguments = &cluster.controller_manager.extra_args;
     let is_open = arguments.iter().any(|argument| DECIDING.contains(&argument.name.as_str()));

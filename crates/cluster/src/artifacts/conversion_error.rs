@@ -1,4 +1,4 @@
-//! Why YAML cannot be converted to JSON, as `yaml.YAMLToJSON` says it.
+//! Error messages in the wording of Go's `yaml.YAMLToJSON`.
 
 /// The reason without the prefix that reading a document adds.
 pub(super) fn conversion_error(error: &yaml::ParseError) -> String {

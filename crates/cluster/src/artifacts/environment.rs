@@ -1,12 +1,12 @@
 //! Environment variables of containers.
 //!
-//! Answers to upstream `cmd/kubeadm/app/util/env.go`. Reading the environment is the caller's business.
+//! Corresponds to upstream `cmd/kubeadm/app/util/env.go`. The caller reads the environment.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-/// The variables of the caller that tell of a proxy, in their order.
+/// The non-empty `*_proxy` variables of an environment, in their original order.
 pub fn proxy_variables(environment: impl IntoIterator<Item = (String, String)>) -> Vec<(String, String)> {
     let is_proxy = |name: &str| name.to_lowercase().ends_with("_proxy");
     environment.into_iter().filter(|(name, value)| is_proxy(name) && !value.is_empty()).collect()

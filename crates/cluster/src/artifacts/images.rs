@@ -1,10 +1,10 @@
 //! The images of a control-plane node, and the versions of what is not released with Kubernetes.
 //!
-//! Answers to upstream `cmd/kubeadm/app/images` and the version table of `constants`.
+//! Corresponds to upstream `cmd/kubeadm/app/images` and the version table of `constants`.
 
 use crate::api::internal::{ClusterConfiguration, Etcd, ImageMeta};
 
-/// The oldest etcd that an API server may use from elsewhere.
+/// The oldest supported version of an external etcd.
 pub const MIN_EXTERNAL_ETCD_VERSION: &str = "3.5.24-0";
 
 const DEFAULT_REPOSITORY: &str = "registry.k8s.io";
@@ -40,7 +40,7 @@ pub fn kubernetes_image(component: &str, cluster: &ClusterConfiguration) -> Stri
 pub fn coredns_image(cluster: &ClusterConfiguration) -> String {
     let ImageMeta { image_repository, image_tag } = &cluster.dns.image;
     let repository = or_default(image_repository, &cluster.image_repository);
-    // The official image has a level more than the mirrors of the time before 1.21.
+    // The official image has an extra path element, which mirrors from before 1.21 lack.
     if repository == DEFAULT_REPOSITORY {
         return image(repository, "coredns/coredns", or_default(image_tag, cluster.release.coredns));
     }
@@ -57,12 +57,12 @@ pub fn etcd_image(cluster: &ClusterConfiguration) -> String {
     image(or_default(&image_repository, &cluster.image_repository), "etcd", &tag)
 }
 
-/// The image every Pod's sandbox is made of. There is none in the registry of CI builds.
+/// The sandbox image. The registry for CI builds does not have one.
 pub fn pause_image(cluster: &ClusterConfiguration) -> String {
     image(&cluster.image_repository, "pause", cluster.release.pause)
 }
 
-/// A version as a tag: everything that a tag cannot have becomes `_`.
+/// Converts a version to an image tag: characters that a tag cannot have become `_`.
 pub fn tag_of_version(version: &str) -> String {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     version.chars().map(|c| if allowed(c) { c } else { '_' }).collect()

@@ -1,6 +1,6 @@
 //! The kubeconfig files of a node, as data.
 //!
-//! Owns whom each file speaks for, and to which server. Answers to `getKubeConfigSpecsBase` of upstream
+//! The table gives each file's user and server. Corresponds to `getKubeConfigSpecsBase` of upstream
 //! `cmd/kubeadm/app/phases/kubeconfig`, and to the kubeconfigs of `discovery`.
 
 use host::Secret;
@@ -13,25 +13,25 @@ use crate::api::endpoint::{self, EndpointError};
 use crate::api::feature_gates::CONTROL_PLANE_KUBELET_LOCAL_MODE;
 use crate::api::internal::{ApiEndpoint, ClusterConfiguration};
 
-/// The group of the administrators that `init` makes.
+/// The group of the administrator in `admin.conf`.
 pub const CLUSTER_ADMINS: &str = "kubeadm:cluster-admins";
 /// The group of nodes.
 pub const NODES_GROUP: &str = "system:nodes";
-/// How the name of a node's user starts.
+/// The prefix of a node's user name.
 pub const NODE_USER_PREFIX: &str = "system:node:";
-/// The user that a joining node is before it has a certificate.
+/// The kubeconfig user of a joining node until it has a certificate.
 pub const BOOTSTRAP_USER: &str = "tls-bootstrap-token-user";
 
-/// A kubeconfig file that the program makes.
+/// The description of a kubeconfig file that the program creates.
 #[derive(Debug, PartialEq, Eq)]
 pub struct KubeconfigSpec {
     /// The name of its phase, `init phase kubeconfig <name>`.
     pub name: &'static str,
     /// The name of the file.
     pub file: &'static str,
-    /// What its certificate is for, in reports about certificates that exist; `None`: the kubelet renews it itself.
+    /// The description in reports about existing certificates; `None` if the kubelet renews the certificate itself.
     pub purpose: Option<&'static str>,
-    /// Which component has it loaded. People and tools read theirs each time.
+    /// The component that keeps the file loaded. `None` for files that users and tools read on each use.
     pub component: Option<Component>,
     /// Groups in the client certificate.
     pub organizations: &'static [&'static str],
@@ -47,9 +47,9 @@ enum User {
 
 #[derive(Debug, PartialEq, Eq)]
 enum Server {
-    /// Any API server, through the shared endpoint.
+    /// Any API server, through the control-plane endpoint.
     ControlPlane,
-    /// The one of the node itself, whose version then changes together with its client's.
+    /// The node's own API server, which is upgraded together with the client.
     Local,
 }
 
@@ -105,7 +105,7 @@ pub const KUBECONFIG_FILES: [KubeconfigSpec; 5] = [
 ];
 
 impl KubeconfigSpec {
-    /// Who its client certificate is for.
+    /// The subject of the client certificate.
     pub fn identity(&self, node_name: &str) -> Identity {
         let common_name = match self.user {
             User::Named(name) => name.to_owned(),
@@ -115,8 +115,9 @@ impl KubeconfigSpec {
         Identity { common_name, organizations, ..Identity::default() }
     }
 
-    /// The server in a kubeconfig that is written together with a certificate request (`certs generate-csr`). It
-    /// differs for the kubelet, which upstream points to its own API server only when it makes the file itself.
+    /// The server of a kubeconfig that is written together with a CSR (`certs generate-csr`). This differs
+    /// for the kubelet: upstream points it to the local API server only when it creates the complete file
+    /// itself.
     pub fn server_with_request(
         &self,
         cluster: &ClusterConfiguration,
@@ -128,7 +129,7 @@ impl KubeconfigSpec {
         }
     }
 
-    /// The server it names, with what a user should know about that.
+    /// The server URL for this file, and a warning if there is one.
     pub fn server(
         &self,
         cluster: &ClusterConfiguration,
@@ -148,7 +149,7 @@ impl KubeconfigSpec {
     }
 }
 
-/// The kubeconfig with which a joining kubelet asks for its certificate.
+/// The kubeconfig with which a joining kubelet requests its certificate.
 pub fn bootstrap(server: &str, cluster_name: &str, ca: &[u8], token: Secret<String>) -> Kubeconfig {
     Kubeconfig::new(server, cluster_name, BOOTSTRAP_USER, ca, &Credentials::Token(token))
 }

@@ -1,7 +1,6 @@
-//! The files of the kubelet.
+//! The kubelet's files: the environment file, the instance configuration and the main configuration.
 //!
-//! Owns its environment file, its instance configuration and its configuration, in the order in which they build on
-//! one another. Answers to upstream `cmd/kubeadm/app/phases/kubelet` and to `Mutate` of its component configuration.
+//! Corresponds to upstream `cmd/kubeadm/app/phases/kubelet` and to `Mutate` of its component configuration.
 
 use serde_json::Value;
 use thiserror::Error;
@@ -18,36 +17,33 @@ use crate::release::Practice;
 
 pub(super) const ENVIRONMENT_VARIABLE: &str = "KUBELET_KUBEADM_ARGS";
 
-/// Who gives a node its taints.
+/// How a node gets its taints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TaintedBy {
-    /// The kubelet, as it registers: a worker.
+    /// The kubelet sets them when it registers. This is the case on worker nodes.
     Kubelet,
     /// The phase `mark-control-plane`.
     MarkControlPlane,
 }
 
-/// Whether systemd-resolved serves the host, so that `/etc/resolv.conf` would lead Pods to themselves.
+/// Whether the host uses systemd-resolved. If so, `/etc/resolv.conf` would point Pods to their own loopback address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ResolvedService {
-    /// It does.
     Active,
-    /// It does not.
     Inactive,
 }
 
-/// A resolver configuration that is not the one of systemd-resolved, although that serves the host.
+/// The host uses systemd-resolved, but `resolvConf` names another file.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error(
     "The recommended value for \"resolvConf\" in \"KubeletConfiguration\" is: {SYSTEMD_RESOLVED}; the provided value \
      is: {provided}"
 )]
 pub struct ResolverWarning {
-    /// What is configured.
     pub provided: String,
 }
 
-/// A configuration that cannot be made.
+/// A failure to build the kubelet configuration.
 #[derive(Debug, Error)]
 pub enum KubeletConfigError {
     /// A patch does not apply.
@@ -61,7 +57,7 @@ pub enum KubeletConfigError {
     Instance(ApplyError),
 }
 
-/// The name under which a node registers: an argument's, the configured one, or the host's.
+/// The name under which a node registers: `--hostname-override`, else the configured name, else the host name.
 pub fn node_name<'a>(registration: &'a NodeRegistration, host_name: &'a str) -> &'a str {
     match arguments::last(&registration.kubelet_extra_args, "hostname-override") {
         Some(arg) => &arg.value,
@@ -90,7 +86,7 @@ pub fn render_flags_env(
         defaults.set("register-with-taints", taints.join(","));
     }
     let name = node_name(registration, host_name);
-    // The kubelet writes the name of its host in lower case by itself.
+    // The kubelet lower-cases the host name itself.
     if name != host_name.trim().to_lowercase() {
         defaults.set("hostname-override", name);
     }
@@ -101,18 +97,18 @@ pub(super) fn render_environment(arguments: &[String]) -> String {
     format!("{ENVIRONMENT_VARIABLE}={}\n", quote(&arguments.join(" ")))
 }
 
-/// Writes the instance configuration: what is this node's alone, and no other's. `None` where nodes have none.
+/// Renders the instance configuration, which holds the node-specific settings. `None` if the cluster does not use one.
 pub fn render_instance_config(cluster: &ClusterConfiguration, cri_socket: &str) -> Option<String> {
     has_instance_config(cluster).then(|| format!("containerRuntimeEndpoint: {}\n", quote(cri_socket)))
 }
 
-/// Releases that can do without it have a feature gate for that.
+/// Whether nodes have an instance configuration. Releases in which it is optional have a feature gate for it.
 fn has_instance_config(cluster: &ClusterConfiguration) -> bool {
     cluster.release.feature_gate(NODE_LOCAL_CRI_SOCKET).is_none()
         || cluster.has_feature(NODE_LOCAL_CRI_SOCKET)
 }
 
-/// Points the configuration to the resolvers behind systemd-resolved, unless it names its own.
+/// Points `resolvConf` to the upstream resolvers of systemd-resolved, unless it is already set.
 pub fn resolve_around_systemd(
     document: &Value,
     resolved: ResolvedService,
@@ -132,7 +128,7 @@ pub fn resolve_around_systemd(
     (document, None)
 }
 
-/// Applies patches, then the instance configuration, which has the last word.
+/// Applies the patches, and then the instance configuration, which takes precedence.
 pub fn patch_config(
     document: &Value,
     patches: &Patches,

@@ -1,27 +1,28 @@
-//! The flags in a kubelet's environment file that is there already, where somebody may have changed them.
+//! Reads and edits the flags in an existing kubelet environment file, which a user may have changed.
 //!
-//! Answers to `ReadKubeletDynamicEnvFile` of upstream `phases/kubelet` and `RemoveKubeletArgsFromFile` of `phases/upgrade`.
+//! Corresponds to `ReadKubeletDynamicEnvFile` of upstream `phases/kubelet` and `RemoveKubeletArgsFromFile` of
+//! `phases/upgrade`.
 
 use super::kubelet::{ENVIRONMENT_VARIABLE, render_environment};
 
-/// The environment file with its flags.
+/// A parsed environment file.
 ///
-/// DIFFERS: the reference takes every other line for flags.
+/// DIFFERS: kubeadm also parses all other lines as flags.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KubeletFlags {
-    /// The lines before those flags, which somebody has added.
+    /// The lines that a user has added before the flags.
     before: String,
     /// Each as `--name=value`, or `--name` where it has no value.
     flags: Vec<String>,
-    /// The lines after them.
+    /// The lines after the flags.
     after: String,
 }
 
 impl KubeletFlags {
-    /// Reads it; `None` if kubeadm's variable is not in it.
+    /// Parses the file; `None` if it does not set kubeadm's variable.
     pub fn parse(environment: &str) -> Option<Self> {
         let lines: Vec<&str> = environment.split_inclusive('\n').collect();
-        // Of a variable that is set again the last value counts.
+        // If the variable is set more than once, the last value wins.
         let (before, rest) = lines.split_at(lines.iter().rposition(|line| words_of(line).is_some())?);
         let (line, after) = rest.split_first()?;
         let words = words_of(line)?;
@@ -40,7 +41,7 @@ impl KubeletFlags {
         self.flags.iter().rev().find(|flag| name_of(flag) == name)?.split_once('=').map(|(_, value)| value)
     }
 
-    /// The flags without some of them.
+    /// A copy without the named flags.
     pub fn without(&self, names: &[&str]) -> Self {
         let flags = self.flags.iter().filter(|flag| !names.contains(&name_of(flag))).cloned().collect();
         Self { flags, ..self.clone() }

@@ -1,13 +1,14 @@
-//! Configuration to bytes and objects: every file on a node and every object in the cluster.
+//! Generates every file on a node and every object in the cluster from the configuration.
 //!
-//! Pure: no I/O, no clock, no randomness; what is true of a host is an argument. What comes out is byte for byte what
-//! the reference makes of the same configuration. Nothing here decides when something is made.
+//! The code is pure: no I/O, no clock, no randomness. Facts about the host are passed in. The output is byte
+//! for byte what kubeadm produces from the same configuration. Nothing here decides when something is
+//! created.
 //!
-//! - On a node: [`layout`], [`certificates`], [`kubeconfig`] and [`kubeconfig_files`], [`static_pod`], [`kubelet`];
-//!   and [`pki_plan`], a list of what proves identities there.
-//! - In the cluster: [`object`], [`upload`], [`upload_certs`], [`bootstrap_token`], [`cluster_info`], [`rbac`],
-//!   [`node`], [`addons`].
-//! - What these share: [`images`], [`arguments`], [`environment`], [`service_addresses`], [`patches`], [`api_types`].
+//! - On a node: [`layout`], [`certificates`], [`kubeconfig`] and [`kubeconfig_files`], [`static_pod`],
+//!   [`kubelet`], and [`pki_plan`], which lists all certificates, keys and kubeconfigs.
+//! - In the cluster: [`object`], [`upload`], [`upload_certs`], [`bootstrap_token`], [`cluster_info`],
+//!   [`rbac`], [`node`], [`addons`].
+//! - Shared by these: [`images`], [`arguments`], [`environment`], [`service_addresses`], [`patches`], [`api_types`].
 
 pub mod addons;
 pub mod api_types;

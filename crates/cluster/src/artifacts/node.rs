@@ -1,6 +1,6 @@
 //! What makes a Node a control-plane node: labels and taints.
 //!
-//! Answers to upstream `cmd/kubeadm/app/phases/markcontrolplane`.
+//! Corresponds to upstream `cmd/kubeadm/app/phases/markcontrolplane`.
 
 use serde_json::{Map, Value, json};
 
@@ -12,20 +12,20 @@ pub const CONTROL_PLANE_LABEL: &str = "node-role.kubernetes.io/control-plane";
 pub const CONTROL_PLANE_LABELS: [&str; 2] =
     [CONTROL_PLANE_LABEL, "node.kubernetes.io/exclude-from-external-load-balancers"];
 
-/// The taint of nodes that a cloud provider has yet to complete.
+/// The taint of nodes that a cloud provider has not initialized yet.
 pub const UNINITIALIZED_TAINT: &str = "node.cloudprovider.kubernetes.io/uninitialized";
 
-/// Where a node without an instance configuration has the socket of its runtime.
+/// The annotation that holds the CRI socket of a node without an instance configuration.
 pub const CRI_SOCKET_ANNOTATION: &str = "kubeadm.alpha.kubernetes.io/cri-socket";
 
-/// The taint that keeps ordinary Pods off.
+/// The taint that keeps ordinary Pods off control-plane nodes.
 pub fn control_plane_taint() -> Taint {
     Taint { key: CONTROL_PLANE_LABEL.to_owned(), effect: "NoSchedule".to_owned(), ..Taint::default() }
 }
 
-/// The strategic merge patch that marks a Node; it has only what changes.
+/// The strategic merge patch that marks a Node as a control-plane node. It contains only what changes.
 ///
-/// Taints that the Node has already come after the configured ones.
+/// The Node's existing taints come after the configured ones.
 pub fn mark_control_plane_patch(node: &Value, taints: &[Taint]) -> Value {
     let mut patch = Map::new();
     let missing = CONTROL_PLANE_LABELS.iter().filter(|label| {

@@ -1,14 +1,14 @@
-//! Labels that a kubelet may give its own node. Answers to `ValidateKubeletFlags` of the kubelet, to `IsKubeletLabel` of
-//! `k8s.io/kubelet/pkg/apis`, and to the admission plugin NodeRestriction.
+//! Labels that a kubelet may give its own node. Corresponds to `ValidateKubeletFlags` of the kubelet, to
+//! `IsKubeletLabel` of `k8s.io/kubelet/pkg/apis`, and to the admission plugin NodeRestriction.
 
-/// What fails together.
+/// The label for a node's zone, which is a failure domain.
 pub const ZONE: &str = "topology.kubernetes.io/zone";
-/// Where zones are.
+/// The label for a node's region, which is a group of zones.
 pub const REGION: &str = "topology.kubernetes.io/region";
 
-/// Domains of Kubernetes, in which a kubelet may not say everything.
+/// The label domains that Kubernetes reserves. A kubelet may set only certain labels in them.
 const RESERVED: [&str; 2] = ["kubernetes.io", "k8s.io"];
-/// What it may say there.
+/// The reserved labels that a kubelet may set.
 const ALLOWED: [&str; 11] = [
     ZONE,
     REGION,
@@ -22,10 +22,10 @@ const ALLOWED: [&str; 11] = [
     "node.kubernetes.io/instance-type",
     "beta.kubernetes.io/instance-type",
 ];
-/// Domains in which it may say everything.
+/// The reserved subdomains in which a kubelet may set any label.
 const OPEN: [&str; 2] = ["kubelet.kubernetes.io", "node.kubernetes.io"];
 
-/// Whether a kubelet starts with this label.
+/// Whether a kubelet accepts this label in `--node-labels`. With any other label it fails to start.
 pub fn is_allowed(key: &str) -> bool {
     let domain = key.split_once('/').map_or("", |(domain, _)| domain);
     let is_within = |parent: &&str| {

@@ -1,11 +1,11 @@
-//! What is stored in the cluster, and how.
+//! Objects to store in the cluster.
 //!
-//! An object is a complete document; how it meets one that exists already belongs to it. Sending it is the
-//! client's business. Answers to upstream `cmd/kubeadm/app/util/apiclient/idempotency.go`.
+//! An object is a complete document plus the rule for what to do if it already exists. The client sends it.
+//! Corresponds to upstream `cmd/kubeadm/app/util/apiclient/idempotency.go`.
 
 use serde_json::{Value, json};
 
-/// The namespace of what runs the cluster.
+/// The namespace of the cluster's own components.
 pub const KUBE_SYSTEM: &str = "kube-system";
 /// The namespace everyone may read.
 pub const KUBE_PUBLIC: &str = "kube-public";
@@ -15,7 +15,7 @@ pub const KUBE_PUBLIC: &str = "kube-public";
 pub struct Object {
     /// The whole document.
     pub document: Value,
-    /// What to do when it exists.
+    /// What to do if the object already exists.
     pub upsert: Upsert,
 }
 
@@ -28,11 +28,11 @@ pub enum Upsert {
     CreateOrRetain,
     /// Set the entries of `data` that the document has; everything else stays.
     CreateOrSetData,
-    /// Replace it also when creating it is refused as invalid, which is what an address in use leads to.
+    /// Replace it, also if creating it is rejected as invalid. That happens when a Service's address is already in use.
     CreateOrUpdateService,
 }
 
-/// Plural names, as they stand in URLs.
+/// The plural resource name of each kind, as used in URLs.
 const RESOURCES: [(&str, &str); 11] = [
     ("ClusterRole", "clusterroles"),
     ("ClusterRoleBinding", "clusterrolebindings"),
@@ -48,12 +48,12 @@ const RESOURCES: [(&str, &str); 11] = [
 ];
 
 impl Object {
-    /// An object that replaces what exists.
+    /// An object that replaces an existing one.
     pub fn new(document: Value) -> Self {
         Self { document, upsert: Upsert::CreateOrUpdate }
     }
 
-    /// The same object with another way to meet one that exists.
+    /// Sets what to do if the object already exists.
     pub fn with(self, upsert: Upsert) -> Self {
         Self { upsert, ..self }
     }
@@ -63,7 +63,6 @@ impl Object {
         self.text("/apiVersion")
     }
 
-    /// Kind.
     pub fn kind(&self) -> &str {
         self.text("/kind")
     }
@@ -73,12 +72,11 @@ impl Object {
         RESOURCES.iter().find(|(kind, _)| *kind == self.kind()).map_or("", |(_, resource)| resource)
     }
 
-    /// Name.
     pub fn name(&self) -> &str {
         self.text("/metadata/name")
     }
 
-    /// Namespace; `None` for what belongs to the whole cluster.
+    /// The namespace; `None` for a cluster-scoped object.
     pub fn namespace(&self) -> Option<&str> {
         Some(self.text("/metadata/namespace")).filter(|namespace| !namespace.is_empty())
     }
@@ -88,7 +86,6 @@ impl Object {
     }
 }
 
-/// A ConfigMap.
 pub(super) fn config_map(namespace: &str, name: &str, data: Value) -> Value {
     json!({
         "apiVersion": "v1",

@@ -1,7 +1,7 @@
-//! Everything on a control-plane node that proves an identity, as one list: certificates, keys and kubeconfigs.
+//! One list of all certificates, keys and kubeconfigs on a control-plane node.
 //!
-//! Made of the tables from which `init` makes the files, and of the manifests that name them, so that it cannot say
-//! anything else than `init` does.
+//! The list is derived from the tables that `init` uses and from the manifests that refer to the files, so it
+//! cannot disagree with `init`.
 
 use std::time::Duration;
 
@@ -22,60 +22,55 @@ pub struct PkiEntry {
     pub name: &'static str,
     /// The certificate; `None` for a key pair without one.
     pub certificate: Option<PlannedCertificate>,
-    /// The URL of the API server, in a kubeconfig.
+    /// The URL of the API server, if this is a kubeconfig.
     pub server: Option<String>,
-    /// Where it is. The certificate comes before its key.
+    /// The files. The certificate comes before its key.
     pub files: Vec<PkiFile>,
 }
 
-/// What a certificate says.
+/// The contents of a certificate that `init` would issue.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PlannedCertificate {
-    /// The name of the CA that signs it; `None`: it is one itself.
+    /// The name of the signing CA; `None` if this is a CA.
     pub authority: Option<&'static str>,
-    /// Who it is for.
+    /// The subject and alternative names.
     pub identity: Identity,
-    /// What it may be used for; empty for a CA.
+    /// The extended key usages; empty for a CA.
     pub usages: &'static [ExtendedUsage],
-    /// How long it is valid.
     pub lifetime: Duration,
 }
 
-/// A file, and who needs it.
+/// A file, and the components that read it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PkiFile {
-    /// Its path.
     pub path: String,
-    /// Permissions.
     pub mode: u32,
-    /// Who reads it.
     pub readers: Vec<Reader>,
 }
 
-/// A component that is told to read a file.
+/// A component that is configured to read a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reader {
-    /// Its name.
     pub component: &'static str,
     /// The argument or the field that names the file.
     pub argument: String,
 }
 
-/// The list cannot be made.
+/// A failure to build the list.
 #[derive(Debug, Error)]
 pub enum PkiPlanError {
-    /// The names of a certificate cannot be told.
+    /// The names of a certificate cannot be determined.
     #[error(transparent)]
     Subject(#[from] SubjectError),
-    /// The server of a kubeconfig cannot be told.
+    /// The server of a kubeconfig cannot be determined.
     #[error(transparent)]
     Endpoint(#[from] EndpointError),
-    /// The manifests that name the files cannot be made.
+    /// The manifests that refer to the files cannot be built.
     #[error(transparent)]
     StaticPod(#[from] StaticPodError),
 }
 
-/// Who is told of files by anything else than a manifest.
+/// The readers that no manifest shows: file, component and argument.
 const FURTHER_READERS: [(&str, &str, &str); 7] = [
     ("ca.crt", "kubelet", "authentication.x509.clientCAFile"),
     ("etcd/ca.crt", "etcdctl", "--cacert"),
@@ -147,14 +142,14 @@ fn files_of(phase: &str, certificates_dir: &str, named: &[(String, Reader)]) -> 
         .collect()
 }
 
-/// The value of every argument of the control plane, and whose it is.
+/// The value of every control-plane argument, with its component and argument name.
 fn named_files(
     cluster: &ClusterConfiguration,
     node_name: &str,
     local: &ApiEndpoint,
 ) -> Result<Vec<(String, Reader)>, StaticPodError> {
     let host = HostFacts { ca_directories: Vec::new(), proxy_environment: Vec::new(), ca_key: CaKey::Local };
-    // No argument depends on it.
+    // Any value will do, because no argument depends on it.
     let health_check_timeout = Duration::from_secs(240);
     let input = ControlPlaneInput { cluster, local, host: &host, health_check_timeout };
     let mut pods = vec![
@@ -196,7 +191,7 @@ mod tests {
         let mut paths: Vec<&str> =
             plan.iter().flat_map(|entry| &entry.files).map(|file| &*file.path).collect();
         let unread = plan.iter().flat_map(|entry| &entry.files).filter(|file| file.readers.is_empty());
-        // Nobody signs with them but `init` and `certs renew`.
+        // Only `init` and `certs renew` sign with these keys.
         assert_eq!(
             unread.map(|file| &*file.path).collect::<Vec<_>>(),
             ["/etc/kubernetes/pki/front-proxy-ca.key", "/etc/kubernetes/pki/etcd/ca.key"]

@@ -1,7 +1,8 @@
-//! Who may do what in a cluster, as far as the program says so.
+//! The RBAC objects that the program creates.
 //!
-//! Owns the shapes of roles and bindings and the tables of those that concern the whole cluster; what belongs to one
-//! ConfigMap or Secret is granted next to it. Answers to upstream `cmd/kubeadm/app/phases/bootstraptoken/node`.
+//! This file has the builders for roles and bindings, and the cluster-wide grants. Access to a single
+//! ConfigMap or Secret is granted next to that object. Corresponds to upstream
+//! `cmd/kubeadm/app/phases/bootstraptoken/node`.
 
 use serde_json::{Value, json};
 
@@ -15,25 +16,25 @@ pub const BOOTSTRAP_TOKEN_GROUP: &str = "system:bootstrappers:kubeadm:default-no
 
 const API_GROUP: &str = "rbac.authorization.k8s.io";
 
-/// Who is meant.
+/// The subject of a binding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Subject {
     Group(&'static str),
     User(&'static str),
-    /// In `kube-system`.
+    /// A ServiceAccount in `kube-system`.
     ServiceAccount(&'static str),
 }
 
-/// What the phase `bootstrap-token` grants.
+/// A permission that the phase `bootstrap-token` grants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Grant {
-    /// What it is good for, as the reference prints it.
+    /// The line that kubeadm prints for this grant.
     pub announcement: &'static str,
     binding: &'static str,
     role: &'static str,
     subject: Subject,
     defines_role: bool,
-    /// What makes it needless.
+    /// Releases with this practice do not need the grant.
     unless: Option<Practice>,
 }
 
@@ -90,7 +91,7 @@ pub fn bootstrap_token_grants(release: &Release) -> impl Iterator<Item = &'stati
 }
 
 impl Grant {
-    /// The objects that grant it.
+    /// The binding, preceded by the role if the grant defines one.
     pub fn objects(&self) -> Vec<Object> {
         let role = self.defines_role.then(|| get_nodes(self.role));
         let binding = Object::new(cluster_role_binding(self.binding, self.role, self.subject));
@@ -98,14 +99,14 @@ impl Grant {
     }
 }
 
-/// The binding that makes administrators of those in `admin.conf`.
+/// The binding that gives the group of `admin.conf` the role `cluster-admin`.
 pub fn cluster_admins() -> Object {
     let binding = cluster_role_binding(CLUSTER_ADMINS, "cluster-admin", Subject::Group(CLUSTER_ADMINS));
     Object::new(binding).with(Upsert::CreateOrRetain)
 }
 
-/// What lets controller manager and scheduler take their leases before the API server has made the roles that say so:
-/// a role, and its bindings. They are of use only until then.
+/// A temporary role and its bindings, which let the controller manager and the scheduler take their leases
+/// before the API server has created the default roles.
 pub fn first_leases() -> Vec<Value> {
     const NAME: &str = "kubewright:first-leases";
     const LEASES: &str = "coordination.k8s.io";
@@ -135,7 +136,6 @@ fn get_nodes(name: &str) -> Object {
     }))
 }
 
-/// A binding for the whole cluster.
 pub(super) fn cluster_role_binding(name: &str, role: &str, subject: Subject) -> Value {
     json!({
         "apiVersion": format!("{API_GROUP}/v1"),

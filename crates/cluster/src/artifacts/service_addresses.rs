@@ -1,7 +1,7 @@
-//! The addresses with a meaning in the range of the Services.
+//! The well-known addresses in the service subnet.
 //!
-//! Both are taken from the first range, which decides the family of the cluster. Answers to `GetDNSIP` and
-//! `GetAPIServerVirtualIP` of upstream `cmd/kubeadm/app/constants`.
+//! Both come from the first subnet, which decides the primary IP family of the cluster. Corresponds to
+//! `GetDNSIP` and `GetAPIServerVirtualIP` of upstream `cmd/kubeadm/app/constants`.
 
 use std::net::IpAddr;
 
@@ -12,16 +12,13 @@ use crate::api::ip::Subnet;
 const API_SERVER_INDEX: u32 = 1;
 const CLUSTER_DNS_INDEX: u32 = 10;
 
-/// The range of the Services has no such address.
+/// The service subnet does not yield the address.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ServiceAddressError {
-    /// It is not a list of ranges.
+    /// The value is not a list of CIDRs.
     #[error("unable to parse ServiceSubnet {service_subnet}")]
-    NotARange {
-        /// What is configured.
-        service_subnet: String,
-    },
-    /// It is too small.
+    NotARange { service_subnet: String },
+    /// The subnet is too small.
     #[error("can't generate IP with index {index} from subnet. subnet too small. subnet: \"{subnet}\"")]
     TooSmall {
         /// The position that was asked for.

@@ -1,7 +1,8 @@
-//! The configuration as the cluster keeps it: the ConfigMaps `kubeadm-config` and `kubelet-config`.
+//! The configuration that is stored in the cluster: the ConfigMaps `kubeadm-config` and `kubelet-config`.
 //!
-//! Owns the objects, with who may read them. Answers to upstream `cmd/kubeadm/app/phases/uploadconfig`, to
-//! `CreateConfigMap` of `phases/kubelet` and to `componentconfigs/checksums.go`.
+//! Each comes with the RBAC objects for its readers. Corresponds to upstream
+//! `cmd/kubeadm/app/phases/uploadconfig`, to `CreateConfigMap` of `phases/kubelet` and to
+//! `componentconfigs/checksums.go`.
 
 use aws_lc_rs::digest;
 use base64::Engine;
@@ -15,17 +16,17 @@ use crate::api::internal::ComponentConfig;
 
 /// The ConfigMap of the cluster's configuration.
 pub const KUBEADM_CONFIG: &str = "kubeadm-config";
-/// The key of the configuration in it.
+/// The key of the configuration in `kubeadm-config`.
 pub const CLUSTER_CONFIGURATION_KEY: &str = "ClusterConfiguration";
 /// The ConfigMap of the kubelets' configuration.
 pub const KUBELET_CONFIG: &str = "kubelet-config";
-/// The key of the configuration in it.
+/// The key of the configuration in `kubelet-config`.
 pub const KUBELET_CONFIG_KEY: &str = "kubelet";
 
-/// Tells a configuration that the program made from one that a user has changed.
+/// The checksum annotation that distinguishes a generated configuration from one that a user has changed.
 const HASH_ANNOTATION: &str = "kubeadm.kubernetes.io/component-config.hash";
 
-/// The cluster's configuration, given as the text of a `ClusterConfiguration`.
+/// The ConfigMap `kubeadm-config` and its RBAC objects, given the text of a `ClusterConfiguration`.
 pub fn kubeadm_config(cluster_configuration: &str) -> Vec<Object> {
     let data = json!({ CLUSTER_CONFIGURATION_KEY: cluster_configuration });
     let stored = Object::new(config_map(KUBE_SYSTEM, KUBEADM_CONFIG, data)).with(Upsert::CreateOrSetData);
@@ -41,7 +42,7 @@ pub fn kubeadm_config(cluster_configuration: &str) -> Vec<Object> {
     objects
 }
 
-/// The kubelets' configuration.
+/// The ConfigMap `kubelet-config` and its RBAC objects.
 pub fn kubelet_config(config: &ComponentConfig) -> Vec<Object> {
     let mut stored = config_map(
         KUBE_SYSTEM,
@@ -55,7 +56,7 @@ pub fn kubelet_config(config: &ComponentConfig) -> Vec<Object> {
     objects
 }
 
-/// Marks a ConfigMap as made by the program.
+/// Adds the checksum annotation, which marks a ConfigMap as generated.
 pub(super) fn sign_unless_user_supplied(config_map: &mut Value, config: &ComponentConfig) {
     if config.user_supplied {
         return;
@@ -66,7 +67,7 @@ pub(super) fn sign_unless_user_supplied(config_map: &mut Value, config: &Compone
     }
 }
 
-/// Whether a ConfigMap is as the program made it.
+/// Whether a ConfigMap is unchanged since it was generated.
 pub fn is_signed(config_map: &Value) -> bool {
     let signature =
         config_map.get("metadata").and_then(|metadata| metadata.get("annotations")?.get(HASH_ANNOTATION));

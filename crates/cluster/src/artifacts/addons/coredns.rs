@@ -1,6 +1,6 @@
 //! CoreDNS.
 //!
-//! Answers to upstream `cmd/kubeadm/app/phases/addons/dns`.
+//! Corresponds to upstream `cmd/kubeadm/app/phases/addons/dns`.
 
 use super::corefile::{CorefilePlan, ExistingCoreDns, plan_corefile};
 use super::corefile_versions::MigrationError;
@@ -13,11 +13,11 @@ use crate::artifacts::object::{Object, Upsert};
 use crate::artifacts::patches::{PatchTarget, Patches};
 use crate::artifacts::service_addresses::cluster_dns_address;
 
-/// How many replicas a new cluster has.
+/// The number of replicas in a new cluster.
 const DEFAULT_REPLICAS: i64 = 2;
-/// The label that selects its Deployment.
+/// The label selector of the CoreDNS Deployment.
 pub const LABEL_SELECTOR: &str = "k8s-app=kube-dns";
-/// The name of its ConfigMap and Deployment.
+/// The name of the CoreDNS ConfigMap and Deployment.
 pub const COREDNS: &str = "coredns";
 /// The key of the Corefile in its ConfigMap.
 pub const COREFILE_KEY: &str = "Corefile";
@@ -33,29 +33,28 @@ const SERVICE_ACCOUNT: &str = include_str!("coredns/service_account.yaml");
 const WORKLOAD: Workload =
     Workload { name: "CoreDNS Deployment", type_name: "Deployment", target: PatchTarget::CoreDnsDeployment };
 
-/// CoreDNS as it is to be, before it is known what runs already.
+/// The desired CoreDNS addon, before it is reconciled with an installed one.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CoreDnsAddon {
-    /// Its objects, in the order in which they are stored, for a cluster that has none of them.
+    /// The objects for a cluster without CoreDNS, in the order in which they are applied.
     pub objects: Vec<Object>,
     /// One line for each patch that was applied.
     pub log: Vec<String>,
-    /// Who chose the number of replicas.
     pub replicas: Replicas,
-    /// The version for which the Corefile is.
+    /// The CoreDNS version that the Corefile is written for.
     pub version: &'static str,
 }
 
-/// Who chose the number of replicas.
+/// Where the number of replicas comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Replicas {
-    /// Nobody: those of an existing Deployment stay.
+    /// The default. An existing Deployment keeps its own number.
     Default,
-    /// A patch, which counts more than what runs already.
+    /// A patch, which overrides the number of an existing Deployment.
     Patched,
 }
 
-/// What runs already.
+/// The state of the CoreDNS that is already installed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Installed {
     /// The Corefile, if there is one.
@@ -67,17 +66,17 @@ pub struct Installed {
 }
 
 impl Installed {
-    /// The version that runs, as its image is tagged; empty if there is none.
+    /// The installed version, taken from the image tag; empty if there is none.
     pub fn version(&self) -> &str {
         self.image.as_deref().map(image_reference::tag).unwrap_or_default()
     }
 }
 
-/// Makes the objects of CoreDNS.
+/// Builds the CoreDNS objects.
 pub fn addon(cluster: &ClusterConfiguration, patches: Option<&Patches>) -> Result<CoreDnsAddon, AddonError> {
     let manifests = Manifests::new(cluster, DEFAULT_REPLICAS)?;
     let deployment = WORKLOAD.patch(manifests.deployment, patches)?;
-    // A patch that leaves another number alone, one that nobody would choose, has not chosen one itself.
+    // Detect whether a patch sets the replicas: apply it to an improbable number and see if that survives.
     let other = i64::from(i32::MAX);
     let probe = WORKLOAD.patch(Manifests::new(cluster, other)?.deployment, patches);
     let replicas = match probe {
@@ -98,8 +97,8 @@ pub fn addon(cluster: &ClusterConfiguration, patches: Option<&Patches>) -> Resul
 }
 
 impl CoreDnsAddon {
-    /// The objects, changed so that what somebody chose for the CoreDNS that runs already stays: the number of
-    /// replicas, and a Corefile that isn't a default.
+    /// The objects, adjusted to keep the user's choices in the installed CoreDNS: the number of replicas, and
+    /// a customized Corefile.
     pub fn beside(&self, installed: &Installed) -> Result<Vec<Object>, MigrationError> {
         let version = installed.version();
         let existing = installed.corefile.as_deref().map(|corefile| ExistingCoreDns { corefile, version });

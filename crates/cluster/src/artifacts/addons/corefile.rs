@@ -1,40 +1,39 @@
-//! What becomes of the Corefile of a CoreDNS that runs already.
+//! Decides what happens to the Corefile of an installed CoreDNS.
 //!
-//! A Corefile that is one of the defaults is replaced by the newest default; one that a user has changed stays.
-//! Answers to `createCoreDNSAddon` of upstream `cmd/kubeadm/app/phases/addons/dns` and to
-//! `coredns/corefile-migration`, of which nothing but the comparison with the defaults is needed: from CoreDNS 1.8.0
-//! on, no version asks for a change.
+//! A default Corefile of any version is replaced by the newest default. A customized one is kept. Corresponds
+//! to `createCoreDNSAddon` of upstream `cmd/kubeadm/app/phases/addons/dns` and to
+//! `coredns/corefile-migration`. Of the latter only the comparison with the defaults is needed, because no
+//! version since CoreDNS 1.8.0 requires a change.
 
 use super::corefile_versions::{MigrationError, Way, options};
 
 /// What to do with an existing Corefile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CorefilePlan {
-    /// Put the default in its place.
+    /// Replace it with the default.
     Replace,
-    /// Leave it.
+    /// Keep it.
     Retain,
 }
 
-/// A CoreDNS that runs already.
+/// An installed CoreDNS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExistingCoreDns<'a> {
-    /// Its Corefile.
     pub corefile: &'a str,
     /// The tag of its image; empty if it has no Deployment.
     pub version: &'a str,
 }
 
-/// The defaults of all times; `*` stands for any word, `***` for the rest of a line.
+/// The default Corefiles of all versions. `*` matches any word, and `***` the rest of a line.
 const DEFAULTS: &str = include_str!("default_corefiles.txt");
 
-/// Decides about an existing Corefile, for a CoreDNS of another version.
+/// Decides what to do with an existing Corefile when CoreDNS moves to the `target` version.
 pub fn plan_corefile(
     existing: Option<ExistingCoreDns<'_>>,
     target: &str,
 ) -> Result<CorefilePlan, MigrationError> {
     let Some(ExistingCoreDns { corefile, version }) = existing else { return Ok(CorefilePlan::Replace) };
-    // DIFFERS: the reference refuses to upgrade a cluster without CoreDNS.
+    // DIFFERS: kubeadm refuses to upgrade a cluster without CoreDNS.
     let way = match version {
         "" => None,
         version => Some(Way::between(version, target)?),
@@ -48,7 +47,7 @@ pub fn plan_corefile(
     }
 }
 
-/// What nobody can tell of, whether a newer CoreDNS takes it as it is: plugins of a Corefile, and options of plugins.
+/// The plugins and plugin options in a Corefile that the newer CoreDNS is not known to support.
 pub fn unsupported_plugins(
     existing: ExistingCoreDns<'_>,
     target: &str,
@@ -74,7 +73,7 @@ pub fn unsupported_plugins(
     Ok(notices.collect())
 }
 
-/// Whether a Corefile says the same as one of the defaults, in any order.
+/// Whether a Corefile is equivalent to one of the defaults, ignoring order.
 fn is_default(corefile: &str) -> bool {
     let Some(lines) = parse(corefile) else { return false };
     let says_same = |default| parse(default).is_some_and(|default| matches_all(&lines, &default));
@@ -88,11 +87,12 @@ struct Line {
     block: Vec<Line>,
 }
 
-/// No default has as many blocks in one another. As many as fit into a ConfigMap would not fit on the stack.
+/// No default nests blocks this deeply. Without a limit, a Corefile that fits into a ConfigMap could overflow
+/// the stack.
 const TOO_DEEP: usize = 8;
 
-/// Reads lines, words and blocks. A block opens at the end of a line and closes at the start of one. `None` if blocks
-/// are nested as in no default.
+/// Reads lines, words and blocks. A block opens at the end of a line and closes at the start of one. Returns
+/// `None` if blocks are nested too deeply.
 fn parse(text: &str) -> Option<Vec<Line>> {
     let mut open: Vec<Vec<Line>> = vec![Vec::new()];
     for line in text.lines() {
@@ -124,7 +124,7 @@ fn push(open: &mut [Vec<Line>], words: Vec<String>) {
     }
 }
 
-/// Gives a block to the line that it follows.
+/// Closes the innermost block and attaches it to the line before it.
 fn close(open: &mut Vec<Vec<Line>>) {
     if open.len() > 1 {
         let block = open.pop().unwrap_or_default();

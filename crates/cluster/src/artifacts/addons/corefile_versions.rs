@@ -1,40 +1,29 @@
-//! From which version of CoreDNS to which a Corefile can go, and what is known of its plugins on the way.
+//! The CoreDNS versions between which a Corefile can be migrated, and the plugins that each version knows.
 //!
-//! Answers to the table of versions of `coredns/corefile-migration`.
+//! Corresponds to the version table of `coredns/corefile-migration`.
 
 use std::net::IpAddr;
 
 use thiserror::Error;
 
-/// A CoreDNS whose Corefile cannot be judged.
+/// A Corefile migration that cannot be checked or done.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum MigrationError {
-    /// Its version is unknown.
+    /// The installed version is unknown.
     #[error("start version '{version}' not supported")]
-    UnknownVersion {
-        /// The version.
-        version: String,
-    },
-    /// It is newer than the one that is to follow.
+    UnknownVersion { version: String },
+    /// The installed version is newer than the target.
     #[error("cannot migrate up to '{to}' from '{from}'")]
-    Newer {
-        /// The version that runs.
-        from: String,
-        /// The version that is to follow.
-        to: String,
-    },
-    /// DIFFERS: its version is so old that the reference would rewrite the Corefile.
+    Newer { from: String, to: String },
+    /// DIFFERS: the installed version is so old that kubeadm would rewrite the Corefile.
     #[error(
         "the Corefile of CoreDNS {version} cannot be migrated; upgrade CoreDNS to 1.8.0 or later first, or delete the \
          ConfigMap \"coredns\" to get the default"
     )]
-    TooOld {
-        /// The version.
-        version: String,
-    },
+    TooOld { version: String },
 }
 
-/// All versions, in their order.
+/// All known versions, oldest first.
 const VERSIONS: [&str; 57] = [
     "1.1.3", "1.1.4", "1.2.0", "1.2.1", "1.2.2", "1.2.3", "1.2.4", "1.2.5", "1.2.6", "1.3.0", "1.3.1",
     "1.4.0", "1.5.0", "1.5.1", "1.5.2", "1.6.0", "1.6.1", "1.6.2", "1.6.3", "1.6.4", "1.6.5", "1.6.6",
@@ -43,12 +32,12 @@ const VERSIONS: [&str; 57] = [
     "1.12.1", "1.12.2", "1.12.3", "1.12.4", "1.13.0", "1.13.1", "1.13.2", "1.14.0", "1.14.1", "1.14.2",
     "1.14.3", "1.14.4", "1.14.6",
 ];
-/// No later one asks for a change of a Corefile.
+/// No later version requires a change to a Corefile.
 const UNCHANGED_SINCE: &str = "1.8.0";
 
 const PLUGINS: &str = include_str!("known_plugins.txt");
 
-/// The versions from one to another: places in [`VERSIONS`].
+/// An upgrade path from one version to another, as indices into [`VERSIONS`].
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Way {
     from: usize,
@@ -56,7 +45,7 @@ pub(super) struct Way {
 }
 
 impl Way {
-    /// The way from one version to another. Every version leads to itself.
+    /// The path between two versions. The path from a version to itself is always valid, even for an unknown one.
     pub fn between(from: &str, to: &str) -> Result<Self, MigrationError> {
         let (from, to) = (from.trim_start_matches('v'), to.trim_start_matches('v'));
         if from == to {
@@ -69,12 +58,12 @@ impl Way {
         }
     }
 
-    /// Whether a version on the way asks for other Corefiles.
+    /// Whether a version on the path requires changes to Corefiles.
     pub fn changes_corefiles(self) -> bool {
         place(UNCHANGED_SINCE).is_some_and(|first| self.from < first)
     }
 
-    /// The versions on the way of which something is known, but for the first.
+    /// The versions on the path that have plugin data, excluding the starting version.
     pub fn steps(self) -> impl Iterator<Item = &'static str> {
         let known = place(UNCHANGED_SINCE).unwrap_or_default();
         VERSIONS.iter().copied().take(self.to + 1).skip((self.from + 1).max(known))
@@ -85,7 +74,7 @@ fn place(version: &str) -> Option<usize> {
     VERSIONS.iter().position(|known| *known == version)
 }
 
-/// The options of a plugin that are known in a version; none if the plugin isn't.
+/// The options that a plugin has in a version; `None` if the version does not know the plugin.
 pub(super) fn options(version: &str, plugin: &str) -> Option<KnownOptions> {
     let rows = PLUGINS.lines().filter_map(|line| {
         let mut words = line.split(' ');
@@ -95,13 +84,13 @@ pub(super) fn options(version: &str, plugin: &str) -> Option<KnownOptions> {
     rows.max_by_key(|(since, _)| *since).map(|(_, options)| KnownOptions(options))
 }
 
-/// The options of a plugin that are known.
+/// The known options of a plugin.
 pub(super) struct KnownOptions(Vec<&'static str>);
 
 impl KnownOptions {
-    /// Whether an option is one of them.
+    /// Whether an option is known.
     ///
-    /// DIFFERS: the reference takes some IPv6 addresses of `hosts` for options, such as `fe80::1`.
+    /// DIFFERS: kubeadm mistakes some IPv6 addresses in `hosts`, such as `fe80::1`, for options.
     pub fn include(&self, option: &str) -> bool {
         let is_address = || option.parse::<IpAddr>().is_ok();
         self.0.iter().any(|known| *known == option || *known == "<address>" && is_address())

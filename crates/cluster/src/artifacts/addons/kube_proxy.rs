@@ -1,6 +1,6 @@
 //! kube-proxy.
 //!
-//! Answers to upstream `cmd/kubeadm/app/phases/addons/proxy`.
+//! Corresponds to upstream `cmd/kubeadm/app/phases/addons/proxy`.
 
 use serde_json::{Value, json};
 
@@ -15,9 +15,9 @@ use crate::artifacts::patches::{PatchTarget, Patches};
 use crate::artifacts::rbac::{BOOTSTRAP_TOKEN_GROUP, Subject, cluster_role_binding, may_get};
 use crate::artifacts::upload::sign_unless_user_supplied;
 
-/// The name of its ConfigMap, DaemonSet and ServiceAccount.
+/// The name of the kube-proxy ConfigMap, DaemonSet and ServiceAccount.
 pub const KUBE_PROXY: &str = "kube-proxy";
-/// The key of its configuration in the ConfigMap.
+/// The key of the kube-proxy configuration in the ConfigMap.
 pub const CONFIG_KEY: &str = "config.conf";
 
 const CONFIG_MAP: &str = include_str!("kube_proxy/config_map.yaml");
@@ -29,7 +29,7 @@ const WORKLOAD: Workload = Workload {
     target: PatchTarget::KubeProxyDaemonSet,
 };
 
-/// The objects of kube-proxy, which gets the proxy variables of the caller.
+/// Builds the kube-proxy objects. kube-proxy inherits the caller's proxy variables.
 pub fn addon(
     cluster: &ClusterConfiguration,
     local: &ApiEndpoint,
@@ -83,7 +83,7 @@ fn daemon_set(cluster: &ClusterConfiguration) -> String {
     fill(DAEMON_SET, &[("${IMAGE}", &kubernetes_image(KUBE_PROXY, cluster))])
 }
 
-/// Adds variables to the first container, behind its own.
+/// Appends environment variables to the first container.
 fn add_variables(daemon_set: &mut Value, variables: Vec<Value>) {
     let container = daemon_set.pointer_mut("/spec/template/spec/containers/0");
     if let Some(Value::Object(container)) = container.filter(|_| !variables.is_empty()) {
@@ -94,7 +94,7 @@ fn add_variables(daemon_set: &mut Value, variables: Vec<Value>) {
     }
 }
 
-/// What kube-proxy may do, and who may read its configuration.
+/// The ServiceAccount and RBAC objects for kube-proxy and for readers of its configuration.
 fn access() -> Vec<Object> {
     let account = json!({
         "apiVersion": "v1",

@@ -1,7 +1,7 @@
 //! The addons: CoreDNS and kube-proxy.
 //!
-//! Owns the objects, as manifests in the form in which `--print-manifest` shows them, and what of them depends on
-//! the configuration. Answers to upstream `cmd/kubeadm/app/phases/addons`.
+//! Their objects are kept as manifests, in the form that `--print-manifest` prints, and are filled in from
+//! the configuration. Corresponds to upstream `cmd/kubeadm/app/phases/addons`.
 
 pub mod coredns;
 pub mod corefile;
@@ -18,66 +18,44 @@ use super::service_addresses::ServiceAddressError;
 use crate::api::Warning;
 use crate::api::endpoint::EndpointError;
 
-/// An addon, ready to be stored.
+/// An addon that is ready to be applied.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Addon {
-    /// Its objects, in the order in which they are stored.
+    /// The objects, in the order in which they are applied.
     pub objects: Vec<Object>,
     /// One line for each patch that was applied.
     pub log: Vec<String>,
-    /// What a user should know.
     pub warnings: Vec<Warning>,
 }
 
-/// An addon, as text.
+/// An addon as `--print-manifest` prints it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PrintedAddon {
-    /// Its manifests.
+    /// The manifests.
     pub text: String,
     /// One line for each patch that was applied.
     pub log: Vec<String>,
-    /// What a user should know.
     pub warnings: Vec<Warning>,
 }
 
-/// An addon that cannot be made.
+/// A failure to build an addon.
 #[derive(Debug, Error)]
 pub enum AddonError {
     /// There is no address for the Service.
     #[error("unable to get internal Kubernetes Service IP from the given service CIDR: {0}")]
     ServiceAddress(#[from] ServiceAddressError),
-    /// The shared endpoint is no `host[:port]`.
+    /// The control-plane endpoint is not a valid `host[:port]`.
     #[error("invalid value \"{endpoint}\" given for controlPlaneEndpoint: {reason}")]
-    Endpoint {
-        /// What is configured.
-        endpoint: String,
-        /// Why it is none.
-        reason: EndpointError,
-    },
+    Endpoint { endpoint: String, reason: EndpointError },
     /// A patch does not apply.
     #[error("could not apply patches to the {workload}: {reason}")]
-    Patch {
-        /// What should change.
-        workload: &'static str,
-        /// Why it does not.
-        reason: ApplyError,
-    },
-    /// The manifest with its values is not YAML.
+    Patch { workload: &'static str, reason: ApplyError },
+    /// The manifest is not valid YAML after the values were filled in.
     #[error("unable to decode {workload}: {}", .reason.go_text())]
-    Yaml {
-        /// What it is.
-        workload: &'static str,
-        /// Why.
-        reason: yaml::ParseError,
-    },
-    /// The manifest with its patches is not what it should be.
+    Yaml { workload: &'static str, reason: yaml::ParseError },
+    /// The patched manifest does not decode as its type.
     #[error("unable to decode {workload}: {reason}")]
-    Decode {
-        /// What it should be.
-        workload: &'static str,
-        /// Why.
-        reason: DecodeError,
-    },
+    Decode { workload: &'static str, reason: DecodeError },
 }
 
 /// A workload that patches can change.
@@ -95,8 +73,9 @@ struct PatchedManifest {
 }
 
 impl Workload {
-    /// Applies patches to a manifest. Its text stays as it is if there is no directory of patches; otherwise it is
-    /// written anew, even if no patch concerns it, and then without the line break that the others start with.
+    /// Applies patches to a manifest. Without a patch directory the text is unchanged. With one it is
+    /// serialized again, even if no patch targets it, and then lacks the leading line break that the other
+    /// manifests have.
     fn patch(&self, manifest: String, patches: Option<&Patches>) -> Result<PatchedManifest, AddonError> {
         let document = read(self.name, &manifest)?;
         let Some(patches) = patches else {
@@ -112,7 +91,7 @@ impl Workload {
         })
     }
 
-    /// The object that a manifest stands for.
+    /// Decodes a manifest as the workload's type.
     fn decode(&self, document: &Value) -> Result<Value, AddonError> {
         complete(self.type_name, document)
             .map_err(|reason| AddonError::Decode { workload: self.name, reason })
@@ -124,7 +103,7 @@ fn read(workload: &'static str, manifest: &str) -> Result<Value, AddonError> {
     Ok(document.root.to_json())
 }
 
-/// Puts values in the places that a manifest has for them.
+/// Replaces the placeholders in a manifest.
 fn fill(manifest: &str, values: &[(&str, &str)]) -> String {
     values.iter().fold(manifest.to_owned(), |text, (place, value)| text.replace(place, value))
 }

@@ -1,7 +1,7 @@
-//! What is left of a document after the reference has read it into a type and written it again.
+//! Reproduces what kubeadm gets when it decodes a document into a Go type and encodes it again.
 //!
-//! Unknown fields are gone, empty ones are left out or written as their zero value, quantities and times are in
-//! their canonical form. Answers to the decoders and encoders of `client-go/kubernetes/scheme`.
+//! Unknown fields are dropped, empty fields are omitted or written as their zero value, and quantities and
+//! times become canonical. Corresponds to the decoders and encoders of `client-go/kubernetes/scheme`.
 
 use serde_json::{Map, Value};
 use thiserror::Error;
@@ -12,29 +12,27 @@ use crate::api::schema::{canonical_quantity, parse_rfc3339};
 /// A value that does not fit its field.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum DecodeError {
-    /// It has another type.
+    /// The value has the wrong type.
     #[error("json: cannot unmarshal {found} into Go struct field {owner}.{path} of type {wanted}")]
     Type {
-        /// What was found.
         found: String,
         /// The type that has the field.
         owner: &'static str,
         /// The path of the field, without indices.
         path: String,
-        /// What it must be.
+        /// The expected Go type.
         wanted: String,
     },
-    /// A text cannot be read as what it should be.
+    /// A string does not parse as the field's type.
     #[error("{reason}")]
     Malformed {
         /// The path of the field, without indices.
         path: String,
-        /// Why.
         reason: String,
     },
 }
 
-/// Reads a document as a type of the table and writes it again.
+/// Decodes a document as a type from the table and encodes it again.
 pub fn complete(type_name: &'static str, document: &Value) -> Result<Value, DecodeError> {
     Reader::default().object(type_name, document)
 }
@@ -151,7 +149,7 @@ fn kind_of(value: &Value) -> &'static str {
     }
 }
 
-/// Every type of the table lives in a package called `v1`.
+/// The Go name of a type. All types in the table are in a package called `v1`.
 fn go_name(shape: &Shape) -> String {
     match shape {
         Shape::Bool => "bool".to_owned(),

@@ -1,22 +1,21 @@
-//! What of a document its type knows nothing of, or cannot hold.
+//! Finds unknown fields and invalid values in a document.
 
 use serde_json::Value;
 
 use super::complete::Reader;
 use super::{DecodeError, Shape, fields};
 
-/// Something in a document that would be lost or refused.
+/// A field that would be dropped or rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
     /// The field, `spec.containers[0].resource`.
     pub path: String,
-    /// What is wrong with it.
     pub problem: String,
     /// What was probably meant.
     pub suggestion: Option<String>,
 }
 
-/// The first field that a type does not have, or whose value it cannot hold. Directives of patches, `$patch` and the like, are none.
+/// The first unknown field or invalid value. Patch directives such as `$patch` do not count.
 pub fn first_fault(type_name: &'static str, document: &Value) -> Option<Fault> {
     fault(&Shape::Object(type_name), document, "")
 }

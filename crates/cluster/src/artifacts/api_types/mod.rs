@@ -1,11 +1,11 @@
-//! The shapes of API objects, as data.
+//! The schemas of Kubernetes API objects, as data.
 //!
-//! `table.txt` says what the struct tags of `k8s.io/api` and `k8s.io/kubelet` say: for each type its fields, and for
-//! each field its type, whether it is left out when empty, and how a strategic merge patch treats it. Two things
-//! hang on exactly that: how patches merge ([`super::patches`]), and what of a patched document is written
-//! ([`complete()`]). `generate.go` prints the table for another release.
+//! `table.txt` mirrors the struct tags of `k8s.io/api` and `k8s.io/kubelet`. For each field it has the type,
+//! whether an empty value is omitted, and the patch strategy. Two things depend on this: how patches merge
+//! ([`super::patches`]), and which parts of a patched document are written ([`complete()`]). `generate.go`
+//! prints the table for another release.
 //!
-//! The configuration API has tables of its own: there, a field that is unknown must be reported.
+//! The configuration API has separate tables, because it has to report unknown fields.
 
 mod complete;
 mod fault;
@@ -19,26 +19,23 @@ use std::sync::LazyLock;
 pub use complete::{DecodeError, complete};
 pub use fault::{Fault, first_fault};
 
-/// A type that the table describes.
+/// The fields of a type, by JSON name.
 pub type Fields = BTreeMap<&'static str, Field>;
 
 /// A field of a type.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Field {
-    /// What it holds.
     pub shape: Shape,
-    /// When it is left out.
     pub omit: Omit,
     /// What a strategic merge patch does with it, if it is a list.
     pub list_patch: ListPatch,
 }
 
-/// When a field is left out.
+/// When a field is omitted from the output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Omit {
-    /// Never.
     Never,
-    /// When it is empty; what holds fields is never empty.
+    /// When it is empty. A struct never counts as empty.
     Empty,
 }
 
@@ -49,20 +46,17 @@ pub enum ListPatch {
     Replace,
     /// Merges plain values.
     MergeValues,
-    /// Merges objects, told apart by a field.
+    /// Merges objects, matching them by this key.
     MergeByKey(&'static str),
 }
 
-/// What a field holds.
+/// The type of a field.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Shape {
-    /// A boolean.
     Bool,
-    /// A number without fraction; the name of its Go type.
+    /// An integer, with the name of its Go type.
     Integer(&'static str),
-    /// A number.
     Float,
-    /// Text.
     Text,
     /// Bytes, as base64.
     Bytes,
@@ -72,15 +66,14 @@ pub enum Shape {
     Time,
     /// `intstr.IntOrString`.
     IntOrString,
-    /// Anything.
+    /// Any JSON value.
     Raw,
     /// A type of the table.
     Object(&'static str),
-    /// A list.
     List(Box<Shape>),
-    /// Names to values.
+    /// A map with string keys.
     Map(Box<Shape>),
-    /// A value that may be absent although it is empty.
+    /// A Go pointer, for which absent and empty are different.
     Pointer(Box<Shape>),
 }
 

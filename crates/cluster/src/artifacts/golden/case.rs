@@ -1,14 +1,14 @@
-//! Reads the files of cases.
+//! Reads the case files.
 
 use std::collections::BTreeMap;
 
-/// A configuration and what the reference makes of it.
+/// A configuration and kubeadm's output for it.
 pub(super) struct Case {
-    /// Facts about the host and the way the reference was called.
+    /// Facts about the host and the way kubeadm was called.
     pub facts: BTreeMap<String, String>,
     /// Patch files.
     pub patches: Vec<(String, String)>,
-    /// What was made; of the default case as well, as far as this one does not differ.
+    /// kubeadm's output by section. Sections that this case does not change come from the default case.
     pub made: BTreeMap<String, String>,
 }
 
@@ -61,7 +61,7 @@ fn patch(before: &str, diff: &str) -> String {
         if let Some(range) = line.strip_prefix("@@ -") {
             let (start, count) = range.split_once(' ').unwrap().0.split_once(',').unwrap_or((range, "1"));
             let start: usize = start.split(' ').next().unwrap().parse().unwrap();
-            // A hunk that removes nothing stands behind the line it names.
+            // A hunk that removes nothing is inserted after the line that it names.
             let until = if count == "0" { start } else { start - 1 };
             after.extend(before[next..until].iter().copied());
             next = until;

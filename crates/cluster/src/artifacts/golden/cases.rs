@@ -12,7 +12,7 @@ use crate::artifacts::static_pod::{CaKey, Component, RootlessIds};
 
 const DEFAULT: &str = include_str!("../testdata/cases/default.txt");
 
-/// Warnings that come from here; a case has those of reading its configuration as well.
+/// The warnings that this module produces. A case also records warnings from loading the configuration.
 const OWN_WARNINGS: [&str; 3] =
     ["[endpoint]", "ignoring unknown kube-apiserver", "the default kube-apiserver"];
 

@@ -1,4 +1,4 @@
-//! Makes everything of a configuration, in the form in which cases have it.
+//! Generates all artifacts of a configuration, in the form in which the cases record them.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ const HOST_NAME: &str = "node-1";
 
 type Failure = Box<dyn std::error::Error>;
 
-/// What was made, by the names of the sections.
+/// The generated artifacts, by section name.
 pub(super) struct Made {
     pub sections: BTreeMap<String, String>,
     pub warnings: Vec<String>,
@@ -41,7 +41,8 @@ pub(super) struct Made {
 }
 
 impl Made {
-    /// Makes everything; component configurations come from the case, which says how they were defaulted.
+    /// Generates all artifacts. The component configurations come from the case, which records them with
+    /// their defaults.
     pub(super) fn of(case: &Case, setup: &mut Setup) -> Result<Self, Failure> {
         setup.cluster.component_configs.kubelet.document =
             embedded(&case.made["objects/configmaps/kubelet-config"], "kubelet");
@@ -246,7 +247,7 @@ impl Made {
     }
 }
 
-/// What a case has of the default one although the reference was not asked for it.
+/// Whether a case only inherits a section from the default case, without kubeadm having produced it.
 pub(super) fn is_left_out(case: &Case, section: &str) -> bool {
     let only_manifests = case.fact("mode") == "phases";
     match section {
@@ -279,7 +280,7 @@ fn embedded(config_map: &str, key: &str) -> Value {
     yaml::parse(config_map["data"][key].as_str().unwrap()).unwrap().root.to_json()
 }
 
-/// An object with the same words for what changes with every run as in the cases.
+/// An object in which the values that change on every run are masked as in the cases.
 fn masked(object: &Object) -> String {
     let mut document = object.document.clone();
     if object.resource() == "secrets" {
@@ -297,7 +298,7 @@ fn masked(object: &Object) -> String {
     yaml::to_string(&document)
 }
 
-/// Every component of a Pod, for numbers of users.
+/// An index for each component, from which the tests derive user IDs.
 pub(super) fn index(component: Component) -> i64 {
     match component {
         Component::Etcd => 0,

@@ -1,7 +1,7 @@
-//! Everything, compared with what the reference makes of the same configuration.
+//! Compares all artifacts with kubeadm's output for the same configuration.
 //!
-//! `testdata/cases` has a file per configuration, see `testdata/regenerate.py`; [`cases`] builds the same
-//! configurations by hand, since reading them is the business of the configuration API.
+//! `testdata/cases` has one file per configuration; see `testdata/regenerate.py`. [`cases`] builds the same
+//! configurations by hand, because loading them is tested with the configuration API.
 
 mod case;
 mod cases;

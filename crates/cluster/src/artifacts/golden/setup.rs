@@ -12,7 +12,7 @@ use crate::artifacts::node::control_plane_taint;
 use crate::artifacts::static_pod::{CaKey, Component, RootlessIds};
 use crate::release::Release;
 
-/// What `init` knows before it makes anything.
+/// The inputs of `init`.
 pub(super) struct Setup {
     pub cluster: ClusterConfiguration,
     pub node: NodeRegistration,

@@ -1,10 +1,10 @@
-//! One kubeconfig for several clusters.
+//! Merging several clusters into one kubeconfig.
 
 use super::{Cluster, Context, Kubeconfig, User};
 
 impl Kubeconfig {
-    /// Adds a cluster, its user and the context of both, all under one name, and makes that the current one. What has the
-    /// name already is replaced; everything else stays.
+    /// Adds a cluster, a user and a context, all with one name, and makes that the current context. Existing
+    /// entries with that name are replaced.
     pub fn adopt(&mut self, name: &str, cluster: Cluster, user: User) {
         self.clusters.insert(name.to_owned(), cluster);
         self.users.insert(name.to_owned(), user);
@@ -12,8 +12,7 @@ impl Kubeconfig {
         name.clone_into(&mut self.current_context);
     }
 
-    /// The same with everything that another one has, whose context becomes the current one. What has the same name is
-    /// replaced.
+    /// Adds all entries of another kubeconfig and takes its current context. Entries with the same name are replaced.
     pub fn merged_with(mut self, other: Self) -> Self {
         self.clusters.extend(other.clusters);
         self.contexts.extend(other.contexts);
@@ -22,7 +21,7 @@ impl Kubeconfig {
         self
     }
 
-    /// The same with its current context under this name.
+    /// Renames the current context.
     pub fn with_context(mut self, name: &str) -> Self {
         if let Some(context) = self.contexts.remove(&self.current_context) {
             self.contexts.insert(name.to_owned(), context);

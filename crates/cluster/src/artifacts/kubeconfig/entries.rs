@@ -1,6 +1,6 @@
 //! The entries of a kubeconfig: clusters, contexts and users.
 //!
-//! Each keeps its fields as they are written, so that none is lost, and gives the known ones a name.
+//! Each entry keeps all its fields as written, so that none is lost, and has accessors for the known ones.
 
 use std::fmt;
 
@@ -11,20 +11,20 @@ use serde_json::{Map, Value};
 
 use super::Credentials;
 
-/// An API server.
+/// A `clusters` entry: an API server and its CA.
 #[derive(Clone, Default, PartialEq)]
 pub struct Cluster(pub(super) Map<String, Value>);
 
-/// A user of a cluster.
+/// A `contexts` entry: a cluster and a user.
 #[derive(Clone, Default, PartialEq)]
 pub struct Context(pub(super) Map<String, Value>);
 
-/// Credentials.
+/// A `users` entry: credentials.
 #[derive(Clone, Default, PartialEq)]
 pub struct User(pub(super) Map<String, Value>);
 
 impl Cluster {
-    /// A cluster; without a CA, the system's are trusted.
+    /// With an empty `ca`, the system's CAs are trusted.
     pub fn new(server: &str, ca: &[u8]) -> Self {
         let mut cluster = Self::default();
         cluster.set_server(server);
@@ -32,17 +32,16 @@ impl Cluster {
         cluster
     }
 
-    /// The URL.
+    /// The URL of the API server.
     pub fn server(&self) -> &str {
         text(&self.0, "server")
     }
 
-    /// Sets the URL.
     pub fn set_server(&mut self, url: &str) {
         self.0.insert("server".to_owned(), url.into());
     }
 
-    /// Lets the server's certificate be one for this name, whatever the URL says.
+    /// Sets the name that the server's certificate must have, instead of the host in the URL.
     pub fn expect_name(&mut self, name: &str) {
         self.0.insert("tls-server-name".to_owned(), name.into());
     }
@@ -52,7 +51,7 @@ impl Cluster {
         bytes(&self.0, "certificate-authority-data")
     }
 
-    /// Whether the server is believed whatever certificate it shows.
+    /// Whether certificate verification is disabled (`insecure-skip-tls-verify`).
     pub fn is_unverified(&self) -> bool {
         self.0.get("insecure-skip-tls-verify").and_then(Value::as_bool) == Some(true)
     }
@@ -70,7 +69,6 @@ impl Cluster {
 }
 
 impl Context {
-    /// A context.
     pub fn new(cluster: &str, user: &str) -> Self {
         Self(Map::from_iter([("cluster".to_owned(), cluster.into()), ("user".to_owned(), user.into())]))
     }
@@ -149,7 +147,7 @@ impl User {
         self.0.insert("token".to_owned(), token.into());
     }
 
-    /// The program that provides credentials, if there is one.
+    /// The command that provides credentials: an exec plugin, or the command of a legacy auth provider.
     pub fn program(&self) -> Option<&str> {
         let plugin = self.0.get("exec").and_then(|exec| exec.get("command"));
         let former = self.0.get("auth-provider").and_then(|provider| provider.pointer("/config/cmd-path"));
@@ -157,12 +155,12 @@ impl User {
         named.find(|program| !program.is_empty())
     }
 
-    /// The plug-in of former clients that provides credentials, if there is one.
+    /// The name of the legacy auth provider, if there is one.
     pub fn auth_provider(&self) -> Option<&str> {
         self.0.get("auth-provider")?.get("name")?.as_str()
     }
 
-    /// Whether it can prove anything: token, password, certificate with key, or a program that provides one.
+    /// Whether the user has a token, a password, a certificate with its key, or a plugin that provides credentials.
     pub fn has_credentials(&self) -> bool {
         let given = |field: &str| !text(&self.0, field).is_empty();
         let named = |object: &str, field: &str| {
@@ -186,7 +184,7 @@ fn text<'a>(fields: &'a Map<String, Value>, name: &str) -> &'a str {
     fields.get(name).and_then(Value::as_str).unwrap_or_default()
 }
 
-/// Embedded data was checked when it was read.
+/// Decodes embedded base64 data, which parsing has already validated.
 fn bytes(fields: &Map<String, Value>, name: &str) -> Vec<u8> {
     STANDARD.decode(text(fields, name)).unwrap_or_default()
 }
@@ -199,7 +197,7 @@ fn set_bytes(fields: &mut Map<String, Value>, name: &str, bytes: &[u8]) {
     }
 }
 
-/// Shows the names of the fields alone: the values may be secret.
+/// Implements `Debug` with the field names only, because the values may be secret.
 macro_rules! debug_names {
     ($($name:ident)*) => {$(
         impl fmt::Debug for $name {

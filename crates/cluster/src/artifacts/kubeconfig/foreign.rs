@@ -1,20 +1,20 @@
-//! What is taken of a kubeconfig that somebody else has written, such as a discovery file.
+//! Sanitizes a kubeconfig from an untrusted source, such as a discovery file.
 
 use serde_json::{Map, Value};
 
 use super::{Cluster, Context, Kubeconfig, User};
 
-/// Where the API server is, and by what it proves that it is the right one.
+/// The cluster fields that are kept: the server's address and how to verify it.
 const OF_CLUSTERS: [&str; 5] =
     ["server", "certificate-authority", "certificate-authority-data", "tls-server-name", "proxy-url"];
 const OF_CONTEXTS: [&str; 2] = ["cluster", "user"];
-/// With what the API server is shown who asks.
+/// The user fields that are kept: static credentials.
 const OF_USERS: [&str; 6] =
     ["token", "tokenFile", "client-certificate", "client-certificate-data", "client-key", "client-key-data"];
 
 impl Kubeconfig {
-    /// The way to the API server, its authority, and token, certificate and key for it. Nothing else stays: so nothing can
-    /// run a program, ask in another's name, or leave the server unverified.
+    /// Keeps only the server address, its CA, and token, certificate and key. The result cannot run a
+    /// program, impersonate another user, or disable server verification.
     pub fn essentials(&self) -> Self {
         let clusters = self.clusters.iter();
         let contexts = self.contexts.iter();
@@ -28,7 +28,7 @@ impl Kubeconfig {
         }
     }
 
-    /// The files that it names.
+    /// The files that the kubeconfig refers to.
     pub fn files(&self) -> impl Iterator<Item = &str> {
         let of_clusters = self.clusters.values().map(Cluster::ca_file);
         let of_users = self
@@ -38,7 +38,7 @@ impl Kubeconfig {
         of_clusters.chain(of_users).filter(|file| !file.is_empty())
     }
 
-    /// A program that one of its users would run to get credentials.
+    /// A credential plugin that one of the users would run.
     pub fn program(&self) -> Option<&str> {
         self.users.values().find_map(User::program)
     }

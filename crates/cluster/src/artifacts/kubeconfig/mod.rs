@@ -1,10 +1,9 @@
-//! kubeconfig files: who talks to which API server, and with what.
+//! kubeconfig files: the type, parsing, writing in kubeadm's format, and the edits that a node's files need.
 //!
-//! Owns the type, reading it, writing it as the reference writes it, and the changes a node's files go through.
-//! Which files a node has is the table of [`super::kubeconfig_files`]. Certificates and keys are bytes here.
-//! Answers to upstream `cmd/kubeadm/app/util/kubeconfig` and `client-go/tools/clientcmd`.
+//! [`super::kubeconfig_files`] lists the files of a node. Certificates and keys are plain bytes here.
+//! Corresponds to upstream `cmd/kubeadm/app/util/kubeconfig` and `client-go/tools/clientcmd`.
 //!
-//! DIFFERS: fields that are not known here survive reading and writing; the reference loses those it does not know.
+//! DIFFERS: unknown fields survive reading and writing. kubeadm drops the fields that it does not know.
 
 mod adopt;
 mod entries;
@@ -28,75 +27,55 @@ pub use read::KubeconfigError;
 use crate::api::endpoint;
 use crate::api::internal::ApiEndpoint;
 
-/// A kubeconfig.
 #[derive(Clone, Default, PartialEq)]
 pub struct Kubeconfig {
     /// API servers by name.
     pub clusters: BTreeMap<String, Cluster>,
-    /// Who uses which, by name.
+    /// Contexts by name.
     pub contexts: BTreeMap<String, Context>,
     /// Credentials by name.
     pub users: BTreeMap<String, User>,
-    /// The context that counts.
+    /// The name of the current context.
     pub current_context: String,
-    /// Everything else at the top.
+    /// All other top-level fields.
     other: Map<String, Value>,
 }
 
-/// What a user proves its identity with.
+/// The credentials of a kubeconfig user.
 #[derive(Clone, Debug)]
 pub enum Credentials {
-    /// Nothing: the kubeconfig has no user.
+    /// No credentials: the kubeconfig has no user entry.
     None,
-    /// A token.
     Token(Secret<String>),
     /// A client certificate and its key, in PEM.
     Certificate {
-        /// The certificate.
         certificate: Vec<u8>,
-        /// The key.
         key: Secret<Vec<u8>>,
     },
 }
 
-/// The current context of a file leads nowhere.
+/// The current context of a kubeconfig cannot be resolved.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum CurrentContextError {
-    /// There is none.
+    /// `current-context` is not set.
     #[error("the file \"{file}\" does not have current context set")]
-    Unset {
-        /// The file.
-        file: String,
-    },
-    /// It does not exist.
+    Unset { file: String },
+    /// The current context does not exist.
     #[error(
         "the file \"{file}\" is not a valid kubeconfig: \"{context}\" set as current-context, but not found in \
          context list"
     )]
-    MissingContext {
-        /// The file.
-        file: String,
-        /// The context.
-        context: String,
-    },
-    /// It names no user.
+    MissingContext { file: String, context: String },
+    /// The current context names no user.
     #[error("the file \"{file}\" is not a valid kubeconfig: empty username for current context")]
-    NoUser {
-        /// The file.
-        file: String,
-    },
-    /// Its user does not exist.
+    NoUser { file: String },
+    /// The user of the current context does not exist.
     #[error("the file \"{file}\" does not contain authentication for user \"{user}\"")]
-    MissingUser {
-        /// The file.
-        file: String,
-        /// The user.
-        user: String,
-    },
+    MissingUser { file: String, user: String },
 }
 
 impl Kubeconfig {
-    /// A kubeconfig with one cluster and one user, the context being called `user@cluster`.
+    /// A kubeconfig with one cluster, one user and a context named `user@cluster`.
     pub fn new(server: &str, cluster: &str, user: &str, ca: &[u8], credentials: &Credentials) -> Self {
         let context = format!("{user}@{cluster}");
         let users = User::with(credentials).map(|entry| (user.to_owned(), entry));
@@ -129,7 +108,7 @@ impl Kubeconfig {
         self.users.get(self.contexts.get(&self.current_context)?.user())
     }
 
-    /// The user of the current context, to be changed.
+    /// The user of the current context, mutably.
     pub fn current_user_mut(&mut self) -> Option<&mut User> {
         let name = self.contexts.get(&self.current_context)?.user();
         self.users.get_mut(name)
@@ -141,9 +120,9 @@ impl Kubeconfig {
         self.clusters.values_mut().for_each(|cluster| cluster.set_server(&url));
     }
 
-    /// Replaces the current user's certificate and key by a file that has both and changes over time.
+    /// Replaces the current user's certificate and key with the path of a rotating PEM file that contains both.
     ///
-    /// `file` names this kubeconfig in errors.
+    /// `file` is the name of this kubeconfig for error messages.
     pub fn use_rotated_certificate(&mut self, file: &str, pem: &str) -> Result<(), CurrentContextError> {
         let file = file.to_owned();
         if self.current_context.is_empty() {
@@ -155,7 +134,7 @@ impl Kubeconfig {
         if context.user().is_empty() {
             return Err(CurrentContextError::NoUser { file });
         }
-        // DIFFERS: the reference shows the name of the node instead of the user it looked for.
+        // DIFFERS: kubeadm shows the name of the node instead of the user it looked for.
         let Some(user) = self.users.get_mut(context.user()) else {
             return Err(CurrentContextError::MissingUser { file, user: context.user().to_owned() });
         };
@@ -164,7 +143,7 @@ impl Kubeconfig {
     }
 }
 
-/// Shows names alone: the rest may be secret.
+/// Shows only names, because the rest may be secret.
 impl fmt::Debug for Kubeconfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Kubeconfig")

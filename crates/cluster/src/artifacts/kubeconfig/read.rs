@@ -12,44 +12,31 @@ use super::{Cluster, Context, Kubeconfig, User};
 /// Fields that are written even when they are empty.
 const ALWAYS_WRITTEN: [&str; 3] = ["server", "cluster", "user"];
 
-/// A text that is no kubeconfig. No value is repeated, since it may be secret.
+/// An invalid kubeconfig. The messages contain no values, because these may be secret.
 #[derive(Debug, Error)]
 pub enum KubeconfigError {
-    /// It is not YAML.
+    /// The text is not YAML.
     #[error("{}", .0.go_text().trim_start_matches("error converting YAML to JSON: "))]
     Yaml(yaml::ParseError),
-    /// It is a document of another kind.
+    /// The document has another kind.
     #[error(
         "no kind \"{kind}\" is registered for version \"{api_version}\": a kubeconfig is \"Config\" of \"v1\""
     )]
-    Kind {
-        /// Version.
-        api_version: String,
-        /// Kind.
-        kind: String,
-    },
-    /// A field holds another type of value.
+    Kind { api_version: String, kind: String },
+    /// A field has the wrong type.
     #[error("the field {field} of the kubeconfig must be {expected}")]
     Type {
         /// The field, `users[0].user`.
         field: String,
-        /// What it must be.
+        /// The expected type.
         expected: &'static str,
     },
     /// Embedded data is not base64.
     #[error("the field {field} of the kubeconfig is not base64")]
-    Base64 {
-        /// The field.
-        field: String,
-    },
+    Base64 { field: String },
     /// Two entries have one name.
     #[error("duplicate name \"{name}\" in list {list} of the kubeconfig")]
-    Duplicate {
-        /// The list.
-        list: &'static str,
-        /// The name.
-        name: String,
-    },
+    Duplicate { list: &'static str, name: String },
 }
 
 impl Kubeconfig {
@@ -58,7 +45,7 @@ impl Kubeconfig {
         let document = yaml::parse(text).map_err(KubeconfigError::Yaml)?;
         let mut fields = match document.root.to_json() {
             Value::Object(fields) => fields,
-            // An empty file is a kubeconfig without anything in it.
+            // An empty file is an empty kubeconfig.
             Value::Null => Map::new(),
             _ => return wrong_type("(document)", "an object"),
         };
@@ -97,7 +84,7 @@ fn check_kind(fields: &mut Map<String, Value>) -> Result<(), KubeconfigError> {
     }
 }
 
-/// Reads a list of named entries, `key` being where an entry's fields are.
+/// Reads a list of named entries. `key` is the field that holds the body of each entry.
 fn entries(
     fields: &mut Map<String, Value>,
     list: &'static str,
@@ -131,7 +118,7 @@ fn entries(
     Ok(read.into_iter())
 }
 
-/// Drops what is empty, as writing would, and brings embedded data into one line.
+/// Drops empty values, as writing would, and removes line breaks from embedded data.
 fn normalize(entry: Map<String, Value>, place: &str) -> Result<Map<String, Value>, KubeconfigError> {
     let mut normalized = Map::new();
     for (name, value) in entry {

@@ -22,7 +22,7 @@ impl Kubeconfig {
     }
 }
 
-/// Adds the fields that are written even when nobody set them.
+/// Adds the fields that are written even when they are not set.
 fn complete(fields: &Map<String, Value>, required: &[&str]) -> Map<String, Value> {
     let mut fields = fields.clone();
     for name in required {

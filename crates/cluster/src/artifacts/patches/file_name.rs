@@ -8,36 +8,33 @@ use crate::release::Release;
 
 const EXTENSIONS: [&str; 2] = ["json", "yaml"];
 
-/// What the name of a file says.
+/// The parsed name of a patch file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PatchFileName {
-    /// What the file changes.
     pub target: PatchTarget,
-    /// How.
     pub patch_type: PatchType,
 }
 
-/// Why a file is not used.
+/// Why a file in the patch directory is ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Ignored {
-    /// Its name ends otherwise.
+    /// The extension is neither `json` nor `yaml`.
     #[error("the file extension must be one of {}", list(&EXTENSIONS))]
     Extension,
-    /// Its name starts otherwise.
+    /// The name does not start with a known target.
     #[error("unknown target, must be one of {}", list(&PatchTarget::all(.0).map(|(_, name)| name).collect::<Vec<_>>()))]
     Target(&'static Release),
-    /// There is nothing in it.
     #[error("empty file")]
     Empty,
 }
 
-/// A file name has a plus sign, but no type of patch after it.
+/// A file name has a plus sign that is not followed by a patch type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("unknown or missing patch type after '+', must be one of {}", list(&PatchType::all().map(|(_, name)| name).collect::<Vec<_>>()))]
 pub struct UnknownPatchType;
 
 impl PatchFileName {
-    /// Reads a name. A file that has nothing to do with patches is no error.
+    /// Parses a file name. A file that is not a patch is ignored, which is not an error.
     pub fn parse(name: &str, release: &'static Release) -> Result<Result<Self, Ignored>, UnknownPatchType> {
         let extension = EXTENSIONS.iter().filter_map(|extension| name.strip_suffix(extension));
         if !extension.filter_map(|stem| stem.strip_suffix('.')).any(|stem| !stem.is_empty()) {
@@ -47,7 +44,7 @@ impl PatchFileName {
             PatchTarget::all(release).filter_map(|(target, start)| Some((target, name.strip_prefix(start)?)));
         let Some((target, rest)) = targets.next() else { return Ok(Err(Ignored::Target(release))) };
         let after_suffix = rest.trim_start_matches(|c| !matches!(c, '.' | '+' | '\n'));
-        // What follows the type up to the extension is not looked at.
+        // Anything between the type and the extension is ignored.
         let patch_type = match after_suffix.strip_prefix('+') {
             None => PatchType::Strategic,
             Some(rest) => {

@@ -1,7 +1,7 @@
-//! JSON patches (RFC 6902), with what the reference's library makes of them.
+//! JSON patches (RFC 6902), as kubeadm's library implements them.
 //!
-//! DIFFERS from the RFC as upstream does, so not left to a crate: `-1` is the last element of a list, `replace`
-//! adds what an object does not have, and messages are part of what users see. Answers to
+//! DIFFERS from the RFC in the same ways as upstream, which is why no crate is used: `-1` is the last element
+//! of a list, `replace` adds a key that an object lacks, and users see the error messages. Corresponds to
 //! `gopkg.in/evanphx/json-patch.v4`.
 
 use serde_json::{Map, Value};
@@ -10,77 +10,61 @@ use thiserror::Error;
 /// A JSON patch that does not apply.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum JsonPatchError {
-    /// It is no list of operations.
+    /// The patch is not a list of operations.
     #[error("json: cannot unmarshal {found} into Go value of type jsonpatch.{wanted}")]
     Malformed {
-        /// What was found.
         found: &'static str,
         /// `Patch` or `Operation`.
         wanted: &'static str,
     },
     /// An operation that does not exist.
     #[error("Unexpected kind: {operation}")]
-    UnknownOperation {
-        /// What was written.
-        operation: String,
-    },
+    UnknownOperation { operation: String },
     /// An operation lacks a member.
     #[error("{operation} operation failed to decode {member}: {detail}missing value")]
     MissingMember {
-        /// The operation.
         operation: &'static str,
         /// `path` or `from`.
         member: &'static str,
-        /// What the reference says more about it.
+        /// Extra text in kubeadm's message.
         detail: &'static str,
     },
-    /// What should hold the value does not exist.
+    /// The parent of the value does not exist.
     #[error("{operation} operation does not apply: {what}: {path}: missing value")]
     MissingPath {
-        /// The operation.
         operation: &'static str,
         /// What is missing.
         what: &'static str,
-        /// The path, quoted where the reference quotes it.
+        /// The path, quoted where kubeadm quotes it.
         path: String,
     },
-    /// The place does not exist.
+    /// The location does not exist.
     #[error("error in {operation} for {member}: '{path}': {reason}")]
     Place {
-        /// The operation.
         operation: &'static str,
         /// `path` or `from`.
         member: &'static str,
-        /// The path.
         path: String,
-        /// Why.
         reason: PlaceError,
     },
-    /// What was copied cannot be added.
+    /// The copied value cannot be added.
     #[error("error while adding value during copy: {0}")]
     Copy(PlaceError),
-    /// DIFFERS: what is copied into itself doubles each time; the reference goes on until there is no memory left.
+    /// DIFFERS: a value that is copied into itself doubles each time, and kubeadm continues until it runs out
+    /// of memory.
     #[error(
         "error while adding value during copy: the copies have more than {MOST_COPIED} values and characters"
     )]
     TooLarge,
-    /// DIFFERS: values are put into one another until no program could write them.
+    /// DIFFERS: nesting is limited, because a patch could otherwise nest values too deeply to serialize.
     #[error("{operation} operation does not apply: more than {MAX_DEPTH} levels at '{path}'")]
-    TooDeep {
-        /// The operation.
-        operation: &'static str,
-        /// The path.
-        path: String,
-    },
-    /// A test found something else.
+    TooDeep { operation: &'static str, path: String },
+    /// A `test` operation found a different value.
     #[error("testing value {path} failed: test failed")]
-    Test {
-        /// The path.
-        path: String,
-    },
+    Test { path: String },
 }
 
-/// A place that does not exist.
+/// A location that does not exist.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum PlaceError {
     /// An object does not have the key.
@@ -89,17 +73,17 @@ pub enum PlaceError {
     /// A list does not have the index.
     #[error("Unable to access invalid index: {0}: invalid index referenced")]
     Index(i64),
-    /// The place to add at is no index.
+    /// The position to add at is not a list index.
     #[error("value was not a proper array index: '{0}': strconv.Atoi: parsing \"{0}\": invalid syntax")]
     NotAnIndex(String),
-    /// The place is no index.
+    /// The position is not a list index.
     #[error("strconv.Atoi: parsing \"{0}\": invalid syntax")]
     NotANumber(String),
 }
 
-/// How much one patch may copy: more than fits into any object.
+/// The most that one patch may copy. This is more than fits into any object.
 const MOST_COPIED: usize = yaml::MAX_BYTES;
-/// As many levels of lists and objects as a document has that is read.
+/// The maximum nesting of lists and objects, the same as for parsed documents.
 const MAX_DEPTH: usize = 255;
 
 /// Applies every operation.
@@ -219,7 +203,7 @@ fn test(document: &mut Value, path: &str, value: Option<Value>) -> Result<(), Js
     if given(found) == given(value) { Ok(()) } else { Err(JsonPatchError::Test { path: path.to_owned() }) }
 }
 
-/// Refuses to put a value where its innermost would be too deep.
+/// Refuses to insert a value if the result would be nested too deeply.
 fn check_depth(operation: &'static str, path: &str, value: &Value) -> Result<(), JsonPatchError> {
     if path.matches('/').count() + depth(value) > MAX_DEPTH {
         return Err(JsonPatchError::TooDeep { operation, path: path.to_owned() });
@@ -227,7 +211,7 @@ fn check_depth(operation: &'static str, path: &str, value: &Value) -> Result<(),
     Ok(())
 }
 
-/// How many levels of lists and objects a value has.
+/// The nesting depth of a value.
 fn depth(value: &Value) -> usize {
     match value {
         Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or_default(),
@@ -236,7 +220,7 @@ fn depth(value: &Value) -> usize {
     }
 }
 
-/// How many values there are, and characters in them.
+/// The number of values plus the length of all strings and keys.
 fn size(value: &Value) -> usize {
     match value {
         Value::String(text) => 1 + text.len(),
@@ -291,7 +275,7 @@ fn insert(holder: &mut Value, key: &str, value: Value) -> Result<(), PlaceError>
     Ok(())
 }
 
-/// The index that a key means in a list with that many places; negative ones count from the end.
+/// The index that a key denotes in a list with `places` positions. Negative indices count from the end.
 fn position(key: &str, places: usize) -> Result<usize, PlaceError> {
     let index: i64 = key.parse().map_err(|_| PlaceError::NotANumber(key.to_owned()))?;
     let count = i64::try_from(places).unwrap_or(i64::MAX);

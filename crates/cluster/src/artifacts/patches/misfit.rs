@@ -1,4 +1,4 @@
-//! Patches that do something else than their author meant. The reference applies them all the same.
+//! Detects patches that do not do what their author intended. kubeadm applies them anyway.
 
 use std::fmt;
 
@@ -12,7 +12,7 @@ use crate::api::locate;
 use crate::artifacts::api_types::{self, Fault};
 use crate::release::Release;
 
-/// Where containers are: in Pods, and in what makes Pods.
+/// The paths of container lists, in Pods and in Pod templates.
 const CONTAINERS: [&str; 4] = [
     "/spec/containers",
     "/spec/initContainers",
@@ -20,24 +20,21 @@ const CONTAINERS: [&str; 4] = [
     "/spec/template/spec/initContainers",
 ];
 
-/// A patch and where it was read.
+/// A patch with its origin.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Patch {
     pub value: Value,
-    /// The file.
     pub file: String,
-    /// What was read, with its places in the text that begins at `line`.
+    /// The parsed YAML. Its positions are relative to `line`.
     pub node: Node,
     /// The line of the file at which the patch begins, from 1.
     pub line: usize,
 }
 
-/// Something in a patch that would be lost, or that makes its target useless.
+/// A part of a patch that would be dropped, or that would break its target.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub struct Misfit {
-    /// The file.
     pub file: String,
-    /// Where in it.
     pub span: Span,
     /// What is wrong with which field.
     pub fault: Fault,
@@ -50,7 +47,7 @@ impl fmt::Display for Misfit {
     }
 }
 
-/// Makes sure that the types know what a patch says, and that it adds no container without an image.
+/// Checks that a patch uses only known fields with valid values, and adds no container without an image.
 pub(super) fn check(
     (target, patch_type): (PatchTarget, PatchType),
     patch: &Patch,
@@ -58,7 +55,7 @@ pub(super) fn check(
     after: &Value,
     release: &Release,
 ) -> Result<(), Misfit> {
-    // A patch of operations has no fields of its own.
+    // A JSON patch consists of operations, so check its result instead.
     let subject = if patch_type == PatchType::Json { after } else { &patch.value };
     let fault = match target {
         PatchTarget::KubeletConfiguration => {
@@ -76,7 +73,7 @@ pub(super) fn check(
     }
 }
 
-/// A container that the patch adds, most often because it has another name than the one that was meant.
+/// Finds a container without an image. A patch usually adds one by misspelling the name of the intended container.
 fn without_image(before: &Value, after: &Value, patch: &Value) -> Option<Fault> {
     let all = |document: &Value, list: &str| {
         document.pointer(list).and_then(Value::as_array).cloned().unwrap_or_default()
@@ -96,7 +93,7 @@ fn without_image(before: &Value, after: &Value, patch: &Value) -> Option<Fault> 
 }
 
 impl Patch {
-    /// Where a field stands, or the nearest thing around it that is there.
+    /// The position of a field in the file, or of its nearest existing ancestor.
     fn place(&self, path: &str) -> Span {
         let (parent, name) = path.rsplit_once('.').unwrap_or(("", path));
         let key = match self.node.at(parent).map(|node| &node.value) {

@@ -1,7 +1,8 @@
-//! Patches: a directory of files that change what the program makes.
+//! Patches: a directory of files that modify the generated manifests and configuration.
 //!
-//! Owns which file changes what, in which order, and applying them. Reading the directory is the caller's business,
-//! as is writing what [`PatchReport`] and [`Patched`] tell. Answers to upstream `cmd/kubeadm/app/util/patches`.
+//! This module decides which file patches which target, in which order, and applies them. The caller reads
+//! the directory and prints [`PatchReport`] and the log in [`Patched`]. Corresponds to upstream
+//! `cmd/kubeadm/app/util/patches`.
 
 mod file_name;
 mod json_patch;
@@ -28,12 +29,11 @@ pub use misfit::Misfit;
 pub use strategic::StrategicError;
 pub use target::{PatchTarget, PatchType};
 
-/// A file of the directory.
+/// A file in the patch directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PatchFile {
-    /// Its path below the directory; directories in it do not matter but for the order.
+    /// The path relative to the patch directory. Subdirectories affect only the order.
     pub path: String,
-    /// What is in it.
     pub content: Vec<u8>,
 }
 
@@ -41,9 +41,8 @@ pub struct PatchFile {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Patches {
     sets: Vec<PatchSet>,
-    /// Whose types the patches must fit; `None`: whatever can be applied is applied.
+    /// The release whose schemas the patches must match. `None` applies everything that can be applied.
     judge: Option<&'static Release>,
-    /// What was found, and what was not used.
     pub report: PatchReport,
 }
 
@@ -54,78 +53,59 @@ struct PatchSet {
     patches: Vec<Patch>,
 }
 
-/// What reading a directory found.
+/// Which files of a patch directory are used, and which are ignored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PatchReport {
-    /// The directory.
     pub directory: String,
     /// Files with patches.
     pub found: Vec<String>,
-    /// Files without, and why.
+    /// Ignored files, with the reason.
     pub ignored: Vec<(String, Ignored)>,
 }
 
 /// A document after its patches.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Patched {
-    /// The document.
     pub document: Value,
-    /// One line for each patch, as the reference prints it.
+    /// One line for each patch, as kubeadm prints it.
     pub log: Vec<String>,
 }
 
 /// A directory whose patches cannot be read.
 #[derive(Debug, Error)]
 pub enum PatchFilesError {
-    /// A file name has a type that does not exist.
+    /// A file name has an unknown patch type.
     #[error("could not list patch files for path {}: {reason}", quote(.directory))]
-    FileName {
-        /// The directory.
-        directory: String,
-        /// Why.
-        reason: UnknownPatchType,
-    },
-    /// The documents of a file cannot be told apart.
+    FileName { directory: String, reason: UnknownPatchType },
+    /// A file cannot be split into documents.
     #[error("could not list patch files for path {}: could not split patches for data:\n{text}\n: {}", quote(.directory), .reason.go_text())]
     Split {
-        /// The directory.
         directory: String,
         /// The file's text.
         text: String,
-        /// Why.
         reason: Box<yaml::ParseError>,
     },
     /// A document is not YAML.
     #[error("could not list patch files for path {}: could not convert patch to JSON:\n{text}\n: {}", quote(.directory), conversion_error(.reason))]
     Yaml {
-        /// The directory.
         directory: String,
         /// The document's text.
         text: String,
-        /// Why.
         reason: Box<yaml::ParseError>,
     },
     /// A file is not text.
     #[error("could not list patch files for path {}: the file {} is not UTF-8", quote(.directory), quote(.file))]
-    NotText {
-        /// The directory.
-        directory: String,
-        /// The file.
-        file: String,
-    },
+    NotText { directory: String, file: String },
 }
 
 /// A patch that does not apply.
 #[derive(Clone, Debug, PartialEq, Error)]
 #[error("could not apply the following patch of type {} to target {}:\n{patch}\n: {reason}", quote(.patch_type.media_type()), quote(.target.name()))]
 pub struct ApplyError {
-    /// What should change.
     pub target: PatchTarget,
-    /// How.
     pub patch_type: PatchType,
     /// The patch, as JSON.
     pub patch: String,
-    /// Why it does not.
     pub reason: Box<ApplyReason>,
 }
 
@@ -141,7 +121,7 @@ pub enum ApplyReason {
     /// A JSON merge patch that is a plain value.
     #[error("Invalid JSON Patch")]
     Merge,
-    /// It applies, but does something else than was meant.
+    /// The patch applies, but not as its author intended.
     #[error(transparent)]
     Misfit(#[from] Misfit),
 }
@@ -177,20 +157,20 @@ impl Patches {
         Ok(patches)
     }
 
-    /// The same patches, each of which must fit the types of a release. The reference applies what they know nothing of, which
-    /// is then lost.
+    /// Makes each patch fail unless it matches the schemas of a release. kubeadm applies unknown fields,
+    /// which are then silently dropped.
     pub fn judged_by(self, release: &'static Release) -> Self {
         Self { judge: Some(release), ..self }
     }
 
-    /// One strategic merge patch, which no file holds.
+    /// A single strategic merge patch that does not come from a file.
     pub(super) fn single(target: PatchTarget, patch: Node) -> Self {
         let patch = Patch { value: patch.to_json(), file: String::new(), node: patch, line: 1 };
         let set = PatchSet { target, patch_type: PatchType::Strategic, patches: vec![patch] };
         Self { sets: vec![set], ..Self::default() }
     }
 
-    /// Applies what there is for a target.
+    /// Applies all patches for a target.
     pub fn apply(&self, target: PatchTarget, document: &Value) -> Result<Patched, ApplyError> {
         let mut patched = Patched { document: document.clone(), log: Vec::new() };
         for set in self.sets.iter().filter(|set| set.target == target) {
@@ -219,7 +199,7 @@ impl Patches {
 }
 
 impl PatchReport {
-    /// The lines that the reference prints.
+    /// The lines that kubeadm prints.
     pub fn log(&self) -> Vec<String> {
         let mut lines = vec![format!("[patches] Reading patches from path {}", quote(&self.directory))];
         lines.extend(self.ignored.iter().map(|(name, reason)| match reason {
@@ -252,7 +232,7 @@ fn apply_one(
     Ok(())
 }
 
-/// Reads the documents of a file; those without a character are skipped.
+/// Reads the documents of a file, skipping empty ones.
 fn documents(directory: &str, file: &str, text: &str) -> Result<Vec<Patch>, PatchFilesError> {
     let file = format!("{}/{file}", directory.trim_end_matches('/'));
     let directory = directory.to_owned();

@@ -24,11 +24,11 @@ pub enum PatchTarget {
 /// How a patch changes its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PatchType {
-    /// Operations one after the other (RFC 6902).
+    /// A JSON patch: a list of operations (RFC 6902).
     Json,
-    /// Values that replace others (RFC 7386).
+    /// A JSON merge patch (RFC 7386).
     Merge,
-    /// Values merged by what the types of Kubernetes say.
+    /// A strategic merge patch, which follows the Kubernetes schemas.
     Strategic,
 }
 
@@ -56,12 +56,12 @@ impl PatchTarget {
         all.filter(move |(target, _)| patches_kube_proxy || *target != Self::KubeProxyDaemonSet)
     }
 
-    /// How file names start.
+    /// The prefix of the target's patch file names.
     pub fn name(self) -> &'static str {
         TARGETS.iter().find(|(target, _, _)| *target == self).map_or("", |(_, name, _)| name)
     }
 
-    /// Its type in [`crate::artifacts::api_types`].
+    /// The target's type in [`crate::artifacts::api_types`].
     pub(super) fn type_name(self) -> &'static str {
         TARGETS.iter().find(|(target, _, _)| *target == self).map_or("", |(_, _, type_name)| type_name)
     }
@@ -73,7 +73,7 @@ impl PatchType {
         TYPES.iter().map(|(patch_type, name, _)| (*patch_type, *name))
     }
 
-    /// The media type that the API calls it by.
+    /// The media type in the Kubernetes API.
     pub fn media_type(self) -> &'static str {
         TYPES
             .iter()

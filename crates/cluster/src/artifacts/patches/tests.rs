@@ -1,4 +1,4 @@
-//! Every line of `testdata/patches.txt`, and what happens around single patches.
+//! Runs every case in `testdata/patches.txt`, and tests the handling of patch files.
 
 use super::*;
 use crate::release::Release;
@@ -114,7 +114,7 @@ fn a_patch_cannot_make_a_document_grow_without_end() {
     );
 }
 
-/// A patch that is judged, as `kubewright` does; what is said of it.
+/// Applies a patch with schema checks, as `kubewright` does, and returns the error message.
 fn judged(name: &str, patch: &str) -> Result<(), String> {
     let target = if name.starts_with("kubelet") {
         PatchTarget::KubeletConfiguration

@@ -8,21 +8,15 @@ use crate::release::{Practice, Release};
 const DEFAULT_MODES: &str = "Node,RBAC";
 const KNOWN_MODES: [&str; 6] = ["Node", "RBAC", "Webhook", "ABAC", "AlwaysAllow", "AlwaysDeny"];
 
-/// What a user should know about the modes.
+/// A warning about the authorization modes.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum AuthorizationWarning {
     /// A mode does not exist.
     #[error("ignoring unknown kube-apiserver authorization-mode \"{mode}\"")]
-    UnknownMode {
-        /// The mode.
-        mode: String,
-    },
+    UnknownMode { mode: String },
     /// The modes are not the default ones.
     #[error("the default kube-apiserver authorization-mode is \"{DEFAULT_MODES}\"; using \"{modes}\"")]
-    NotDefault {
-        /// The modes.
-        modes: String,
-    },
+    NotDefault { modes: String },
 }
 
 /// The default modes, or those that replace them.

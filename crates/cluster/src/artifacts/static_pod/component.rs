@@ -1,4 +1,4 @@
-//! What runs in static Pods.
+//! The components that run as static Pods.
 
 use crate::artifacts::layout;
 use crate::artifacts::patches::PatchTarget;
@@ -6,18 +6,14 @@ use crate::artifacts::patches::PatchTarget;
 /// A component of the control plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Component {
-    /// etcd.
     Etcd,
-    /// kube-apiserver.
     KubeApiServer,
-    /// kube-controller-manager.
     KubeControllerManager,
-    /// kube-scheduler.
     KubeScheduler,
 }
 
 impl Component {
-    /// All of them, in the order in which `init` makes them.
+    /// All components, in the order in which `init` creates them.
     pub const ALL: [Self; 4] =
         [Self::Etcd, Self::KubeApiServer, Self::KubeControllerManager, Self::KubeScheduler];
 
@@ -25,7 +21,7 @@ impl Component {
     pub const CONTROL_PLANE: [Self; 3] =
         [Self::KubeApiServer, Self::KubeControllerManager, Self::KubeScheduler];
 
-    /// Its name, which is that of its Pod, its container and its command.
+    /// The name of the component's Pod, container and command.
     pub fn name(self) -> &'static str {
         match self {
             Self::Etcd => "etcd",
@@ -35,12 +31,11 @@ impl Component {
         }
     }
 
-    /// Its manifest's path.
     pub fn manifest(self) -> String {
         layout::manifest(self.name())
     }
 
-    /// What patches call it.
+    /// The component as a patch target.
     pub fn patch_target(self) -> PatchTarget {
         match self {
             Self::Etcd => PatchTarget::Etcd,

@@ -1,51 +1,51 @@
-//! What people have changed in a manifest, and taking it along into another one.
+//! Finds a user's manual edits in a manifest, and carries them over into its replacement.
 //!
-//! Three manifests are compared: the one that this program would make for what there is, the one that is there, and the one that
-//! takes its place. A difference between the first two is somebody's. The reference overwrites it without a word.
+//! This is a three-way merge of the manifest that this program would generate for the current state, the
+//! existing one, and the new one. A difference between the first two is a manual edit. kubeadm silently
+//! overwrites such edits.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-/// What a member of etcd is told when it joins. It looks at that again only if it starts without data; whoever writes its manifest sees
-/// to it.
+/// The arguments with which an etcd member joins. etcd reads them again only if it starts without data, and
+/// the code that writes the manifest takes care of that case.
 const JOINING: [&str; 2] = ["--initial-cluster", "--initial-cluster-state"];
-/// Comes from how long a component may take to be healthy, which every run is told anew.
-const PATIENCE: &str = "startupProbe.failureThreshold";
-/// Upgrades are made of new images, whatever was there.
+/// This field is derived from the health check timeout, which each run sets for itself, so it is not a manual edit.
+const STARTUP_FAILURE_THRESHOLD: &str = "startupProbe.failureThreshold";
+/// An upgrade always replaces the image, even an edited one.
 const IMAGE: &str = "image";
 
-/// Something that somebody has changed, and that the new manifest does not have.
+/// A manual edit that the new manifest does not have.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Edit {
-    /// Where: `spec.containers.kube-apiserver.command`.
+    /// The path, such as `spec.containers.kube-apiserver.command`.
     pub place: String,
-    /// What is there: `--max-requests-inflight=800`.
+    /// The existing value, such as `--max-requests-inflight=800`.
     pub found: String,
-    /// What would take its place, if anything.
+    /// The value that would replace it, if any.
     pub new: Option<String>,
 }
 
-/// The new manifest with everybody's changes, and what they are.
+/// The new manifest with the manual edits applied, and the list of those edits.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Merged {
-    /// The manifest.
     pub document: Value,
-    /// The changes.
     pub edits: Vec<Edit>,
 }
 
-/// Takes what somebody has changed between `made` and `found` along into `new`.
+/// Applies the differences between `made` and `found` to `new`.
 pub fn keep_edits(made: &Value, found: &Value, new: &Value) -> Merged {
     let mut edits = Vec::new();
     let document = merge("", [Some(made), Some(found), Some(new)], &mut edits);
     Merged { document: document.unwrap_or_default(), edits }
 }
 
-/// What is at a place in each of the three manifests becomes what is there at last.
+/// Merges the three versions of the value at one path.
 fn merge(place: &str, versions: [Option<&Value>; 3], edits: &mut Vec<Edit>) -> Option<Value> {
     let [made, found, new] = versions;
-    // What is not there may have been added to the configuration of the cluster since, which an upgrade puts in force.
+    // A missing value is not an edit: it may have been added to the cluster configuration since, and the
+    // upgrade applies it.
     let Some(found) = found.filter(|_| found != made && found != new) else { return new.cloned() };
     if let [Some(made), Some(of_found), Some(new)] = versions.map(|value| value.and_then(Parts::of))
         && (made.is_list, of_found.is_list) == (new.is_list, new.is_list)
@@ -53,7 +53,8 @@ fn merge(place: &str, versions: [Option<&Value>; 3], edits: &mut Vec<Edit>) -> O
         return Some(merge_parts(place, [&made, &of_found, &new], edits));
     }
     let name = place.rsplit('.').next().unwrap_or_default();
-    let is_of_a_run = JOINING.contains(&name) || place.ends_with(PATIENCE) || is_proxy(place, found);
+    let is_of_a_run =
+        JOINING.contains(&name) || place.ends_with(STARTUP_FAILURE_THRESHOLD) || is_proxy(place, found);
     if is_of_a_run || (name == IMAGE && new.is_some()) {
         return new.cloned();
     }
@@ -61,7 +62,7 @@ fn merge(place: &str, versions: [Option<&Value>; 3], edits: &mut Vec<Edit>) -> O
     Some(found.clone())
 }
 
-/// Proxies come from the environment of whoever makes a manifest.
+/// Whether a value sets only proxy variables. These come from the environment of the run that wrote the manifest.
 fn is_proxy(place: &str, found: &Value) -> bool {
     let sets_proxy = |variable: &Value| {
         variable["name"].as_str().is_some_and(|name| name.to_lowercase().ends_with("_proxy"))
@@ -88,7 +89,7 @@ fn merge_parts(place: &str, versions: [&Parts<'_>; 3], edits: &mut Vec<Edit>) ->
     }
 }
 
-/// The parts of a value, by what tells them apart.
+/// The fields of an object or the elements of a list, by key.
 struct Parts<'a> {
     is_list: bool,
     order: Vec<String>,
@@ -96,7 +97,7 @@ struct Parts<'a> {
 }
 
 impl<'a> Parts<'a> {
-    /// `None`: it has no parts, or they cannot be told apart.
+    /// `None` if the value is a scalar, or a list whose elements have no keys.
     fn of(value: &'a Value) -> Option<Self> {
         let (is_list, parts): (bool, Vec<(String, &Value)>) = match value {
             Value::Object(fields) => {
@@ -109,7 +110,7 @@ impl<'a> Parts<'a> {
         };
         let mut this = Self { is_list, order: Vec::new(), values: BTreeMap::new() };
         for (mut key, value) in parts {
-            // Arguments can be given again.
+            // An argument can be repeated, so make its key unique.
             while this.values.contains_key(&key) {
                 key.push(' ');
             }
@@ -120,7 +121,7 @@ impl<'a> Parts<'a> {
     }
 }
 
-/// Arguments are told apart by their names, mounts by where they are, and everything else by its name.
+/// The key of a list element: the name of an argument, the path of a mount, or else the `name` field.
 fn identity(item: &Value) -> Option<String> {
     match item {
         Value::String(argument) => Some(argument.split('=').next().unwrap_or_default().to_owned()),

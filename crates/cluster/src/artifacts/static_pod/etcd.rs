@@ -20,32 +20,29 @@ use crate::ports;
 const CLIENT_PORT: i32 = ports::ETCD_CLIENT_PORT as i32;
 const PEER_PORT: i32 = ports::ETCD_PEER_PORT as i32;
 const METRICS_PORT: i32 = ports::ETCD_METRICS_PORT as i32;
-/// The annotation of an etcd Pod that tells where clients reach the member.
+/// The annotation of an etcd Pod that holds the member's client URL.
 pub const ETCD_CLIENT_URLS: &str = "kubeadm.kubernetes.io/etcd.advertise-client-urls";
 
 /// What the Pod of etcd depends on.
 #[derive(Clone, Copy, Debug)]
 pub struct EtcdPodInput<'a> {
-    /// The cluster.
     pub cluster: &'a ClusterConfiguration,
-    /// The member's part of the configuration.
+    /// The `etcd.local` part of the configuration.
     pub etcd: &'a LocalEtcd,
     /// Where this node's API server listens; etcd uses the same address.
     pub local: &'a ApiEndpoint,
     /// The node, whose name the member takes.
     pub node_name: &'a str,
-    /// The members of the cluster that it joins, itself included; none: it is the first.
+    /// The members of the cluster that this one joins, itself included. Empty for the first member.
     pub members: &'a [EtcdMember],
-    /// How long it may take to become healthy.
+    /// How long etcd may take to become healthy.
     pub health_check_timeout: Duration,
 }
 
 /// A member of an etcd cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EtcdMember {
-    /// Its name.
     pub name: String,
-    /// Where others reach it.
     pub peer_url: String,
 }
 
@@ -114,7 +111,7 @@ fn defaults(input: &EtcdPodInput<'_>) -> DefaultArguments {
         ("snapshot-count", "10000"),
         ("trusted-ca-file", &certificate("etcd/ca.crt")),
     ]);
-    // These were experiments before etcd 3.6.
+    // Before etcd 3.6 these flags had the prefix `experimental-`.
     let version = input.cluster.release.etcd_for(&input.cluster.kubernetes_version);
     let (corruption, progress) = if version.starts_with("3.5.") {
         (("experimental-initial-corrupt-check", "true"), "experimental-watch-progress-notify-interval")
@@ -146,7 +143,7 @@ struct MetricsEndpoint {
     scheme: Scheme,
 }
 
-/// Where etcd serves its health: the first metrics URL of the configuration, as far as it can be read.
+/// The endpoint for health probes: the first of `--listen-metrics-urls`, with defaults for missing or invalid parts.
 fn metrics_endpoint(extra_args: &[Arg], loopback: &str) -> MetricsEndpoint {
     let argument = arguments::last(extra_args, "listen-metrics-urls");
     let url = argument.and_then(|arg| split_url(arg.value.split(',').next()?));
@@ -161,7 +158,7 @@ fn metrics_endpoint(extra_args: &[Arg], loopback: &str) -> MetricsEndpoint {
     }
 }
 
-/// Scheme, host and port of a URL, host and port perhaps empty; `None` for what Go does not take for a URL.
+/// Splits a URL into scheme, host and port, of which the last two may be empty. `None` if Go would reject the URL.
 fn split_url(url: &str) -> Option<(&str, &str, &str)> {
     let is_scheme = |text: &str| text.starts_with(|c: char| c.is_ascii_alphabetic());
     let (scheme, rest) = url.split_once(':').filter(|(scheme, _)| is_scheme(scheme)).unwrap_or(("", url));

@@ -1,26 +1,26 @@
-//! A system user for etcd alone, while the rest of the control plane runs as root: what `--hardened` wants (CIS 1.1.12).
+//! A dedicated system user for etcd, while the rest of the control plane runs as root. `--hardened` needs
+//! this (CIS 1.1.12).
 //!
-//! Owns its numbers, its lines in the host's tables, and what the Pod of etcd then looks like.
+//! This file allocates the IDs, edits `/etc/passwd` and `/etc/group`, and adapts the etcd Pod.
 
 use serde_json::{Value, json};
 
 use super::system_users::{append, free_numbers, parse_groups, parse_limits, parse_users};
 use super::{RootlessIds, StaticPod, SystemUsersError, UserTables};
 
-/// The name of user and group.
+/// The name of both the user and the group.
 const NAME: &str = "etcd";
-/// Tells a user that this program has made from one that was there.
+/// The comment field that distinguishes a user created by this program from an existing one.
 const COMMENT: &str = "made by kubewright init or join";
 
-/// Where etcd finds certificates and keys that only it can read. Those of the cluster belong to root (CIS 1.1.19).
+/// The directory with etcd's private copies of its certificates and keys. The cluster's own belong to root
+/// (CIS 1.1.19).
 pub const ETCD_CERTIFICATES: &str = "/etc/kubernetes/etcd";
 
-/// The numbers of the user and group that etcd runs as.
+/// The user ID and group ID that etcd runs as.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EtcdUser {
-    /// The user's.
     pub user: u32,
-    /// The group's.
     pub group: u32,
 }
 
@@ -34,7 +34,7 @@ impl EtcdUser {
     }
 }
 
-/// Finds the user, or adds it to the tables; `login_defs` is the text of `/etc/login.defs`, if there is one.
+/// Finds the etcd user, or adds it to the tables. `login_defs` is the text of `/etc/login.defs`, if that exists.
 pub fn plan_etcd_user(
     login_defs: Option<&str>,
     tables: &UserTables,
@@ -66,13 +66,13 @@ fn free_number(taken: &[u32], range: (u32, u32)) -> Result<u32, SystemUsersError
     free_numbers(taken, range, 1)?.first().copied().ok_or(SystemUsersError::NoNumbers { wanted: 1, range })
 }
 
-/// The tables without the user, if it was this program that has made it.
+/// The tables without the etcd user, if this program created it.
 pub fn without_etcd_user(tables: &UserTables) -> UserTables {
     let is_made = |line: &&str| line.starts_with(&format!("{NAME}:")) && line.contains(COMMENT);
     if !tables.passwd.lines().any(|line| is_made(&line)) {
         return tables.clone();
     }
-    // A group that was there before does not name the user.
+    // A group that existed earlier does not list the user as a member, and is kept.
     let is_its_group =
         |line: &&str| line.starts_with(&format!("{NAME}:")) && line.ends_with(&format!(":{NAME}"));
     UserTables {
@@ -82,7 +82,7 @@ pub fn without_etcd_user(tables: &UserTables) -> UserTables {
 }
 
 impl StaticPod {
-    /// The Pod of etcd, running as this user with certificates of its own, at the path that everybody knows.
+    /// Makes the etcd Pod run as this user. Its private certificates are mounted at the usual path.
     pub fn as_etcd_user(self, user: EtcdUser) -> Self {
         let ids =
             RootlessIds { user: user.user.into(), group: user.group.into(), service_account_key_readers: 0 };

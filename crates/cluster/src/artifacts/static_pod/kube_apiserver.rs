@@ -17,13 +17,12 @@ use crate::artifacts::environment::merge_variables;
 use crate::artifacts::images::kubernetes_image;
 use crate::artifacts::layout::join;
 
-/// The annotation of an API server's Pod that tells where it is reached.
+/// The annotation of an API server's Pod that holds its endpoint.
 pub const API_SERVER_ENDPOINT: &str = "kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint";
 
-/// What a user should know about the arguments. The reference says it once for each component that it makes.
+/// A warning about the arguments. kubeadm prints it once for each component that it generates.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum KubeApiServerWarning {
-    /// The authorization modes.
     #[error(transparent)]
     Authorization(#[from] AuthorizationWarning),
     /// The client URLs of etcd extend the servers that kube-apiserver uses.
@@ -35,11 +34,10 @@ pub enum KubeApiServerWarning {
         quote(servers)
     )]
     MergedEtcdServers {
-        /// How.
+        /// `append` or `prepend`.
         merge_method: &'static str,
         /// What is added.
         value: String,
-        /// The default.
         servers: String,
     },
 }

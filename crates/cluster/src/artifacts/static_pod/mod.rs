@@ -1,7 +1,8 @@
 //! The static Pods of a control-plane node.
 //!
-//! Owns their manifests: one file per component, and one for each thing they share. Whether a Pod runs is somebody
-//! else's business. Answers to upstream `cmd/kubeadm/app/phases/{controlplane,etcd}` and `util/staticpod`.
+//! This module builds their manifests, with one file per component and one for each shared part. It does not
+//! run or watch Pods. Corresponds to upstream `cmd/kubeadm/app/phases/{controlplane,etcd}` and
+//! `util/staticpod`.
 
 mod authorization;
 mod certificate_signer;
@@ -46,99 +47,78 @@ pub use system_users::{SystemUsers, SystemUsersError, UserTables, plan_system_us
 /// What the Pods of the control plane depend on.
 #[derive(Clone, Copy, Debug)]
 pub struct ControlPlaneInput<'a> {
-    /// The cluster.
     pub cluster: &'a ClusterConfiguration,
     /// Where this node's API server listens.
     pub local: &'a ApiEndpoint,
-    /// What is true of the host.
     pub host: &'a HostFacts,
     /// How long a component may take to become healthy.
     pub health_check_timeout: Duration,
 }
 
-/// What is true of the host.
+/// The facts about the host that the manifests depend on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostFacts {
-    /// Those of [`EXTRA_CA_DIRECTORIES`] that exist.
+    /// The entries of [`EXTRA_CA_DIRECTORIES`] that exist.
     pub ca_directories: Vec<&'static str>,
     /// Proxy variables of the caller, see [`super::environment::proxy_variables`].
     pub proxy_environment: Vec<(String, String)>,
-    /// Where the key of the cluster's CA is.
     pub ca_key: CaKey,
 }
 
 /// Where the key of the cluster's CA is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CaKey {
-    /// On this host: the controller manager signs certificates.
+    /// On this host, so the controller manager signs certificates.
     #[default]
     Local,
     /// On this host, and being rotated: the controller manager signs with a file of its own.
     Rotating,
-    /// Elsewhere: someone else does.
+    /// Not on this host, so an external CA signs certificates.
     External,
 }
 
-/// A static Pod.
+/// The manifest of a static Pod.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StaticPod {
-    /// What runs in it.
     pub component: Component,
-    /// The document.
     pub document: Value,
 }
 
-/// A Pod that cannot be made.
+/// A failure to build a static Pod.
 #[derive(Clone, Debug, PartialEq, Error)]
 pub enum StaticPodError {
     /// A patch does not apply.
     #[error(transparent)]
     Patch(#[from] ApplyError),
-    /// What the patches made is no Pod.
+    /// The patched document is not a valid Pod.
     #[error(
         "failed to unmarshal patched manifest: failed to decode {document} into runtime.Object: {reason}"
     )]
     NotAPod {
-        /// What they made.
+        /// The patched document.
         document: String,
-        /// Why it is none.
         reason: DecodeError,
     },
-    /// Patches make another kind of object of it.
+    /// A patch changed the kind or the API version.
     #[error("failed to unmarshal patched manifest: no kind {kind:?} is registered for version {version:?}")]
-    OtherKind {
-        /// What they made.
-        kind: String,
-        /// Of which version of the API.
-        version: String,
-    },
-    /// The kubelet would refuse it.
+    OtherKind { kind: String, version: String },
+    /// The kubelet would reject the Pod.
     #[error("the kubelet would reject the Pod of {component}: {reason}")]
-    Refused {
-        /// The component.
-        component: &'static str,
-        /// Why.
-        reason: String,
-    },
+    Refused { component: &'static str, reason: String },
     /// A value of the configuration does not fit a Pod.
     #[error("the configuration of {component} gives an invalid Pod: {reason}")]
-    Configuration {
-        /// The component.
-        component: &'static str,
-        /// Why.
-        reason: DecodeError,
-    },
+    Configuration { component: &'static str, reason: DecodeError },
 }
 
 impl StaticPod {
-    /// Builds a Pod from what a component's file says.
+    /// Builds a Pod from a component's document.
     fn new(component: Component, document: &Value) -> Result<Self, StaticPodError> {
         let document = complete("Pod", document)
             .map_err(|reason| StaticPodError::Configuration { component: component.name(), reason })?;
         Ok(Self { component, document })
     }
 
-    /// Applies patches; the second value has a line for each, as the reference prints it.
+    /// Applies patches. Also returns the line that kubeadm prints for each patch.
     pub fn patched(self, patches: &Patches) -> Result<(Self, Vec<String>), StaticPodError> {
         let patched = patches.apply(self.component.patch_target(), &self.document)?;
         let text = |field: &str| patched.document[field].as_str().unwrap_or_default();
@@ -151,7 +131,8 @@ impl StaticPod {
         Ok((Self { document, ..self }, patched.log))
     }
 
-    /// Makes sure that the kubelet takes it. The reference does not look, and waits for a Pod that never starts.
+    /// Checks that the kubelet will accept the Pod's volumes. kubeadm does not check, and waits for a Pod
+    /// that never starts.
     pub fn check(&self) -> Result<(), StaticPodError> {
         let refused = |reason| StaticPodError::Refused { component: self.component.name(), reason };
         mounts::fault(&self.document).map_or(Ok(()), |reason| Err(refused(reason)))

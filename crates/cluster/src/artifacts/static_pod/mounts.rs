@@ -1,4 +1,4 @@
-//! The host paths that static Pods see.
+//! The host paths that static Pods mount.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,7 +39,7 @@ impl Mounts {
         self.add(name, path, Access::ReadOnly, "FileOrCreate");
     }
 
-    /// Adds what every component that talks TLS to others needs.
+    /// Adds the certificate and CA directories that every TLS client needs.
     pub(super) fn certificates(&mut self, certificates_dir: &str, ca_directories: &[&'static str]) {
         self.directory("k8s-certs", certificates_dir, Access::ReadOnly);
         self.directory("ca-certs", CA_DIRECTORY, Access::ReadOnly);
@@ -53,7 +53,7 @@ impl Mounts {
         let mut directories: Vec<String> = Vec::new();
         let files = [&etcd.ca_file, &etcd.cert_file, &etcd.key_file];
         for directory in files.into_iter().filter_map(|file| directory_of(file)) {
-            // Prefixes are compared as texts, as upstream.
+            // Prefixes are compared as strings, not as paths, as upstream does.
             let known = EXTRA_CA_DIRECTORIES.iter().chain([&CA_DIRECTORY, &certificates_dir]);
             if known.into_iter().any(|known| directory.starts_with(known)) {
                 continue;
@@ -71,14 +71,14 @@ impl Mounts {
         }
     }
 
-    /// Adds what the configuration asks for, in place of what has the same name.
+    /// Adds the configured extra volumes, replacing any with the same name.
     pub(super) fn extra(&mut self, volumes: &[HostPathMount]) {
         for volume in volumes {
             self.set(volume.clone());
         }
     }
 
-    /// Brings them into the order of their names.
+    /// Sorts the mounts by name.
     pub(super) fn sorted(mut self) -> Self {
         self.0.sort_by(|a, b| a.name.cmp(&b.name));
         self
@@ -112,7 +112,8 @@ impl Mounts {
     }
 }
 
-/// What of the volumes of a Pod the kubelet refuses: names and paths that occur twice, and mounts of nothing.
+/// Finds a volume problem that makes the kubelet reject a Pod: a duplicate name or path, or a mount of a
+/// missing volume.
 pub(super) fn fault(pod: &Value) -> Option<String> {
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let text = |value: &Value, field: &str| value[field].as_str().unwrap_or_default().to_owned();

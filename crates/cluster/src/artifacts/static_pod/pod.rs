@@ -1,4 +1,4 @@
-//! The shape that all static Pods share.
+//! The structure that all static Pods share.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! How the kubelet asks a component whether it is well.
+//! The liveness, readiness and startup probes of static Pods.
 
 use std::time::Duration;
 
@@ -10,14 +10,14 @@ use crate::artifacts::arguments;
 const PORT_NAME: &str = "probe-port";
 const STARTUP_PERIOD_SECONDS: u32 = 10;
 
-/// Where and what the kubelet asks.
+/// The endpoints that the kubelet probes.
 pub(super) struct Probes {
-    /// The address; empty: that of the Pod.
+    /// The address to probe; empty means the Pod's address.
     pub host: String,
     pub port: i32,
     pub scheme: Scheme,
     pub liveness_path: &'static str,
-    /// `None`: the component cannot tell.
+    /// `None` if the component has no readiness endpoint.
     pub readiness_path: Option<&'static str>,
     pub startup_path: &'static str,
     /// How long the component may take to start.
@@ -46,15 +46,15 @@ impl Probes {
         self.readiness_path.map_or(Value::Null, |path| self.probe(path, &timing))
     }
 
-    /// Fails only after the whole time.
+    /// The startup probe, which fails only after the whole `startup_timeout`.
     pub(super) fn startup(&self) -> Value {
         let periods = (self.startup_timeout.as_secs_f64() / f64::from(STARTUP_PERIOD_SECONDS)).ceil();
         let (initial_delay, period) = (STARTUP_PERIOD_SECONDS, STARTUP_PERIOD_SECONDS);
-        // A float that is too large becomes the largest integer.
+        // The cast saturates if the number is too large.
         self.probe(self.startup_path, &Timing { initial_delay, period, failures: periods as i32 })
     }
 
-    /// The port under the name that the probes call it by.
+    /// The named container port that the probes refer to.
     pub(super) fn container_port(&self) -> Value {
         json!({ "name": PORT_NAME, "containerPort": self.port, "protocol": "TCP" })
     }
@@ -74,12 +74,12 @@ impl Probes {
     }
 }
 
-/// The address to ask when a component listens at an address: none when it listens everywhere.
+/// The address to probe for a listen address. Empty if the component listens on all addresses.
 pub(super) fn probe_address(listen_address: &str) -> String {
     if matches!(listen_address, "0.0.0.0" | "::") { String::new() } else { listen_address.to_owned() }
 }
 
-/// The address to ask of a component whose default is the loopback address.
+/// The address to probe for a component that binds to loopback unless `--bind-address` is given.
 pub(super) fn bind_address(extra_args: &[Arg]) -> String {
     arguments::last(extra_args, "bind-address")
         .map_or_else(|| "127.0.0.1".to_owned(), |arg| probe_address(&arg.value))

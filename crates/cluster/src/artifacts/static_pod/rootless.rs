@@ -1,7 +1,8 @@
-//! Components that run as users of their own (feature gate `RootlessControlPlane`).
+//! Runs each component as its own unprivileged user (feature gate `RootlessControlPlane`).
 //!
-//! Owns who they are, what their Pods then look like and which files they must own. Making users and changing
-//! owners is the caller's business. Answers to upstream `cmd/kubeadm/app/util/staticpod/utils_linux.go`.
+//! This file defines the users, adapts the Pods, and lists the files that each user must own. The caller
+//! creates the users and changes the owners. Corresponds to upstream
+//! `cmd/kubeadm/app/util/staticpod/utils_linux.go`.
 
 use serde_json::{Value, json};
 
@@ -20,32 +21,28 @@ pub enum RootlessUser {
     ServiceAccountKeyReaders,
 }
 
-/// The numbers that a component runs as.
+/// The user and group IDs that a component runs as.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RootlessIds {
-    /// Its user.
     pub user: i64,
-    /// Its group.
     pub group: i64,
     /// The group that may read the key for ServiceAccount tokens.
     pub service_account_key_readers: i64,
 }
 
-/// Who must own a path.
+/// The required owner and mode of a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ownership {
-    /// The path; a directory with all that is in it.
+    /// A file, or a directory with all its content.
     pub path: String,
-    /// Its user.
     pub user: RootlessUser,
-    /// Its group.
     pub group: RootlessUser,
-    /// Its permissions; `None`: they stay.
+    /// `None` leaves the mode unchanged.
     pub mode: Option<u32>,
 }
 
 impl RootlessUser {
-    /// The name in the host's tables of users and groups.
+    /// The name in `/etc/passwd` and `/etc/group`.
     pub fn name(self) -> &'static str {
         match self {
             Self::Root => "root",
@@ -59,12 +56,12 @@ impl RootlessUser {
 }
 
 impl StaticPod {
-    /// The same Pod, running as users of the host without privileges.
+    /// Makes the Pod run as an unprivileged user of the host.
     pub fn rootless(mut self, ids: RootlessIds) -> Self {
         let mut container = json!({ "capabilities": { "drop": ["ALL"] } });
         if self.component == Component::KubeApiServer {
-            // Its binary has the file capability, without which it would not start (and which rules out
-            // `allowPrivilegeEscalation: false`).
+            // The binary has this file capability and would not start without it. That also rules out
+            // `allowPrivilegeEscalation: false`.
             set(&mut container, "/capabilities", "add", json!(["NET_BIND_SERVICE"]));
         } else {
             set(&mut container, "", "allowPrivilegeEscalation", json!(false));
@@ -80,7 +77,7 @@ impl StaticPod {
     }
 }
 
-/// What a component must be able to read and write, in the order in which it changes hands.
+/// The paths that a component must be able to read or write, in the order in which their owners are changed.
 pub fn ownership(component: Component, cluster: &ClusterConfiguration, ca_key: CaKey) -> Vec<Ownership> {
     let certificate = |name: &str| join(&cluster.certificates_dir, name);
     let user = RootlessUser::Component(component);

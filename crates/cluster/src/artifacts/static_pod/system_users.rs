@@ -1,7 +1,7 @@
-//! The users and groups of a control plane without privileges, in the host's tables of users and groups.
+//! The entries in `/etc/passwd` and `/etc/group` for a rootless control plane.
 //!
-//! Owns which there are, their numbers, and the tables with and without them. Reading and writing the tables is the
-//! caller's business. Answers to upstream `cmd/kubeadm/app/util/users`.
+//! This file allocates the IDs, and adds or removes the entries in the text of the two tables. The caller
+//! reads and writes the files. Corresponds to upstream `cmd/kubeadm/app/util/users`.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use super::{Component, RootlessIds, RootlessUser};
 
-/// Who is in the group that may read the key for ServiceAccount tokens.
+/// The members of the group that may read the key for ServiceAccount tokens.
 const KEY_READERS: [Component; 2] = [Component::KubeApiServer, Component::KubeControllerManager];
 const NO_SHELL: &str = "/bin/false";
 const USER_FIELDS: usize = 7;
@@ -18,114 +18,83 @@ const GROUP_FIELDS: usize = 4;
 /// The texts of `/etc/passwd` and `/etc/group`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UserTables {
-    /// Users.
     pub passwd: String,
-    /// Groups.
     pub group: String,
 }
 
-/// The tables with all that is needed in them.
+/// The tables with all required entries, and the IDs of those entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SystemUsers {
-    /// The texts.
     pub tables: UserTables,
     users: BTreeMap<String, u32>,
     groups: BTreeMap<String, u32>,
 }
 
-/// The tables cannot be completed.
+/// A failure to add the required entries to the tables.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SystemUsersError {
-    /// A limit is no number.
+    /// A limit in `/etc/login.defs` is not a number.
     #[error("could not parse value for {name} at line {line}")]
     Limit {
-        /// The limit.
         name: &'static str,
         /// The line, from 0.
         line: usize,
     },
-    /// A line has another number of fields. DIFFERS: its text isn't repeated; old tables hold password hashes.
+    /// A line has the wrong number of fields. DIFFERS: the message omits the line, because old tables hold
+    /// password hashes.
     #[error(
         "could not parse {table:?}: entry must have {expected} fields separated by ':', got {found} at line {line}"
     )]
     Fields {
-        /// The table.
         table: &'static str,
-        /// How many there should be.
         expected: usize,
-        /// How many there are.
         found: usize,
         /// The line, from 0.
         line: usize,
     },
-    /// A number in a line is none.
+    /// An ID in a line is not a number.
     #[error("could not parse {table:?}: error parsing id at line {line}")]
     Number {
-        /// The table.
         table: &'static str,
         /// The line, from 0.
         line: usize,
     },
-    /// A user or group that is there has a number that is none of the system's.
+    /// An existing user or group has an ID outside the system range.
     #[error("error validating existing users and groups: {kind} {id} for user {name:?} is outside the system UID range: {} - {}", .range.0, .range.1)]
     OutOfRange {
         /// `UID` or `GID`.
         kind: &'static str,
-        /// The number.
         id: u32,
-        /// The name.
         name: &'static str,
-        /// The system's numbers.
+        /// The range of system IDs.
         range: (u32, u32),
     },
-    /// A user that is there can log in.
+    /// An existing user has a login shell.
     #[error(
         "error validating existing users and groups: user {name:?} has unexpected shell {shell:?}; expected {NO_SHELL:?}"
     )]
-    Shell {
-        /// The user.
-        name: &'static str,
-        /// Its shell.
-        shell: String,
-    },
-    /// A user that is there is in a group of another name.
+    Shell { name: &'static str, shell: String },
+    /// The primary group of an existing user has a different name.
     #[error(
         "error validating existing users and groups: user {name:?} has GID {id} but the group with that GID is not named {name:?}"
     )]
-    OtherGroup {
-        /// The user.
-        name: &'static str,
-        /// Its group.
-        id: u32,
-    },
-    /// A user that is there is in no group.
+    OtherGroup { name: &'static str, id: u32 },
+    /// The primary group of an existing user does not exist.
     #[error(
         "error validating existing users and groups: could not find group with GID {id} for user {name:?}"
     )]
-    NoGroup {
-        /// The user.
-        name: &'static str,
-        /// Its group.
-        id: u32,
-    },
-    /// A group that is there has other members.
+    NoGroup { name: &'static str, id: u32 },
+    /// An existing group has different members.
     #[error(
         "error validating existing users and groups: expected users {expected:?} for group {name:?}; got {found:?}"
     )]
-    Members {
-        /// The group.
-        name: &'static str,
-        /// Who should be in it.
-        expected: String,
-        /// Who is.
-        found: String,
-    },
-    /// All numbers are taken.
+    Members { name: &'static str, expected: String, found: String },
+    /// The system range has too few free IDs.
     #[error("could not allocate {wanted} IDs based on existing entries in the range: {} - {}", .range.0, .range.1)]
     NoNumbers {
-        /// How many are needed.
+        /// The number of IDs that are needed.
         wanted: usize,
-        /// The system's numbers.
+        /// The range of system IDs.
         range: (u32, u32),
     },
 }
@@ -143,19 +112,19 @@ pub(super) struct Group {
     members: String,
 }
 
-/// A user or group that must be there, by name; a group with its members.
-struct Wanted {
+/// A group that must exist, with its members.
+struct RequiredGroup {
     name: &'static str,
     members: String,
 }
 
-/// The numbers that system users and groups have.
+/// The ID ranges for system users and groups.
 pub(super) struct Limits {
     pub users: (u32, u32),
     pub groups: (u32, u32),
 }
 
-/// Adds what is missing in the tables; `login_defs` is the text of `/etc/login.defs`, if there is one.
+/// Adds the missing entries to the tables. `login_defs` is the text of `/etc/login.defs`, if that exists.
 pub fn plan_system_users(
     login_defs: Option<&str>,
     tables: &UserTables,
@@ -213,7 +182,7 @@ pub fn without_system_users(tables: &UserTables) -> UserTables {
 }
 
 impl SystemUsers {
-    /// What a component runs as.
+    /// The IDs that a component runs as.
     pub fn ids(&self, component: Component) -> RootlessIds {
         let user = RootlessUser::Component(component);
         RootlessIds {
@@ -223,12 +192,12 @@ impl SystemUsers {
         }
     }
 
-    /// The number of a user.
+    /// The ID of a user.
     pub fn user(&self, user: RootlessUser) -> u32 {
         self.users.get(user.name()).copied().unwrap_or_default()
     }
 
-    /// The number of a group.
+    /// The ID of a group.
     pub fn group(&self, group: RootlessUser) -> u32 {
         self.groups.get(group.name()).copied().unwrap_or_default()
     }
@@ -238,10 +207,10 @@ fn wanted_users() -> [&'static str; 4] {
     Component::ALL.map(|component| RootlessUser::Component(component).name())
 }
 
-fn wanted_groups() -> Vec<Wanted> {
-    let own = wanted_users().map(|name| Wanted { name, members: name.to_owned() });
+fn wanted_groups() -> Vec<RequiredGroup> {
+    let own = wanted_users().map(|name| RequiredGroup { name, members: name.to_owned() });
     let readers = KEY_READERS.map(|component| RootlessUser::Component(component).name()).join(",");
-    let readers = Wanted { name: RootlessUser::ServiceAccountKeyReaders.name(), members: readers };
+    let readers = RequiredGroup { name: RootlessUser::ServiceAccountKeyReaders.name(), members: readers };
     own.into_iter().chain([readers]).collect()
 }
 
@@ -316,7 +285,7 @@ fn validate_user(
     }
 }
 
-fn validate_group(wanted: &Wanted, group: &Group, limits: &Limits) -> Result<(), SystemUsersError> {
+fn validate_group(wanted: &RequiredGroup, group: &Group, limits: &Limits) -> Result<(), SystemUsersError> {
     in_range("GID", group.id, wanted.name, limits.groups)?;
     if group.members == wanted.members {
         return Ok(());

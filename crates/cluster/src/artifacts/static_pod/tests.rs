@@ -1,4 +1,4 @@
-//! What cannot be seen in `golden`: joining members, merge methods and ownership.
+//! Tests for what `golden` does not cover: joining members, merge methods and ownership.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! Why a strategic merge patch does not apply, worded as the reference does.
+//! Errors of strategic merge patches, in kubeadm's wording.
 
 use serde_json::{Map, Value};
 use thiserror::Error;
@@ -6,43 +6,36 @@ use thiserror::Error;
 /// A strategic merge patch that does not apply.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum StrategicError {
-    /// It is no object.
+    /// The patch or the document is not an object.
     #[error("invalid JSON document")]
     NotAnObject,
     /// A directive that does not exist.
     #[error("unknown patch type: {directive} in map: {object}")]
     UnknownDirective {
-        /// What was written.
         directive: String,
-        /// The object it stands in.
+        /// The object that contains the directive.
         object: String,
     },
-    /// The element of a list lacks the field that tells it apart.
+    /// A list element lacks the merge key.
     #[error("map: {object} does not contain declared merge key: {key}")]
     NoMergeKey {
         /// The element.
         object: String,
-        /// The field.
         key: String,
     },
     /// A field that the type does not have, although the document does.
     #[error("unable to find api field in struct {type_name} for the json field \"{field}\"")]
-    UnknownField {
-        /// The type.
-        type_name: &'static str,
-        /// The field.
-        field: String,
-    },
-    /// An object where the type has none.
+    UnknownField { type_name: &'static str, field: String },
+    /// The patch has an object where the schema does not.
     #[error("merging an object in json but data type is not struct, instead is: {kind}")]
     NotAStruct {
-        /// What the type has.
+        /// The Go kind in the schema.
         kind: &'static str,
     },
-    /// A list where the type has none.
+    /// The patch has a list where the schema does not.
     #[error("expected slice or array type, but got: {kind}")]
     NotAListType {
-        /// What the type has.
+        /// The Go kind in the schema.
         kind: &'static str,
     },
     /// The type has lists in a list.
@@ -51,19 +44,16 @@ pub enum StrategicError {
     /// A list in a list.
     #[error("lists of lists are not supported")]
     ListOfLists,
-    /// Lists with nothing to tell their type by.
+    /// All lists are empty, so the element type is unknown.
     #[error("no elements in any of the given slices")]
     NoElements,
     /// Lists whose elements have several types.
     #[error("list element types are not identical: {lists}")]
-    MixedElements {
-        /// The lists.
-        lists: String,
-    },
-    /// Objects in a list that is not merged by a field.
+    MixedElements { lists: String },
+    /// A list of objects has no merge key.
     #[error("cannot merge lists without merge key for {kind}")]
     NoListKey {
-        /// What the type has for elements.
+        /// The Go kind of the elements in the schema.
         kind: &'static str,
     },
     /// `$patch: merge` in a list.
@@ -71,13 +61,8 @@ pub enum StrategicError {
     MergeDirectiveInList,
     /// A value of another type.
     #[error("expected a {expected}, but received a {found}")]
-    WrongType {
-        /// What it must be.
-        expected: &'static str,
-        /// What it is.
-        found: &'static str,
-    },
-    /// `$retainKeys` is no list, or lacks a key that the patch sets.
+    WrongType { expected: &'static str, found: &'static str },
+    /// `$retainKeys` is not a list, or lacks a key that the patch sets.
     #[error("invalid patch format of retainKeys")]
     RetainKeysFormat,
     /// `$setElementOrder` without the name of a list.
@@ -86,20 +71,15 @@ pub enum StrategicError {
     /// `$deleteFromPrimitiveList` without the name of a list.
     #[error("invalid patch format of primitive list")]
     DeleteFromListFormat,
-    /// The patch does not keep to its own order.
+    /// The order of the patch's list contradicts its `$setElementOrder`.
     #[error("The order in patch list:\n{patch}\n doesn't match $setElementOrder list:\n{order}\n")]
-    Order {
-        /// The patch.
-        patch: String,
-        /// The order.
-        order: String,
-    },
+    Order { patch: String, order: String },
 }
 
 impl StrategicError {
     pub(super) fn unknown_directive(directive: &Value, object: &Map<String, Value>) -> Self {
         let shown = show(directive);
-        // What Go prints for `%s` and something else than text.
+        // Go's `%s` prints this for a value that is not a string.
         let directive = match directive {
             Value::Bool(_) => format!("%!s(bool={shown})"),
             Value::Number(number) if number.is_f64() => format!("%!s(float64={shown})"),

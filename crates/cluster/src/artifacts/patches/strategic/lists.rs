@@ -1,4 +1,4 @@
-//! Merging lists: plain values as a set, objects by the field that tells them apart.
+//! Merges lists: scalars as a set, objects by their merge key.
 
 use std::collections::{HashMap, HashSet};
 
@@ -41,20 +41,20 @@ pub(super) fn delete(original: &mut Vec<Value>, patch: &[Value]) -> Result<(), S
     Ok(())
 }
 
-/// What lists are made of.
+/// The kind of elements in a list.
 pub(super) enum Elements {
     Objects,
     Values,
 }
 
-/// What lists are made of, all of them alike.
+/// The kind of elements in these lists, which must all have the same type.
 pub(super) fn element_kind(lists: &[&[Value]]) -> Result<Elements, StrategicError> {
     let mut elements = lists.iter().copied().flatten();
     let first = elements.next().ok_or(StrategicError::NoElements)?;
     if first.is_array() {
         return Err(StrategicError::ListOfLists);
     }
-    // DIFFERS: a list that starts with `null` makes the reference crash.
+    // DIFFERS: a list that starts with `null` makes kubeadm crash.
     if first.is_null() || elements.any(|value| !same_type(first, value)) {
         return Err(StrategicError::mixed_elements(lists));
     }
@@ -104,7 +104,7 @@ fn merge_objects(
     Ok(order::arrange(kept, &patch, &live, order::Key::Field(key)))
 }
 
-/// A list after its directives, and what of the patch is left to merge.
+/// A list after its directives are applied, and the patch elements that remain to be merged.
 struct Split {
     kept: Vec<Value>,
     merged: Vec<Value>,
@@ -139,10 +139,10 @@ fn apply_directives(
     Ok(if replace { Split { kept: merged, merged: Vec::new() } } else { Split { kept, merged } })
 }
 
-/// Removes what appears twice. The last element takes the place of a removed one, as upstream.
+/// Removes duplicates. As upstream, the last element takes the place of a removed one.
 ///
-/// DIFFERS: if the list before the patch has an element twice, what the reference makes of its order depends on the
-/// spare capacity of a slice.
+/// DIFFERS: if the original list has a duplicate, the order in kubeadm's result depends on the spare capacity
+/// of a Go slice.
 fn deduplicate(values: &mut Vec<Value>) {
     let different = values.iter().collect::<HashSet<_>>().len();
     let mut current = 0;

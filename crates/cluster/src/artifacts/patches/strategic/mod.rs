@@ -1,7 +1,7 @@
-//! Strategic merge patches: values merged by what the types of Kubernetes say about their lists.
+//! Strategic merge patches, which merge lists according to the Kubernetes schemas.
 //!
-//! Owns merging objects and the directives in them; lists are [`lists`]'s business, their order [`order`]'s.
-//! Answers to `StrategicMergePatch` of upstream `apimachinery/pkg/util/strategicpatch`.
+//! This file merges objects and handles their directives. [`lists`] merges lists, and [`order`] orders them.
+//! Corresponds to `StrategicMergePatch` of upstream `apimachinery/pkg/util/strategicpatch`.
 
 mod error;
 mod lists;
@@ -35,7 +35,7 @@ pub(super) fn apply(
     merge_fields(fields(document)?, fields(patch)?, &Shape::Object(type_name)).map(Value::Object)
 }
 
-/// What to do with the object at hand.
+/// The `$patch` directive of an object.
 enum Directive {
     Merge,
     Replace,
@@ -103,7 +103,7 @@ fn merge_field(
     Ok(())
 }
 
-/// The list whose elements a key says to delete.
+/// The name of the list, if the key is a `$deleteFromPrimitiveList` directive.
 fn deleted_list(key: &str) -> Result<Option<&str>, StrategicError> {
     match key.strip_prefix(DELETE_FROM_LIST) {
         None => Ok(None),
@@ -139,7 +139,7 @@ fn retain_keys(original: &mut Fields, patch: &mut Fields) -> Result<(), Strategi
     Ok(())
 }
 
-/// Removes every `null` of an object that nothing was there for.
+/// Removes every `null` from a patch value that has no counterpart in the original.
 fn discard_nulls(value: &mut Value) {
     match value {
         Value::Object(fields) => {
@@ -151,7 +151,7 @@ fn discard_nulls(value: &mut Value) {
     }
 }
 
-/// Removes every object that was a directive; `None` if that is all there was.
+/// Removes every object that contains a directive; `None` if the value itself is one.
 fn without_directives(value: Value) -> Option<Value> {
     match value {
         Value::Object(fields) if fields.contains_key(DIRECTIVE) => None,

@@ -1,7 +1,7 @@
 //! The order of merged lists.
 //!
-//! What a patch lists stands in the patch's order, what it does not in the order it had before; where both orders
-//! leave a choice, the order before decides. `$setElementOrder` gives an order of its own.
+//! Elements that the patch lists follow the patch's order, and the others keep their original order. Where
+//! both leave a choice, the original order decides. `$setElementOrder` gives an explicit order.
 
 use std::collections::HashMap;
 
@@ -10,12 +10,12 @@ use serde_json::Value;
 use super::{DIRECTIVE, Fields, SET_ORDER, StrategicError, lists, types, without_directives};
 use crate::artifacts::api_types::{ListPatch, Shape};
 
-/// What tells the elements of a list apart.
+/// What identifies a list element.
 #[derive(Clone, Copy)]
 pub(super) enum Key {
-    /// They themselves.
+    /// The value itself.
     Value,
-    /// A field.
+    /// The value of this field.
     Field(&'static str),
 }
 
@@ -28,7 +28,7 @@ impl Key {
     }
 }
 
-/// Where a list has which element first.
+/// The index of the first occurrence of each element in a list.
 struct Places<'a> {
     key: Key,
     places: HashMap<Option<&'a Value>, usize>,
@@ -48,7 +48,7 @@ impl<'a> Places<'a> {
     }
 }
 
-/// The value of the field that tells an element apart.
+/// The value of an element's merge key.
 pub(super) fn key_value<'a>(item: &'a Value, key: &str) -> Result<&'a Value, StrategicError> {
     let Value::Object(fields) = item else {
         return Err(StrategicError::wrong_type("map[string]interface {}", item));
@@ -56,7 +56,7 @@ pub(super) fn key_value<'a>(item: &'a Value, key: &str) -> Result<&'a Value, Str
     fields.get(key).ok_or_else(|| StrategicError::no_merge_key(fields, key))
 }
 
-/// Arranges a merged list by the order of its patch and the order before.
+/// Orders a merged list by the patch's order and the original order.
 pub(super) fn arrange(merged: Vec<Value>, patch_order: &[Value], before: &[Value], key: Key) -> Vec<Value> {
     let (wanted, before) = (Places::new(patch_order, key), Places::new(before, key));
     let (mut listed, mut others): (Vec<Value>, Vec<Value>) =
@@ -66,7 +66,7 @@ pub(super) fn arrange(merged: Vec<Value>, patch_order: &[Value], before: &[Value
     interleave(others, listed, &before)
 }
 
-/// Inserts the elements of one list into another, each before the first that stood behind it.
+/// Interleaves two lists. Each unlisted element goes before the first listed one that originally followed it.
 fn interleave(others: Vec<Value>, listed: Vec<Value>, before: &Places<'_>) -> Vec<Value> {
     let mut arranged = Vec::with_capacity(others.len() + listed.len());
     let (mut others, mut listed) = (others.into_iter().peekable(), listed.into_iter().peekable());
@@ -121,7 +121,7 @@ pub(super) fn merge_ordered_lists(
     Ok(())
 }
 
-/// The elements of a patch must stand in the order that the patch itself gives.
+/// Checks that the elements of a patch follow its own `$setElementOrder`.
 fn check_order(patch: &[Value], order: &[Value], key: Key) -> Result<(), StrategicError> {
     if patch.is_empty() || order.is_empty() {
         return Ok(());

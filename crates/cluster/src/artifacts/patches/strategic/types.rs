@@ -1,4 +1,4 @@
-//! Looking up what the types say about a field.
+//! Looks up fields in the API schemas.
 
 use super::StrategicError;
 use crate::artifacts::api_types::{Field, ListPatch, Shape, fields};
