@@ -10,26 +10,25 @@ use super::error::address;
 use super::tokens::Tokens;
 use super::{ApiError, ConnectError, Deadline, ObjectPath, PathError, config, transport, user};
 
-/// Names this program in the API server's logs and in `managedFields`, as the reference does.
+/// Names this program in the API server's logs and in `managedFields`, as kubeadm does.
 const USER_AGENT: &str = concat!("kubeadm/kubewright-", env!("CARGO_PKG_VERSION"));
 
-/// Whether the server is trusted, and so how large and slow its answers may be.
+/// Whether the server is trusted, which decides how large and slow its responses may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trust {
-    /// Its certificate is checked as the kubeconfig says.
+    /// The certificate is verified as the kubeconfig says.
     Verified,
-    /// Its certificate is not checked: only for information that is verified by other means.
+    /// The certificate is not verified. Use this only for information that is verified by other means.
     Unverified,
 }
 
-/// How to reach a server, beyond what the kubeconfig says.
+/// Connection settings in addition to the kubeconfig.
 #[derive(Clone, Debug)]
 pub struct Connection<'a> {
     /// Replaces the kubeconfig's server URL.
     pub server: Option<&'a str>,
-    /// Whether the server is trusted.
     pub trust: Trust,
-    /// How long the server may be silent. One that is not trusted has to be done by then.
+    /// How long to wait for data from the server. An untrusted server has to send its whole response in this time.
     pub request_timeout: Duration,
 }
 
@@ -52,7 +51,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// Makes a client; no connection is opened yet.
+    /// Creates a client without opening a connection.
     pub async fn from_kubeconfig(
         kubeconfig: &str,
         connection: &Connection<'_>,
@@ -63,12 +62,12 @@ impl Client {
         let proxy = config.proxy_url.clone();
         let identity = config.auth_info.clone();
         let inner = transport::client(config).map_err(|e| user::explain(e, &identity))?;
-        // Not that of the kubeconfig: who skips verification in his own still trusts the server.
+        // Trust does not come from the kubeconfig: a user who disables verification there still trusts the server.
         let Connection { trust, request_timeout, .. } = *connection;
         Ok(Self { inner, tokens, server, proxy, trust, request_timeout, end: None })
     }
 
-    /// The same client for one who waits no longer than until then, whatever the server does.
+    /// A copy of the client whose requests end at the deadline, whatever the server does.
     pub fn until(&self, deadline: Deadline<'_>) -> Self {
         Self { end: Some(deadline.end()), ..self.clone() }
     }
@@ -78,22 +77,22 @@ impl Client {
         &self.server
     }
 
-    /// The server as people name it, `10.0.0.1:6443`.
+    /// The server's `host:port` for messages, such as `10.0.0.1:6443`.
     pub fn address(&self) -> String {
         address(&self.server)
     }
 
-    /// An object that must exist, or a collection.
+    /// Gets an object that must exist, or a collection.
     pub async fn get(&self, path: &ObjectPath) -> Result<Value, ApiError> {
         self.get_raw(&path.path()).await
     }
 
-    /// Any path that answers with JSON.
+    /// Gets any path that returns JSON.
     pub async fn get_raw(&self, path: &str) -> Result<Value, ApiError> {
         self.request(Method::GET, path, None, None).await
     }
 
-    /// An object that may not exist.
+    /// Gets an object that may not exist.
     pub async fn find(&self, path: &ObjectPath) -> Result<Option<Value>, ApiError> {
         match self.get(path).await {
             Ok(object) => Ok(Some(object)),
@@ -112,32 +111,31 @@ impl Client {
         }
     }
 
-    /// Creates an object; one of the same name is an error ([`ApiError::is_already_exists`]).
+    /// Creates an object. Fails if one with the same name exists ([`ApiError::is_already_exists`]).
     pub async fn create(&self, object: &Value) -> Result<Value, ApiError> {
         let path = ObjectPath::of(object)?;
         self.request(Method::POST, path.collection_path(), None, Some(object)).await
     }
 
-    /// Finds out whether an object would be created: all that may refuse it is asked, and nothing is stored.
+    /// Creates an object as a server-side dry run: validation and admission run, but nothing is stored.
     pub async fn rehearse(&self, object: &Value) -> Result<Value, ApiError> {
         let path = format!("{}?dryRun=All", ObjectPath::of(object)?.collection_path());
         self.request(Method::POST, &path, None, Some(object)).await
     }
 
-    /// Replaces an object. With a `resourceVersion` in it, somebody else's change in between is an error
-    /// ([`ApiError::is_conflict`]).
+    /// Replaces an object. If it has a `resourceVersion`, a concurrent change is an error ([`ApiError::is_conflict`]).
     pub async fn replace(&self, object: &Value) -> Result<Value, ApiError> {
         let path = ObjectPath::of(object)?.path();
         self.request(Method::PUT, &path, None, Some(object)).await
     }
 
-    /// Replaces a part of an object that is changed apart from the rest, such as the `approval` of a request.
+    /// Replaces a subresource, such as the `approval` of a CSR.
     pub async fn replace_part(&self, object: &Value, part: &str) -> Result<Value, ApiError> {
         let path = format!("{}/{part}", ObjectPath::of(object)?.path());
         self.request(Method::PUT, &path, None, Some(object)).await
     }
 
-    /// Creates a part of an object that is no object of its own, such as the `eviction` of a Pod.
+    /// Creates a subresource, such as the `eviction` of a Pod.
     pub async fn create_part(&self, path: &ObjectPath, part: &str, body: &Value) -> Result<Value, ApiError> {
         self.request(Method::POST, &format!("{}/{part}", path.path()), None, Some(body)).await
     }
@@ -157,7 +155,8 @@ impl Client {
         }
     }
 
-    /// Deletes an object as it was read; somebody else's change since then is an error ([`ApiError::is_conflict`]).
+    /// Deletes an object only if it has not changed since it was read. A change is an error
+    /// ([`ApiError::is_conflict`]).
     pub async fn delete_unchanged(&self, object: &Value) -> Result<(), ApiError> {
         let path = ObjectPath::of(object)?.path();
         let metadata = &object["metadata"];
@@ -169,7 +168,7 @@ impl Client {
         self.request(Method::DELETE, &path, None, Some(&options)).await.map(drop)
     }
 
-    /// What is no JSON, such as the log of a container.
+    /// Gets a response that is not JSON, such as a container log.
     pub async fn text(&self, path: &str) -> Result<String, ApiError> {
         let answer = self.exchange(&self.build(Method::GET, path, None, None)?).await?;
         if answer.status.is_success() {
@@ -224,7 +223,8 @@ impl Client {
         content_type: Option<&str>,
         body: Option<&Value>,
     ) -> Result<Request<Vec<u8>>, ApiError> {
-        // Servers read that as the path of the whole collection: whoever deletes an object without a name would delete them all.
+        // The server would read this as the path of the collection, so deleting an object with an empty name
+        // would delete them all.
         if let Some(collection) = path.strip_suffix('/') {
             let kind = collection.rsplit('/').next().unwrap_or_default().to_owned();
             return Err(PathError::NoName { kind }.into());

@@ -1,6 +1,6 @@
-//! What a kubeconfig means for the library that makes connections.
+//! Converts a kubeconfig into the configuration of the `kube` library.
 //!
-//! The library's own reading asks the environment for proxies, and refuses lists of exceptions that others accept.
+//! The library's own loader takes proxies from the environment, and rejects `NO_PROXY` lists that other clients accept.
 
 use http::Uri;
 use kube::config::{AuthInfo, Cluster, Context, ExecAuthCluster, Kubeconfig, KubeconfigError};
@@ -10,16 +10,17 @@ use serde_json::{Value as Json, json};
 
 use super::{ConnectError, Connection, Trust, user};
 
-/// A URL has at most 64 KiB, and what is asked for follows this path.
+/// A URL is limited to 64 KiB, and the request path is appended to the server's path.
 const LONGEST_PATH: usize = 4096;
 
-/// Reads a kubeconfig, for a connection.
+/// Reads a kubeconfig for a connection.
 ///
-/// DIFFERS: the reference uses the proxies of the environment unless `NO_PROXY` has the server. They are for images and
-/// downloads: the kubelet of the same node doesn't know them. A `proxy-url` in the kubeconfig counts.
+/// DIFFERS: kubeadm uses the proxies from the environment unless `NO_PROXY` lists the server. Those proxies
+/// are meant for images and downloads, and the node's kubelet does not use them. A `proxy-url` in the
+/// kubeconfig is honoured.
 pub(super) fn read(kubeconfig: &str, connection: &Connection<'_>) -> Result<kube::Config, ConnectError> {
     let (cluster, mut identity) = current(parse(kubeconfig)?)?;
-    // It has the authority's certificates, wherever they are.
+    // This conversion loads the CA certificates, whether they are embedded or in a file.
     let described = ExecAuthCluster::try_from(&cluster).map_err(|e| match e {
         KubeconfigError::LoadCertificateAuthority(e) => unusable(format!("certificate-authority: {e}")),
         other => unusable(other.to_string()),
@@ -47,24 +48,24 @@ pub(super) fn read(kubeconfig: &str, connection: &Connection<'_>) -> Result<kube
     config.proxy_url = given.map(proxy).transpose().map_err(unusable)?;
     config.accept_invalid_certs =
         cluster.insecure_skip_tls_verify == Some(true) || connection.trust == Trust::Unverified;
-    // Without any, those of the system would be read, which a host need not have.
+    // With `None` the library would load the system's CAs, which a host may not have.
     config.root_cert = authority.or_else(|| config.accept_invalid_certs.then(Vec::new));
     config.connect_timeout = Some(connection.request_timeout);
     config.read_timeout = Some(connection.request_timeout);
     config.write_timeout = Some(connection.request_timeout);
-    // The client knows the deadline, and what can be repeated.
+    // `Client` does the retries, because it knows the deadline and which requests are safe to repeat.
     config.default_retry = false;
     Ok(config)
 }
 
-/// Reads with the parser that all other files are read with, so that all of them mean the same.
+/// Parses with our own YAML parser, so that all files are interpreted the same way.
 fn parse(kubeconfig: &str) -> Result<Kubeconfig, ConnectError> {
     let document = yaml::parse(kubeconfig).map_err(|e| unusable(e.to_string()))?;
     let kubeconfig = with_names(document.root.to_json());
     serde_json::from_value(kubeconfig).map_err(|e| unusable(without_value(&e.to_string())))
 }
 
-/// Puts empty names where there are none, as for other clients. An empty file says nothing.
+/// Fills in missing names with empty strings, as other clients do. An empty file is an empty kubeconfig.
 fn with_names(kubeconfig: Json) -> Json {
     let mut kubeconfig = if kubeconfig.is_null() { json!({}) } else { kubeconfig };
     let name = |object: Option<&mut Json>, field: &str| {
@@ -83,7 +84,7 @@ fn with_names(kubeconfig: Json) -> Json {
     kubeconfig
 }
 
-/// What serde says of a value that does not fit, but for the value, which may be a secret.
+/// serde's error message without the offending value, which may be a secret.
 fn without_value(error: &str) -> String {
     match error.rsplit_once(", expected ") {
         Some((_, expected)) => format!("a value is of the wrong type, expected {expected}"),
@@ -92,8 +93,8 @@ fn without_value(error: &str) -> String {
     }
 }
 
-/// The cluster and the user of the current context. As for other clients, without a context the cluster without a name
-/// counts, as in what `cluster-info` publishes, and a user that isn't there proves nothing, but is no error.
+/// The cluster and user of the current context. As in other clients, the unnamed cluster is used if there is
+/// no context, which is the case in `cluster-info`. A missing user means no credentials and is not an error.
 fn current(kubeconfig: Kubeconfig) -> Result<(Cluster, AuthInfo), ConnectError> {
     let name = kubeconfig.current_context.unwrap_or_default();
     let unnamed = name.is_empty() && kubeconfig.clusters.iter().any(|cluster| cluster.name.is_empty());
@@ -115,13 +116,13 @@ fn current(kubeconfig: Kubeconfig) -> Result<(Cluster, AuthInfo), ConnectError> 
     Ok((cluster, user.and_then(|found| found.auth_info).unwrap_or_default()))
 }
 
-/// Reads the address of a server.
+/// Parses and checks the server URL.
 ///
-/// The library that gets it adds paths to it, and expects that this always gives a URL.
+/// The library appends paths to it and assumes that the result is always a valid URL.
 ///
-/// DIFFERS: without a scheme the reference connects without encryption, and leaves out the certificates and the token that it has.
+/// DIFFERS: without a scheme, kubeadm connects unencrypted and does not use its certificates or its token.
 fn address(server: &str) -> Result<Uri, String> {
-    // Somebody may have written a password there.
+    // Keep any password in the URL out of messages.
     let shown = server.rsplit_once('@').map_or(server, |(_, host)| host);
     let told = |problem: String| format!("{shown:?} is not a valid URL: {problem}");
     let url = match server.parse::<Uri>() {
@@ -149,7 +150,7 @@ fn certificates(pem: &[u8]) -> Result<Vec<Vec<u8>>, ConnectError> {
         .collect()
 }
 
-/// Reads the address of a proxy, which is not repeated: it may have a password in it.
+/// Parses a proxy URL. Errors do not show it, because it may contain a password.
 pub(super) fn proxy(url: &str) -> Result<Uri, String> {
     let parsed: Uri = url.parse().map_err(|e| format!("the proxy's address is not a valid URL: {e}"))?;
     match parsed.scheme_str() {
@@ -245,7 +246,7 @@ mod tests {
             );
             let asked = runtime.block_on(async {
                 let client = crate::kube::Client::from_kubeconfig(&text, &Connection::default()).await?;
-                // Nobody listens there.
+                // Nothing listens at this address.
                 assert!(client.get_raw("/version").await.is_err());
                 Ok::<_, ConnectError>(())
             });
@@ -270,7 +271,7 @@ mod tests {
             "exec: {command: sh, args: [-c, \"printf %s 'status: {token: \\\"x\\\\n\\\"}'\"]}",
             Some("printed a token"),
         );
-        // Such a program may print whatever it likes.
+        // The command of an auth provider can print anything.
         let provider = "auth-provider: {name: gcp, config: {cmd-path: echo, cmd-args: x";
         check(here, &format!("{provider}}}}}"), Some("needs token-key and expiry-key"));
         let data = |pem: &[u8]| BASE64_STANDARD.encode(pem);

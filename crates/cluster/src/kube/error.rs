@@ -1,4 +1,4 @@
-//! What can go wrong between the program and an API server.
+//! Errors of the API client.
 
 use std::io;
 
@@ -10,31 +10,22 @@ use serde_json::Value;
 
 use crate::tls::{Distrust, distrust};
 
-/// A client could not be made from a kubeconfig.
+/// A failure to create a client from a kubeconfig.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
     /// The kubeconfig cannot be read.
     #[error("the kubeconfig cannot be used: {reason}")]
-    Kubeconfig {
-        /// Why.
-        reason: String,
-    },
-    /// The server's address is no URL.
+    Kubeconfig { reason: String },
+    /// The server address is not a valid URL.
     #[error("the server address {reason}")]
-    Server {
-        /// What stands there.
-        server: String,
-        /// What is wrong with it.
-        reason: String,
-    },
-    /// The program that should prove who asks, a credential plugin, does not.
+    Server { server: String, reason: String },
+    /// A credential plugin failed to provide credentials.
     #[error("the kubeconfig's credential plugin {plugin:?} {reason}")]
     Plugin {
-        /// Its name.
         plugin: String,
-        /// What it did instead.
+        /// What went wrong, as the rest of a sentence that starts with the plugin's name.
         reason: String,
-        /// What the kubeconfig advises.
+        /// The `installHint` from the kubeconfig.
         hint: Option<String>,
     },
     /// TLS or credentials could not be set up.
@@ -60,69 +51,50 @@ impl Explain for ConnectError {
 /// A request that failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
-    /// The server answered with a failure (`metav1.Status`).
+    /// The server returned a failure (`metav1.Status`).
     #[error("{message}")]
     Status {
         /// HTTP status.
         code: u16,
         /// Machine-readable reason (`NotFound`, `AlreadyExists`, ...).
         reason: String,
-        /// The server's sentence.
+        /// The server's message.
         message: String,
-        /// Details of the reason, each for programs and for people.
+        /// The causes, each as a machine-readable reason and a message.
         causes: Vec<(String, String)>,
     },
-    /// No answer arrived.
+    /// No response arrived.
     #[error("{}: {reason}", request(.method, .url))]
     Unreachable {
-        /// HTTP method.
         method: String,
-        /// Where the request went.
         url: String,
-        /// The innermost cause, in words.
+        /// The root cause with a prefix such as `dial tcp ...`, as Go prints it.
         reason: String,
-        /// The same without where it happened.
+        /// The root cause without that prefix.
         cause: String,
     },
-    /// There is nothing any more that proves who asks.
+    /// The credentials could not be refreshed.
     #[error("{}: getting credentials: {cause}", request(.method, .url))]
-    Credentials {
-        /// HTTP method.
-        method: String,
-        /// Where the request should go.
-        url: String,
-        /// Why.
-        cause: ConnectError,
-    },
+    Credentials { method: String, url: String, cause: ConnectError },
     /// The server's certificate is not trusted.
     #[error("{}: tls: failed to verify certificate: {reason}", request(.method, .url))]
     Untrusted {
-        /// HTTP method.
         method: String,
-        /// Where the request went.
         url: String,
-        /// What is wrong.
         why: Distrust,
-        /// The same in words.
+        /// `why` as a message.
         reason: String,
     },
-    /// The answer makes no sense.
+    /// The response cannot be read.
     #[error("{}: the response cannot be read: {reason}", request(.method, .url))]
-    Answer {
-        /// HTTP method.
-        method: String,
-        /// Where the request went.
-        url: String,
-        /// Why.
-        reason: String,
-    },
-    /// The object names no kind the program writes.
+    Answer { method: String, url: String, reason: String },
+    /// The URL path of the object cannot be determined.
     #[error(transparent)]
     Path(#[from] super::PathError),
 }
 
 impl ApiError {
-    /// No answer came, for this reason.
+    /// Classifies a transport error as an untrusted certificate or an unreachable server.
     pub(super) fn of(error: kube::Error, method: &str, url: String, proxy: Option<&Uri>) -> Self {
         let method = method.to_owned();
         match distrust(&error) {
@@ -134,8 +106,8 @@ impl ApiError {
         }
     }
 
-    /// What a server answers instead of what it was asked for: a `metav1.Status`, or whatever somebody in between says, of
-    /// which the status counts alone.
+    /// The error for a failure response. The body is a `metav1.Status`, or arbitrary text from a proxy or
+    /// load balancer, in which case the reason is derived from the HTTP status alone.
     pub(super) fn refusal(status: StatusCode, body: &[u8]) -> Self {
         let told: Value = serde_json::from_slice(body).unwrap_or_default();
         let text = |field: &str| told.get(field).and_then(Value::as_str).unwrap_or_default().to_owned();
@@ -161,12 +133,12 @@ impl ApiError {
         self.has_reason("AlreadyExists")
     }
 
-    /// The server refuses the object itself.
+    /// The server rejects the object as invalid.
     pub fn is_invalid(&self) -> bool {
         self.has_reason("Invalid")
     }
 
-    /// Somebody else changed the object meanwhile.
+    /// The object was changed concurrently.
     pub fn is_conflict(&self) -> bool {
         self.has_reason("Conflict")
     }
@@ -176,7 +148,7 @@ impl ApiError {
         self.has_reason("Forbidden")
     }
 
-    /// The server does not know who asks.
+    /// The server does not accept the credentials.
     pub fn is_unauthorized(&self) -> bool {
         self.has_reason("Unauthorized")
     }
@@ -186,18 +158,18 @@ impl ApiError {
         self.has_cause("NamespaceTerminating")
     }
 
-    /// A budget of disruption forbids it for now.
+    /// A PodDisruptionBudget currently forbids the eviction.
     pub fn is_disruption_budget(&self) -> bool {
         self.has_cause(DISRUPTION_BUDGET)
     }
 
-    /// Which budget that is, in the server's words.
+    /// The server's message about the PodDisruptionBudget that forbids the eviction.
     pub fn disruption_budget(&self) -> Option<&str> {
         let Self::Status { causes, .. } = self else { return None };
         causes.iter().find(|(cause, _)| cause == DISRUPTION_BUDGET).map(|(_, told)| told.as_str())
     }
 
-    /// Why, in a few words, for people who wait and know for whom.
+    /// The cause in a few words, without the URL, for progress messages that already name the server.
     pub fn cause(&self) -> String {
         match self {
             Self::Unreachable { cause, .. } => cause.clone(),
@@ -209,7 +181,7 @@ impl ApiError {
         }
     }
 
-    /// Asking again cannot help: the request itself is wrong, or the peer cannot be trusted.
+    /// Whether retrying is pointless because the request itself is wrong.
     pub fn is_final(&self) -> bool {
         match self {
             Self::Status { code, .. } => matches!(code, 400 | 405 | 413 | 415 | 422),
@@ -270,7 +242,7 @@ impl Explain for ApiError {
     }
 }
 
-/// A request as Go's HTTP client names it, with the limit that the reference's clients send along.
+/// A request as Go's HTTP client prints it, with the timeout parameter that kubeadm's clients send.
 fn request(method: &str, url: &str) -> String {
     let mut letters = method.chars();
     let initial = letters.next().into_iter();
@@ -279,13 +251,13 @@ fn request(method: &str, url: &str) -> String {
     format!("{method} \"{url}{joint}timeout=10s\"")
 }
 
-/// What happened, and before it where, in the words of Go's programs, which people search for.
+/// A root cause and its prefix, in Go's wording, because users search for these texts.
 pub(super) struct Innermost {
     pub(super) place: String,
     pub(super) cause: String,
 }
 
-/// HTTP libraries wrap one error in three; only the innermost says what happened.
+/// Extracts the root cause. HTTP libraries wrap an error several times, and only the innermost says what happened.
 pub(super) fn innermost(error: &kube::Error, url: &str, proxy: Option<&Uri>) -> Innermost {
     let cause = host::diagnostic::innermost(error);
     match (cause.downcast_ref::<io::Error>(), proxy) {
@@ -298,7 +270,7 @@ pub(super) fn innermost(error: &kube::Error, url: &str, proxy: Option<&Uri>) -> 
     }
 }
 
-/// Who uses a proxy, and with what password, stays there.
+/// A proxy URL without user name and password.
 fn without_user(proxy: &Uri) -> String {
     let authority = proxy.authority().map_or("", |authority| authority.as_str());
     let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
@@ -319,7 +291,7 @@ fn io_error(error: &io::Error, url: &str) -> Innermost {
     Innermost { place, cause }
 }
 
-/// How the standard library begins to tell that a name has no address.
+/// The start of the standard library's message for a failed DNS lookup.
 const LOOK_UP: &str = "failed to lookup address information";
 
 /// Host and port of a URL.
@@ -346,16 +318,16 @@ impl<'a> Address<'a> {
     }
 }
 
-/// Why a Pod cannot be evicted yet.
+/// The cause in a status that means that a PodDisruptionBudget blocks an eviction.
 const DISRUPTION_BUDGET: &str = "DisruptionBudget";
 
-/// A detail of a `metav1.Status`: its reason and its sentence.
+/// Parses one cause of a `metav1.Status` into its reason and message.
 fn cause(cause: &Value) -> Option<(String, String)> {
     let text = |field: &str| cause.get(field)?.as_str().map(str::to_owned);
     Some((text("reason")?, text("message").unwrap_or_default()))
 }
 
-/// The reason that a status stands for where nothing else is told, as client-go has it.
+/// The default reason for an HTTP status, as in client-go.
 fn reason_of(status: StatusCode) -> &'static str {
     match status {
         StatusCode::BAD_REQUEST => "BadRequest",
@@ -370,7 +342,7 @@ fn reason_of(status: StatusCode) -> &'static str {
     }
 }
 
-/// The beginning of a text that may be a whole page.
+/// The first 500 characters of a body, which may be a whole HTML page.
 fn beginning(body: &[u8]) -> String {
     String::from_utf8_lossy(body).trim().chars().take(500).collect()
 }

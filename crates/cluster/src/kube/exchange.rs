@@ -1,7 +1,6 @@
-//! A question to an API server and the whole of its answer: ended in time, limited in size, and asked again if the server says
-//! when.
+//! One request and its complete response, with a timeout, a size limit, and retries on `Retry-After`.
 //!
-//! Answers to `client-go/rest/with_retry.go`.
+//! Corresponds to `client-go/rest/with_retry.go`.
 
 use std::time::{Duration, Instant};
 
@@ -12,21 +11,22 @@ use tokio::time::{sleep, timeout};
 
 use super::{ApiError, Client, Trust};
 
-/// Nothing that is read before a server is trusted is larger than an object may be.
+/// The size limit for responses of an untrusted server. Only single objects are read from one, and none is larger.
 const UNTRUSTED_SIZE: usize = 4 << 20;
-/// More than a list in the largest of clusters.
+/// The size limit for responses of a trusted server. It exceeds any list in the largest clusters.
 const TRUSTED_SIZE: usize = 512 << 20;
-/// A server that is trusted may need longer than for its first byte.
-const TRUSTED_TIME: Duration = Duration::from_secs(120);
-/// How often a server may say "later", as with client-go.
-const PUT_OFF: usize = 10;
-/// For how long in all, if the caller has no deadline of its own.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout for the complete response of a trusted server, which may take longer than its first byte.
+const TRUSTED_RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
+/// How many times a request is retried after `Retry-After`. client-go has the same limit.
+const MAX_RETRIES: usize = 10;
+/// The total time for those retries if the caller has set no deadline.
+const RETRY_AFTER_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What has begun in time may end, so that the last answer tells what is wrong, and not that there was no time for it.
-const LAST_WORD: Duration = Duration::from_secs(1);
+/// A request gets at least this long even near the deadline, so that the last error is the real cause and not
+/// a timeout.
+const MIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What a server answered.
+/// A complete response.
 pub(super) struct Answer {
     pub(super) status: StatusCode,
     headers: HeaderMap,
@@ -34,8 +34,8 @@ pub(super) struct Answer {
 }
 
 impl Answer {
-    /// How long to wait before the same question is welcome, whatever it is: the server has not looked at it yet. Budgets of
-    /// disruption use the same status, but they say no.
+    /// The delay from `Retry-After`, if the server has not processed the request, so that any request is safe
+    /// to repeat. A PodDisruptionBudget uses the same status, but that is a refusal.
     fn later(&self) -> Option<Duration> {
         let busy = self.status == StatusCode::TOO_MANY_REQUESTS || self.status.is_server_error();
         let seconds = self.headers.get(header::RETRY_AFTER)?.to_str().ok()?.parse().ok()?;
@@ -45,10 +45,10 @@ impl Answer {
 }
 
 impl Client {
-    /// Asks, and asks again when the server wants that.
+    /// Sends a request, and retries it when the server asks for that.
     pub(super) async fn exchange(&self, request: &Request<Vec<u8>>) -> Result<Answer, ApiError> {
-        let end = self.end.unwrap_or_else(|| Instant::now() + PATIENCE);
-        for _ in 0..PUT_OFF {
+        let end = self.end.unwrap_or_else(|| Instant::now() + RETRY_AFTER_TIMEOUT);
+        for _ in 0..MAX_RETRIES {
             let answer = self.ask(request).await?;
             match answer.later() {
                 Some(pause) if pause < end.saturating_duration_since(Instant::now()) => sleep(pause).await,
@@ -58,11 +58,11 @@ impl Client {
         self.ask(request).await
     }
 
-    /// Asks once.
+    /// Sends a request once and reads the whole response.
     pub(super) async fn ask(&self, request: &Request<Vec<u8>>) -> Result<Answer, ApiError> {
         let (time, size) = match self.trust {
             Trust::Unverified => (self.request_timeout, UNTRUSTED_SIZE),
-            Trust::Verified => (TRUSTED_TIME.max(self.request_timeout), TRUSTED_SIZE),
+            Trust::Verified => (TRUSTED_RESPONSE_TIMEOUT.max(self.request_timeout), TRUSTED_SIZE),
         };
         self.within(time, request, async {
             let (head, body) = self.send(request).await?.into_parts();
@@ -73,7 +73,7 @@ impl Client {
         .await
     }
 
-    /// Asks, and returns when the answer begins.
+    /// Sends a request and returns as soon as the response headers arrive.
     pub(super) async fn begin(&self, request: &Request<Vec<u8>>) -> Result<Response<Body>, ApiError> {
         self.within(self.request_timeout, request, self.send(request)).await
     }
@@ -92,7 +92,7 @@ impl Client {
         sent.map_err(|e| ApiError::of(e, request.method().as_str(), self.url(request), self.proxy.as_ref()))
     }
 
-    /// Ends what takes longer than it may, or than the caller has time for.
+    /// Runs `work` until `limit` or the client's deadline, whichever comes first.
     async fn within<T>(
         &self,
         limit: Duration,
@@ -100,7 +100,7 @@ impl Client {
         work: impl Future<Output = Result<T, ApiError>>,
     ) -> Result<T, ApiError> {
         let left = self.end.map(|end| end.saturating_duration_since(Instant::now()));
-        let limit = left.map_or(limit, |left| limit.min(left.max(LAST_WORD)));
+        let limit = left.map_or(limit, |left| limit.min(left.max(MIN_REQUEST_TIMEOUT)));
         timeout(limit, work).await.unwrap_or_else(|_| {
             Err(ApiError::Unreachable {
                 method: request.method().to_string(),
@@ -150,7 +150,7 @@ mod tests {
     use super::*;
     use crate::kube::{Connection, Deadline};
 
-    /// An API server on this host: each connection is answered by what is to be done with it and its number.
+    /// A fake API server on loopback. `answer` gets each connection and its sequence number.
     fn serve(answer: impl Fn(&mut TcpStream, usize) + Send + 'static) -> (String, Arc<AtomicUsize>) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let server = format!("http://{}", listener.local_addr().unwrap());
@@ -166,7 +166,7 @@ mod tests {
         (server, asked)
     }
 
-    /// Asks such a server for a path, by a deadline.
+    /// Gets a path from a fake server, with a deadline.
     fn ask(server: &str, connection: &Connection<'_>, limit: Duration) -> Result<Value, ApiError> {
         let kubeconfig = format!("clusters: [{{name: '', cluster: {{server: '{server}'}}}}]");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -244,7 +244,7 @@ mod tests {
         check(503, "Retry-After: 0\r\n", "", 4);
         check(503, "", "", 1);
         check(404, "Retry-After: 0\r\n", "", 1);
-        // Nobody waits longer than he has time for, nor for a budget that says no.
+        // The client does not wait past its deadline, and does not retry a refusal by a PodDisruptionBudget.
         check(429, "Retry-After: 30\r\n", "", 1);
         check(429, "Retry-After: 18446744073709551615\r\n", "", 1);
         check(429, "Retry-After: 0\r\n", "DisruptionBudget", 1);

@@ -1,4 +1,4 @@
-//! Asking servers of the web, for release labels, discovery files and downloads. Follows redirects; https only.
+//! An HTTPS client for release labels, discovery files and downloads. It follows redirects.
 
 use std::time::Duration;
 
@@ -15,55 +15,32 @@ use crate::tls::{Distrust, distrust};
 const SIZE_LIMIT: usize = 1 << 20;
 const REDIRECT_LIMIT: usize = 10;
 
-/// Why a text could not be fetched, in the words of Go.
+/// A failed fetch, in Go's wording.
 #[derive(Debug, Error)]
 pub enum FetchError {
-    /// The address is no https URL.
+    /// The URL is not an https URL.
     #[error("{url:?} is not an https URL")]
-    Url {
-        /// What was given.
-        url: String,
-    },
-    /// No answer arrived in time.
+    Url { url: String },
+    /// No response arrived in time.
     #[error("Get {url:?}: no response within {} s", limit.as_secs_f64().ceil())]
-    TimedOut {
-        /// What was asked for.
-        url: String,
-        /// The limit.
-        limit: Duration,
-    },
+    TimedOut { url: String, limit: Duration },
     /// The connection failed.
     #[error("Get {url:?}: {reason}")]
-    Connection {
-        /// What was asked for.
-        url: String,
-        /// Why.
-        reason: String,
-    },
+    Connection { url: String, reason: String },
     /// The server's certificate is not trusted.
     #[error("Get {url:?}: tls: failed to verify certificate: {reason}")]
     Untrusted {
-        /// What was asked for.
         url: String,
-        /// What is wrong.
         why: Distrust,
-        /// The same in words.
+        /// `why` as a message.
         reason: String,
     },
-    /// The server answered with something else.
+    /// The server returned a failure status.
     #[error("unable to fetch file. URL: {url:?}, status: {status}")]
-    Status {
-        /// What was asked for.
-        url: String,
-        /// HTTP status.
-        status: u16,
-    },
-    /// Redirected once too often.
+    Status { url: String, status: u16 },
+    /// There were too many redirects.
     #[error("Get {url:?}: stopped after {REDIRECT_LIMIT} redirects")]
-    Redirects {
-        /// What was asked for at first.
-        url: String,
-    },
+    Redirects { url: String },
 }
 
 impl FetchError {
@@ -78,7 +55,7 @@ impl FetchError {
     }
 }
 
-/// The proxy by which the host of a name and a port is reached, if there is one.
+/// Chooses the proxy URL for a host and port, if there is one.
 pub type Proxies<'a> = dyn Fn(&str, u16) -> Option<String> + 'a;
 
 /// Fetches a text; the server's certificate is checked against the host's trust store.
@@ -98,40 +75,37 @@ pub async fn fetch_text(url: &str, limit: Duration, proxies: &Proxies<'_>) -> Re
     tokio::time::timeout(limit, text).await.map_err(timed_out)?
 }
 
-/// What a server is asked.
+/// An HTTPS request.
 #[derive(Clone, Debug)]
 pub struct Question<'a> {
-    /// Where; https only.
+    /// Must be an https URL.
     pub url: &'a str,
-    /// Sent to this server alone, not to where it redirects.
+    /// The `Authorization` header. It is not sent to redirect targets.
     pub authorization: Option<&'a str>,
-    /// Sent to every server.
+    /// Headers that are also sent to redirect targets.
     pub headers: Vec<(HeaderName, String)>,
-    /// JSON, which makes the question a POST.
+    /// A JSON body, which makes the request a POST.
     pub json: Option<String>,
 }
 
 impl<'a> Question<'a> {
-    /// Asks for what is there.
+    /// A plain GET request.
     pub fn get(url: &'a str) -> Self {
         Self { url, authorization: None, headers: Vec::new(), json: None }
     }
 }
 
-/// What a server answers, whatever its status; its body is still on the way.
+/// A response with any status. The body has not been read yet.
 #[derive(Debug)]
 pub struct Answer {
-    /// Where the answer came from in the end.
+    /// The final URL, after redirects.
     pub url: String,
-    /// How it went.
     pub status: StatusCode,
-    /// What the server says of the body.
     pub headers: HeaderMap,
-    /// The rest.
     pub body: Body,
 }
 
-/// Asks a server, whose certificate is checked against the host's trust store. The answer has to begin within the limit.
+/// Sends a request, verifying the server against the host's trust store. The response has to begin within `limit`.
 pub async fn ask(
     question: &Question<'_>,
     limit: Duration,
@@ -160,7 +134,7 @@ async fn send(question: &Question<'_>, url: &str, proxies: &Proxies<'_>) -> Resu
     let (Some("https"), Some(authority)) = (uri.scheme_str(), uri.authority()) else { return Err(bad()) };
     let root: Uri = format!("https://{authority}").parse().map_err(|_| bad())?;
     let mut config = kube::Config::new(root);
-    // Whoever asks knows when to ask again.
+    // The caller decides about retries.
     config.default_retry = false;
     let host = authority.host().trim_matches(['[', ']']);
     if let Some(proxy) = proxies(host, authority.port_u16().unwrap_or(443)) {
@@ -192,7 +166,7 @@ async fn send(question: &Question<'_>, url: &str, proxies: &Proxies<'_>) -> Resu
     Ok(Answer { url: url.to_owned(), status: parts.status, headers: parts.headers, body })
 }
 
-/// Where a redirect leads.
+/// The target URL of a redirect.
 fn redirected(answer: &Answer) -> Result<String, FetchError> {
     let location = answer.headers.get(header::LOCATION).and_then(|value| value.to_str().ok());
     let location = location.ok_or_else(|| FetchError::Connection {
@@ -213,7 +187,7 @@ mod tests {
     use super::*;
     use crate::kube::{Client, Connection};
 
-    /// A proxy on this host that reaches nobody, and what it is asked for.
+    /// A fake proxy on loopback that forwards nothing, and a handle to the requests that it receives.
     fn proxy() -> (String, JoinHandle<Vec<String>>) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = format!("http://me:secret@{}", listener.local_addr().unwrap());

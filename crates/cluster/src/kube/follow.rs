@@ -1,4 +1,4 @@
-//! Following one object: being told of its changes instead of asking for them.
+//! Watches a single object for changes.
 
 use http::{HeaderValue, Method, StatusCode, header};
 use http_body_util::{BodyExt, Limited};
@@ -6,24 +6,24 @@ use serde_json::Value;
 
 use super::{ApiError, Client, ObjectPath};
 
-/// More than any object.
+/// The size limit of a watch event. It exceeds any object.
 const EVENT_SIZE: usize = 8 << 20;
 
-/// What the server tells of an object, from its present state on.
+/// A watch on one object, starting with its current state.
 pub struct Changes {
     body: kube::client::Body,
-    /// What has come of events so far.
+    /// Received bytes that have not been parsed yet.
     text: Vec<u8>,
     url: String,
 }
 
 impl Client {
-    /// Begins to follow an object, which need not exist yet.
+    /// Starts watching an object, which need not exist yet.
     pub async fn follow(&self, path: &ObjectPath) -> Result<Changes, ApiError> {
         let name = path.name().unwrap_or_default();
         let query = format!("{}?watch=true&fieldSelector=metadata.name%3D{name}", path.collection_path());
         let mut request = self.build(Method::GET, &query, None, None)?;
-        // From 1.37 on each event may be compressed by itself, which no decoder here can take apart.
+        // Since 1.37 the server may compress each event separately, which our decoder cannot handle.
         request.headers_mut().insert(header::ACCEPT_ENCODING, HeaderValue::from_static("identity"));
         let response = self.begin(&request).await?;
         let status = response.status();
@@ -37,8 +37,8 @@ impl Client {
 }
 
 impl Changes {
-    /// The object as it is now, or after its next change; none once the server ends its answer, as it does now and
-    /// then.
+    /// The current state of the object on the first call, then its state after each change. `None` when the
+    /// server closes the watch, which it does periodically.
     pub async fn next(&mut self) -> Result<Option<Value>, ApiError> {
         loop {
             if let Some(end) = self.text.iter().position(|byte| *byte == b'\n') {
@@ -81,7 +81,7 @@ mod tests {
     use super::*;
     use crate::kube::Connection;
 
-    /// Follows `x` at a server that answers with this, and returns what it learns.
+    /// Watches `x` on a fake server that sends this response, and returns the states that it sees.
     fn follow(answer: &'static str) -> Result<Vec<Value>, ApiError> {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let server = format!("http://{}", listener.local_addr().unwrap());

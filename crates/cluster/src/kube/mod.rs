@@ -1,7 +1,7 @@
-//! The client of the API server, behind a few functions of our own.
+//! A small client for the Kubernetes API.
 //!
-//! Objects are JSON documents, never typed structs: what the program does not know must survive being read and
-//! written back. Answers to upstream `cmd/kubeadm/app/util/apiclient`.
+//! Objects are JSON documents, never typed structs: fields that the program does not know must survive being
+//! read and written back. Corresponds to upstream `cmd/kubeadm/app/util/apiclient`.
 
 mod client;
 mod config;

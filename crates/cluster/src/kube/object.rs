@@ -1,4 +1,4 @@
-//! Where an object lives in the API, by a table of the kinds the program touches.
+//! The URL paths of API objects, from a table of the kinds that the program uses.
 
 use std::borrow::Cow;
 
@@ -7,23 +7,15 @@ use thiserror::Error;
 
 use super::ServedKind;
 
-/// An object that cannot be located.
+/// The URL path of an object cannot be determined.
 #[derive(Debug, Error)]
 pub enum PathError {
-    /// Its kind is not in the table.
+    /// The kind is not in the table.
     #[error("objects of kind {kind} ({api_version}) are not known")]
-    UnknownKind {
-        /// `apiVersion`.
-        api_version: String,
-        /// `kind`.
-        kind: String,
-    },
-    /// It has no name.
+    UnknownKind { api_version: String, kind: String },
+    /// The object has no name.
     #[error("an object of kind {kind} has no name")]
-    NoName {
-        /// `kind`.
-        kind: String,
-    },
+    NoName { kind: String },
 }
 
 struct Kind {
@@ -90,7 +82,7 @@ pub struct ObjectPath {
 }
 
 impl ObjectPath {
-    /// Where a document belongs.
+    /// The path of a document, from its kind, namespace and name.
     pub fn of(object: &Value) -> Result<Self, PathError> {
         let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
         let name = text("/metadata/name");
@@ -111,7 +103,7 @@ impl ObjectPath {
         Ok(Self::located(api_version, found.kind.into(), found.plural, found.namespaced, namespace))
     }
 
-    /// Where an object of a kind belongs that the API server has named.
+    /// The path of an object whose kind came from API discovery.
     pub fn served(object: &Value, kind: &ServedKind) -> Result<Self, PathError> {
         let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
         let name = text("/metadata/name");
@@ -122,7 +114,7 @@ impl ObjectPath {
         Ok(collection.named(name))
     }
 
-    /// The collection of such a kind; an empty namespace means all of them.
+    /// The collection of a kind that came from API discovery. An empty namespace means all namespaces.
     pub fn served_collection(api_version: &str, kind: &ServedKind, namespace: &str) -> Self {
         Self::located(api_version, kind.kind.clone().into(), &kind.plural, kind.namespaced, namespace)
     }
@@ -154,7 +146,8 @@ impl ObjectPath {
         self.name.as_deref()
     }
 
-    /// The path of the object, or of the collection when no name was given. Whoever has named the object has chosen no other path.
+    /// The path of the object, or of the collection if there is no name. The name is escaped, so it cannot
+    /// select another path.
     pub fn path(&self) -> String {
         match &self.name {
             Some(name) => format!("{}/{}", self.collection, encoded(name)),
@@ -167,7 +160,7 @@ impl ObjectPath {
         &self.collection
     }
 
-    /// `ConfigMap kube-system/kubeadm-config`, for people.
+    /// The object for messages, such as `ConfigMap kube-system/kubeadm-config`.
     pub fn display(&self) -> String {
         let namespace = self
             .collection
@@ -178,7 +171,7 @@ impl ObjectPath {
     }
 }
 
-/// A name as one part of a path (RFC 3986, `pchar`).
+/// Percent-encodes a name as one path segment (RFC 3986, `pchar`).
 pub(super) fn encoded(name: &str) -> String {
     let mut part = String::with_capacity(name.len());
     for byte in name.bytes() {

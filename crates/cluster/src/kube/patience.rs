@@ -1,4 +1,4 @@
-//! Waiting for a server that may fail at first, and telling those who wait with it.
+//! Retries against a server that may fail at first, with progress reports.
 
 use std::fmt::Display;
 use std::pin::pin;
@@ -8,60 +8,60 @@ use tokio::time::timeout;
 
 use super::{ApiError, Client, Deadline, Poll};
 
-/// After so long people want to know what a program is doing.
-const MOMENT: Duration = Duration::from_secs(3);
-/// Nothing new is told so often, lest somebody thinks that all is over.
-const SIGN_OF_LIFE: Duration = Duration::from_secs(60);
-/// The reference tries again, and logs it, so often.
+/// A wait is reported once it has taken this long, and a new cause at most this often.
+const FIRST_REPORT_DELAY: Duration = Duration::from_secs(3);
+/// An unchanged cause is reported again at this interval, so that the program does not seem to hang.
+const REPEAT_REPORT_INTERVAL: Duration = Duration::from_secs(60);
+/// The interval at which kubeadm retries and logs a failure.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
 
 const LONGEST_CAUSE: usize = 200;
 
-/// A wait that takes longer than a moment.
+/// A progress report about a long wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wait {
-    /// Who is waited for, `10.0.0.1:6443`.
+    /// What is waited for, such as `10.0.0.1:6443`.
     pub awaited: String,
-    /// Why, in a few words.
+    /// The latest cause, in a few words.
     pub cause: String,
-    /// When it is given up.
+    /// The time until the deadline.
     pub left: Duration,
 }
 
-/// Somebody who is told of waits.
+/// Receives reports about retries and long waits.
 pub trait Listener: Sync {
-    /// An attempt failed, and another one follows.
+    /// Called when an attempt has failed and another one follows.
     fn retrying(&self, error: &dyn Display);
-    /// It takes longer than a moment.
+    /// Called when a wait has taken long enough to report.
     fn waiting(&self, wait: &Wait);
 }
 
-/// Attempts until a deadline, of which its listener is told.
+/// The state of a retry loop. It runs until a deadline and reports to that deadline's listener.
 pub struct Patience<'a> {
     deadline: Deadline<'a>,
     poll: Poll,
     awaited: String,
     cause: String,
     begin: Instant,
-    /// When which cause was told, and when which was logged.
+    /// The time and cause of the last progress report. `logged` is the same for the last logged retry.
     told: Option<(Instant, String)>,
     logged: Option<(Instant, String)>,
 }
 
 impl<'a> Patience<'a> {
-    /// With somebody, such as `10.0.0.1:6443`.
+    /// Starts waiting for `awaited`, such as `10.0.0.1:6443`.
     pub fn with(awaited: impl Into<String>, deadline: Deadline<'a>, poll: Poll) -> Self {
         let cause = "no response yet".to_owned();
         let begin = Instant::now();
         Self { deadline, poll, awaited: awaited.into(), cause, begin, told: None, logged: None }
     }
 
-    /// What there is to tell until an attempt fails.
+    /// Sets the cause to report until an attempt fails.
     pub fn expect(&mut self, cause: impl Into<String>) {
         self.cause = cause.into();
     }
 
-    /// Makes an attempt; it may take so long itself that there is something to tell.
+    /// Runs one attempt, and reports progress if the attempt itself takes long.
     pub async fn attempt<T>(&mut self, attempt: impl Future<Output = T>) -> T {
         let mut attempt = pin!(attempt);
         loop {
@@ -72,9 +72,10 @@ impl<'a> Patience<'a> {
         }
     }
 
-    /// Waits after an attempt that failed, for this reason in a few words and in all; reports whether another one may be made.
+    /// Pauses after a failed attempt, given a short cause and the full error. Returns whether there is time
+    /// for another.
     pub async fn pause(&mut self, cause: &str, error: &dyn Display) -> bool {
-        // A server may answer with a whole page.
+        // The cause may be a whole HTML page from the server.
         self.cause = cause.lines().next().unwrap_or_default().chars().take(LONGEST_CAUSE).collect();
         let cause = &self.cause;
         let is_news = |(at, logged): &(Instant, String)| logged != cause || at.elapsed() >= LOG_INTERVAL;
@@ -90,12 +91,12 @@ impl<'a> Patience<'a> {
         self.poll.pause(self.deadline).await
     }
 
-    /// How long there is nothing to tell.
+    /// The time until the next progress report is due.
     fn next_word(&self) -> Duration {
         let (since, quiet) = match &self.told {
-            None => (self.begin, MOMENT),
-            Some((at, told)) if *told != self.cause => (*at, MOMENT),
-            Some((at, _)) => (*at, SIGN_OF_LIFE),
+            None => (self.begin, FIRST_REPORT_DELAY),
+            Some((at, told)) if *told != self.cause => (*at, FIRST_REPORT_DELAY),
+            Some((at, _)) => (*at, REPEAT_REPORT_INTERVAL),
         };
         quiet.saturating_sub(since.elapsed())
     }
@@ -112,8 +113,8 @@ impl<'a> Patience<'a> {
 }
 
 impl Client {
-    /// Asks until there is an answer, or an error that settles it, or no time left. The attempts are given a client that ends
-    /// with the deadline.
+    /// Retries until `ask` succeeds, fails with an error for which `settles` is true, or the deadline passes.
+    /// Each attempt gets a client whose requests end at the deadline.
     pub async fn persist<T>(
         &self,
         deadline: Deadline<'_>,
@@ -155,7 +156,7 @@ mod tests {
         }
     }
 
-    /// What is heard if attempts fail for these causes, after a wait of so many seconds.
+    /// What a listener receives if attempts fail with these causes after a wait of `waited` seconds.
     fn heard(waited: u64, causes: &[&str]) -> Vec<String> {
         let heard = Heard::default();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -189,7 +190,7 @@ mod tests {
         runtime.block_on(async {
             let deadline = Deadline::after(Duration::from_secs(60)).told_to(&heard);
             let mut patience = Patience::with("a:1", deadline, Poll::local());
-            patience.begin = Instant::now().checked_sub(MOMENT).unwrap();
+            patience.begin = Instant::now().checked_sub(FIRST_REPORT_DELAY).unwrap();
             patience.attempt(tokio::time::sleep(Duration::from_millis(20))).await;
         });
         assert_eq!(heard.0.into_inner().unwrap(), ["a:1: no response yet"]);

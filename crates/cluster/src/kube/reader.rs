@@ -1,4 +1,4 @@
-//! A client that can only look, for runs that must not change a cluster.
+//! A read-only client, for runs that must not change a cluster.
 
 use serde_json::Value;
 
@@ -9,7 +9,7 @@ use super::{ApiError, Client, ConnectError, Connection, Deadline, ObjectPath, Po
 pub struct Reader(Client);
 
 impl Reader {
-    /// Makes a reader; no connection is opened yet.
+    /// Creates a reader without opening a connection.
     pub async fn from_kubeconfig(
         kubeconfig: &str,
         connection: &Connection<'_>,
@@ -17,7 +17,8 @@ impl Reader {
         Client::from_kubeconfig(kubeconfig, connection).await.map(Self)
     }
 
-    /// An object, asked for until the answer settles the matter or the time is over.
+    /// Gets an object. Retries until it succeeds, fails with an error for which `settles` is true, or the
+    /// deadline passes.
     pub async fn get(
         &self,
         path: &ObjectPath,

@@ -1,10 +1,10 @@
-//! Asking again until a deadline.
+//! Deadlines and retries with backoff.
 
 use std::time::{Duration, Instant};
 
 use super::Listener;
 
-/// A moment after which no further attempt is made, and who is told of those that fail before.
+/// The time after which no further attempt is made, with an optional listener for failed attempts.
 #[derive(Clone, Copy)]
 pub struct Deadline<'a> {
     end: Instant,
@@ -13,14 +13,14 @@ pub struct Deadline<'a> {
 }
 
 impl Deadline<'static> {
-    /// So much time from now.
+    /// A deadline that is `limit` from now.
     pub fn after(limit: Duration) -> Self {
         Self { end: Instant::now() + limit, limit, listener: None }
     }
 }
 
 impl<'a> Deadline<'a> {
-    /// The same with somebody who is told.
+    /// Sets the listener.
     pub fn told_to<'b>(self, listener: &'b dyn Listener) -> Deadline<'b> {
         Deadline { end: self.end, limit: self.limit, listener: Some(listener) }
     }
@@ -29,29 +29,27 @@ impl<'a> Deadline<'a> {
         self.listener
     }
 
-    /// The moment itself.
     pub(super) fn end(self) -> Instant {
         self.end
     }
 
-    /// The whole time that was allowed.
+    /// The total time that was allowed.
     pub fn limit(self) -> Duration {
         self.limit
     }
 
-    /// What is left of it.
+    /// The time until the deadline.
     pub fn left(self) -> Duration {
         self.end.saturating_duration_since(Instant::now())
     }
 
-    /// Nothing is left.
     pub fn passed(self) -> bool {
         Instant::now() >= self.end
     }
 }
 
-/// The pauses between attempts: short at first, because on one host an answer is often milliseconds away, then
-/// longer, to spare the server.
+/// The backoff between attempts. It starts short, because a local component is often ready within
+/// milliseconds, and grows to spare the server.
 #[derive(Clone, Copy, Debug)]
 pub struct Poll {
     next: Duration,
@@ -59,22 +57,22 @@ pub struct Poll {
 }
 
 impl Poll {
-    /// Watching something on this host.
+    /// For polling something on this host.
     pub fn local() -> Self {
         Self { next: Duration::from_millis(20), longest: Duration::from_millis(50) }
     }
 
-    /// Asking a server that many may be asking.
+    /// For polling a server that has many clients.
     pub fn shared() -> Self {
         Self { next: Duration::from_millis(100), longest: Duration::from_millis(500) }
     }
 
-    /// Waiting for what takes many seconds.
+    /// For something that takes many seconds.
     pub fn patient() -> Self {
         Self { next: Duration::from_millis(250), longest: Duration::from_secs(2) }
     }
 
-    /// Tries until it works; the last failure counts if the time is over.
+    /// Retries until an attempt succeeds. Returns the last error when the deadline passes.
     pub async fn retry<T, E>(
         self,
         deadline: Deadline<'_>,
@@ -83,7 +81,7 @@ impl Poll {
         self.retry_while(deadline, |_| true, attempt).await
     }
 
-    /// The same for failures that may pass; any other counts at once.
+    /// Like [`Poll::retry`], but returns at once on an error for which `may_pass` is false.
     pub async fn retry_while<T, E>(
         mut self,
         deadline: Deadline<'_>,

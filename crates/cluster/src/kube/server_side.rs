@@ -1,44 +1,42 @@
-//! Server-side apply, for objects of any kind that the API server has.
+//! Server-side apply, for objects of any kind that the API server serves.
 //!
-//! The server keeps who has set which field. So an object can be applied again and again, and what others have set stays theirs.
+//! The server tracks which manager has set each field. An object can therefore be applied repeatedly without
+//! touching the fields of other managers.
 
 use http::Method;
 use serde_json::Value;
 
 use super::{ApiError, Client, ObjectPath};
 
-/// Who applies, and what becomes of fields that somebody else has set to other values.
+/// A field manager, and how it handles conflicts with other managers.
 #[derive(Clone, Copy, Debug)]
 pub struct FieldManager {
-    /// The name by which the server remembers what was set.
+    /// The name under which the server records the fields.
     pub name: &'static str,
-    /// Take fields over. Otherwise they are an error ([`ApiError::is_conflict`]) that names them.
+    /// Whether to force conflicts. If not, conflicting fields are an error ([`ApiError::is_conflict`]) that names them.
     pub takes_over: bool,
 }
 
-/// Whether what is applied is stored.
+/// Whether an applied object is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Storage {
-    /// It is.
     Stored,
-    /// The server only answers what would be.
+    /// The server only returns what it would store.
     DryRun,
 }
 
-/// A kind of objects that an API server has.
+/// A kind from API discovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServedKind {
-    /// `kind`.
     pub kind: String,
     pub(super) plural: String,
-    /// Its objects are in namespaces.
     pub namespaced: bool,
-    /// Its objects are there until somebody deletes them.
+    /// Whether objects of this kind persist, which means that they can be listed and deleted.
     pub is_stored: bool,
 }
 
 impl Client {
-    /// Applies an object, and returns what it then is, or would be.
+    /// Applies an object and returns the result, or in a dry run the result that it would have.
     pub async fn apply_server_side(
         &self,
         path: &ObjectPath,
@@ -49,11 +47,11 @@ impl Client {
         let FieldManager { name, takes_over } = manager;
         let dry_run = if storage == Storage::DryRun { "&dryRun=All" } else { "" };
         let path = format!("{}?fieldManager={name}&force={takes_over}{dry_run}", path.path());
-        // JSON is YAML as well.
+        // JSON is valid YAML.
         self.request(Method::PATCH, &path, Some("application/apply-patch+yaml"), Some(object)).await
     }
 
-    /// The groups that the server has, each in the version that it prefers.
+    /// The preferred version of every API group that the server has.
     pub async fn served_versions(&self) -> Result<Vec<String>, ApiError> {
         let groups = self.get_raw("/apis").await?;
         let groups = groups.get("groups").and_then(Value::as_array).into_iter().flatten();
@@ -61,7 +59,8 @@ impl Client {
         Ok(["v1"].into_iter().chain(versions).map(str::to_owned).collect())
     }
 
-    /// The objects of such a kind, complete; an empty namespace means all of them.
+    /// Lists the objects of a discovered kind, each with `apiVersion` and `kind`. An empty namespace means
+    /// all namespaces.
     pub async fn list_served(
         &self,
         api_version: &str,
@@ -70,7 +69,7 @@ impl Client {
     ) -> Result<Vec<Value>, ApiError> {
         let path = ObjectPath::served_collection(api_version, kind, namespace);
         let mut objects = self.list(&path, None).await?;
-        // Lists say it once for all.
+        // The items of a list do not repeat `apiVersion` and `kind`.
         for object in &mut objects {
             object["apiVersion"] = api_version.into();
             object["kind"] = kind.kind.clone().into();
@@ -90,7 +89,7 @@ impl Client {
     }
 }
 
-/// Parts such as `daemonsets/status` are no kinds of their own.
+/// Parses a discovery entry. Subresources such as `daemonsets/status` are skipped.
 fn read(resource: &Value) -> Option<ServedKind> {
     let text = |field: &str| resource.get(field)?.as_str().map(str::to_owned);
     let plural = text("name").filter(|name| !name.contains('/'))?;

@@ -1,9 +1,9 @@
-//! Tokens that change: those in a file, and those that a credential plugin prints.
+//! Tokens that change over time: those in a file, and those from a credential plugin.
 //!
-//! The library that sends requests knows both as well. But it panics if a token cannot stand in a header, runs a plugin several times for one
-//! client, and shows the plugin's environment if it fails.
+//! The `kube` library supports both. But it panics if a token is not a valid header value, runs a plugin
+//! several times for one client, and prints the plugin's environment if it fails.
 //!
-//! Answers to `plugin/pkg/client/auth/exec` and `transport/token_source.go` of client-go.
+//! Corresponds to `plugin/pkg/client/auth/exec` and `transport/token_source.go` of client-go.
 
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
@@ -22,10 +22,10 @@ use tokio::sync::Mutex;
 use super::ConnectError;
 use super::user::UNSENDABLE;
 
-/// A file is read again after this time, and a plugin run again so long before its token expires.
+/// A token file is read again after this time, and a plugin is run again this long before its token expires.
 const MINUTE: SignedDuration = SignedDuration::from_secs(60);
 
-/// What proves to a server who asks, as long as it is valid.
+/// A source of credentials, with the current credentials cached until they expire.
 #[derive(Clone)]
 pub(super) struct Tokens {
     source: Source,
@@ -41,14 +41,15 @@ enum Source {
 #[derive(Default)]
 struct Proof {
     header: Option<HeaderValue>,
-    /// Without a time it always counts.
+    /// When to refresh; `None` means never.
     until: Option<Timestamp>,
     /// A certificate and its key, in PEM.
     identity: Option<(String, String)>,
 }
 
 impl Tokens {
-    /// Takes over what a user of a kubeconfig says of changing tokens, unless something else proves who he is.
+    /// Takes the token file or plugin out of a kubeconfig user. `None` if there is neither, or if the user
+    /// has other credentials that take precedence.
     pub(super) async fn of(user: &mut AuthInfo) -> Result<Option<Self>, ConnectError> {
         let is_proven = user.auth_provider.is_some()
             || user.token.is_some()
@@ -68,13 +69,13 @@ impl Tokens {
         Ok(Some(Self { source, current: Arc::new(Mutex::new(proof)) }))
     }
 
-    /// The header with a token that is valid now; none if the user has a certificate instead.
+    /// The `Authorization` header with a currently valid token; `None` if the user has a certificate instead.
     pub(super) async fn header(&self) -> Result<Option<HeaderValue>, ConnectError> {
         let mut current = self.current.lock().await;
         if current.until.is_some_and(|end| end <= Timestamp::now()) {
             match (self.source.ask().await, &self.source) {
                 (Ok(proof), _) => *current = proof,
-                // Some remove the file once it was read.
+                // Keep the last token, because some setups delete the file after it has been read.
                 (Err(_), Source::File(_)) => current.until = Some(Timestamp::now() + MINUTE),
                 (Err(e), Source::Plugin(_)) => return Err(e),
             }
@@ -140,7 +141,7 @@ fn run(plugin: &ExecConfig) -> Result<Proof, String> {
     }
 }
 
-/// Reads what a plugin has printed, which is never shown.
+/// Parses a plugin's output. Errors never show the output.
 fn understand(printed: &[u8]) -> Result<Proof, String> {
     let text = std::str::from_utf8(printed).ok();
     let answer = text.and_then(|text| yaml::parse(text).ok()).ok_or("printed no ExecCredential")?;
@@ -156,7 +157,7 @@ fn understand(printed: &[u8]) -> Result<Proof, String> {
     let identity = field("clientCertificateData").zip(field("clientKeyData"));
     match (header.transpose()?, identity) {
         (None, None) => Err("printed neither a token nor a certificate with its key".into()),
-        // A certificate stays what it is for the whole connection.
+        // A certificate cannot change during a connection, so it is not refreshed.
         (None, identity) => Ok(Proof { identity, ..Proof::default() }),
         (header, identity) => {
             let until = end.map(|end| end.checked_sub(MINUTE).unwrap_or(end));
@@ -165,7 +166,7 @@ fn understand(printed: &[u8]) -> Result<Proof, String> {
     }
 }
 
-/// The header that proves who asks, if the token can stand there.
+/// The `Authorization` header for a token; `None` if the token is not a valid header value.
 fn bearer(token: &str) -> Option<HeaderValue> {
     let mut header = HeaderValue::from_str(&format!("Bearer {token}")).ok()?;
     header.set_sensitive(true);

@@ -1,6 +1,7 @@
-//! Connections to a server that trust what the reference trusts.
+//! Connections that accept the same server certificates as kubeadm.
 //!
-//! The library that sends requests makes them as well, but trusts fewer servers: see [`crate::tls`]. It still makes those that trust everybody.
+//! The `kube` library can connect by itself, but accepts fewer certificates: see [`crate::tls`]. It is still
+//! used for connections without verification.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -22,7 +23,7 @@ use tower::{BoxError, Service, ServiceBuilder};
 
 use crate::tls;
 
-/// Makes a client; no connection is opened yet. Without authorities, those of this host count.
+/// Creates a client without opening a connection. If the configuration has no CAs, those of the host are used.
 pub(super) fn client(mut config: Config) -> Result<kube::Client, kube::Error> {
     let encrypts = config.cluster_url.scheme() == Some(&http::uri::Scheme::HTTPS);
     if config.accept_invalid_certs || !encrypts {
@@ -36,12 +37,12 @@ pub(super) fn client(mut config: Config) -> Result<kube::Client, kube::Error> {
         Some(proxy) if proxy.scheme_str() == Some("socks5") => {
             client_over(encryption.over(SocksV5::new(proxy, direct)), config)
         }
-        // The way to the proxy may be encrypted, too.
+        // The connection to the proxy may use TLS too.
         Some(proxy) => client_over(encryption.over(tunnel(proxy, encryption.over(direct))), config),
     }
 }
 
-/// How servers prove who they are, and this client.
+/// The TLS settings: how the server is verified, and the client certificate.
 struct Encryption {
     config: ClientConfig,
     /// The name in the server's certificate, if it is not that of the URL.
@@ -50,10 +51,11 @@ struct Encryption {
 
 impl Encryption {
     fn of(config: &mut Config) -> Result<Self, kube::Error> {
-        // The library asks for one when it reads the configuration. An error says that there is one.
+        // The library needs a default crypto provider to read the configuration. An error means that one is
+        // already installed.
         let _ = aws_lc_rs::default_provider().install_default();
         let authorities = config.root_cert.clone().unwrap_or_else(tls::authorities_of_host);
-        // The library would refuse all of the host's if it cannot read one.
+        // Keep the library from loading the host's CAs: it rejects all of them if it cannot read one.
         config.root_cert.get_or_insert_default();
         let mut encryption = config.rustls_client_config()?;
         tls::trust(&mut encryption, &authorities);
@@ -71,7 +73,7 @@ impl Encryption {
     }
 }
 
-/// A way through a proxy, which learns the user and the password in its address.
+/// A tunnel through an HTTP proxy. Credentials in the proxy URL are sent as basic authentication.
 fn tunnel<C>(proxy: Uri, connector: C) -> Tunnel<C> {
     let authority = proxy.authority().map_or("", |authority| authority.as_str());
     let user = authority.rsplit_once('@').map(|(user, _)| percent_decode_str(user).collect::<Vec<u8>>());
@@ -129,14 +131,14 @@ mod tests {
     fn connects_as_socks(stream: &mut TcpStream) -> io::Result<()> {
         stream.read_exact(&mut [0; 3])?;
         stream.write_all(&[5, 0])?;
-        // Version, command and kind of address; then the name with its length, and the port.
+        // SOCKS5 version, command and address type; then the name with its length, and the port.
         let mut request = [0; 4 + 1 + "api.example".len() + 2];
         stream.read_exact(&mut request)?;
         assert!(request[5..].starts_with(b"api.example"));
         stream.write_all(&[5, 0, 0, 1, 0, 0, 0, 0, 0, 0])
     }
 
-    /// A proxy on this host, behind which is a server with this certificate.
+    /// A fake proxy on loopback that leads to a server with this certificate.
     fn proxy(config: ServerConfig, connect: fn(&mut TcpStream) -> io::Result<()>) -> u16 {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();

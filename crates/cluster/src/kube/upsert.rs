@@ -1,11 +1,11 @@
-//! Making an object be there.
+//! Creates or updates an object.
 
 use serde_json::Value;
 
 use super::{ApiError, Client, Deadline, ObjectPath, Poll};
 use crate::artifacts::object::{Object, Upsert};
 
-/// Makes an object be there, asking again until the deadline unless the request itself is wrong.
+/// Creates or updates an object, retrying until the deadline unless the request itself is wrong.
 pub async fn apply(client: &Client, object: &Object, deadline: Deadline<'_>) -> Result<(), ApiError> {
     let ask = async |client: &Client| attempt(client, object).await;
     client.persist(deadline, Poll::local(), ApiError::is_final, ask).await
@@ -16,7 +16,7 @@ async fn attempt(client: &Client, object: &Object) -> Result<(), ApiError> {
     match client.create(document).await {
         Ok(_) => return Ok(()),
         Err(e) if e.is_already_exists() => {}
-        // A Service whose address is taken by itself is refused as invalid before it is found to exist.
+        // Creating an existing Service fails as invalid, because its own address is taken, before the name is checked.
         Err(e) if e.is_invalid() && object.upsert == Upsert::CreateOrUpdateService => {}
         Err(e) => return Err(e),
     }
@@ -28,7 +28,7 @@ async fn attempt(client: &Client, object: &Object) -> Result<(), ApiError> {
     }
 }
 
-/// A Service keeps the addresses it was given: the server refuses to change them.
+/// Replaces a Service but keeps its cluster IPs, which the server refuses to change.
 async fn replace_service(client: &Client, document: &Value) -> Result<(), ApiError> {
     let existing = client.get(&ObjectPath::of(document)?).await?;
     let mut replacement = document.clone();
@@ -42,7 +42,7 @@ async fn replace_service(client: &Client, document: &Value) -> Result<(), ApiErr
     client.replace(&replacement).await.map(drop)
 }
 
-/// Entries of `data` are set one by one; whatever else somebody stored there stays.
+/// Sets the entries of `data` one by one, and keeps all other entries.
 async fn set_data(client: &Client, document: &Value) -> Result<(), ApiError> {
     let mut existing = client.get(&ObjectPath::of(document)?).await?;
     let Some(wanted) = document.get("data").and_then(Value::as_object) else { return Ok(()) };

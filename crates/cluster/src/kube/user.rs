@@ -1,4 +1,4 @@
-//! What a kubeconfig says of its user, as far as the library that sends requests takes it for granted.
+//! Checks the fields of a kubeconfig user that the `kube` library does not validate.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::ConnectError;
 
-/// What stands in headers as it is.
+/// The fields that are sent in headers verbatim.
 const SENT: [&str; 7] = [
     "/token",
     "/auth-provider/config/id-token",
@@ -19,19 +19,19 @@ const SENT: [&str; 7] = [
     "/as-groups",
     "/as-user-extra",
 ];
-/// What is wrong with a value that cannot stand there.
+/// The error text for a value that is not a valid header value.
 pub(super) const UNSENDABLE: &str = "characters that cannot be sent, such as a line break";
 
-/// Makes sure that everything can be sent. The library panics if a token cannot.
+/// Checks that all credentials can be sent in headers. The library panics on a token that cannot.
 pub(super) fn check(user: &AuthInfo) -> Result<(), ConnectError> {
-    // Secrets show themselves to nobody else.
+    // Serializing is the only way to read the secret fields.
     let shown = serde_json::to_value(user).unwrap_or_default();
     let unsendable = SENT.iter().find(|place| shown.pointer(place).is_some_and(|value| !can_be_sent(value)));
     if let Some(place) = unsendable {
         let field = place.trim_start_matches('/').replace('/', ".");
         return Err(unusable(format!("{field} of its user has {UNSENDABLE}")));
     }
-    // Only a token with an expiry is looked at before it is sent.
+    // The library validates a token before sending it only if the token has an expiry.
     let provider = &shown["auth-provider"]["config"];
     if !provider["cmd-path"].is_null()
         && (provider["token-key"].is_null() || provider["expiry-key"].is_null())
@@ -52,7 +52,7 @@ fn can_be_sent(value: &Value) -> bool {
     }
 }
 
-/// Why no client can be made. The library does not say what is wrong with a key.
+/// Explains why a client cannot be created. The library does not say what is wrong with a key.
 pub(super) fn explain(error: kube::Error, user: &AuthInfo) -> ConnectError {
     let fault = match &error {
         kube::Error::RustlsTls(RustlsTlsError::InvalidPrivateKey(_)) => key_fault(user),

@@ -1,23 +1,24 @@
-//! Arguments that the programs of a node take: with any other they do not start.
+//! The arguments that the components of a node accept. With any other argument they fail to start.
 //!
-//! `arguments.txt` has what `--help` of Kubernetes 1.37 and etcd 3.7 lists, what these take besides, since it is deprecated or hidden, and
-//! what older releases of this program's span take.
+//! `arguments.txt` has the arguments that `--help` lists in Kubernetes 1.37 and etcd 3.7, the deprecated and
+//! hidden ones, and those of the older releases that this program supports.
 
 use std::ops::RangeInclusive;
 
-/// The releases that the list is good for. Others may take other arguments.
+/// The minor versions that the list covers. Other versions may accept other arguments.
 const RELEASES: RangeInclusive<u64> = 34..=37;
-/// The minor version since which kubelets do not know the image of Pod sandboxes any more.
+/// The kubelet's flag for the sandbox image, and the minor version that removed it.
 const SANDBOX_IMAGE: (&str, u64) = ("pod-infra-container-image", 35);
-/// Arguments without which `kube-apiserver` takes no other that begins with `oidc-`.
+/// `kube-apiserver` requires both of these if any `oidc-` argument is set.
 const OIDC: [&str; 2] = ["oidc-issuer-url", "oidc-client-id"];
 
-/// Whether a program of a Kubernetes minor version takes an argument. Of programs that are not listed nothing is known: they take all.
+/// Whether a component accepts an argument in a Kubernetes minor version. True for components and versions
+/// that the list does not cover.
 pub fn takes_argument(program: &str, minor: u64, argument: &str) -> bool {
     if !RELEASES.contains(&minor) {
         return true;
     }
-    // Both spellings are one for Kubernetes' programs.
+    // Kubernetes components treat `_` and `-` in flag names alike.
     let argument = argument.replace('_', "-");
     let (sandbox_image, gone_since) = SANDBOX_IMAGE;
     if argument == sandbox_image && minor >= gone_since {
@@ -34,7 +35,8 @@ pub fn takes_argument(program: &str, minor: u64, argument: &str) -> bool {
         .any(|name| name == argument)
 }
 
-/// The first argument of `kube-apiserver` with which users sign in, and what it needs besides: without that, the API server does not start.
+/// Detects incomplete OIDC arguments, with which `kube-apiserver` fails to start. Returns the first `oidc-`
+/// argument and the ones that are missing.
 pub fn half_of_oidc<'a>(
     arguments: impl IntoIterator<Item = (&'a str, &'a str)>,
 ) -> Option<(&'a str, String)> {

@@ -1,22 +1,23 @@
-//! Feature gates of Kubernetes' components that can no longer be set, or not to any value: components that are told to do so
-//! do not start.
+//! Feature gates of Kubernetes components that were removed or locked. A component fails to start if such a
+//! gate is set wrongly.
 //!
-//! Answers to `pkg/features`, `apiserver/pkg/features` and `client-go/features` of each release, and to the list that is made of them:
+//! Corresponds to `pkg/features`, `apiserver/pkg/features` and `client-go/features` of each release, and to
+//! the list that is generated from them:
 //! `test/compatibility_lifecycle/reference/versioned_feature_list.yaml`.
 
-/// Why a component does not take a feature gate as it is set.
+/// Why a component rejects a feature gate setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GateRefusal {
-    /// No component knows it since this minor version.
+    /// The gate was removed in this minor version.
     Gone(u64),
-    /// It has one value for good since this minor version.
+    /// The gate has been locked to this value since this minor version.
     Fixed(u64, bool),
-    /// No component has known it for long, or ever.
+    /// The gate was removed long ago, or never existed.
     Unknown,
 }
 
 impl GateRefusal {
-    /// The reason, for a sentence that names the gate before.
+    /// The reason, as a clause that follows the name of the gate.
     pub fn reason(self) -> String {
         match self {
             Self::Gone(since) => format!("which was removed in v1.{since}"),
@@ -26,7 +27,7 @@ impl GateRefusal {
     }
 }
 
-/// The minor version that does not know them any more.
+/// The removed gates, by the minor version that removed them.
 const GONE: [(u64, &[&str]); 3] = [
     (
         35,
@@ -90,7 +91,7 @@ const GONE: [(u64, &[&str]); 3] = [
     ),
 ];
 
-/// The minor version that has fixed them, and those that are off for good; all others are on.
+/// The locked gates, by the minor version that locked them. They are locked to true unless `OFF` lists them.
 const FIXED: [(u64, &[&str]); 3] = [
     (
         35,
@@ -162,10 +163,10 @@ const OFF: [&str; 4] = [
     "SeparateCacheWatchRPC",
 ];
 
-/// The feature gates that components know, below the minor version that has brought them, or the oldest that counts here.
+/// All known gates, listed under the minor version that introduced them, or under the oldest supported version.
 const KNOWN: &str = include_str!("component_gates.txt");
 
-/// Whether a minor version has a feature gate, or has had it. `None`: nothing is known of this version.
+/// Whether a minor version has or once had a feature gate. `None` if the list does not cover the version.
 fn is_known(minor: u64, name: &str) -> Option<bool> {
     let (mut since, mut has_release, mut found) = (0, false, false);
     for line in KNOWN.lines() {
@@ -177,7 +178,7 @@ fn is_known(minor: u64, name: &str) -> Option<bool> {
     has_release.then_some(found)
 }
 
-/// Why components of a minor version do not start with a feature gate set to a value, if so.
+/// Why the components of a minor version fail to start with this gate setting; `None` if they accept it.
 pub fn refuses_gate(minor: u64, name: &str, value: bool) -> Option<GateRefusal> {
     let since = |table: &[(u64, &[&str])]| {
         let row = table.iter().find(|(since, names)| *since <= minor && names.contains(&name));

@@ -1,7 +1,7 @@
-//! The releases of kubeadm that this program can be, and how they differ.
+//! The kubeadm releases that this program can act as, and how they differ.
 //!
-//! Owns everything that depends on the minor version. A further release is a row of `RELEASES`, and spans in
-//! `practices.rs` for what it does unlike the one before. Answers to `constants.go` and `features.go` of each release.
+//! Everything that depends on the minor version is here. To add a release, add a row to `RELEASES` and adjust
+//! the spans in `practices.rs`. Corresponds to `constants.go` and `features.go` of each release.
 
 mod arguments;
 mod component_gates;
@@ -21,7 +21,7 @@ use crate::api::version::KubernetesVersion;
 /// A release of kubeadm.
 #[derive(PartialEq, Eq)]
 pub struct Release {
-    /// The version that the program says it has.
+    /// The version that the program reports.
     pub version: KubernetesVersion,
     /// The tag of the CoreDNS image, whatever the version of the cluster.
     pub coredns: &'static str,
@@ -97,7 +97,8 @@ impl Release {
         nearest.unwrap_or_else(|| Self::newest())
     }
 
-    /// The same as a later patch release, which differs in nothing else that is known here. It stays as long as the program runs, as all do.
+    /// This release with a later patch version, and otherwise the same. The value is leaked, because releases
+    /// are `'static`.
     pub fn later_patch(&'static self, patch: u64) -> &'static Self {
         if patch <= self.version.patch {
             return self;
@@ -106,12 +107,12 @@ impl Release {
         Box::leak(Box::new(Self { version, ..*self }))
     }
 
-    /// Its version as tags and files have it, `v1.37.0`.
+    /// The version as tags and files have it, such as `v1.37.0`.
     pub fn tag(&self) -> String {
         format!("v{}", self.version)
     }
 
-    /// Whether the release does something that not all do.
+    /// Whether the release has a behaviour that only some releases have.
     pub fn does(&self, practice: Practice) -> bool {
         practice.span().contains(&self.version.minor)
     }
@@ -124,14 +125,14 @@ impl Release {
     }
 }
 
-/// The newest release: what counts where nobody has chosen one.
+/// The default is the newest release.
 impl Default for &'static Release {
     fn default() -> Self {
         Release::newest()
     }
 }
 
-/// Its version tells everything about it.
+/// Shows only the version, which determines everything else.
 impl fmt::Debug for Release {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Release({})", self.version)

@@ -1,48 +1,49 @@
-//! What some releases do and others don't.
+//! Behaviours that differ between kubeadm releases.
 
 use std::ops::RangeInclusive;
 
-/// Something that not every release does.
+/// A behaviour that only some releases have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Practice {
-    /// The kubelet is told which image Pod sandboxes are made of, so that it is never removed.
+    /// The kubelet gets the sandbox image as a flag, so that it never garbage-collects the image.
     NamesPauseImageToKubelet,
-    /// An upgrade takes that image away from the flags of the kubelet, which does not know the flag any more.
+    /// An upgrade removes the sandbox image flag, which the kubelet no longer accepts.
     RemovesPauseImageFlag,
-    /// An upgrade moves the socket of the runtime from the flags of the kubelet to its instance configuration.
+    /// An upgrade moves the CRI socket from the kubelet's flags to its instance configuration.
     MovesRuntimeSocket,
-    /// The controller manager sees the directory of FlexVolume drivers.
+    /// The controller manager mounts the directory of FlexVolume drivers.
     MountsFlexVolumes,
-    /// The API server is an administrator to kubelets; later ones give it no more than it needs.
+    /// The API server's kubelet client is a cluster administrator. Later releases grant it only what it needs.
     MakesKubeletClientAdministrator,
     /// kube-proxy's DaemonSet can be patched.
     PatchesKubeProxy,
-    /// Runtimes that can't tell their cgroup driver are warned of.
+    /// Preflight warns about container runtimes that cannot report their cgroup driver.
     ChecksRuntimeVersion,
-    /// The mode of kube-proxy is always written down, and the one about to go is warned of.
+    /// The kube-proxy mode is always set explicitly, and the deprecated mode causes a warning.
     WritesProxyMode,
     /// kube-proxy may bind to all addresses of either family, whatever the family of the API server.
     TakesAnyProxyAddress,
-    /// Ports are looked at on the addresses that components bind to.
+    /// Port checks use the addresses that the components bind to.
     ChecksPortsByAddress,
-    /// Nothing between two commas is no authorization mode, rather than an unknown one.
+    /// An empty entry in the list of authorization modes is skipped instead of being reported as unknown.
     SkipsEmptyAuthorizationModes,
-    /// HTTP endpoints of an external etcd can differ from those of its clients.
+    /// An external etcd can have HTTP endpoints that differ from its client endpoints.
     KnowsHttpEndpoints,
-    /// Whether cgroups v1 are a problem depends on the kubelet, and what a kernel needs on the cgroups.
+    /// The system check takes the kubelet's version into account for cgroup v1, and the cgroup version for
+    /// the required kernel options.
     JudgesCgroupsByKubelet,
-    /// A runtime that can't be reached fails a check, rather than being told of in the log.
+    /// An unreachable container runtime fails a check instead of only being logged.
     ChecksUnreachableRuntime,
-    /// Go's names for the place of a value include the structs that others are embedded in.
+    /// Field paths in Go's decoding errors include the names of embedded structs.
     NamesEmbeddedStructs,
-    /// Checks of services are called by their names with a capital letter.
+    /// The names of service checks have the service name capitalized.
     CapitalizesServices,
-    /// In a dry-run, the node that is yet to register has an annotation with the socket of its runtime.
+    /// In a dry run, the simulated Node has the CRI socket annotation.
     RehearsesSocketAnnotation,
 }
 
 impl Practice {
-    /// The minor versions that do it.
+    /// The minor versions that have the behaviour.
     pub(super) fn span(self) -> RangeInclusive<u64> {
         const EVER: u64 = u64::MAX;
         match self {

@@ -1,13 +1,14 @@
-//! Versions of built-in APIs that releases no longer know, not even to read what is stored.
+//! Versions of built-in APIs that were removed entirely, so that objects stored in them can no longer be read.
 
-/// The minor version that does without it, and the API. Those whose objects were always stored in another version are left out.
+/// Each API with the minor version that removed it. APIs whose objects were always stored in another version
+/// are left out.
 const REMOVED: [(u64, &str); 3] = [
     (35, "storagemigration.k8s.io/v1alpha1"),
     (36, "scheduling.k8s.io/v1alpha1"),
     (37, "scheduling.k8s.io/v1alpha2"),
 ];
 
-/// The APIs that go on the way from one minor version to another.
+/// The APIs that an upgrade from one minor version to another removes.
 pub fn removed_apis(from: u64, to: u64) -> impl Iterator<Item = &'static str> {
     REMOVED.into_iter().filter(move |(minor, _)| *minor > from && *minor <= to).map(|(_, api)| api)
 }

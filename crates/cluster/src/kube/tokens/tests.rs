@@ -5,7 +5,7 @@ use std::path::Path;
 use super::*;
 use crate::kube::{Client, Connection};
 
-/// What a user of a kubeconfig proves himself with, after his plugin has run this in a shell.
+/// The credentials of a kubeconfig user whose plugin runs this shell script.
 fn ask(script: &str) -> Result<(Option<String>, AuthInfo), ConnectError> {
     let exec = json!({
         "apiVersion": "client.authentication.k8s.io/v1", "command": "sh", "args": ["-c", script],
@@ -112,7 +112,7 @@ fn who_asks_is_proven_by_one_thing() {
     check(json!({ "username": "a", "password": "b", "exec": { "command": "/no/such/plugin" } }));
 }
 
-/// The server that a request is meant for learns the token, whether or not its certificate is looked at.
+/// The server receives the token whether or not its certificate is verified.
 #[test]
 fn the_token_is_sent() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
