@@ -1,7 +1,6 @@
-//! Subject alternative names: the addresses under which a server may be reached.
+//! Reads and writes the subject alternative name extension.
 //!
-//! Owns the extension, for reading and writing. Answers to `parseSANExtension` and `marshalSANs` of Go's
-//! `crypto/x509`.
+//! Corresponds to `parseSANExtension` and `marshalSANs` of Go's `crypto/x509`.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -17,14 +16,14 @@ pub(crate) const DNS: u32 = 2;
 pub(crate) const URI: u32 = 6;
 pub(crate) const IP: u32 = 7;
 
-/// The names of kinds that mean something here; others are skipped.
+/// The alternative names of the types that this crate uses. Other types are skipped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct AlternativeNames {
     pub(crate) dns: Vec<String>,
     pub(crate) ips: Vec<IpAddr>,
     pub(crate) emails: Vec<String>,
     pub(crate) uris: Vec<String>,
-    /// The extension as it came.
+    /// The original encoding of the extension.
     pub(crate) der: Vec<u8>,
 }
 
@@ -45,7 +44,7 @@ impl AlternativeNames {
         Ok(names)
     }
 
-    /// No name of a known kind is in it.
+    /// Whether the extension has no name of a known type.
     pub(crate) fn is_empty(&self) -> bool {
         self.dns.is_empty() && self.ips.is_empty() && self.emails.is_empty() && self.uris.is_empty()
     }
@@ -68,7 +67,7 @@ pub(crate) fn ascii(name: AnyRef<'_>, kind: &'static str) -> Result<String, Exte
         .ok_or(ExtensionError::NotAscii { kind })
 }
 
-/// Four or sixteen octets. An IPv4 address is one in either form, as in Go.
+/// Decodes 4 or 16 octets. As in Go, an IPv4-mapped IPv6 address becomes IPv4.
 fn address(octets: &[u8]) -> Result<IpAddr, ExtensionError> {
     if let Ok(octets) = <[u8; 4]>::try_from(octets) {
         return Ok(Ipv4Addr::from(octets).into());

@@ -1,7 +1,6 @@
-//! Walking over DER whose elements are looked at one by one.
+//! Helpers for walking DER element by element, on top of the `der` crate.
 //!
-//! For structures with a fixed shape see `tbs`; this is for the open ones: names, alternative names,
-//! constraints. Reading is done by the `der` crate.
+//! They are for open-ended structures: names, alternative names and constraints. Fixed structures are in `tbs`.
 
 use der::asn1::AnyRef;
 use der::{Decode, Error, Reader, SliceReader, Tag, TagNumber, Tagged};
@@ -37,7 +36,7 @@ pub(crate) fn contents<'a>(element: AnyRef<'a>, tag: Tag) -> Result<&'a [u8], Er
     Ok(element.value())
 }
 
-/// The number of a context-specific tag on a plain value, as of a name.
+/// The number of a primitive context-specific tag, such as that of a name.
 pub(crate) fn primitive_number(element: &AnyRef<'_>) -> Option<u32> {
     match element.tag() {
         Tag::ContextSpecific { constructed: false, number: TagNumber(number) } => Some(number),
@@ -45,7 +44,7 @@ pub(crate) fn primitive_number(element: &AnyRef<'_>) -> Option<u32> {
     }
 }
 
-/// The number of a context-specific tag on something that has parts, as of a list of names.
+/// The number of a constructed context-specific tag, such as that of a list of names.
 pub(crate) fn constructed_number(element: &AnyRef<'_>) -> Option<u32> {
     match element.tag() {
         Tag::ContextSpecific { constructed: true, number: TagNumber(number) } => Some(number),

@@ -1,7 +1,7 @@
-//! Certificates.
+//! Parses and encodes X.509 certificates.
 //!
-//! Owns reading and writing them and what they say. Making them is up to `issue`, trusting them to
-//! `verify`. Answers to Go's `x509.ParseCertificate` and to `ParseCertsPEM` of client-go's `util/cert`.
+//! `issue` creates certificates, and `verify` checks chains. Corresponds to Go's `x509.ParseCertificate` and
+//! to `ParseCertsPEM` of client-go's `util/cert`.
 
 use std::error::Error as StdError;
 use std::fmt;
@@ -42,25 +42,25 @@ pub struct Certificate {
     extensions: Extensions,
 }
 
-/// DER that is no certificate.
+/// DER that is not a valid certificate.
 #[derive(Clone, Debug, PartialEq, Eq, ThisError)]
 pub enum MalformedCertificate {
-    /// It is not the structure it should be.
+    /// The ASN.1 structure is invalid.
     #[error("x509: malformed {part}")]
     Structure {
         /// The part in which reading stopped.
         part: &'static str,
-        /// Where and why it did.
+        /// The error of the DER parser.
         #[source]
         cause: Error,
     },
-    /// Something follows the certificate.
+    /// There is data after the certificate.
     #[error("x509: trailing data")]
     TrailingData,
-    /// The version is none of 1, 2 and 3.
+    /// The version is not 1, 2 or 3.
     #[error("x509: invalid version")]
     Version,
-    /// The signature is announced as one kind and is of another.
+    /// The inner and the outer signature algorithm differ.
     #[error("x509: inner and outer signature algorithm identifiers don't match")]
     Algorithms,
     /// The key cannot be read.
@@ -74,12 +74,12 @@ pub enum MalformedCertificate {
 /// A file that cannot be used as certificates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CertificateError {
-    /// Nothing in the file is a certificate.
+    /// The file contains no certificate.
     NotFound {
         /// What is wrong with the file.
         cause: PemFault,
     },
-    /// A block should be a certificate and is none.
+    /// A `CERTIFICATE` block does not contain a valid certificate.
     Malformed {
         /// Number of the BEGIN line of the block.
         line: usize,
@@ -92,7 +92,7 @@ impl fmt::Display for CertificateError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NotFound { .. } => f.write_str("data does not contain any valid RSA or ECDSA certificates"),
-            // The words of the reference, which do not say where.
+            // Use kubeadm's message, which does not give the line.
             Self::Malformed { problem, .. } => problem.fmt(f),
         }
     }
@@ -144,7 +144,7 @@ impl Certificate {
         })
     }
 
-    /// Reads the first certificate of a file; the certificate of the sender comes first.
+    /// Reads the first certificate of a file. In a chain, that is the leaf.
     pub fn from_pem(data: &[u8]) -> Result<Self, CertificateError> {
         Ok(Self::parse_all_pem(data)?.swap_remove(0))
     }
@@ -167,12 +167,12 @@ impl Certificate {
         Ok(certificates)
     }
 
-    /// The certificate as it came.
+    /// The original DER encoding.
     pub fn der(&self) -> &[u8] {
         &self.der
     }
 
-    /// A `CERTIFICATE` block.
+    /// The certificate as a PEM `CERTIFICATE` block.
     pub fn to_pem(&self) -> String {
         pem::encode(LABEL, &self.der)
     }
@@ -182,12 +182,12 @@ impl Certificate {
         certificates.iter().map(Self::to_pem).collect()
     }
 
-    /// Who it is for.
+    /// The subject name.
     pub fn subject(&self) -> &Name {
         &self.subject
     }
 
-    /// Who signed it.
+    /// The name of the CA that signed the certificate.
     pub fn issuer(&self) -> &Name {
         &self.issuer
     }
@@ -202,77 +202,77 @@ impl Certificate {
         self.subject.organizations()
     }
 
-    /// The number the issuer gave it.
+    /// The serial number that the issuer assigned.
     pub fn serial_number(&self) -> &SerialNumber {
         &self.serial_number
     }
 
-    /// When it is valid.
+    /// The validity period.
     pub fn validity(&self) -> Validity {
         self.validity
     }
 
-    /// The first moment of its validity.
+    /// The start of the validity period.
     pub fn not_before(&self) -> Timestamp {
         self.validity.not_before
     }
 
-    /// The last moment of its validity.
+    /// The end of the validity period, inclusive.
     pub fn not_after(&self) -> Timestamp {
         self.validity.not_after
     }
 
-    /// The key it speaks about.
+    /// The subject's public key.
     pub fn public_key(&self) -> &PublicKey {
         &self.public_key
     }
 
-    /// How it is signed.
+    /// The algorithm of the issuer's signature.
     pub fn signature_algorithm(&self) -> &SignatureAlgorithm {
         &self.signature_algorithm
     }
 
-    /// It says of itself that it is a certificate authority.
+    /// Whether the basic constraints mark this as a CA certificate.
     pub fn is_ca(&self) -> bool {
         self.extensions.basic_constraints.is_some_and(|constraints| constraints.is_ca)
     }
 
-    /// The DNS names of its subject.
+    /// The DNS names among the subject alternative names.
     pub fn dns_names(&self) -> &[String] {
         self.extensions.alternative_names.as_ref().map_or(&[], |names| &names.dns)
     }
 
-    /// The addresses of its subject.
+    /// The IP addresses among the subject alternative names.
     pub fn ip_addresses(&self) -> &[IpAddr] {
         self.extensions.alternative_names.as_ref().map_or(&[], |names| &names.ips)
     }
 
-    /// The uses of its key, if they are limited.
+    /// The key usage extension, if there is one.
     pub fn key_usage(&self) -> Option<KeyUsage> {
         self.extensions.key_usage
     }
 
-    /// The purposes of its key that have a name.
+    /// The extended key usages that this crate knows.
     pub fn extended_usages(&self) -> &[ExtendedUsage] {
         &self.extensions.extended_usages
     }
 
-    /// Dotted identifiers of the purposes of its key that have no name here.
+    /// The dotted OIDs of the extended key usages that this crate does not know.
     pub fn unknown_extended_usages(&self) -> &[String] {
         &self.extensions.unknown_usages
     }
 
-    /// The identifier of its key, empty if it has none.
+    /// The subject key identifier; empty if there is none.
     pub fn subject_key_id(&self) -> &[u8] {
         &self.extensions.subject_key_id
     }
 
-    /// The identifier of the key that signed it, empty if it has none.
+    /// The authority key identifier; empty if there is none.
     pub fn authority_key_id(&self) -> &[u8] {
         &self.extensions.authority_key_id
     }
 
-    /// What a renewal keeps of it, together with the usages.
+    /// The subject and alternative names. A renewal keeps these, together with the usages.
     pub fn identity(&self) -> Identity {
         Identity {
             common_name: self.common_name().to_owned(),
@@ -282,12 +282,13 @@ impl Certificate {
         }
     }
 
-    /// The key pair it was made for.
+    /// Whether the certificate is for this private key.
     pub fn matches_key(&self, key: &PrivateKey) -> bool {
         self.public_key == *key.public_key()
     }
 
-    /// Its key may sign certificates. Those of version 1 and 2 could not say so.
+    /// Whether the key may sign certificates. Version 1 and 2 certificates have no extensions to say so, and
+    /// are allowed to.
     pub(crate) fn may_sign(&self) -> bool {
         let constraints = self.extensions.basic_constraints;
         let is_authority = constraints.map_or(self.version < VERSION_3, |constraints| constraints.is_ca);

@@ -1,7 +1,7 @@
-//! Name constraints: which names a certificate authority may vouch for.
+//! Name constraints: the names for which a CA may issue certificates.
 //!
-//! Company authorities often limit the authority they hand to a cluster in this way. Owns the extension and
-//! its check against the names of other certificates. Answers to `constraints.go` of Go's `crypto/x509`.
+//! Corporate CAs often restrict a cluster's intermediate CA in this way. This file parses the extension and
+//! checks names against it. Corresponds to `constraints.go` of Go's `crypto/x509`.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -17,7 +17,7 @@ use crate::extensions::ExtensionError;
 const PERMITTED: u32 = 0;
 const EXCLUDED: u32 = 1;
 
-/// Names under which others may, or may not, stand.
+/// The permitted and excluded name subtrees of a CA.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct NameConstraints {
     permitted: Subtrees,
@@ -30,48 +30,48 @@ struct Subtrees {
     ips: Vec<AddressRange>,
     emails: Vec<String>,
     uris: Vec<String>,
-    /// There is a constraint on a kind of name that is not looked at.
+    /// Whether there is a constraint on a name type that is not checked.
     has_other_kinds: bool,
 }
 
-/// An address, and the bits of it that count.
+/// An address with a prefix length.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct AddressRange {
     address: IpAddr,
     prefix: u32,
 }
 
-/// A name that an authority may not vouch for.
+/// A name that violates the name constraints of a CA.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ConstraintError {
-    /// Names of this kind are limited, and this one is not among those allowed.
+    /// The CA permits only certain names of this type, and this is not one of them.
     #[error("{kind} {name:?} is not permitted by any constraint")]
     NotPermitted {
-        /// Kind of the name.
+        /// The type of the name.
         kind: &'static str,
         /// The name.
         name: String,
     },
-    /// The name is ruled out.
+    /// The CA excludes the name.
     #[error("{kind} {name:?} is excluded by constraint {constraint:?}")]
     Excluded {
-        /// Kind of the name.
+        /// The type of the name.
         kind: &'static str,
         /// The name.
         name: String,
-        /// What rules it out.
+        /// The constraint that excludes the name.
         constraint: String,
     },
-    /// The name cannot be compared.
+    /// The name is not a valid DNS name.
     #[error("x509: cannot parse dnsName {name:?}")]
     Unparsable {
         /// The name.
         name: String,
     },
-    /// Names of this kind are limited, and this program does not compare them.
+    /// The CA constrains names of this type, and this program cannot check them.
     #[error("{kind} {name:?} cannot be matched against constraints")]
     Unsupported {
-        /// Kind of the name.
+        /// The type of the name.
         kind: &'static str,
         /// The name.
         name: String,
@@ -101,12 +101,12 @@ impl NameConstraints {
         if count == 0 { Err(ExtensionError::NoConstraint) } else { Ok(constraints) }
     }
 
-    /// All kinds of names in it are looked at.
+    /// Whether all constraints are on known name types.
     pub(crate) fn is_understood(&self) -> bool {
         !self.permitted.has_other_kinds && !self.excluded.has_other_kinds
     }
 
-    /// Checks the names of a certificate that stands somewhere below the authority.
+    /// Checks the names of a certificate at any level below the CA.
     pub(crate) fn check(&self, names: &AlternativeNames) -> Result<(), ConstraintError> {
         let (permitted, excluded) = (&self.permitted, &self.excluded);
         for ip in &names.ips {
@@ -121,8 +121,8 @@ impl NameConstraints {
             let touches = |domain: &String| is_below(name, domain) || wildcard_meets(name, domain);
             check_one("DNS name", name, (&permitted.dns, within), (&excluded.dns, touches))?;
         }
-        // DIFFERS: the reference compares these too. Nothing in a cluster has such names, so a certificate
-        // that does is refused instead of carrying the rules for them.
+        // DIFFERS: kubeadm checks these too. Nothing in a cluster has such names, so this program refuses a
+        // certificate that does, instead of implementing the rules for them.
         for (kind, names, permitted, excluded) in [
             ("email address", &names.emails, &permitted.emails, &excluded.emails),
             ("URI", &names.uris, &permitted.uris, &excluded.uris),
@@ -139,7 +139,7 @@ fn malformed(cause: der::Error) -> ExtensionError {
     ExtensionError::Malformed { extension: "NameConstraints extension", cause }
 }
 
-/// Checks a name against the constraints of its kind; each list comes with the test for it.
+/// Checks a name against the constraints of its type. Each list comes with its matching function.
 fn check_one<N: fmt::Display, C: fmt::Display>(
     kind: &'static str,
     name: &N,
@@ -160,7 +160,7 @@ impl Subtrees {
         match primitive_number(&base) {
             Some(DNS) => {
                 let domain = ascii(base, "dNSName")?;
-                // A dot in front asks for at least one more label.
+                // A leading dot requires at least one more label.
                 if !is_domain(domain.strip_prefix('.').unwrap_or(&domain)) {
                     return Err(ExtensionError::Constraint { kind: "dnsName", value: domain });
                 }
@@ -202,7 +202,7 @@ impl AddressRange {
     }
 
     fn contains(&self, ip: &IpAddr) -> bool {
-        // Shifting out all bits is no shift to the processor, but the answer is plain.
+        // With prefix length 0 the shift overflows. Every address matches in that case.
         match (self.address, ip) {
             (IpAddr::V4(network), IpAddr::V4(ip)) => {
                 (network.to_bits() ^ ip.to_bits()).checked_shr(32 - self.prefix).unwrap_or(0) == 0
@@ -221,13 +221,13 @@ impl fmt::Display for AddressRange {
     }
 }
 
-/// A list of labels without dots at its ends, or nothing.
+/// Whether the name is empty or a list of non-empty labels.
 fn is_domain(name: &str) -> bool {
     name.is_empty()
         || name.split('.').all(|label| !label.is_empty() && label.bytes().all(|b| b.is_ascii_graphic()))
 }
 
-/// `name` is `domain` or one of its subdomains; with a dot in front of `domain` only the latter.
+/// Whether `name` is `domain` or a subdomain of it. If `domain` has a leading dot, only subdomains match.
 fn is_below(name: &str, domain: &str) -> bool {
     let Some(start) = name.len().checked_sub(domain.len()) else { return false };
     let (front, end) = name.as_bytes().split_at(start);
@@ -235,7 +235,7 @@ fn is_below(name: &str, domain: &str) -> bool {
         && (domain.is_empty() || domain.starts_with('.') || front.is_empty() || front.ends_with(b"."))
 }
 
-/// The wildcard `name` stands for names that are excluded, as `*.a` does when `b.a` is.
+/// Whether the wildcard `name` covers an excluded name, as `*.a` covers `b.a`.
 fn wildcard_meets(name: &str, domain: &str) -> bool {
     let parent = |name: &str| name.find('.').map(|dot| name[dot..].to_ascii_lowercase());
     name.starts_with('*') && parent(domain).is_some_and(|of_domain| parent(name) == Some(of_domain))

@@ -1,8 +1,7 @@
-//! The extensions of a certificate.
+//! Reads and writes the extensions of a certificate.
 //!
-//! Owns which are understood, how they are read, and which are written in which order. Answers to
-//! `processExtensions` and `buildCertExtensions` of Go's `crypto/x509`. Subject alternative names, usages
-//! and name constraints have modules of their own.
+//! Corresponds to `processExtensions` and `buildCertExtensions` of Go's `crypto/x509`. Subject alternative
+//! names, usages and name constraints have their own modules.
 
 use der::asn1::{ObjectIdentifier, OctetString, OctetStringRef};
 use der::{Decode, Encode, Sequence};
@@ -15,10 +14,10 @@ use crate::oid;
 use crate::tbs::Extension;
 use crate::usage::{ExtendedUsage, KeyUsage};
 
-/// An extension whose contents are wrong.
+/// An invalid extension.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ExtensionError {
-    /// It is not the structure it should be.
+    /// The ASN.1 structure is invalid.
     #[error("x509: invalid {extension}")]
     Malformed {
         /// Name of the extension.
@@ -27,45 +26,45 @@ pub enum ExtensionError {
         #[source]
         cause: der::Error,
     },
-    /// It is there twice.
+    /// The extension occurs twice.
     #[error("x509: certificate contains duplicate extension with OID \"{oid}\"")]
     Duplicate {
         /// Dotted identifier of the extension.
         oid: String,
     },
-    /// It must not be critical (RFC 5280).
+    /// The extension must not be marked critical (RFC 5280).
     #[error("x509: {extension} incorrectly marked critical")]
     Critical {
         /// Name of the extension.
         extension: &'static str,
     },
-    /// A name has letters outside ASCII.
+    /// A name has non-ASCII characters.
     #[error("x509: SAN {kind} is malformed")]
     NotAscii {
-        /// Kind of the name.
+        /// The type of the name.
         kind: &'static str,
     },
     /// An address has neither four nor sixteen octets.
     #[error("x509: cannot parse IP address of length {length}")]
     AddressLength {
-        /// How many it has.
+        /// The number of octets.
         length: usize,
     },
-    /// A range of addresses is not an address and a mask.
+    /// An IP constraint is not an address followed by a mask.
     #[error("x509: IP constraint contained invalid address or mask {octets}")]
     AddressRange {
-        /// Its octets in hexadecimal digits.
+        /// The constraint in hexadecimal.
         octets: String,
     },
-    /// Name constraints hold no constraint.
+    /// The name constraints extension is empty.
     #[error("x509: empty name constraints extension")]
     NoConstraint,
-    /// A name constraint is no name of its kind.
+    /// A name constraint is not a valid name of its type.
     #[error("x509: failed to parse {kind} constraint {value:?}")]
     Constraint {
-        /// Kind of the name.
+        /// The type of the name.
         kind: &'static str,
-        /// What is written.
+        /// The text of the constraint.
         value: String,
     },
 }
@@ -79,7 +78,7 @@ pub(crate) struct BasicConstraints {
     pub(crate) path_length: Option<u32>,
 }
 
-/// All extensions that mean something here.
+/// The extensions that this crate understands.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Extensions {
     pub(crate) key_usage: Option<KeyUsage>,
@@ -90,7 +89,7 @@ pub(crate) struct Extensions {
     pub(crate) authority_key_id: Vec<u8>,
     pub(crate) alternative_names: Option<AlternativeNames>,
     pub(crate) name_constraints: Option<NameConstraints>,
-    /// Dotted identifiers of critical extensions that are not understood: such a certificate may be shown,
+    /// The dotted OIDs of critical extensions that are not understood. Such a certificate can be displayed,
     /// but not trusted.
     pub(crate) unhandled_critical: Vec<String>,
 }
@@ -159,14 +158,14 @@ impl Extensions {
                 }
             }
             oid::AUTHORITY_INFO_ACCESS => not_critical("authority info access")?,
-            // These say nothing that is asked for here: no revocation lists are fetched, and no policy is
+            // These do not affect verification here: no revocation lists are fetched, and no policy is
             // required, so any set of policies is fine.
             oid::CRL_DISTRIBUTION_POINTS
             | oid::CERTIFICATE_POLICIES
             | oid::POLICY_MAPPINGS
             | oid::INHIBIT_ANY_POLICY => {}
-            // DIFFERS: the reference also understands policy constraints. They can require a policy, which
-            // takes a policy tree to check; a chain that needs it is refused instead.
+            // DIFFERS: kubeadm also understands policy constraints. They can require a policy, which takes a
+            // policy tree to check; a chain that needs it is refused instead.
             _ => return Ok(Handled::No),
         }
         Ok(Handled::Yes)
@@ -179,7 +178,7 @@ enum Handled {
     No,
 }
 
-/// The key identifier of an `AuthorityKeyIdentifier`, which may also name the authority in other ways.
+/// The key identifier of an `AuthorityKeyIdentifier`, which may also identify the CA in other ways.
 fn key_id_of(value: &[u8]) -> Result<Vec<u8>, der::Error> {
     match sequence(value)?.next().transpose()? {
         Some(first) if primitive_number(&first) == Some(0) => Ok(first.value().to_vec()),
@@ -187,7 +186,7 @@ fn key_id_of(value: &[u8]) -> Result<Vec<u8>, der::Error> {
     }
 }
 
-/// What a new certificate says about its key.
+/// The extensions of a new certificate.
 pub(crate) struct NewExtensions<'a> {
     pub(crate) key_usage: KeyUsage,
     pub(crate) extended_usages: &'a [ExtendedUsage],
@@ -199,7 +198,7 @@ pub(crate) struct NewExtensions<'a> {
 }
 
 impl NewExtensions<'_> {
-    /// Writes the extensions in the order of Go, leaving out empty ones.
+    /// Encodes the extensions in the same order as Go, omitting empty ones.
     pub(crate) fn write(&self) -> Result<Vec<Extension>, der::Error> {
         let mut list = Vec::new();
         let mut push = |id, critical, value: Vec<u8>| -> Result<(), der::Error> {

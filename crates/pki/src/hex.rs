@@ -1,6 +1,6 @@
-//! Hexadecimal digits.
+//! Hexadecimal encoding.
 //!
-//! Answers to Go's `encoding/hex`, whose errors users of the reference see.
+//! Corresponds to Go's `encoding/hex`, whose error messages kubeadm shows to users.
 
 use std::fmt;
 
@@ -10,10 +10,10 @@ use zeroize::Zeroizing;
 /// A text that is not an even number of hexadecimal digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum HexError {
-    /// One digit is missing.
+    /// The number of digits is odd.
     #[error("encoding/hex: odd length hex string")]
     OddLength,
-    /// A byte is no digit.
+    /// A byte is not a hexadecimal digit.
     #[error("encoding/hex: invalid byte: {}", GoRune(*.byte))]
     InvalidByte {
         /// The byte.
@@ -53,7 +53,7 @@ pub(crate) fn decode(digits: &str) -> Result<Zeroizing<Vec<u8>>, HexError> {
     for pair in digits.as_bytes().chunks(2) {
         match *pair {
             [high, low] => bytes.push((value(high)? << 4 | value(low)?) as u8),
-            // As the reference does, complain first about a digit that is none.
+            // Like kubeadm, report an invalid digit before the odd length.
             [single] => return value(single).and(Err(HexError::OddLength)),
             _ => {}
         }

@@ -1,6 +1,6 @@
-//! The names under which a certificate may be presented.
+//! Checks whether a certificate is valid for a host name or an address.
 //!
-//! Answers to `Certificate.VerifyHostname` of Go's `crypto/x509`, which kubeadm uses to tell whether an
+//! Corresponds to `Certificate.VerifyHostname` of Go's `crypto/x509`, which kubeadm uses to check whether an
 //! existing certificate still has all names of the configuration.
 
 use std::net::IpAddr;
@@ -9,50 +9,50 @@ use thiserror::Error;
 
 use crate::certificate::Certificate;
 
-/// So many names are listed in an error; with more, their number is.
+/// The most names that an error lists. With more, it gives only their number.
 const MAX_LISTED: usize = 100;
 
 /// The certificate is not for this name.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum HostNameError {
-    /// The name stands in the common name, where nobody looks any more.
+    /// The name is only in the common name, which TLS clients no longer check.
     #[error("x509: certificate relies on legacy Common Name field, use SANs instead")]
     CommonNameOnly,
-    /// It has no addresses.
+    /// The certificate has no IP addresses.
     #[error("x509: cannot validate certificate for {wanted} because it doesn't contain any IP SANs")]
     NoAddresses {
         /// The address that was looked for.
         wanted: String,
     },
-    /// It has no names.
+    /// The certificate has no DNS names.
     #[error("x509: certificate is not valid for any names, but wanted to match {wanted}")]
     NoNames {
         /// The name that was looked for.
         wanted: String,
     },
-    /// It has other names.
+    /// The certificate has only other names.
     #[error("x509: certificate is valid for {}, not {wanted}", .present.join(", "))]
     Mismatch {
         /// The name that was looked for.
         wanted: String,
-        /// The names it has.
+        /// The names in the certificate.
         present: Vec<String>,
     },
-    /// It has other names, too many to list.
+    /// The certificate has only other names, and too many to list.
     #[error("x509: certificate is valid for {count} {kind}, but none matched {wanted}")]
     ManyMismatches {
         /// The name that was looked for.
         wanted: String,
-        /// Names or addresses.
+        /// Whether these are DNS names or IP addresses.
         kind: &'static str,
-        /// How many it has.
+        /// The number of names in the certificate.
         count: usize,
     },
 }
 
 impl Certificate {
-    /// Checks that the certificate is for `host`: an address, which may stand in brackets, or a DNS name,
-    /// which may match a wildcard.
+    /// Checks that the certificate is for `host`: an address, which may be in brackets, or a DNS name, which
+    /// may match a wildcard.
     pub fn check_host_name(&self, host: &str) -> Result<(), HostNameError> {
         let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
         let found = match bare.parse::<IpAddr>() {
@@ -82,7 +82,7 @@ impl Certificate {
     }
 }
 
-/// Wildcards and trailing dots mean something in host names only; other names must be equal.
+/// Wildcards and trailing dots are interpreted only in valid host names. Other names must be equal, ignoring case.
 fn matches(pattern: &str, host: &str) -> bool {
     if is_host_name(host.strip_suffix('.').unwrap_or(host)) && is_pattern(pattern) {
         return labels_match(pattern, host);
@@ -105,7 +105,7 @@ fn is_pattern(pattern: &str) -> bool {
     is_host_name(pattern.strip_prefix("*.").unwrap_or(pattern))
 }
 
-/// Letters, digits, inner hyphens and, because they are common, underscores.
+/// Whether all labels consist of letters, digits, non-leading hyphens and, because they are common, underscores.
 fn is_host_name(name: &str) -> bool {
     name.split('.').all(|label| {
         !label.is_empty()

@@ -1,7 +1,7 @@
-//! Who a certificate is for.
+//! The subject and alternative names of a certificate.
 //!
-//! What a new certificate, a request and a renewal have in common. Answers to `certutil.Config` of
-//! client-go and `RemoveDuplicateAltNames` of kubeadm's `pkiutil`.
+//! New certificates, CSRs and renewals all use this type. Corresponds to `certutil.Config` of client-go and
+//! `RemoveDuplicateAltNames` of kubeadm's `pkiutil`.
 
 use std::net::IpAddr;
 
@@ -15,14 +15,14 @@ pub struct Identity {
     pub common_name: String,
     /// The groups of a client.
     pub organizations: Vec<String>,
-    /// The names of a server. In the certificate they are sorted, each once.
+    /// The DNS names of a server. The certificate has them sorted and without duplicates.
     pub dns_names: Vec<String>,
-    /// The addresses of a server. In the certificate they keep their order, each once.
+    /// The addresses of a server. The certificate has them in this order, without duplicates.
     pub ip_addresses: Vec<IpAddr>,
 }
 
 impl Identity {
-    /// Whether it has a name, which may be an address.
+    /// Whether the alternative names include this DNS name or IP address.
     pub fn has(&self, name: &str) -> bool {
         match name.parse::<IpAddr>() {
             Ok(address) => self.ip_addresses.contains(&address),
@@ -30,7 +30,7 @@ impl Identity {
         }
     }
 
-    /// Adds a name, unless it has it.
+    /// Adds a DNS name or IP address, unless it is already present.
     pub fn add(&mut self, name: &str) {
         if self.has(name) {
             return;
@@ -44,7 +44,7 @@ impl Identity {
         }
     }
 
-    /// Takes a name out of it.
+    /// Removes a DNS name or IP address.
     pub fn take(&mut self, name: &str) {
         match name.parse::<IpAddr>() {
             Ok(address) => self.ip_addresses.retain(|known| *known != address),

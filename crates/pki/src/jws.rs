@@ -1,7 +1,7 @@
 //! Signatures over the `cluster-info` ConfigMap.
 //!
-//! A joining node that knows a token can tell from them that the ConfigMap comes from its cluster. The form
-//! is JWS with a detached payload (RFC 7515, appendix F). Answers to `cluster-bootstrap/token/jws`.
+//! With them, a joining node that knows a token can verify that the ConfigMap comes from its cluster. The
+//! form is JWS with a detached payload (RFC 7515, appendix F). Corresponds to `cluster-bootstrap/token/jws`.
 
 use aws_lc_rs::{constant_time, hmac};
 use base64::Engine;
@@ -18,7 +18,7 @@ pub fn detached_signature(content: &str, token: &BootstrapToken) -> String {
     format!("{header}..{}", URL_SAFE_NO_PAD.encode(tag))
 }
 
-/// Tells, in a time that gives nothing away, whether `signature` is the one that the token makes.
+/// Checks in constant time whether `signature` was made with the token.
 pub fn is_valid(signature: &str, content: &str, token: &BootstrapToken) -> bool {
     let expected = detached_signature(content, token);
     constant_time::verify_slices_are_equal(expected.as_bytes(), signature.as_bytes()).is_ok()

@@ -1,7 +1,7 @@
-//! Private keys.
+//! Private keys: generation, parsing, encoding and signing.
 //!
-//! Owns generating, reading, writing and signing with them. Answers to `GeneratePrivateKey` of kubeadm's
-//! `pkiutil` and to `ParsePrivateKeyPEM` and `MarshalPrivateKeyToPEM` of client-go's `keyutil`.
+//! Corresponds to `GeneratePrivateKey` of kubeadm's `pkiutil` and to `ParsePrivateKeyPEM` and
+//! `MarshalPrivateKeyToPEM` of client-go's `keyutil`.
 
 use std::fmt;
 
@@ -29,7 +29,7 @@ use crate::public_key::{Curve, KeyType, MalformedPublicKey, PublicKey};
 const RSA_LABEL: &str = "RSA PRIVATE KEY";
 const EC_LABEL: &str = "EC PRIVATE KEY";
 const PKCS8_LABEL: &str = "PRIVATE KEY";
-/// The fewest bits of an RSA key that signs.
+/// The minimum size in bits of an RSA signing key.
 pub const SHORTEST_RSA: usize = 2048;
 
 /// A key pair, able to sign. Never printed, wiped when dropped.
@@ -45,25 +45,25 @@ enum Pair {
     Ecdsa(Curve, EcdsaKeyPair),
 }
 
-/// No key could be made.
+/// Key generation failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("unable to create a private key of type {algorithm}")]
 pub struct KeyGenerationError {
-    /// What was asked for.
+    /// The requested algorithm.
     pub algorithm: KeyAlgorithm,
 }
 
 /// A file without a usable private key.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum PrivateKeyError {
-    /// Nothing in the file is a private key.
+    /// The file contains no private key.
     #[error("data does not contain a valid RSA or ECDSA private key")]
     NotFound {
         /// What is wrong with the file.
         #[source]
         cause: PemFault,
     },
-    /// A block should be a private key and is none.
+    /// A private key block does not contain a valid key.
     #[error("data does not contain a valid RSA or ECDSA private key")]
     Malformed {
         /// Number of the BEGIN line of the block.
@@ -72,10 +72,10 @@ pub enum PrivateKeyError {
         #[source]
         cause: MalformedPrivateKey,
     },
-    /// Such a short key protects nothing any more, and the cryptographic library does not sign with it.
+    /// The RSA key is too short to be secure, and the cryptographic library refuses to sign with it.
     #[error("the RSA private key has {bits} bits, but at least {SHORTEST_RSA} are needed")]
     TooShort {
-        /// Length of its modulus.
+        /// The size of the modulus.
         bits: usize,
     },
     /// The key is fine, but of a kind that clusters do not use.
@@ -86,13 +86,13 @@ pub enum PrivateKeyError {
     },
 }
 
-/// The contents of a block are no private key.
+/// Why a PEM block is not a valid private key.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum MalformedPrivateKey {
     /// The key is encrypted; clusters need plain keys.
     #[error("the private key is encrypted")]
     Encrypted,
-    /// It is not the structure that its label promises.
+    /// The content does not have the structure that the block's label requires.
     #[error("the block {label:?} does not hold what its name says")]
     Structure {
         /// Name of the block.
@@ -104,32 +104,32 @@ pub enum MalformedPrivateKey {
     /// The curve is unknown, not named, or not supported.
     #[error("the elliptic curve of the private key is not supported")]
     Curve {
-        /// Its dotted object identifier, if it has one.
+        /// The dotted OID of the curve, if the key names one.
         oid: Option<String>,
     },
-    /// The numbers do not fit each other, or the key is too short or too long.
+    /// The key's numbers are inconsistent, or the key is too short or too long.
     #[error("the numbers of the {family} private key are not accepted: {reason}")]
     Rejected {
         /// RSA or ECDSA.
         family: &'static str,
-        /// The word of the cryptographic library for it.
+        /// The reason that the cryptographic library gives.
         reason: String,
     },
-    /// It is an RSA key of too few bits.
+    /// The RSA key is too short.
     #[error("the RSA key has {bits} bits")]
     TooShort {
-        /// Length of its modulus.
+        /// The size of the modulus.
         bits: usize,
     },
-    /// The algorithm is none of those known.
+    /// The algorithm is unknown.
     #[error("the private key is for the algorithm {oid}")]
     Algorithm {
-        /// Its dotted object identifier.
+        /// The dotted OID of the algorithm.
         oid: String,
     },
 }
 
-/// The cryptographic library would not sign.
+/// The cryptographic library failed to sign.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("signing with the {key} key failed")]
 pub struct SigningError {
@@ -138,7 +138,7 @@ pub struct SigningError {
 }
 
 impl PrivateKey {
-    /// Makes a new key. RSA takes a while; may be called from any thread.
+    /// Generates a key, which takes a while for RSA. May be called from any thread.
     pub fn generate(algorithm: KeyAlgorithm) -> Result<Self, KeyGenerationError> {
         let pair = match algorithm {
             KeyAlgorithm::Rsa2048 => RsaKeyPair::generate(rsa::KeySize::Rsa2048).map(Pair::Rsa),
@@ -172,7 +172,7 @@ impl PrivateKey {
                     return Err(PrivateKeyError::TooShort { bits });
                 }
                 Err(cause) => {
-                    // Old tools say in headers that, and how, they encrypt.
+                    // Older tools mark an encrypted key with PEM headers.
                     let cause = if block.has_headers { MalformedPrivateKey::Encrypted } else { cause };
                     malformed.get_or_insert(PrivateKeyError::Malformed { line: block.line, cause });
                 }
@@ -181,19 +181,19 @@ impl PrivateKey {
         Err(malformed.unwrap_or_else(|| PrivateKeyError::NotFound { cause: scan.fault() }))
     }
 
-    /// Whether a file has a private key of any kind, also one that is encrypted or damaged.
+    /// Whether a file contains a private key of any kind, even an encrypted or damaged one.
     pub fn is_in(data: &[u8]) -> bool {
         pem::scan(data).blocks.iter().any(|block| block.label.ends_with(PKCS8_LABEL))
     }
 
-    /// Reads a key in whichever of the three structures it is.
+    /// Parses a PKCS #1, SEC 1 or PKCS #8 key.
     pub(crate) fn from_any_der(der: &[u8]) -> Option<Self> {
         Self::from_pkcs1(der).or_else(|_| Self::from_sec1(der, None)).or_else(|_| Self::from_pkcs8(der)).ok()
     }
 
     fn from_pkcs1(der: &[u8]) -> Result<Self, MalformedPrivateKey> {
         // DIFFERS: keys below 2048 bits, keys with more than two primes and keys on P-224 are refused,
-        // for the cryptographic library does not sign with them.
+        // because the cryptographic library does not sign with them.
         if let Some(bits) = modulus_bits(der).filter(|bits| *bits < SHORTEST_RSA) {
             return Err(MalformedPrivateKey::TooShort { bits });
         }
@@ -205,7 +205,7 @@ impl PrivateKey {
         Self::from_pair(Pair::Rsa(pair)).map_err(|error| rejected(error.to_string()))
     }
 
-    /// Reads a SEC 1 key, whose curve is named either inside or by what is around it.
+    /// Parses a SEC 1 key. The curve is named either in the key or by the enclosing PKCS #8 structure.
     fn from_sec1(der: &[u8], outer: Option<ObjectIdentifier>) -> Result<Self, MalformedPrivateKey> {
         let key = EcPrivateKey::from_der(der)
             .map_err(|cause| MalformedPrivateKey::Structure { label: EC_LABEL.to_owned(), cause })?;
@@ -213,7 +213,7 @@ impl PrivateKey {
         let unsupported = || MalformedPrivateKey::Curve { oid: named.map(|oid| oid.to_string()) };
         let curve = named.and_then(Curve::from_oid).ok_or_else(unsupported)?;
         let algorithm = signing_algorithm(curve).ok_or_else(unsupported)?;
-        // DIFFERS: a public half that does not fit is an error; the reference does not look at it.
+        // DIFFERS: an embedded public key that does not match is an error. kubeadm ignores it.
         let rejected = |reason: String| MalformedPrivateKey::Rejected { family: "ECDSA", reason };
         let pair = EcdsaKeyPair::from_private_key_der(algorithm, der)
             .map_err(|error| rejected(error.to_string()))?;
@@ -270,7 +270,7 @@ impl PrivateKey {
         self.public.key_type()
     }
 
-    /// How this key signs: with the hash that Go chooses for it.
+    /// The signature algorithm of this key, with the hash that Go chooses for it.
     pub(crate) fn signature_identifier(&self) -> AlgorithmIdentifierRef<'static> {
         let (oid, parameters) = match self.pair {
             Pair::Rsa(_) => (oid::SHA256_WITH_RSA, Some(AnyRef::NULL)),
@@ -301,7 +301,7 @@ impl fmt::Debug for PrivateKey {
     }
 }
 
-/// The cryptographic library would not hand out the key it holds.
+/// The cryptographic library failed to export a key.
 #[derive(Debug, Error)]
 enum ExportError {
     #[error("it cannot be exported")]
@@ -327,7 +327,7 @@ fn modulus_bits(der: &[u8]) -> Option<usize> {
     Some((bytes.len() - digits) * 8 - first)
 }
 
-/// The kinds of key that the reference reads, and then has no use for.
+/// Whether kubeadm parses this key type but cannot use it.
 fn is_unused(oid: &str) -> bool {
     [oid::ED25519, oid::X25519].iter().any(|unused| unused.to_string() == oid)
 }

@@ -1,13 +1,13 @@
-//! The kinds of key a cluster configuration may ask for.
+//! The key algorithms that a cluster configuration can choose.
 //!
-//! Owns their names. Answers to `EncryptionAlgorithmType` of kubeadm's configuration API.
+//! Corresponds to `EncryptionAlgorithmType` of kubeadm's configuration API.
 
 use std::fmt;
 use std::str::FromStr;
 
 use thiserror::Error;
 
-/// What to generate when a key is needed.
+/// The algorithm and size of new keys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum KeyAlgorithm {
     /// RSA with a modulus of 2048 bits, the default.
@@ -23,11 +23,11 @@ pub enum KeyAlgorithm {
     EcdsaP384,
 }
 
-/// A name that is none of [`KeyAlgorithm::ALL`].
+/// A name that is not in [`KeyAlgorithm::ALL`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("unknown key algorithm {name:?}")]
 pub struct UnknownKeyAlgorithm {
-    /// What was written.
+    /// The given name.
     pub name: String,
 }
 

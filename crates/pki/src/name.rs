@@ -1,6 +1,6 @@
-//! Distinguished names: who a certificate is for, and who issued it.
+//! Distinguished names, the subject and issuer of a certificate: parsing, encoding and display.
 //!
-//! Owns reading, writing and showing them. Answers to Go's `crypto/x509/pkix.Name`.
+//! Corresponds to Go's `crypto/x509/pkix.Name`.
 
 use std::fmt;
 
@@ -10,22 +10,22 @@ use der::{Encode, Error, Tag, Tagged};
 use crate::asn1::{contents, elements, sequence};
 use crate::{hex, oid};
 
-/// A name, kept in the bytes it came in.
+/// A distinguished name, with its original encoding.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Name {
     der: Vec<u8>,
     attributes: Vec<(ObjectIdentifier, Value)>,
 }
 
-/// What an attribute says.
+/// The value of an attribute.
 #[derive(Clone, PartialEq, Eq)]
 enum Value {
     Text(String),
-    /// The encoding of something that is no text, or none that is known.
+    /// The DER of a value that is not a known string type.
     Opaque(Vec<u8>),
 }
 
-/// The attributes with a short form, in the order in which the reference lists them.
+/// The attributes with a short form, in the order in which kubeadm lists them.
 const KNOWN: &[(&str, ObjectIdentifier)] = &[
     ("C", ObjectIdentifier::new_unwrap("2.5.4.6")),
     ("ST", ObjectIdentifier::new_unwrap("2.5.4.8")),
@@ -76,7 +76,7 @@ impl Name {
         self.texts(oid::COMMON_NAME).last()
     }
 
-    /// The organizations, in the order of the certificate. Kubernetes takes them for groups.
+    /// The organizations, in the order of the certificate. Kubernetes uses them as groups.
     pub fn organizations(&self) -> impl Iterator<Item = &str> {
         self.texts(oid::ORGANIZATION)
     }
@@ -116,7 +116,7 @@ fn value_of(value: AnyRef<'_>) -> Result<Value, Error> {
         Tag::PrintableString | Tag::Utf8String | Tag::Ia5String | Tag::NumericString => {
             std::str::from_utf8(octets).ok().map(str::to_owned)
         }
-        // By name T.61, in practice Latin-1.
+        // Nominally T.61, but Latin-1 in practice.
         Tag::TeletexString => Some(octets.iter().map(|octet| char::from(*octet)).collect()),
         Tag::BmpString => {
             let units =
@@ -125,11 +125,11 @@ fn value_of(value: AnyRef<'_>) -> Result<Value, Error> {
         }
         _ => None,
     };
-    // DIFFERS: the reference refuses certificates with such names; here the rest stays readable.
+    // DIFFERS: kubeadm refuses certificates with such names; here the rest stays readable.
     text.map_or_else(|| Ok(Value::Opaque(value.to_der()?)), |text| Ok(Value::Text(text)))
 }
 
-/// Like RFC 2253, in the order and with the escapes of the reference.
+/// Formats like RFC 2253, with kubeadm's order and escapes.
 impl fmt::Display for Name {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts: Vec<String> = Vec::new();
@@ -145,7 +145,7 @@ impl fmt::Display for Name {
         for (short, oid) in KNOWN {
             let mut values: Vec<String> = self.values(*oid).map(Value::to_string).collect();
             if matches!(*oid, oid::COMMON_NAME | SERIAL_NUMBER) {
-                // Of these a name has one. An empty one is as good as none.
+                // Only the last value of these attributes counts, and an empty one is omitted.
                 values = values.pop().filter(|value| !value.is_empty()).into_iter().collect();
             }
             if !values.is_empty() {

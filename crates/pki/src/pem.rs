@@ -1,8 +1,7 @@
-//! Text armour: finding blocks in a file, writing blocks.
+//! Finds and writes PEM blocks, without interpreting their content.
 //!
-//! Owns the line format only; what is inside a block is for others. Answers to Go's `encoding/pem`: the
-//! same files are accepted, text around and between blocks is skipped, and what cannot be a block is
-//! passed over, but kept as a [`PemFault`] for the case that nothing usable is found.
+//! Corresponds to Go's `encoding/pem` and accepts the same files. Text around and between blocks is skipped.
+//! A damaged block is skipped too, but recorded as a [`PemFault`] in case nothing usable is found.
 
 use base64::Engine;
 use base64::alphabet;
@@ -15,7 +14,7 @@ const END: &[u8] = b"-----END ";
 const DASHES: &[u8] = b"-----";
 const LINE_LENGTH: usize = 64;
 
-/// Like Go's decoder: padding is needed, the bits it leaves unused are not looked at.
+/// Like Go's decoder, this requires padding and ignores unused trailing bits.
 const DECODER: GeneralPurpose = GeneralPurpose::new(
     &alphabet::STANDARD,
     GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true),
@@ -27,7 +26,7 @@ pub enum PemFault {
     /// No line starts a block.
     #[error("no PEM block was found")]
     NoBlock,
-    /// A block is cut off, or closed by the end of another one.
+    /// A block is truncated, or ends with the END line of another label.
     #[error("the PEM block {label:?} that starts on line {line} has no matching END line")]
     NotClosed {
         /// Name in the BEGIN line.
@@ -35,7 +34,7 @@ pub enum PemFault {
         /// Number of the BEGIN line.
         line: usize,
     },
-    /// A BEGIN line goes on with what should stand below it.
+    /// The content of a block continues on its BEGIN line.
     #[error("the PEM block {label:?} on line {line} has lost its line breaks")]
     OneLine {
         /// Name in the BEGIN line.
@@ -59,7 +58,7 @@ pub enum PemFault {
         /// Number of the BEGIN line.
         line: usize,
     },
-    /// All blocks are whole, but none is of the kind.
+    /// All blocks are intact, but none has the expected label.
     #[error("the only PEM blocks found are {}", quoted(.labels))]
     OtherLabels {
         /// Names of the blocks, in order.
@@ -102,7 +101,7 @@ impl Scan {
     }
 }
 
-/// A label as messages may repeat it: where a file is damaged, a part of a key can stand in its place.
+/// A label that is safe to print. In a damaged file, a part of a key can be where the label should be.
 fn shown(label: &str) -> String {
     const LONGEST: usize = 40;
     let is_part = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b' ';
@@ -160,7 +159,7 @@ impl Open<'_> {
     fn decode(self) -> Result<Block, PemFault> {
         let headers = self.body.iter().take_while(|line| line.contains(&b':')).count();
         let lines = self.body.get(headers..).unwrap_or_default();
-        // All at once, so that no copy of a private key is left behind by a reallocation.
+        // Allocate once, so that no reallocation leaves a copy of a private key behind.
         let mut text = Zeroizing::new(Vec::with_capacity(lines.iter().map(|line| line.len()).sum()));
         for line in lines {
             text.extend(line.iter().filter(|byte| !matches!(byte, b' ' | b'\t' | b'\r')));
@@ -189,7 +188,7 @@ fn trim_end(line: &[u8]) -> &[u8] {
 pub(crate) fn encode(label: &str, contents: &[u8]) -> String {
     let text = Zeroizing::new(STANDARD.encode(contents));
     let mut rest = text.as_str();
-    // All at once here too.
+    // Allocate once, so that no reallocation leaves a copy of a private key behind.
     let mut out = String::with_capacity(text.len() + text.len() / LINE_LENGTH + 2 * label.len() + 40);
     out.push_str("-----BEGIN ");
     out.push_str(label);

@@ -1,7 +1,6 @@
 //! Pins: digests of public keys that a joining node knows in advance.
 //!
-//! Owns their text form and the check of certificates against a set of them. Answers to kubeadm's
-//! `util/pubkeypin`.
+//! This file parses and formats pins, and checks certificates against them. Corresponds to kubeadm's `util/pubkeypin`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -16,7 +15,7 @@ use crate::hex;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct PublicKeyPin([u8; SHA256_OUTPUT_LEN]);
 
-/// A text that is no pin.
+/// An invalid pin.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum PinError {
     /// There is not exactly one colon.
@@ -25,23 +24,23 @@ pub enum PinError {
     /// The part before the colon is not `sha256`.
     #[error("unknown hash format {format:?}. Known format(s) are: sha256")]
     UnknownFormat {
-        /// What was written.
+        /// The given format.
         format: String,
     },
     /// The digest is cut off or too long.
     #[error("invalid hash {pin:?}, expected a 32 byte SHA-256 hash, found {length} bytes")]
     WrongLength {
-        /// What was written.
+        /// The given pin.
         pin: String,
-        /// How many whole bytes it stands for.
+        /// The number of whole bytes that the digits encode.
         length: usize,
     },
     /// The digest is not written in hexadecimal digits.
     #[error("invalid hash {pin:?}, could not decode SHA-256 from hex: {cause}")]
     NotHex {
-        /// What was written.
+        /// The given pin.
         pin: String,
-        /// Where it goes wrong.
+        /// The decoding error.
         cause: hex::HexError,
     },
 }

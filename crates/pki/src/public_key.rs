@@ -1,7 +1,7 @@
-//! Public keys.
+//! Parses and encodes public keys (`SubjectPublicKeyInfo`), and determines their type.
 //!
-//! Owns reading and writing them (`SubjectPublicKeyInfo`) and telling their kind. Answers to Go's
-//! `x509.ParsePKIXPublicKey` and `MarshalPKIXPublicKey` and to `keyutil.ParsePublicKeysPEM` of client-go.
+//! Corresponds to Go's `x509.ParsePKIXPublicKey` and `MarshalPKIXPublicKey` and to
+//! `keyutil.ParsePublicKeysPEM` of client-go.
 
 use std::fmt;
 
@@ -62,7 +62,7 @@ impl Curve {
         }
     }
 
-    /// Tells whether a point lies on the curve, as far as the cryptographic library knows the curve.
+    /// Whether a point lies on the curve. Always true for P-224, which the cryptographic library does not support.
     fn contains(self, point: &[u8]) -> bool {
         let algorithm: &'static dyn VerificationAlgorithm = match self {
             Self::P224 => return true,
@@ -74,7 +74,7 @@ impl Curve {
     }
 }
 
-/// What kind of key it is.
+/// The algorithm and size of a key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum KeyType {
     /// RSA.
@@ -82,11 +82,11 @@ pub enum KeyType {
         /// Length of the modulus.
         bits: usize,
     },
-    /// ECDSA on one of the curves of NIST.
+    /// ECDSA on a NIST curve.
     Ecdsa(Curve),
     /// Ed25519.
     Ed25519,
-    /// Something that this program can show but not use.
+    /// A key that this program can display but not use.
     Other {
         /// Dotted object identifier of the algorithm, or of the curve.
         oid: String,
@@ -105,7 +105,7 @@ impl fmt::Display for KeyType {
 }
 
 impl KeyType {
-    /// The family, by the name that the reference prints.
+    /// The family, by the name that kubeadm prints.
     pub fn family(&self) -> &str {
         match self {
             Self::Rsa { .. } => "RSA",
@@ -127,10 +127,10 @@ pub struct PublicKey {
 /// A `SubjectPublicKeyInfo` that cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum MalformedPublicKey {
-    /// It is not the structure at all.
+    /// The ASN.1 structure is invalid.
     #[error("x509: malformed public key")]
     Structure(#[source] der::Error),
-    /// RSA keys carry a NULL (RFC 3279, section 2.3.1).
+    /// An RSA key lacks the required NULL parameters (RFC 3279, section 2.3.1).
     #[error("x509: RSA key missing NULL parameters")]
     RsaParameters,
     /// Modulus and exponent cannot be read.
@@ -142,7 +142,7 @@ pub enum MalformedPublicKey {
     /// The bytes have the wrong length or form.
     #[error("x509: invalid {0} public key")]
     Bits(KeyType),
-    /// The bytes are no point of the curve.
+    /// The bytes are not a point on the curve.
     #[error("{0:?} point not on curve")]
     NotOnCurve(Curve),
 }
@@ -195,7 +195,7 @@ impl PublicKey {
         Ok(keys)
     }
 
-    /// The contents decide, not the label of the block: tools disagree about labels.
+    /// Decides by the content and ignores the block's label, because tools disagree about labels.
     fn from_any_der(der: &[u8]) -> Option<Self> {
         PrivateKey::from_any_der(der)
             .map(|key| key.public_key().clone())
@@ -244,7 +244,7 @@ impl fmt::Debug for PublicKey {
 fn key_type(algorithm: &AlgorithmIdentifierRef<'_>, bits: &[u8]) -> Result<KeyType, MalformedPublicKey> {
     match algorithm.oid {
         oid::RSA_ENCRYPTION => {
-            // One encoding per key, so that keys can be compared by their bytes.
+            // Accept only one encoding per key, so that keys can be compared by their bytes.
             if algorithm.parameters != Some(AnyRef::NULL) {
                 return Err(MalformedPublicKey::RsaParameters);
             }
@@ -256,8 +256,8 @@ fn key_type(algorithm: &AlgorithmIdentifierRef<'_>, bits: &[u8]) -> Result<KeyTy
                 .parameters
                 .and_then(|parameters| parameters.decode_as::<ObjectIdentifier>().ok())
                 .ok_or(MalformedPublicKey::EcdsaParameters)?;
-            // DIFFERS: the reference does not read certificates with keys on other curves at all; here
-            // they cannot be verified, but their names and dates can be shown.
+            // DIFFERS: kubeadm does not read certificates with keys on other curves at all; here they cannot
+            // be verified, but their names and dates can be shown.
             let Some(curve) = Curve::from_oid(curve) else {
                 return Ok(KeyType::Other { oid: curve.to_string() });
             };

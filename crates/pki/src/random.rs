@@ -1,11 +1,9 @@
-//! Random bytes.
-//!
-//! Owns the one way to ask for them and the error when there are none.
+//! The crate's only source of random bytes.
 
 use thiserror::Error;
 use zeroize::Zeroizing;
 
-/// The random number generator gave nothing.
+/// The random number generator failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the random number generator of this machine failed")]
 pub struct RandomnessError;

@@ -1,7 +1,7 @@
-//! Certificate signing requests.
+//! Creates, parses and verifies certificate signing requests (CSRs).
 //!
-//! Owns making, reading and checking them. Answers to `NewCSR` of kubeadm's `pkiutil` and to
-//! `CreateCertificateRequest` and `ParseCertificateRequest` of Go's `crypto/x509`.
+//! Corresponds to `NewCSR` of kubeadm's `pkiutil` and to `CreateCertificateRequest` and
+//! `ParseCertificateRequest` of Go's `crypto/x509`.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -24,7 +24,7 @@ use crate::tbs::{self, Attribute, Extension, RequestInfo, SignError, Signed};
 
 const LABEL: &str = "CERTIFICATE REQUEST";
 
-/// A request to sign a certificate for a key.
+/// A certificate signing request (CSR).
 #[derive(Clone, PartialEq, Eq)]
 pub struct CertificateRequest {
     der: Vec<u8>,
@@ -37,29 +37,29 @@ pub struct CertificateRequest {
     alternative_names: Option<AlternativeNames>,
 }
 
-/// No request can be made, or read.
+/// A failure to create or parse a CSR.
 #[derive(Clone, Debug, PartialEq, Eq, ThisError)]
 pub enum RequestError {
-    /// A DNS name has letters outside ASCII.
+    /// A DNS name has non-ASCII characters.
     #[error("x509: {name:?} cannot be encoded as an IA5String")]
     NotAscii {
         /// The name.
         name: String,
     },
-    /// The request cannot be written.
+    /// The CSR cannot be encoded.
     #[error("the certificate request cannot be encoded")]
     Encoding(#[source] Error),
-    /// The key would not sign.
+    /// Signing with the key failed.
     #[error(transparent)]
     Signing(SigningError),
-    /// Nothing in the file is a request.
+    /// The file contains no CSR.
     #[error("data does not contain a certificate request")]
     NotFound {
         /// What is wrong with the file.
         #[source]
         cause: PemFault,
     },
-    /// It is not the structure it should be.
+    /// The ASN.1 structure is invalid.
     #[error("the certificate request is malformed")]
     Malformed(#[source] Error),
     /// The key cannot be read.
@@ -80,7 +80,7 @@ impl From<SignError> for RequestError {
 }
 
 impl CertificateRequest {
-    /// Asks for a certificate for `key`.
+    /// Creates a CSR for `key`.
     pub fn new(key: &PrivateKey, identity: &Identity) -> Result<Self, RequestError> {
         if let Some(name) = identity.unencodable_name() {
             return Err(RequestError::NotAscii { name: name.to_owned() });
@@ -127,12 +127,12 @@ impl CertificateRequest {
         }
     }
 
-    /// Checks that whoever asks owns the key.
+    /// Verifies the signature, which proves that the requester has the private key.
     pub fn check_signature(&self) -> Result<(), SignatureError> {
         self.signature_algorithm.verify(&self.public_key, &self.info, &self.signature)
     }
 
-    /// The request as it came.
+    /// The original DER encoding.
     pub fn der(&self) -> &[u8] {
         &self.der
     }
@@ -147,7 +147,7 @@ impl CertificateRequest {
         pem::encode(LABEL, &self.der)
     }
 
-    /// Who asks.
+    /// The requested subject.
     pub fn subject(&self) -> &Name {
         &self.subject
     }
@@ -157,7 +157,7 @@ impl CertificateRequest {
         &self.public_key
     }
 
-    /// The names and addresses asked for.
+    /// The requested subject and alternative names.
     pub fn identity(&self) -> Identity {
         let (dns_names, ip_addresses): (Vec<String>, Vec<IpAddr>) = self
             .alternative_names
@@ -189,7 +189,7 @@ fn encode_info(key: &PrivateKey, identity: &Identity) -> Result<Vec<u8>, Error> 
     info.to_der()
 }
 
-/// The extensions that any of the attributes asks for.
+/// The extensions that the attributes request.
 fn requested_extensions(attributes: &[Attribute<'_>]) -> Result<Vec<Extension>, Error> {
     let mut extensions = Vec::new();
     for attribute in attributes.iter().filter(|attribute| attribute.id == oid::EXTENSION_REQUEST) {

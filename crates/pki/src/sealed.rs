@@ -1,7 +1,7 @@
-//! Sealed values: certificates and keys on their way to another control-plane node.
+//! Encrypts certificates and keys for transfer to another control-plane node.
 //!
-//! Owns the certificate key and how values of the Secret `kubeadm-certs` are sealed with it: AES-256-GCM, a
-//! fresh nonce in front. Answers to kubeadm's `util/crypto` and `CreateCertificateKey`.
+//! The values of the Secret `kubeadm-certs` are sealed with the certificate key: AES-256-GCM, with a fresh
+//! nonce in front. Corresponds to kubeadm's `util/crypto` and `CreateCertificateKey`.
 
 use std::fmt;
 
@@ -18,16 +18,16 @@ const KEY_LENGTH: usize = 32;
 #[derive(Clone, PartialEq, Eq)]
 pub struct CertificateKey(Zeroizing<[u8; KEY_LENGTH]>);
 
-/// A text that is no certificate key.
+/// An invalid certificate key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum CertificateKeyError {
-    /// It is not hexadecimal.
+    /// The key is not hexadecimal.
     #[error("certificate key decoding error: {0}")]
     NotHex(HexError),
-    /// It is too short or too long.
+    /// The key is too short or too long.
     #[error("invalid certificate key size {length}, the key must be an AES key of size {KEY_LENGTH}")]
     WrongLength {
-        /// How many bytes it stands for.
+        /// The decoded length in bytes.
         length: usize,
     },
 }
@@ -35,13 +35,13 @@ pub enum CertificateKeyError {
 /// A value could not be sealed or opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum SealError {
-    /// It is too short to be a sealed value.
+    /// The data is too short to be a sealed value.
     #[error("size of data is less than the nonce")]
     TooShort,
-    /// It was sealed with another key, or changed since.
+    /// The value was sealed with another key, or has been changed.
     #[error("cipher: message authentication failed")]
     WrongKey,
-    /// The cryptographic library refused.
+    /// The cryptographic library failed.
     #[error("cipher: sealing failed")]
     Failed,
 }
@@ -63,7 +63,7 @@ impl CertificateKey {
         Ok(Self(key))
     }
 
-    /// Writes the key for those who are meant to have it.
+    /// The key in hexadecimal. Callers must not log it.
     pub fn expose_hex(&self) -> Zeroizing<String> {
         Zeroizing::new(hex::encode(self.0.as_slice()))
     }
@@ -81,7 +81,7 @@ impl CertificateKey {
     /// Seals a value that only [`Self::open_for`] with the same purpose opens.
     pub(crate) fn seal_for(&self, purpose: &[u8], value: &[u8]) -> Result<Vec<u8>, SealError> {
         let key = RandomizedNonceKey::new(&AES_256_GCM, self.0.as_slice()).map_err(|_| SealError::Failed)?;
-        // Room for the tag, so that the plain value is not left behind when the vector grows.
+        // Reserve room for the tag, so that no reallocation leaves the plaintext behind.
         let mut sealed = Vec::with_capacity(value.len() + AES_256_GCM.tag_len());
         sealed.extend_from_slice(value);
         let nonce =

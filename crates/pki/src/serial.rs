@@ -1,7 +1,6 @@
-//! Serial numbers of certificates.
+//! Certificate serial numbers: generation, encoding and display.
 //!
-//! Owns how they are drawn, read, written and shown. Answers to the `SerialNumber` of Go's
-//! `x509.Certificate` and to the way kubeadm's `pkiutil` draws it.
+//! Corresponds to the `SerialNumber` of Go's `x509.Certificate` and to the way kubeadm's `pkiutil` generates it.
 
 use std::fmt;
 
@@ -9,7 +8,7 @@ use der::{DecodeValue, EncodeValue, Error, FixedTag, Header, Length, Reader, Tag
 
 use crate::random::{self, RandomnessError};
 
-/// A number that is not negative, of any size.
+/// A non-negative integer of any size.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct SerialNumber {
     /// Big-endian, without leading zeros; empty for zero.
@@ -17,18 +16,18 @@ pub struct SerialNumber {
 }
 
 impl SerialNumber {
-    /// Draws a number, evenly from 1 to 2^63 - 2.
+    /// A uniformly random number from 1 to 2^63 - 2.
     pub fn random() -> Result<Self, RandomnessError> {
-        const LIMIT: u64 = i64::MAX as u64 - 1;
+        const MAX_SERIAL: u64 = i64::MAX as u64 - 1;
         loop {
             let drawn = u64::from_be_bytes(*random::bytes()?) >> 1;
-            if (1..=LIMIT).contains(&drawn) {
+            if (1..=MAX_SERIAL).contains(&drawn) {
                 return Ok(Self::from(drawn));
             }
         }
     }
 
-    /// In base 16, two lower-case digits per octet, as `openssl x509 -serial` shows it but for case.
+    /// Two lower-case hexadecimal digits per octet. Apart from case, this is what `openssl x509 -serial` shows.
     pub fn to_hex(&self) -> String {
         if self.magnitude.is_empty() {
             return "00".to_owned();
@@ -36,7 +35,7 @@ impl SerialNumber {
         self.magnitude.iter().map(|octet| format!("{octet:02x}")).collect()
     }
 
-    /// An octet of zeros in front keeps a number with its highest bit set positive.
+    /// Whether DER needs a leading zero octet, which keeps a number with its highest bit set positive.
     fn needs_padding(&self) -> bool {
         self.magnitude.first().is_none_or(|first| *first >= 0x80)
     }
@@ -48,7 +47,7 @@ impl From<u64> for SerialNumber {
     }
 }
 
-/// In base 10, as the reference prints it.
+/// In base 10, as kubeadm prints it.
 impl fmt::Display for SerialNumber {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut digits = vec![0u8];

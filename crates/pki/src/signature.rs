@@ -1,7 +1,6 @@
-//! Signatures over certificates and requests.
+//! Signature algorithms, and verification of signatures on certificates and CSRs.
 //!
-//! Owns the table of algorithms and how they are checked; making signatures is up to `key`. Answers to
-//! `signatureAlgorithmDetails` and `checkSignature` of Go's `crypto/x509`.
+//! Signing is in `key`. Corresponds to `signatureAlgorithmDetails` and `checkSignature` of Go's `crypto/x509`.
 
 use std::fmt;
 
@@ -25,7 +24,7 @@ pub enum Hash {
     Sha512,
 }
 
-/// How something is signed.
+/// The algorithm of a signature.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum SignatureAlgorithm {
     /// RSA with PKCS #1 v1.5 padding.
@@ -36,18 +35,18 @@ pub enum SignatureAlgorithm {
     Ecdsa(Hash),
     /// Ed25519.
     Ed25519,
-    /// One that is not accepted any more.
+    /// An algorithm that is no longer accepted.
     Insecure(&'static str),
-    /// One that is not known.
+    /// An unknown algorithm.
     Other {
-        /// Its dotted object identifier.
+        /// The dotted OID of the algorithm.
         oid: String,
     },
 }
 
 use Hash::{Sha256, Sha384, Sha512};
 
-/// All algorithms but RSASSA-PSS, whose identifier needs parameters to mean something.
+/// All algorithms except RSASSA-PSS, whose identifier is meaningless without its parameters.
 const ALGORITHMS: &[(ObjectIdentifier, SignatureAlgorithm)] = &[
     (oid::SHA256_WITH_RSA, SignatureAlgorithm::Rsa(Sha256)),
     (oid::SHA384_WITH_RSA, SignatureAlgorithm::Rsa(Sha384)),
@@ -61,13 +60,13 @@ const ALGORITHMS: &[(ObjectIdentifier, SignatureAlgorithm)] = &[
     (oid::ECDSA_WITH_SHA1, SignatureAlgorithm::Insecure("ECDSA-SHA1")),
 ];
 
-/// A signature that does not hold, or cannot be checked.
+/// A signature that is invalid or cannot be verified.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SignatureError {
     /// The algorithm is broken.
     #[error("x509: cannot verify signature: insecure algorithm {algorithm}")]
     Insecure {
-        /// Its name.
+        /// The name of the algorithm.
         algorithm: &'static str,
     },
     /// Algorithm or key are of a kind that this program cannot use.
@@ -138,12 +137,12 @@ impl SignatureAlgorithm {
 
     fn verifier(&self, key: &KeyType) -> Result<&'static dyn VerificationAlgorithm, SignatureError> {
         let mismatch = |expected| Err(SignatureError::KeyMismatch { expected, found: key.clone() });
-        // DIFFERS: the reference also checks signatures of ECDSA keys on P-224, which the cryptographic
-        // library does not, and of short RSA keys with SHA-384 and with RSA-PSS.
+        // DIFFERS: kubeadm also checks signatures of ECDSA keys on P-224, which the cryptographic library
+        // does not, and of short RSA keys with SHA-384 and with RSA-PSS.
         Ok(match (self, key) {
             (Self::Insecure(algorithm), _) => return Err(SignatureError::Insecure { algorithm }),
             (Self::Other { .. }, _) | (_, KeyType::Other { .. }) => return Err(SignatureError::Unsupported),
-            // Clusters whose authority is so old go on; no new one gets such a key.
+            // Existing clusters with such an old CA keep working. New CAs never get such a key.
             (Self::Rsa(Sha256), KeyType::Rsa { bits }) if is_short(*bits) => {
                 &aws::RSA_PKCS1_1024_8192_SHA256_FOR_LEGACY_USE_ONLY
             }
@@ -176,7 +175,7 @@ impl SignatureAlgorithm {
     }
 }
 
-/// As short as Go still accepts, and longer than that.
+/// Whether an RSA key is shorter than 2048 bits but still accepted by Go.
 fn is_short(bits: usize) -> bool {
     (1024..2048).contains(&bits)
 }
@@ -191,7 +190,7 @@ impl fmt::Display for Hash {
     }
 }
 
-/// By the names that the reference prints.
+/// Uses the names that kubeadm prints.
 impl fmt::Display for SignatureAlgorithm {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -222,7 +221,7 @@ fn trailer_default() -> u8 {
     1
 }
 
-/// The hash, if the parameters are of the only shape in use: one hash for everything, salt as long as it.
+/// The hash, if the parameters have the only form in use: one hash throughout, and a salt of the same length.
 fn pss_hash(parameters: Option<AnyRef<'_>>) -> Option<Hash> {
     let parameters = parameters?.to_der().ok()?;
     let parameters = PssParameters::from_der(&parameters).ok()?;

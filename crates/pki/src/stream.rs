@@ -1,4 +1,4 @@
-//! Sealed streams: files of any size, encrypted part by part, so that nobody has to hold all of one in memory.
+//! Sealed streams: files of any size, encrypted part by part, so that they need not fit in memory.
 //!
 //! This is the construction STREAM of Hoang, Reyhanitabar, Rogaway and Vizár (<https://eprint.iacr.org/2015/189>) with AES-256-GCM,
 //! and this is its format. Numbers are big-endian.
@@ -25,7 +25,7 @@ use crate::sealed::{CertificateKey, SealError};
 const MAGIC: &[u8] = b"KubewrightSealed";
 const VERSION: u32 = 1;
 const FILE_KEY: usize = 32;
-/// What comes before the key of the file.
+/// The length of the magic and the version, which precede the file key.
 const BEGINNING: usize = 20;
 const HEADER: usize = BEGINNING + NONCE_LEN + FILE_KEY + MAX_TAG_LEN;
 const PART: usize = 1 << 20;
@@ -34,22 +34,22 @@ const SEALED_PART: u64 = (PART + MAX_TAG_LEN) as u64;
 /// Why a sealed stream cannot be opened.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum StreamError {
-    /// Another release has written it.
+    /// The format version is unknown, so another release wrote the file.
     #[error("its format has the unknown version {version}")]
     Version {
-        /// The version that it names.
+        /// The version in the header.
         version: u32,
     },
-    /// It was sealed with another key, or its first bytes were changed.
+    /// The file was sealed with another key, or its header was changed.
     #[error("it was encrypted with another key, or its first {HEADER} bytes were changed")]
     OtherKey,
-    /// It ends between two parts, or within the tag of one.
+    /// The file ends between two parts, or inside the tag of a part.
     #[error("its end is missing")]
     NoEnd,
-    /// A part was changed, or belongs elsewhere. If it is the last one, it may also be incomplete.
+    /// A part was changed or moved. The last part may also be truncated.
     #[error("it is damaged or incomplete: bytes {} to {} do not decrypt", place.start, place.end)]
     Part {
-        /// Where it is in the file.
+        /// The byte range of the part in the file.
         place: Range<u64>,
     },
 }
@@ -61,7 +61,7 @@ enum Position {
     Last = 1,
 }
 
-/// Seals a stream. Holds one part of it.
+/// Seals a stream, buffering one part at a time.
 pub struct StreamSealer {
     key: LessSafeKey,
     header: Vec<u8>,
@@ -70,7 +70,7 @@ pub struct StreamSealer {
 }
 
 impl StreamSealer {
-    /// Begins a stream with a key of its own, so that no nonce is ever used twice with one key.
+    /// Starts a stream with a fresh file key, so that no nonce is ever reused with the same key.
     pub fn new(key: &CertificateKey) -> Result<Self, SealError> {
         let own = random::bytes::<FILE_KEY>().map_err(|_| SealError::Failed)?;
         let mut header = [MAGIC, &VERSION.to_be_bytes()].concat();
@@ -79,16 +79,16 @@ impl StreamSealer {
         Ok(Self { key: part_key(own.as_slice())?, header, number: 0, part: empty_part() })
     }
 
-    /// What stands in front of everything that [`Self::seal`] and [`Self::finish`] return.
+    /// The header, which must be written before the output of [`Self::seal`] and [`Self::finish`].
     pub fn header(&self) -> &[u8] {
         &self.header
     }
 
-    /// Takes in what comes next, and returns the parts that are complete.
+    /// Adds content, and returns the sealed parts that are now complete.
     pub fn seal(&mut self, mut content: &[u8]) -> Result<Vec<u8>, SealError> {
         let mut complete = Vec::new();
         while !content.is_empty() {
-            // Only now it is known not to be the last one.
+            // A full part is sealed only when more content arrives, because until then it could be the last.
             if self.part.len() == PART {
                 complete.append(&mut self.end_part(Position::Within)?);
             }
@@ -117,12 +117,12 @@ impl StreamSealer {
 pub struct StreamOpener {
     key: LessSafeKey,
     header: Vec<u8>,
-    /// How many bytes the file has.
+    /// The size of the file in bytes.
     size: u64,
 }
 
 impl StreamOpener {
-    /// So many bytes of a file are needed to begin.
+    /// The number of bytes that [`Self::new`] needs from the start of a file.
     pub const HEADER: usize = HEADER;
 
     /// Whether a file that begins like this is a sealed stream.
@@ -130,7 +130,7 @@ impl StreamOpener {
         beginning.starts_with(MAGIC)
     }
 
-    /// Begins with the first [`Self::HEADER`] bytes of a file, and how many it has.
+    /// Opens a stream, given its first [`Self::HEADER`] bytes and the size of the file.
     pub fn new(key: &CertificateKey, header: &[u8], size: u64) -> Result<Self, StreamError> {
         let version = header.get(MAGIC.len()..).and_then(|rest| rest.first_chunk().copied());
         match version.map(u32::from_be_bytes) {
@@ -138,7 +138,8 @@ impl StreamOpener {
             Some(VERSION) => {}
             Some(version) => return Err(StreamError::Version { version }),
         }
-        // Without the second condition, the end of a part could pass for an empty last one, which nobody would open.
+        // The second condition of `is_cut` is needed because a stump of a part could pass for an empty last
+        // part, which no reader would open.
         let parts = size.saturating_sub(HEADER as u64);
         let last = parts % SEALED_PART;
         let is_cut =
@@ -152,25 +153,25 @@ impl StreamOpener {
         Ok(Self { key, header: header[..HEADER].to_vec(), size })
     }
 
-    /// How many bytes are sealed.
+    /// The size of the plaintext in bytes.
     pub fn content_size(&self) -> u64 {
         let parts = self.size - HEADER as u64;
         parts - parts.div_ceil(SEALED_PART) * MAX_TAG_LEN as u64
     }
 
-    /// Which bytes of the file have to be read for the part with this byte of the content.
+    /// The byte range in the file of the part that contains this plaintext offset.
     pub fn place(&self, offset: u64) -> Range<u64> {
         let start =
             (HEADER as u64).saturating_add((offset / PART as u64).saturating_mul(SEALED_PART)).min(self.size);
         start..start.saturating_add(SEALED_PART).min(self.size)
     }
 
-    /// Where the part with this byte of the content begins in the content.
+    /// The plaintext offset at which the part that contains `offset` begins.
     pub fn start(offset: u64) -> u64 {
         offset - offset % PART as u64
     }
 
-    /// Opens the part with this byte of the content.
+    /// Decrypts the part that contains this plaintext offset.
     pub fn open(&self, offset: u64, part: Vec<u8>) -> Result<Vec<u8>, StreamError> {
         let (number, place) = (offset / PART as u64, self.place(offset));
         if place.end < self.size {
@@ -191,7 +192,7 @@ impl StreamOpener {
     }
 }
 
-/// With room for all of it, and its tag.
+/// A buffer with room for a whole part and its tag.
 fn empty_part() -> Vec<u8> {
     Vec::with_capacity(PART + MAX_TAG_LEN)
 }
@@ -264,7 +265,7 @@ mod tests {
         }
     }
 
-    /// Reads a file by the description above, and nothing else of this module.
+    /// Decrypts a file using only the format description at the top of this module.
     #[test]
     fn the_format_is_as_described() {
         let content = content(PART + 5);

@@ -1,8 +1,7 @@
-//! The ASN.1 structures that are signed: certificates and requests.
+//! The signed ASN.1 structures: certificates (RFC 5280, section 4.1) and CSRs (RFC 2986, section 4).
 //!
-//! Owns their shape (RFC 5280, section 4.1, and RFC 2986, section 4), for reading and writing alike. Names
-//! and keys stay raw here: they are copied, never written anew, since other tools encode them differently
-//! and comparisons are by bytes.
+//! The same types serve for reading and writing. Names and keys stay raw and are copied, never re-encoded,
+//! because other tools encode them differently and they are compared by bytes.
 
 use der::asn1::{AnyRef, BitStringRef, ObjectIdentifier, OctetString};
 use der::{Encode, Sequence, Tag};
@@ -15,7 +14,7 @@ use crate::validity::EncodedValidity;
 /// Version field of certificates with extensions.
 pub(crate) const VERSION_3: u8 = 2;
 
-/// `Certificate` and `CertificationRequest`: something, and a signature over it.
+/// `Certificate` and `CertificationRequest`: content and a signature over it.
 #[derive(Sequence)]
 pub(crate) struct Signed<'a> {
     pub(crate) content: AnyRef<'a>,
@@ -24,8 +23,7 @@ pub(crate) struct Signed<'a> {
 }
 
 impl<'a> Signed<'a> {
-    /// The signature, which consists of whole octets. Otherwise one signature could be written in several
-    /// ways.
+    /// The signature, which must consist of whole octets. Otherwise one signature could have several encodings.
     pub(crate) fn whole_signature(&self) -> Result<&'a [u8], der::Error> {
         self.signature.as_bytes().ok_or_else(|| Tag::BitString.value_error().into())
     }
@@ -69,7 +67,7 @@ pub(crate) struct RequestInfo<'a> {
     pub(crate) version: u8,
     pub(crate) subject: AnyRef<'a>,
     pub(crate) public_key: AnyRef<'a>,
-    /// A SET, but with one element at most when written here, where that is the same as a SEQUENCE.
+    /// Formally a SET. This crate writes at most one element, and then the encoding equals that of a SEQUENCE.
     #[asn1(context_specific = "0", tag_mode = "IMPLICIT")]
     pub(crate) attributes: Vec<Attribute<'a>>,
 }
@@ -78,11 +76,11 @@ pub(crate) struct RequestInfo<'a> {
 #[derive(Sequence)]
 pub(crate) struct Attribute<'a> {
     pub(crate) id: ObjectIdentifier,
-    /// A SET of what the identifier says.
+    /// A SET of values, whose type depends on `id`.
     pub(crate) values: AnyRef<'a>,
 }
 
-/// Something could not be written or not be signed.
+/// A failure to encode or to sign.
 pub(crate) enum SignError {
     Encoding(der::Error),
     Signing(SigningError),

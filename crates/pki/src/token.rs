@@ -1,7 +1,6 @@
-//! Bootstrap tokens.
+//! Parses and generates bootstrap tokens.
 //!
-//! Owns their form and making new ones. Answers to `GenerateBootstrapToken` and `IsValidBootstrapToken` of
-//! `cluster-bootstrap/token/util`.
+//! Corresponds to `GenerateBootstrapToken` and `IsValidBootstrapToken` of `cluster-bootstrap/token/util`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -22,7 +21,7 @@ pub struct BootstrapToken {
     secret: Zeroizing<String>,
 }
 
-/// A text that is no token. The text is not repeated, since most of it could be a secret.
+/// An invalid token. The message omits the text, because most of it could be a secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the bootstrap token was not of the form \"\\\\A([a-z0-9]{{6}})\\\\.([a-z0-9]{{16}})\\\\z\"")]
 pub struct InvalidToken;
@@ -52,7 +51,7 @@ impl BootstrapToken {
         &self.secret
     }
 
-    /// The whole token, for those who are meant to have it.
+    /// The whole token, including the secret. Callers must not log it.
     pub fn expose(&self) -> Zeroizing<String> {
         Zeroizing::new([self.id.as_str(), ".", self.secret.as_str()].concat())
     }
@@ -73,18 +72,21 @@ impl fmt::Debug for BootstrapToken {
     }
 }
 
-/// Looks at every byte, wherever the first wrong one is.
+/// Checks every byte without stopping early, so that the time does not reveal where the first invalid one is.
 fn is_part(text: &str, length: usize) -> bool {
     let wrong = text.bytes().filter(|byte| !byte.is_ascii_digit() && !byte.is_ascii_lowercase()).count();
     text.len() == length && wrong == 0
 }
 
 fn random_text(length: usize) -> Result<Zeroizing<String>, RandomnessError> {
-    /// The largest multiple of the alphabet's length: bytes from here on would favour its first letters.
-    const LIMIT: u8 = 252;
+    /// The largest multiple of the alphabet's length that fits a byte. Bytes from here up would favour the
+    /// first letters.
+    const UNBIASED_BYTES: u8 = 252;
     let mut text = Zeroizing::new(String::with_capacity(length));
     while text.len() < length {
-        for byte in random::bytes::<32>()?.iter().filter(|byte| **byte < LIMIT).take(length - text.len()) {
+        for byte in
+            random::bytes::<32>()?.iter().filter(|byte| **byte < UNBIASED_BYTES).take(length - text.len())
+        {
             text.push(char::from(ALPHABET[usize::from(*byte) % ALPHABET.len()]));
         }
     }

@@ -1,7 +1,6 @@
-//! What a key may be used for.
+//! The key usage and extended key usage extensions.
 //!
-//! Owns the two usage extensions and their tables. Answers to `KeyUsage` and `ExtKeyUsage` of Go's
-//! `crypto/x509`.
+//! Corresponds to `KeyUsage` and `ExtKeyUsage` of Go's `crypto/x509`.
 
 use std::fmt;
 
@@ -12,7 +11,7 @@ use der::{Decode, Encode, Error};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyUsage(u16);
 
-/// Bit by bit, in the order of RFC 5280, section 4.2.1.3.
+/// The names of the bits, in the order of RFC 5280, section 4.2.1.3.
 const NAMES: [&str; 9] = [
     "digitalSignature",
     "contentCommitment",
@@ -30,9 +29,9 @@ impl KeyUsage {
     const KEY_ENCIPHERMENT: u16 = 1 << 2;
     const CERTIFICATE_SIGN: u16 = 1 << 5;
 
-    /// What the reference grants to servers and clients, whatever the algorithm of their key.
+    /// What kubeadm grants to servers and clients, whatever the algorithm of their key.
     pub(crate) const LEAF: Self = Self(Self::DIGITAL_SIGNATURE | Self::KEY_ENCIPHERMENT);
-    /// What the reference grants to certificate authorities.
+    /// What kubeadm grants to CAs.
     pub(crate) const AUTHORITY: Self = Self(Self::LEAF.0 | Self::CERTIFICATE_SIGN);
 
     /// The names of the bits that are set.
@@ -69,9 +68,9 @@ impl KeyUsage {
 pub enum ExtendedUsage {
     /// Every purpose.
     Any,
-    /// Serving TLS.
+    /// TLS server authentication.
     ServerAuth,
-    /// Being a client in TLS.
+    /// TLS client authentication.
     ClientAuth,
     /// Signing code.
     CodeSigning,
@@ -97,7 +96,7 @@ pub enum ExtendedUsage {
     MicrosoftKernelCodeSigning,
 }
 
-/// Identifier and name of every purpose that the reference knows, and so keeps in a renewal.
+/// Identifier and name of every purpose that kubeadm knows, and so keeps in a renewal.
 const EXTENDED: [(ExtendedUsage, ObjectIdentifier, &str); 14] = {
     use ExtendedUsage as Usage;
     const fn oid(text: &str) -> ObjectIdentifier {

@@ -1,7 +1,6 @@
-//! The period in which a certificate is valid.
+//! The validity period of a certificate: encoding, display and checking.
 //!
-//! Owns reading, writing, showing and checking it. Answers to kubeadm's `pkiutil.ValidateCertPeriod` and
-//! the time formats of RFC 5280, section 4.1.2.5.
+//! Corresponds to kubeadm's `pkiutil.ValidateCertPeriod` and the time formats of RFC 5280, section 4.1.2.5.
 
 use std::fmt;
 
@@ -12,7 +11,7 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use thiserror::Error as ThisError;
 
-/// When a certificate begins and ends to be valid; both ends belong to the period.
+/// The validity period of a certificate. Both ends are inclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Validity {
     /// The first moment.
@@ -24,16 +23,16 @@ pub struct Validity {
 /// A certificate is used outside its period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ThisError)]
 pub enum PeriodError {
-    /// It is used too early.
+    /// The certificate is not valid yet.
     #[error("the certificate is not valid yet: {0}")]
     NotYetValid(Validity),
-    /// It is used too late.
+    /// The certificate has expired.
     #[error("the certificate has expired: {0}")]
     Expired(Validity),
 }
 
 impl Validity {
-    /// Checks that `at` is in the period. To look ahead, add the time to `at`.
+    /// Checks that `at` is within the period. To check ahead of time, pass a later `at`.
     pub fn check(&self, at: Timestamp) -> Result<(), PeriodError> {
         if at < self.not_before {
             return Err(PeriodError::NotYetValid(*self));
@@ -45,7 +44,7 @@ impl Validity {
     }
 }
 
-/// As the reference prints it, so in the text format of Go's `time.Time`.
+/// Formats as kubeadm does, which is the text format of Go's `time.Time`.
 impl fmt::Display for Validity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const GO: &str = "%Y-%m-%d %H:%M:%S +0000 UTC";
@@ -106,8 +105,7 @@ impl Time {
         let mut field = || fields.next().flatten().ok_or_else(bad);
         let time =
             DateTime::new(year, field()?, field()?, field()?, field()?, field()?, 0).map_err(|_| bad())?;
-        // 99991231235959Z means "never" (RFC 5280, section 4.1.2.5); it lies past the last moment that
-        // the clock type knows.
+        // 99991231235959Z means "never" (RFC 5280, section 4.1.2.5); it is later than `Timestamp::MAX`.
         Ok(Self(TimeZone::UTC.to_timestamp(time).unwrap_or(Timestamp::MAX)))
     }
 }

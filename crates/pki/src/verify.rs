@@ -1,9 +1,8 @@
-//! Trusting certificates: building a chain to a root.
+//! Verifies a certificate by building a chain to a root.
 //!
-//! Owns which certificate may stand above which, and all conditions on a chain. Answers to
-//! `VerifyCertChain` of kubeadm's `pkiutil`, so to `Certificate.Verify` of Go's `crypto/x509`: chains are
-//! tried in the same order, under the same conditions, and fail with the same words. Revocation is not
-//! looked at.
+//! Corresponds to `VerifyCertChain` of kubeadm's `pkiutil`, and so to `Certificate.Verify` of Go's
+//! `crypto/x509`: chains are tried in the same order, under the same conditions, and fail with the same
+//! messages. Revocation is not checked.
 
 use jiff::{RoundMode, Timestamp, TimestampRound, Unit};
 use thiserror::Error;
@@ -13,13 +12,13 @@ use crate::constraints::ConstraintError;
 use crate::signature::SignatureError;
 use crate::usage::ExtendedUsage;
 
-/// Enough for any real bundle; a hostile one could otherwise ask for exponentially many.
+/// Enough for any real bundle. Without a limit, a hostile bundle could cause exponentially many checks.
 const MAX_SIGNATURE_CHECKS: usize = 100;
 
-/// A certificate that is not to be trusted.
+/// Why a certificate is not trusted.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum VerifyError {
-    /// It demands to be refused by programs that do not know an extension.
+    /// A certificate has a critical extension that this program does not understand.
     #[error("x509: unhandled critical extension")]
     UnhandledCriticalExtension {
         /// Subject of the certificate.
@@ -27,7 +26,7 @@ pub enum VerifyError {
         /// Dotted identifiers of the extensions.
         oids: Vec<String>,
     },
-    /// It is used too early.
+    /// A certificate is not valid yet.
     #[error(
         "x509: certificate has expired or is not yet valid: current time {} is before {not_before}",
         whole_seconds(.at)
@@ -35,12 +34,12 @@ pub enum VerifyError {
     NotYetValid {
         /// Subject of the certificate.
         subject: String,
-        /// When it was used.
+        /// The time of the check.
         at: Timestamp,
-        /// When it begins to be valid.
+        /// The start of the validity period.
         not_before: Timestamp,
     },
-    /// It is used too late.
+    /// A certificate has expired.
     #[error(
         "x509: certificate has expired or is not yet valid: current time {} is after {not_after}",
         whole_seconds(.at)
@@ -48,64 +47,64 @@ pub enum VerifyError {
     Expired {
         /// Subject of the certificate.
         subject: String,
-        /// When it was used.
+        /// The time of the check.
         at: Timestamp,
-        /// When it ended to be valid.
+        /// The end of the validity period.
         not_after: Timestamp,
     },
-    /// It stands above another one without being an authority.
+    /// A certificate has signed another one but is not a CA.
     #[error("x509: certificate is not authorized to sign other certificates")]
     NotAuthorizedToSign {
         /// Subject of the certificate.
         subject: String,
     },
-    /// An authority allows fewer authorities below it.
+    /// The chain is longer than a CA's path length constraint allows.
     #[error("x509: too many intermediates for path length constraint")]
     TooManyIntermediates {
-        /// Subject of the authority.
+        /// Subject of the CA.
         subject: String,
-        /// How many it allows.
+        /// The number of intermediate CAs that it allows.
         allowed: u32,
     },
-    /// The chain is good, but not for the purpose.
+    /// The chain is valid, but not for the requested usage.
     #[error("x509: certificate specifies an incompatible key usage")]
     IncompatibleUsage {
-        /// The purposes of which one was needed.
+        /// The usages of which at least one was required.
         wanted: Vec<ExtendedUsage>,
     },
-    /// An authority is not allowed to vouch for a name.
+    /// A name violates the name constraints of a CA.
     #[error("x509: a root or intermediate certificate is not authorized to sign for this name: {0}")]
     NameNotAllowed(ConstraintError),
     /// No chain leads to the root.
     #[error("x509: certificate signed by unknown authority{}", as_hint(.hint))]
     UnknownAuthority {
-        /// An authority that bears the right name, and why it was not that.
+        /// A CA whose name matches the issuer, and why it was rejected.
         hint: Option<Box<RejectedAuthority>>,
     },
-    /// The certificates offered lead nowhere in too many ways.
+    /// The search reached its limit of signature checks.
     #[error("x509: signature check attempts limit reached while verifying certificate chain")]
     TooManyCandidates,
 }
 
-/// An authority that was considered and refused.
+/// A candidate CA that was rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RejectedAuthority {
-    /// Its common name, organization or serial number.
+    /// The CA's common name, organization or serial number.
     pub name: String,
-    /// Why it was refused.
+    /// Why the CA was rejected.
     pub reason: RejectionReason,
 }
 
-/// Why an authority with the right name was refused.
+/// Why a CA with a matching name was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum RejectionReason {
-    /// It is no authority.
+    /// The candidate may not sign certificates.
     #[error("x509: invalid signature: parent certificate cannot sign this kind of certificate")]
     MayNotSign,
-    /// Its key did not sign the certificate.
+    /// The candidate's key did not sign the certificate.
     #[error(transparent)]
     Signature(SignatureError),
-    /// It is not to be trusted itself.
+    /// The candidate itself is not trusted.
     #[error(transparent)]
     Invalid(VerifyError),
 }
@@ -124,8 +123,8 @@ fn whole_seconds(at: &Timestamp) -> Timestamp {
     at.round(TimestampRound::new().smallest(Unit::Second).mode(RoundMode::Floor)).unwrap_or(*at)
 }
 
-/// Checks that a chain leads from `leaf` over some of `intermediates` to `root`, all valid at `at`, and
-/// good for one of `usages`, among which [`ExtendedUsage::Any`] stands for all.
+/// Checks that a chain leads from `leaf` through some of `intermediates` to `root`. All its certificates must
+/// be valid at `at` and allow one of `usages`. [`ExtendedUsage::Any`] accepts every usage.
 pub fn verify_chain(
     leaf: &Certificate,
     intermediates: &[Certificate],
@@ -154,7 +153,7 @@ pub fn verify_chain(
     Err(not_allowed.or(incompatible).unwrap_or(VerifyError::UnknownAuthority { hint: None }))
 }
 
-/// Where in a chain a certificate stands.
+/// The position of a certificate in a chain.
 #[derive(Clone, Copy, PartialEq)]
 enum Position {
     Leaf,
@@ -162,7 +161,7 @@ enum Position {
     Root,
 }
 
-/// Checks what a certificate must fulfil to continue `chain`, which goes upwards from the leaf.
+/// Checks that a certificate may extend `chain`, which starts at the leaf.
 fn check_certificate(
     certificate: &Certificate,
     position: Position,
@@ -195,7 +194,7 @@ fn check_certificate(
     }
 }
 
-/// A search for all ways to the root.
+/// A search for all chains to the root.
 struct Search<'a> {
     intermediates: &'a [Certificate],
     root: &'a Certificate,
@@ -209,7 +208,7 @@ impl<'a> Search<'a> {
         let Some(child) = chain.last() else { return Ok(Vec::new()) };
         let mut chains = Vec::new();
         let mut hint = None;
-        // The last candidate that was signed for decides how the search has failed.
+        // The last candidate with a valid signature determines the error.
         let mut failure = None;
         for (position, candidate) in self.candidates(child) {
             self.signature_checks += 1;
@@ -250,7 +249,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Checks that `candidate` signed `child`, the top of `chain`, and may stand above it.
+    /// Checks that `candidate` signed `child`, the top of `chain`, and may extend the chain.
     fn check_candidate(
         &self,
         candidate: &Certificate,
@@ -265,7 +264,7 @@ impl<'a> Search<'a> {
         check_certificate(candidate, position, chain, self.at).map_err(RejectionReason::Invalid)
     }
 
-    /// The certificates that bear the name of the issuer of `child`, the most plausible first.
+    /// The certificates whose subject is the issuer of `child`, the most plausible first.
     fn candidates(&self, child: &Certificate) -> Vec<(Position, &'a Certificate)> {
         let named = |certificate: &&Certificate| certificate.subject().der() == child.issuer().der();
         let mut intermediates: Vec<&'a Certificate> = Vec::new();
@@ -287,7 +286,7 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Cross-signed authorities have several certificates; in a chain one is enough.
+/// Whether two certificates are for the same CA. A cross-signed CA has several, and a chain needs only one.
 fn same_entity(a: &Certificate, b: &Certificate) -> bool {
     let names = |certificate: &Certificate| {
         certificate.extensions().alternative_names.as_ref().map(|names| names.der.clone())
@@ -304,7 +303,7 @@ fn short_name(certificate: &Certificate) -> String {
         .map_or_else(|| format!("serial:{}", certificate.serial_number()), str::to_owned)
 }
 
-/// Purposes are nested: whoever limits them limits all certificates below.
+/// Whether the whole chain allows one of `usages`. A CA that limits its usages limits all certificates below it.
 fn serves_one_of(chain: &[&Certificate], usages: &[ExtendedUsage]) -> bool {
     let allows = |certificate: &Certificate, usage| {
         let listed = certificate.extended_usages();

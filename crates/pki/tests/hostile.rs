@@ -1,4 +1,4 @@
-//! Damaged files: whatever is cut off or changed, reading answers with a value or an error.
+//! Parsing a truncated or corrupted file returns a value or an error, and never panics.
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "the files are test data")]
 
 use std::fs;

@@ -55,7 +55,7 @@ fn critical_extensions_that_are_not_understood_are_kept_in_mind() {
     assert!(read(false, policy_constraints, &[0x30, 0]).is_empty());
     assert_eq!(read(true, oid::COMMON_NAME, &[]), ["2.5.4.3"]);
     assert!(read(true, oid::CERTIFICATE_POLICIES, &[0x30, 0]).is_empty());
-    // Names, but none of a kind that is looked at: a registered id.
+    // An extension whose only name has an unchecked type: a registered ID.
     assert_eq!(read(true, oid::SUBJECT_ALT_NAME, &[0x30, 4, 0x88, 2, 0x2a, 3]), ["2.5.29.17"]);
     assert!(read(true, oid::SUBJECT_ALT_NAME, &[0x30, 3, 0x82, 1, b'a']).is_empty());
 }

@@ -188,7 +188,7 @@ fn a_key_is_not_printed() {
 
 #[test]
 fn scalars_of_unusual_length_are_read() {
-    // Tools have left out leading zeros of the private number, or written too many, or no public half.
+    // Some tools drop leading zeros of the private scalar, write too many, or omit the public key.
     let key = |scalar: &[u8]| {
         let curve: &[u8] = &[0xa0, 10, 6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7];
         let contents = [&[2, 1, 1, 4, scalar.len() as u8], scalar, curve].concat();

@@ -26,7 +26,7 @@ fn strings_are_printable_if_they_can_be() {
 #[test]
 fn organizations_form_one_sorted_set() {
     let name = name("admin", &["bb", "a", "ä"]);
-    // UTF8String (12) sorts before PrintableString (19), but first of all shorter values do.
+    // Shorter values sort first. At equal length, UTF8String (12) sorts before PrintableString (19).
     assert_eq!(name.organizations().collect::<Vec<_>>(), ["a", "ä", "bb"]);
     assert_eq!(name.common_name(), Some("admin"));
     assert_eq!(name.to_string(), "CN=admin,O=a+O=ä+O=bb");

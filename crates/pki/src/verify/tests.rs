@@ -12,7 +12,7 @@ use crate::tbs::Extension;
 use crate::usage::KeyUsage;
 use crate::validity::Validity;
 
-/// A certificate to be made, an authority unless said otherwise.
+/// A builder for test certificates. The default is a CA.
 #[derive(Clone)]
 struct Maker {
     name: &'static str,
