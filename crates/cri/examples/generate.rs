@@ -1,7 +1,7 @@
-//! Writes `src/generated` anew from `proto/api.proto`: `cargo run -p cri --example generate`.
+//! Regenerates `src/generated` from `proto/api.proto`: `cargo run -p cri --example generate`.
 //!
-//! The proto file is compiled in Rust, so that no `protoc` is needed, and the result is checked in, so that users and
-//! packagers of the program need neither this step nor its dependencies.
+//! The proto file is compiled in Rust, so that no `protoc` is needed, and the result is checked in, so that
+//! users and packagers of the program need neither this step nor its dependencies.
 
 use std::error::Error;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The connection to a runtime, and the limit of each call over it.
+//! The connection to a container runtime, and the timeouts of calls.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -13,25 +13,25 @@ use tower::service_fn;
 
 use crate::error::{Call, Error, Failure};
 
-/// Answers larger than this are refused; a node with many Pods exceeds gRPC's default of 4 MiB.
+/// The size limit of responses. A node with many Pods exceeds gRPC's default of 4 MiB.
 pub(crate) const MESSAGE_LIMIT: usize = 16 * 1024 * 1024;
 
-/// How long calls may take.
+/// The timeouts of calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Connecting, and every call but those below.
+    /// Timeout for connecting, and for every call that has no timeout of its own.
     pub call: Duration,
-    /// Ending a container, after its time of grace.
+    /// Timeout for stopping a container, in addition to its grace period.
     pub end: Duration,
-    /// Pulling one image.
+    /// Timeout for pulling one image.
     pub pull: Duration,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        // DIFFERS: the reference waits for a pull without end; an hour is enough for any image of a cluster, and a
-        // runtime that hangs is reported at last.
-        // A busy machine may need long for ending a container: it gets the time that the kubelet gives.
+        // DIFFERS: kubeadm waits for a pull forever. An hour is enough for any image of a cluster, and a
+        // runtime that hangs is eventually reported. Stopping a container can take long on a busy machine, so
+        // it gets as much time as the kubelet allows.
         Self { call: Duration::from_secs(2), end: Duration::from_secs(120), pull: Duration::from_secs(3600) }
     }
 }
@@ -55,9 +55,10 @@ pub(crate) async fn open(socket: &Path, limit: Duration) -> Result<Channel, Fail
     }
 }
 
-/// Makes a call, which may take this long. One that is given up is reset, so the runtime stops working on it.
+/// Makes a call with a timeout. A call that times out is cancelled, so the runtime stops working on it.
 ///
-/// The runtime is told the limit as well: CRI-O waits for a Pod to end by itself for most of the time that it has.
+/// The timeout is also sent to the runtime: CRI-O spends most of the time that it is given waiting for a Pod
+/// to exit by itself.
 pub(crate) async fn limited<C: Clone, M, T>(
     (call, limit): (Call, Duration),
     client: &C,
@@ -68,10 +69,10 @@ pub(crate) async fn limited<C: Clone, M, T>(
     request.set_timeout(limit);
     let mut client = client.clone();
     let failure = tokio::select! {
-        // The client's own clock, which has other words for it, starts a little later.
+        // Check our timer first. The client's own timer starts slightly later and has a different message.
         biased;
         () = sleep(limit) => match call {
-            // Connecting over HTTP/2 waits for nothing from the other side, so its silence shows in the first call.
+            // An HTTP/2 connect does not wait for the peer, so an unresponsive runtime shows up only in the first call.
             Call::Connect { .. } => Failure::Silent { limit },
             _ => Failure::Deadline { limit },
         },

@@ -1,6 +1,6 @@
-//! Where container runtimes listen, and which of them is there.
+//! The well-known sockets of container runtimes, and runtime detection.
 //!
-//! Answers to upstream `cmd/kubeadm/app/util/runtime` (detection), `app/constants` (the sockets) and
+//! Corresponds to upstream `cmd/kubeadm/app/util/runtime` (detection), `app/constants` (the sockets) and
 //! `k8s.io/cri-client/pkg/util` (the forms of an endpoint).
 
 use std::path::{Path, PathBuf};
@@ -15,10 +15,10 @@ pub const CRIO: &str = "unix:///var/run/crio/crio.sock";
 /// Docker Engine behind cri-dockerd.
 pub const CRI_DOCKERD: &str = "unix:///var/run/cri-dockerd.sock";
 
-/// The endpoints that are looked at, in this order.
+/// The endpoints that detection tries, in this order.
 pub const KNOWN: [&str; 3] = [CONTAINERD, CRIO, CRI_DOCKERD];
 
-/// Names of sockets, and the services behind them.
+/// Each socket's file stem, with the service that listens on it.
 const SERVICES: [(&str, &str); 3] =
     [("containerd", "containerd"), ("crio", "crio"), ("cri-dockerd", "cri-docker")];
 
@@ -32,7 +32,7 @@ const SCHEME: &str = "unix";
     found.join(", ")
 )]
 pub struct AmbiguousRuntime {
-    /// The endpoints that answer.
+    /// The endpoints that have a listener.
     pub found: Vec<&'static str>,
 }
 
@@ -51,14 +51,14 @@ pub fn listening(host: &dyn Observe) -> Vec<&'static str> {
     KNOWN.into_iter().filter(|known| parse(known).is_ok_and(|socket| host.has_listener(&socket))).collect()
 }
 
-/// The service that listens at a socket; `None`: that of an unknown runtime.
+/// The service that listens on a socket; `None` for an unknown runtime.
 pub fn service(socket: &Path) -> Option<&'static str> {
     let name = socket.file_stem()?;
     SERVICES.into_iter().find(|(known, _)| name == *known).map(|(_, service)| service)
 }
 
-/// The endpoint to use when these listen: the only one, or [`CONTAINERD`] when there is none, so that preflight can
-/// report that nobody answers.
+/// Chooses among the detected endpoints: the only one, or [`CONTAINERD`] if there is none, so that preflight
+/// can report it as unreachable.
 pub fn choose(found: Vec<&'static str>) -> Result<&'static str, AmbiguousRuntime> {
     match found.as_slice() {
         [] => Ok(CONTAINERD),
@@ -75,18 +75,14 @@ pub fn add_scheme(endpoint: &str) -> Option<String> {
 /// Why an endpoint cannot be dialled.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum InvalidEndpoint {
-    /// It is empty.
     #[error("endpoint is required")]
     Empty,
-    /// It is a TCP address.
+    /// The endpoint is a TCP address.
     #[error("only support unix socket endpoint")]
     Tcp,
-    /// It has another scheme.
+    /// The endpoint has an unsupported scheme.
     #[error("protocol {scheme:?} not supported")]
-    Scheme {
-        /// The scheme given.
-        scheme: String,
-    },
+    Scheme { scheme: String },
 }
 
 /// The socket an endpoint names, given as a URL (`unix:///path`, `unix:/path`) or as a path.
@@ -102,8 +98,8 @@ pub fn parse(endpoint: &str) -> Result<PathBuf, InvalidEndpoint> {
     }
 }
 
-/// The path in a URL without its scheme. What stands between two slashes and the next one is a host name, as in every URL, and
-/// ignored: `unix://run/containerd.sock` leads to `/containerd.sock`.
+/// The path of a URL whose scheme has been removed. As in any URL, the part between `//` and the next slash
+/// is a host name, which is ignored: `unix://run/containerd.sock` means `/containerd.sock`.
 fn path(rest: &str) -> &str {
     let place = rest.strip_prefix("//").unwrap_or(rest);
     place.find('/').map_or("", |slash| &place[slash..])

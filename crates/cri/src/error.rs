@@ -1,4 +1,4 @@
-//! Calls that did not succeed, in the words of the reference.
+//! Errors of CRI calls, in kubeadm's wording.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,9 +14,7 @@ use crate::endpoint::InvalidEndpoint;
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{call}: {failure}")]
 pub struct Error {
-    /// What was attempted.
     pub call: Call,
-    /// Why it failed.
     pub failure: Failure,
 }
 
@@ -29,51 +27,33 @@ pub enum Service {
     Image,
 }
 
-/// A call to a runtime.
+/// A call to a runtime. A string is the ID or name of the sandbox, container or image.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Call {
-    /// Reading the endpoint.
+    /// Parsing the endpoint.
     Address,
-    /// Connecting, proven by one call to a service.
+    /// Connecting, which is verified by one call to a service.
     Connect {
-        /// Which service was asked.
         service: Service,
         /// The endpoint as given.
         endpoint: String,
     },
-    /// Name and version.
     Version,
-    /// Conditions.
     Status,
-    /// The cgroup driver.
     RuntimeConfig,
-    /// All Pod sandboxes.
     ListPods,
-    /// Making a Pod sandbox.
     RunPod(String),
-    /// Stopping a Pod sandbox.
     StopPod(String),
-    /// Removing a Pod sandbox.
     RemovePod(String),
-    /// All containers.
     ListContainers,
-    /// What a Pod sandbox is like.
     PodStatus(String),
-    /// Making a container.
     CreateContainer(String),
-    /// Starting a container.
     StartContainer(String),
-    /// What a container does.
     ContainerStatus(String),
-    /// Stopping a container.
     StopContainer(String),
-    /// Removing a container.
     RemoveContainer(String),
-    /// All images.
     ListImages,
-    /// Whether an image is there.
     ImageStatus(String),
-    /// Pulling an image.
     PullImage(String),
 }
 
@@ -83,53 +63,44 @@ pub enum Failure {
     /// The endpoint cannot be dialled.
     #[error(transparent)]
     Address(#[from] InvalidEndpoint),
-    /// Nobody could be reached at the socket.
+    /// Connecting to the socket failed.
     #[error(
         "rpc error: code = Unavailable desc = connection error: desc = \"transport: Error while dialing: dial unix \
          {}: connect: {reason}\"",
         socket.display()
     )]
     Dial {
-        /// The socket.
         socket: PathBuf,
-        /// The operating system's answer.
         kind: io::ErrorKind,
-        /// Its text.
+        /// The operating system's message.
         reason: String,
     },
-    /// Somebody accepted the connection and said nothing.
+    /// The peer accepted the connection but never responded.
     #[error(
         "rpc error: code = DeadlineExceeded desc = context deadline exceeded while waiting for connections to become \
          ready"
     )]
-    Silent {
-        /// How long was waited.
-        limit: Duration,
-    },
+    Silent { limit: Duration },
     /// The connection was lost, or the other side does not speak gRPC.
     #[error("rpc error: code = Unavailable desc = connection error: desc = \"{reason}\"")]
     Broken {
-        /// What the transport said.
+        /// The transport's message.
         reason: String,
     },
-    /// No answer in time.
+    /// The call timed out.
     #[error("rpc error: code = DeadlineExceeded desc = context deadline exceeded")]
-    Deadline {
-        /// How long was waited.
-        limit: Duration,
-    },
-    /// The runtime answered with an error.
+    Deadline { limit: Duration },
+    /// The runtime returned an error.
     #[error("rpc error: code = {code} desc = {message}")]
     Rpc {
         /// The gRPC status.
         code: RpcCode,
-        /// The runtime's words.
         message: String,
     },
-    /// The runtime answered with an error without a meaningful status.
+    /// The runtime returned an error without a meaningful status.
     #[error("{0}")]
     Told(String),
-    /// The answer lacks what the interface requires.
+    /// The response lacks a required field.
     #[error("{0}")]
     Incomplete(String),
 }
@@ -139,12 +110,12 @@ pub enum Failure {
 pub struct RpcCode(pub(crate) tonic::Code);
 
 impl RpcCode {
-    /// The runtime does not know this call.
+    /// Whether the runtime does not implement the call.
     pub fn is_unimplemented(self) -> bool {
         self.0 == tonic::Code::Unimplemented
     }
 
-    /// The runtime gave no status of its own.
+    /// Whether the runtime gave no specific status.
     pub(crate) fn is_unknown(self) -> bool {
         self.0 == tonic::Code::Unknown
     }
@@ -204,7 +175,7 @@ impl Failure {
         Self::Dial { socket, kind: error.kind(), reason: os_text(error) }
     }
 
-    /// The runtime does not know this call.
+    /// Whether the runtime does not implement the call.
     pub fn is_unimplemented(&self) -> bool {
         matches!(self, Self::Rpc { code, .. } if code.is_unimplemented())
     }
@@ -217,7 +188,7 @@ impl From<tonic::Status> for Failure {
             return Self::Rpc { code: RpcCode(status.code()), message: status.message().into() };
         };
         let cause = host::diagnostic::innermost(source);
-        // DIFFERS: of a peer that does not speak gRPC, Go's transport says other things; what failed is the same.
+        // DIFFERS: Go's transport has other messages for a peer that does not speak gRPC. The failure is the same.
         Self::Broken {
             reason: match cause.downcast_ref::<io::Error>() {
                 Some(error) => format!("error reading server preface: {}", os_text(error)),

@@ -1,4 +1,4 @@
-//! A runtime for tests: answers gRPC calls on a unix socket from a script.
+//! A fake runtime for tests, which serves scripted gRPC responses on a unix socket.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::convert::Infallible;
@@ -16,7 +16,7 @@ use tokio::net::UnixListener;
 
 use crate::v1;
 
-/// What a call is answered with.
+/// A scripted response.
 #[derive(Clone)]
 pub enum Answer {
     Message(Vec<u8>),
@@ -39,14 +39,14 @@ pub struct FakeRuntime {
     calls: Arc<Mutex<Vec<Asked>>>,
 }
 
-/// A call that was made, and how long the caller said that it may take.
+/// A call that was received, with the timeout that the caller sent.
 struct Asked {
     call: String,
     deadline: String,
 }
 
 impl FakeRuntime {
-    /// Starts a runtime that answers what [`crate::Runtime::connect`] asks, and nothing else.
+    /// Starts a runtime that responds only to the calls of [`crate::Runtime::connect`].
     pub fn start() -> Self {
         let directory = tempfile::tempdir().unwrap();
         let this = Self { directory, script: Script::default(), calls: Arc::default() };
@@ -82,7 +82,7 @@ impl FakeRuntime {
         self.asked(|asked| asked.call.clone())
     }
 
-    /// How long each of them may take, in the words of gRPC; nothing where that was not said.
+    /// The timeout of each call in gRPC's notation; empty if none was sent.
     pub fn deadlines(&self) -> Vec<String> {
         self.asked(|asked| asked.deadline.clone())
     }
@@ -94,7 +94,7 @@ impl FakeRuntime {
     }
 }
 
-/// Listens on a socket and answers every connection with bytes that are no HTTP/2, or with silence.
+/// Listens on a socket, and sends each connection bytes that are not HTTP/2, or nothing at all.
 pub fn listen_raw(socket: &Path, greeting: Option<&'static [u8]>) {
     let listener = UnixListener::bind(socket).unwrap();
     tokio::spawn(async move {

@@ -1,4 +1,4 @@
-//! Images: which are there, and getting more.
+//! Listing and pulling images.
 
 use host::mutation::Mutation;
 
@@ -13,13 +13,13 @@ const PULL_ATTEMPTS: usize = 5;
 /// An image of the runtime's store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Image {
-    /// The runtime's own name.
+    /// The runtime's ID of the image.
     pub id: String,
     /// `registry.k8s.io/pause:3.10`.
     pub tags: Vec<String>,
     /// `registry.k8s.io/pause@sha256:...`.
     pub digests: Vec<String>,
-    /// Bytes.
+    /// In bytes.
     pub size: u64,
     /// Never removed by garbage collection.
     pub pinned: bool,
@@ -33,7 +33,7 @@ impl Runtime {
         Ok(answer.images.into_iter().map(Image::from).collect())
     }
 
-    /// Whether an image is there.
+    /// Whether the runtime has an image.
     pub async fn has_image(&self, reference: &str) -> Result<bool, Error> {
         let call = Call::ImageStatus(reference.into());
         let request = v1::ImageStatusRequest { image: spec(reference) };
@@ -47,7 +47,7 @@ impl Runtime {
         }
     }
 
-    /// Pulls an image, with as many attempts as the reference makes, and returns its identifier.
+    /// Pulls an image, with as many attempts as kubeadm makes, and returns its identifier.
     pub async fn pull_image(&self, reference: &str) -> Result<String, Error> {
         attempts(PULL_ATTEMPTS, async || self.pull_once(reference).await).await
     }

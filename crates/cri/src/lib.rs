@@ -1,8 +1,10 @@
-//! A client of container runtimes: the Kubernetes Container Runtime Interface (CRI) v1 over a unix socket.
+//! A client for container runtimes: the Kubernetes Container Runtime Interface (CRI) v1 over a unix socket.
 //!
-//! [`endpoint`] knows where runtimes listen; [`Runtime`] asks them. What is wanted of a runtime, and what follows from
-//! its answers, is decided elsewhere. Messages of [`Error`] are those the reference prints. Answers to upstream
-//! `cmd/kubeadm/app/util/runtime` and to what that uses of `k8s.io/cri-client`.
+//! [`endpoint`] finds runtimes, and [`Runtime`] calls them. Other crates decide what to call and what to do
+//! with the results. [`Error`] has kubeadm's messages. Corresponds to upstream `cmd/kubeadm/app/util/runtime`
+//! and to the parts of `k8s.io/cri-client` that it uses.
+
+#![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
 
 pub mod endpoint;
 
@@ -13,7 +15,7 @@ mod pods;
 mod program;
 mod runtime;
 
-// The layout is the generator's: reformatting it would make every regeneration a difference.
+// Keep the generator's formatting, so that regenerating the file produces no diff.
 #[rustfmt::skip]
 #[allow(missing_docs, clippy::all, reason = "generated from proto/api.proto")]
 #[path = "generated/runtime.v1.rs"]

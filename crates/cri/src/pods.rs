@@ -1,4 +1,4 @@
-//! Pod sandboxes and containers: which are there, and ending them.
+//! Listing, stopping and removing Pod sandboxes and containers.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -14,59 +14,49 @@ const REMOVE_ATTEMPTS: usize = 5;
 /// A Pod sandbox.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PodSandbox {
-    /// The runtime's name of it.
+    /// The runtime's ID of the sandbox.
     pub id: String,
-    /// Namespace of the Pod.
     pub namespace: String,
-    /// Name of the Pod.
     pub name: String,
-    /// Labels of the Pod, and what the kubelet adds to them.
+    /// The labels of the Pod, plus those that the kubelet adds.
     pub labels: BTreeMap<String, String>,
-    /// It runs.
     pub ready: bool,
 }
 
-/// A container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Container {
-    /// The runtime's name of it.
+    /// The runtime's ID of the container.
     pub id: String,
-    /// Its sandbox.
+    /// The ID of the container's sandbox.
     pub sandbox: String,
-    /// Its name in the Pod.
+    /// The name of the container in its Pod.
     pub name: String,
-    /// How often it was started anew.
+    /// How many times the container has been recreated.
     pub attempt: u32,
-    /// The image it was made from.
     pub image: String,
-    /// What it does.
     pub state: ContainerState,
-    /// When it was made.
     pub created: SystemTime,
 }
 
-/// What a container does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ContainerState {
-    /// Made, not started.
+    /// Created but not started.
     Created,
-    /// Runs.
     Running,
-    /// Ended.
     Exited,
     /// The runtime does not know.
     Unknown,
 }
 
 impl Runtime {
-    /// All Pod sandboxes, ended ones too.
+    /// All Pod sandboxes, including stopped ones.
     pub async fn pod_sandboxes(&self) -> Result<Vec<PodSandbox>, Error> {
         let request = v1::ListPodSandboxRequest {};
         let answer = self.within(Call::ListPods, &self.runtime, Client::list_pod_sandbox, request).await?;
         Ok(answer.items.into_iter().map(PodSandbox::from).collect())
     }
 
-    /// Whether a Pod sandbox is in the network of the host, without an address of its own.
+    /// Whether a Pod sandbox uses the host's network.
     pub async fn is_on_host_network(&self, id: &str) -> Result<bool, Error> {
         let request = v1::PodSandboxStatusRequest { pod_sandbox_id: id.into() };
         let call = Call::PodStatus(id.into());
@@ -75,7 +65,7 @@ impl Runtime {
         Ok(namespaces.is_some_and(|namespaces| namespaces.network() == v1::NamespaceMode::Node))
     }
 
-    /// Stops and removes a Pod sandbox with its containers, with as many attempts as the reference makes.
+    /// Stops and removes a Pod sandbox with its containers, with as many attempts as kubeadm makes.
     pub async fn remove_pod(&self, id: &str) -> Result<(), Error> {
         attempts(REMOVE_ATTEMPTS, async || {
             self.stop_pod_sandbox(id).await?;
@@ -84,21 +74,21 @@ impl Runtime {
         .await
     }
 
-    /// Stops a Pod sandbox and its containers. Stopping one that does not run is no error.
+    /// Stops a Pod sandbox and its containers. Stopping one that is not running is not an error.
     pub async fn stop_pod_sandbox(&self, id: &str) -> Result<(), Error> {
         let request = v1::StopPodSandboxRequest { pod_sandbox_id: id.into() };
         self.within(Call::StopPod(id.into()), &self.runtime, Client::stop_pod_sandbox, request).await?;
         Ok(())
     }
 
-    /// Removes a Pod sandbox and its containers. Removing one that does not exist is no error.
+    /// Removes a Pod sandbox and its containers. Removing one that does not exist is not an error.
     pub async fn remove_pod_sandbox(&self, id: &str) -> Result<(), Error> {
         let request = v1::RemovePodSandboxRequest { pod_sandbox_id: id.into() };
         self.within(Call::RemovePod(id.into()), &self.runtime, Client::remove_pod_sandbox, request).await?;
         Ok(())
     }
 
-    /// All containers, ended ones too.
+    /// All containers, including exited ones.
     pub async fn containers(&self) -> Result<Vec<Container>, Error> {
         let request = v1::ListContainersRequest {};
         let answer =
@@ -106,7 +96,7 @@ impl Runtime {
         Ok(answer.containers.into_iter().map(Container::from).collect())
     }
 
-    /// How long a container has run, if it was started and has ended.
+    /// How long a container ran; `None` unless it was started and has exited.
     pub async fn lifetime(&self, id: &str) -> Result<Option<Duration>, Error> {
         let request = v1::ContainerStatusRequest { container_id: id.into() };
         let call = Call::ContainerStatus(id.into());
@@ -117,7 +107,7 @@ impl Runtime {
         Ok(nanoseconds.and_then(|it| u64::try_from(it).ok()).map(Duration::from_nanos))
     }
 
-    /// Stops a container, by force after a time of grace.
+    /// Stops a container, and kills it after the grace period.
     pub async fn stop_container(&self, id: &str, grace: Duration) -> Result<(), Error> {
         let timeout = i64::try_from(grace.as_secs()).unwrap_or(i64::MAX);
         let request = v1::StopContainerRequest { container_id: id.into(), timeout };

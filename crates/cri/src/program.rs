@@ -1,4 +1,4 @@
-//! Running programs of images once, to their end, without the kubelet.
+//! Runs a program from an image to completion, without the kubelet.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -11,36 +11,35 @@ use crate::runtime::{CgroupDriver, Runtime, RuntimeConfig};
 use crate::v1;
 use crate::v1::runtime_service_client::RuntimeServiceClient as Client;
 
-/// The Pod's namespace, by which people see whose it is.
+/// The namespace of the Pod, which shows users who created it.
 const NAMESPACE: &str = "kubewright";
-/// Where systemd keeps what belongs to no Pod of the kubelet.
+/// The systemd slice for processes that do not belong to a kubelet Pod.
 const SLICE: &str = "system.slice";
-/// So often a program is looked at.
-const POLL: Duration = Duration::from_millis(20);
-/// Making a sandbox and starting a container take longer than questions.
-const START_LIMIT: Duration = Duration::from_secs(30);
+/// The interval at which the container's status is polled.
+const STATUS_POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// Timeout for creating a sandbox or starting a container, which takes longer than a query.
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A program of an image.
+/// A program to run in a container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Program {
-    /// What its container is called.
+    /// The name of the container.
     pub name: String,
-    /// The image, which must be there.
+    /// The image, which the runtime must already have.
     pub image: String,
     /// Program and arguments.
     pub command: Vec<String>,
-    /// Directories of the host that it sees at the same place, read-only.
+    /// Host directories to mount read-only at the same path.
     pub sees: Vec<PathBuf>,
-    /// The same of those that it may change.
+    /// Host directories to mount read-write at the same path.
     pub changes: Vec<PathBuf>,
 }
 
 /// How a program ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ended {
-    /// Its exit status.
     pub exit_code: i32,
-    /// What it wrote, as the runtime logs it.
+    /// The file with the program's output, in the runtime's log format.
     pub log: PathBuf,
 }
 
@@ -52,7 +51,7 @@ pub struct Workbench<'a> {
     config: v1::PodSandboxConfig,
 }
 
-/// systemd makes cgroups only in slices, and everybody else knows none.
+/// The cgroup parent of the Pod. The systemd driver requires a slice, and other drivers have no slices.
 fn cgroup_parent(told: Option<RuntimeConfig>, kubelet: Option<CgroupDriver>) -> &'static str {
     match told.map_or(kubelet, |config| config.cgroup_driver) {
         Some(CgroupDriver::Systemd) => SLICE,
@@ -61,15 +60,17 @@ fn cgroup_parent(told: Option<RuntimeConfig>, kubelet: Option<CgroupDriver>) -> 
 }
 
 impl Runtime {
-    /// Makes a Pod for programs. It must be cleared away by [`Workbench::remove`]; a kubelet that runs removes it sooner or
-    /// later, because it does not know it. Runtimes that don't tell their cgroup driver have the kubelet's.
+    /// Creates a Pod to run programs in. Remove it with [`Workbench::remove`]. A running kubelet eventually
+    /// removes it too, because it does not know the Pod.
+    ///
+    /// `kubelet` is the cgroup driver to assume if the runtime does not report one.
     pub async fn workbench(
         &self,
         name: &str,
         logs: &Path,
         kubelet: Option<CgroupDriver>,
     ) -> Result<Workbench<'_>, Error> {
-        // A run that was killed has left its Pod, and names are given once.
+        // Remove any Pod that a killed run has left behind, because names must be unique.
         for left in
             self.pod_sandboxes().await?.iter().filter(|pod| pod.namespace == NAMESPACE && pod.name == name)
         {
@@ -95,13 +96,14 @@ impl Runtime {
         };
         let request = v1::RunPodSandboxRequest { config: Some(config.clone()) };
         let call = Call::RunPod(name.into());
-        let answer = limited((call, START_LIMIT), &self.runtime, Client::run_pod_sandbox, request).await?;
+        let answer = limited((call, START_TIMEOUT), &self.runtime, Client::run_pod_sandbox, request).await?;
         Ok(Workbench { runtime: self, id: answer.pod_sandbox_id, config })
     }
 }
 
 impl Workbench<'_> {
-    /// Runs a program to its end. One that takes longer than the limit is an error, and ends with the Pod.
+    /// Runs a program to completion. If it exceeds `limit`, this returns an error, and the program runs until
+    /// the Pod is removed.
     pub async fn run(&self, program: &Program, limit: Duration) -> Result<Ended, Error> {
         let log = format!("{}.log", program.name);
         let path = |path: &Path| path.display().to_string();
@@ -133,10 +135,11 @@ impl Workbench<'_> {
             sandbox_config: Some(self.config.clone()),
         };
         let call = Call::CreateContainer(program.name.clone());
-        let id = limited((call, START_LIMIT), client, Client::create_container, request).await?.container_id;
+        let id =
+            limited((call, START_TIMEOUT), client, Client::create_container, request).await?.container_id;
         let call = Call::StartContainer(program.name.clone());
         let request = v1::StartContainerRequest { container_id: id.clone() };
-        limited((call.clone(), START_LIMIT), client, Client::start_container, request).await?;
+        limited((call.clone(), START_TIMEOUT), client, Client::start_container, request).await?;
         let deadline = Instant::now() + limit;
         loop {
             let request = v1::ContainerStatusRequest { container_id: id.clone() };
@@ -156,7 +159,7 @@ impl Workbench<'_> {
             if Instant::now() > deadline {
                 return Err(Error { call, failure: Failure::Deadline { limit } });
             }
-            sleep(POLL).await;
+            sleep(STATUS_POLL_INTERVAL).await;
         }
     }
 

@@ -1,4 +1,4 @@
-//! A runtime that answers: its version, conditions and cgroup driver.
+//! The connection to a runtime, and its version, conditions and cgroup driver.
 
 use std::collections::BTreeMap;
 
@@ -45,9 +45,9 @@ pub enum Detail {
 /// The state of a runtime.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
-    /// `RuntimeReady`, `NetworkReady` and whatever else the runtime tells.
+    /// `RuntimeReady`, `NetworkReady` and any others that the runtime reports.
     pub conditions: Vec<Condition>,
-    /// JSON documents by name; the names are the runtime's own.
+    /// JSON documents, under keys that the runtime chooses.
     pub info: BTreeMap<String, String>,
 }
 
@@ -56,32 +56,30 @@ pub struct Status {
 pub struct Condition {
     /// `RuntimeReady`, `NetworkReady`.
     pub name: String,
-    /// It holds.
+    /// Whether the condition is true.
     pub holds: bool,
-    /// Why it does not, as one word.
+    /// Why the condition is false, as one word.
     pub reason: String,
-    /// Why it does not, as a sentence.
+    /// Why the condition is false, as a sentence.
     pub message: String,
 }
 
-/// What a runtime tells the kubelet of itself.
+/// The configuration that a runtime reports to the kubelet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RuntimeConfig {
     /// The cgroup driver; `None` where there are no cgroups.
     pub cgroup_driver: Option<CgroupDriver>,
 }
 
-/// Who makes the cgroups of containers; kubelet and runtime must agree.
+/// The manager of the containers' cgroups. The kubelet and the runtime must use the same one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CgroupDriver {
-    /// `systemd`.
     Systemd,
-    /// `cgroupfs`.
     Cgroupfs,
 }
 
 impl Runtime {
-    /// Connects to `unix:///run/containerd/containerd.sock` or a bare path, and asks both services for a sign of life.
+    /// Connects to `unix:///run/containerd/containerd.sock` or a bare path, and checks that both services respond.
     pub async fn connect(endpoint: &str, limits: Limits) -> Result<Self, Error> {
         let socket = endpoint::parse(endpoint)
             .map_err(|invalid| Error { call: Call::Address, failure: invalid.into() })?;
@@ -113,7 +111,6 @@ impl Runtime {
         Ok(this)
     }
 
-    /// Name and version.
     pub async fn version(&self) -> Result<Version, Error> {
         let request = v1::VersionRequest::default();
         let answer =
@@ -139,8 +136,8 @@ impl Runtime {
         Ok(Status { conditions: conditions.into_iter().map(Condition::from).collect(), info: answer.info })
     }
 
-    /// What the runtime tells the kubelet of itself; `None` for one too old to do so (before containerd 2.0 and
-    /// CRI-O 1.28).
+    /// The configuration that the runtime reports to the kubelet; `None` if it is too old for this call
+    /// (before containerd 2.0 and CRI-O 1.28).
     pub async fn runtime_config(&self) -> Result<Option<RuntimeConfig>, Error> {
         let request = v1::RuntimeConfigRequest {};
         let answer = self
@@ -158,7 +155,7 @@ impl Runtime {
         }
     }
 
-    /// Makes a call with the ordinary limit.
+    /// Makes a call with the default timeout.
     pub(crate) async fn within<C: Clone, M, T>(
         &self,
         call: Call,
@@ -169,7 +166,6 @@ impl Runtime {
         limited((call, self.limits.call), client, method, message).await
     }
 
-    /// Limits of calls.
     pub fn limits(&self) -> Limits {
         self.limits
     }
@@ -182,7 +178,7 @@ impl Status {
         self.conditions.iter().find(|condition| condition.name == RUNTIME_READY && !condition.holds)
     }
 
-    /// The image of Pod sandboxes, where the runtime tells it (containerd 1, cri-dockerd).
+    /// The sandbox image, if the runtime reports it (containerd 1, cri-dockerd).
     pub fn sandbox_image(&self) -> Option<String> {
         let config: serde_json::Value = serde_json::from_str(self.info.get("config")?).ok()?;
         let image = config.get("sandboxImage")?.as_str()?;
@@ -191,12 +187,12 @@ impl Status {
 }
 
 impl CgroupDriver {
-    /// The one that is spelt so.
+    /// Parses `systemd` or `cgroupfs`.
     pub fn of(name: &str) -> Option<Self> {
         [Self::Systemd, Self::Cgroupfs].into_iter().find(|driver| driver.name() == name)
     }
 
-    /// As kubelet and runtimes spell it in their configuration.
+    /// The name in the configuration of the kubelet and of runtimes.
     pub fn name(self) -> &'static str {
         match self {
             Self::Systemd => "systemd",
@@ -216,7 +212,7 @@ impl From<v1::RuntimeCondition> for Condition {
     }
 }
 
-/// Several attempts without a pause between them, as the reference makes them; the last failure counts.
+/// Makes up to `count` attempts without pausing, as kubeadm does, and returns the last error.
 pub(crate) async fn attempts<T>(
     count: usize,
     mut attempt: impl AsyncFnMut() -> Result<T, Error>,

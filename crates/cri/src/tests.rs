@@ -20,7 +20,7 @@ async fn refused(endpoint: &str) -> Error {
     Runtime::connect(endpoint, QUICK).await.unwrap_err()
 }
 
-/// The words that the reference puts around a failure to connect.
+/// kubeadm's message for a failure to connect.
 fn unconnected(service: &str, endpoint: &str, failure: &str) -> String {
     format!(
         "failed to create new CRI {service} service: validate service connection: validate CRI v1 {service} API for \
@@ -302,7 +302,7 @@ async fn a_container_that_has_ended_tells_how_long_it_ran() {
     let second = 1_000_000_000;
     check(v1::ContainerState::ContainerExited, 5 * second, 268 * second, Some(263)).await;
     check(v1::ContainerState::ContainerRunning, 5 * second, 0, None).await;
-    // It was never started.
+    // The container was never started.
     check(v1::ContainerState::ContainerExited, 0, 268 * second, None).await;
     check(v1::ContainerState::ContainerExited, i64::MAX, i64::MIN, None).await;
 }

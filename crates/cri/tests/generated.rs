@@ -1,4 +1,4 @@
-//! The checked-in client is what the generator makes of the proto file.
+//! Checks that the checked-in client matches what the generator produces from the proto file.
 
 #![allow(clippy::disallowed_methods, reason = "the test reads the files it compares")]
 
