@@ -1,22 +1,22 @@
-//! Stops documents whose aliases multiply them, by the share of values that come from aliases.
+//! Rejects documents that aliases expand excessively, judged by the share of values that come from aliases.
 //!
-//! Answers to `allowedAliasRatio` of go-yaml v2.
+//! Corresponds to `allowedAliasRatio` of go-yaml v2.
 
 use crate::node::{Node, Value};
 use crate::parse::MAX_BYTES;
 
-/// Up to this many values nearly all may come from aliases; from here on the share shrinks.
+/// Up to this many values, nearly all may come from aliases. Above it, the allowed share shrinks.
 const FULL_SHARE_UP_TO: f64 = 400_000.0;
 /// From this many values on only the smallest share is allowed.
 const LEAST_SHARE_FROM: f64 = 4_000_000.0;
 const FULL_SHARE: f64 = 0.99;
 const LEAST_SHARE: f64 = 0.10;
 
-/// How many values under anchors are kept for aliases. DIFFERS: go-yaml shares them and needs no limit.
+/// The most anchored values that are kept for aliases. DIFFERS: go-yaml shares them and needs no limit.
 const MOST_KEPT: u64 = 400_000;
 
-/// How many bytes of text are copied for aliases. DIFFERS: go-yaml shares them here too, but whoever turns them into
-/// JSON copies them after all, until there is no memory left.
+/// The most bytes of text that are copied for aliases. DIFFERS: go-yaml shares these too, but converting to
+/// JSON then copies them until memory runs out.
 const MOST_COPIED: usize = 4 * MAX_BYTES;
 
 /// Counts the values that go-yaml visits to decode a document.
@@ -46,7 +46,7 @@ impl Visits {
         self.kept = self.kept.saturating_add(visits);
     }
 
-    /// Counts the text of a value that is about to be copied; returns whether that is still within reason.
+    /// Counts the text of a value that is about to be copied, and returns whether the total is within the limit.
     pub(crate) fn may_copy(&mut self, node: &Node) -> bool {
         self.copied = self.copied.saturating_add(text_of(node));
         self.copied <= MOST_COPIED

@@ -1,7 +1,8 @@
 //! Builds the tree of one document from the events of the YAML parser.
 //!
-//! Owns anchors, aliases, merge keys and the limit on depth. The syntax of YAML is the parser's, the types of
-//! scalars are [`crate::resolve`]'s. Answers to `decode.go` of go-yaml v2, as far as it fills an `interface{}`.
+//! This file handles anchors, aliases, merge keys and the depth limit. The parser handles the syntax, and
+//! [`crate::resolve`] the types of scalars. Corresponds to `decode.go` of go-yaml v2, as far as it fills an
+//! `interface{}`.
 
 use std::collections::HashMap;
 
@@ -21,7 +22,7 @@ use crate::{go_text, syntax};
 /// as many levels fits in the stack of any thread.
 pub(crate) const MAX_DEPTH: usize = 255;
 
-/// A value with what an alias to it brings along.
+/// A built value, with the data that an alias to it needs.
 #[derive(Clone)]
 struct Built {
     node: Node,
@@ -31,7 +32,7 @@ struct Built {
     visits: u64,
     /// How many levels of lists and mappings it has.
     depth: usize,
-    /// Of a mapping: what its keys were before they became text.
+    /// For a mapping, the keys before they were converted to strings.
     keys: Vec<MapKey>,
 }
 
@@ -48,7 +49,7 @@ pub(crate) struct Builder<'text> {
     brackets: Vec<char>,
     visits: Visits,
     duplicates: Vec<DuplicateKey>,
-    /// The first value that was refused. Reported at the end: an error of syntax anywhere takes precedence.
+    /// The first error in a value. It is reported at the end, because a syntax error anywhere takes precedence.
     refused: Option<ParseError>,
 }
 
@@ -74,7 +75,7 @@ impl<'text> Builder<'text> {
         }
     }
 
-    /// Reads the first document; like Go, looks at nothing that follows it.
+    /// Reads the first document. Like Go, ignores everything after it.
     pub(crate) fn document(mut self) -> Result<(Node, Vec<DuplicateKey>), ParseError> {
         let start = Span { line: self.first_line, column: 1 };
         let mut root = None;
@@ -145,7 +146,7 @@ impl<'text> Builder<'text> {
             Event::SequenceStart(style, ..) => self.nested(style, '[', mark, Self::sequence)?,
             Event::MappingStart(style, ..) => self.nested(style, '{', mark, Self::mapping)?,
             Event::Alias(id) => self.alias(id, mark),
-            // The parser has no other event where a value is due.
+            // The parser emits no other event where a value is expected.
             _ => self.built(Value::Null, mark, 0, 0),
         };
         built.line = built.line.min(start_line);
@@ -245,7 +246,7 @@ impl<'text> Builder<'text> {
         mark: Marker,
         into: &mut MappingBuilder,
     ) -> Result<(u64, usize), ParseError> {
-        // An alias to a list does not do, only a list written here.
+        // Only a literal list can be merged, not an alias to a list.
         let listed = matches!(event, Event::SequenceStart(..));
         let source = self.value(event, mark)?;
         let cost = (source.visits, source.depth.saturating_sub(1));
@@ -283,7 +284,7 @@ impl<'text> Builder<'text> {
     fn alias(&mut self, id: usize, mark: Marker) -> Built {
         let span = self.span(mark);
         let Some((visits, depth)) = self.anchors.get(&id).map(|target| (target.visits, target.depth)) else {
-            // The parser knows the anchor, so its value is the one under way.
+            // The parser knows the anchor but it has no value yet, so the alias is inside that value.
             self.refuse(ParseError::SelfReference { span, name: syntax::name_at(self.text, mark) });
             return self.built(Value::Null, mark, 1, 0);
         };
@@ -294,7 +295,7 @@ impl<'text> Builder<'text> {
             self.refuse(ParseError::ExcessiveAliasing { span });
         }
         let mut built = self.built(Value::Null, mark, visits.saturating_add(1), depth);
-        // Once refused, nothing is copied any more: this is what disarms a bomb.
+        // Stop copying after the first error. This is what defuses an alias bomb.
         if self.refused.is_none()
             && let Some(target) = self.anchors.get(&id)
         {
@@ -372,7 +373,7 @@ fn full_name(tag: &Tag) -> String {
     format!("{handle}{suffix}")
 }
 
-/// Whether a key is `<<`, plain or tagged as what it is.
+/// Whether a key is `<<`, either plain or tagged as a merge key.
 fn is_merge_key(event: &Event<'_>) -> bool {
     let Event::Scalar(text, style, _, tag) = event else { return false };
     text == "<<"

@@ -1,11 +1,11 @@
 //! Decodes a document into a type, by the rules of Go's JSON decoder, and reports everything that is wrong.
 //!
-//! Answers to sigs.k8s.io/json and to the strict mode of k8s.io/apimachinery/pkg/runtime/serializer/json:
+//! Corresponds to sigs.k8s.io/json and to the strict mode of k8s.io/apimachinery/pkg/runtime/serializer/json:
 //! unknown and repeated fields are tolerated and reported, fields match by case, `null` leaves the default,
-//! and neither text nor numbers nor booleans stand in for one another.
+//! and strings, numbers and booleans are not converted into one another.
 //!
 //! Unknown fields are found by the list of fields that serde hands over for a struct. A struct with
-//! `#[serde(flatten)]` has no such list and takes every field unnoticed: write the fields out instead. The
+//! `#[serde(flatten)]` has no such list and silently accepts every field: write the fields out instead. The
 //! same holds for what is inside untagged and internally tagged enums.
 
 use std::collections::HashSet;
@@ -19,17 +19,16 @@ use crate::parse::Document;
 use crate::problem::{Problem, ProblemKind};
 use crate::reader::{Reader, Walk};
 
-/// The number of problems after which the search for more ends, as in the reference.
+/// Decoding stops after this many problems, as in kubeadm.
 const MOST_PROBLEMS: usize = 100;
 
-/// A decoded value with what is wrong with its document, though not wrong enough to refuse it.
+/// A decoded value, with the non-fatal problems of its document.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Decoded<T> {
-    /// The value.
     pub value: T,
-    /// The fields that the type does not have, in the order of the reference: by name, level by level.
+    /// The fields that the type does not have, in the order of kubeadm: by name, level by level.
     pub unknown: Vec<Problem>,
-    /// The fields that are written more than once, in the order of the file.
+    /// The repeated fields, in file order.
     pub duplicates: Vec<Problem>,
 }
 
@@ -37,8 +36,8 @@ pub struct Decoded<T> {
 ///
 /// # Errors
 ///
-/// Returns every problem, each with its own path: first those that prevent decoding, in the order in which the
-/// reference meets them, then unknown and repeated fields. [`Problem::is_fatal`] tells them apart.
+/// Returns every problem, each with its own path: first those that prevent decoding, in the order in which
+/// kubeadm meets them, then unknown and repeated fields. [`Problem::is_fatal`] distinguishes them.
 pub fn decode<T: DeserializeOwned>(document: &Document) -> Result<Decoded<T>, Vec<Problem>> {
     let duplicates: Vec<Problem> = document.duplicates.iter().map(Problem::from).collect();
     match decode_node(&document.root) {

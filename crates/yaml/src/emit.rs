@@ -1,7 +1,7 @@
 //! Writes YAML byte for byte as sigs.k8s.io/yaml does.
 //!
-//! Answers to `JSONToYAML` of sigs.k8s.io/yaml and to `emitterc.go` of go-yaml v2, as far as a JSON value can
-//! reach it: block style throughout, `{}` and `[]` for what is empty, lines folded after column 80.
+//! Corresponds to `JSONToYAML` of sigs.k8s.io/yaml and to `emitterc.go` of go-yaml v2, as far as a JSON value
+//! can reach it: block style throughout, `{}` and `[]` for what is empty, lines folded after column 80.
 
 use serde_json::{Number, Value};
 
@@ -17,8 +17,8 @@ const LONGEST_SIMPLE_KEY: usize = 128;
 
 /// Writes a JSON value as YAML.
 ///
-/// DIFFERS: control characters and U+0085, which the reference refuses or turns into spaces because it reads
-/// its own JSON as YAML, are written as escapes.
+/// DIFFERS: control characters and U+0085, which kubeadm refuses or turns into spaces because it reads its
+/// own JSON as YAML, are written as escapes.
 #[must_use]
 pub fn to_string(value: &Value) -> String {
     let mut emitter = Emitter { out: String::new(), column: 0, after_space: true, only_indented: true };
@@ -36,7 +36,7 @@ pub fn to_string_of<T: serde::Serialize>(value: &T) -> Result<String, serde_json
     serde_json::to_value(value).map(|value| to_string(&value))
 }
 
-/// Where a node stands in its parent.
+/// The position of a node in its parent.
 #[derive(Clone, Copy, PartialEq)]
 enum Place {
     Root,
@@ -153,7 +153,8 @@ impl Emitter {
     fn double_quoted(&mut self, text: &str, indent: usize, role: Role) {
         self.indicator("\"", false);
         let mut characters = text.char_indices().peekable();
-        // go-yaml asks for a byte order mark at the start of the text where it means the current character.
+        // go-yaml checks for a byte order mark at the start of the text, although it means to check the
+        // current character.
         let verbatim = !text.starts_with('\u{feff}');
         let mut after_space = false;
         while let Some((position, character)) = characters.next() {

@@ -1,4 +1,4 @@
-//! The error that travels through serde: what is wrong, and with which value once that is known.
+//! The error type that is passed through serde: the problem and, once known, the value that caused it.
 
 use std::fmt;
 
@@ -11,12 +11,12 @@ use crate::problem::ProblemKind;
 #[derive(Debug)]
 pub(crate) struct Failure<'node> {
     pub(crate) kind: ProblemKind,
-    /// The path and value; the innermost that failed.
+    /// The path and node of the innermost value that failed.
     pub(crate) place: Option<(String, &'node Node)>,
 }
 
 impl<'node> Failure<'node> {
-    /// Says which value it was, unless a value inside it is known to be the cause.
+    /// Records the failing value, unless a value inside it is already recorded.
     pub(crate) fn at(mut self, path: impl FnOnce() -> String, node: &'node Node) -> Self {
         self.place.get_or_insert_with(|| (path(), node));
         self

@@ -1,6 +1,6 @@
-//! The reference's own words, for output under its name.
+//! kubeadm's error messages, for when the program is called `kubeadm`.
 //!
-//! Answers to the error texts of go-yaml v2, sigs.k8s.io/yaml and sigs.k8s.io/json.
+//! Corresponds to the error texts of go-yaml v2, sigs.k8s.io/yaml and sigs.k8s.io/json.
 
 use crate::builder::MAX_DEPTH;
 use crate::error::ParseError;
@@ -9,10 +9,9 @@ use crate::number;
 use crate::problem::{Problem, ProblemKind};
 
 impl ParseError {
-    /// The error as the reference words it, from `error converting YAML to JSON: ` on.
+    /// The error as kubeadm words it, from `error converting YAML to JSON: ` on.
     ///
-    /// DIFFERS: for a key that is null or a very large number the reference also prints the value, which may
-    /// be a secret.
+    /// DIFFERS: for a key that is null or a very large number kubeadm also prints the value, which may be a secret.
     #[must_use]
     pub fn go_text(&self) -> String {
         let problem = match self {
@@ -83,7 +82,7 @@ pub(crate) fn quote(text: &str) -> String {
             '\u{b}' => quoted.push_str("\\v"),
             ' '..='~' => quoted.push(character),
             '\0'..='\u{7f}' => quoted.push_str(&format!("\\x{:02x}", u32::from(character))),
-            // Rust's own idea of what needs an escape is Go's: what does not print.
+            // Like Go, Rust escapes exactly the characters that are not printable.
             _ if character.escape_debug().count() == 1 => quoted.push(character),
             '\u{80}'..='\u{ffff}' => quoted.push_str(&format!("\\u{:04x}", u32::from(character))),
             _ => quoted.push_str(&format!("\\U{:08x}", u32::from(character))),
@@ -93,11 +92,11 @@ pub(crate) fn quote(text: &str) -> String {
     quoted
 }
 
-/// The most unknown fields that the reference lists.
+/// The most unknown fields that kubeadm lists.
 const MOST_UNKNOWN: usize = 100;
 
-/// Words unknown and repeated fields as the reference does, from `strict decoding error: ` on; empty if
-/// there are none. Takes the unknown fields in the order in which [`crate::decode()`] returns them.
+/// kubeadm's message for unknown and repeated fields, from `strict decoding error: ` on; empty if there are
+/// none. Takes the unknown fields in the order in which [`crate::decode()`] returns them.
 #[must_use]
 pub fn strict_error_text(problems: &[Problem]) -> String {
     let mut repeated = String::new();

@@ -1,6 +1,6 @@
 //! The order in which go-yaml writes the keys of a mapping: letters last, numbers inside text by their value.
 //!
-//! Answers to `sorter.go` of go-yaml v2. DIFFERS: Rust also counts combining vowels among the letters.
+//! Corresponds to `sorter.go` of go-yaml v2. DIFFERS: Rust also counts combining vowels among the letters.
 
 use std::cmp::Ordering;
 
@@ -8,8 +8,9 @@ use serde_json::{Map, Value};
 
 /// Returns the entries in the order in which they are written.
 ///
-/// Inserts one by one, because the order is no order for some keys (`1T` < `27` < `1039` < `1T`), about which
-/// the sort of the standard library may panic. The reference writes such keys differently from run to run.
+/// This uses insertion sort, because the comparison is not a total order for some keys (`1T` < `27` < `1039`
+/// < `1T`), and the standard library's sort may then panic. kubeadm writes such keys in a different order on
+/// each run.
 pub(crate) fn sorted(entries: &Map<String, Value>) -> Vec<(&String, &Value)> {
     let mut sorted: Vec<(&String, &Value)> = Vec::with_capacity(entries.len());
     for (key, value) in entries {

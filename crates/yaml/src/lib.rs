@@ -1,17 +1,20 @@
 //! Reads and writes YAML as Kubernetes does: what kubeadm accepts, refuses and prints is what this crate
 //! accepts, refuses and prints.
 //!
-//! Reading goes from text to documents ([`parse_documents`]), each a tree of [`Node`]s with their places in the
-//! file, and from there into types ([`decode()`]) or JSON ([`Node::to_json`]). Writing goes from JSON to text
-//! ([`to_string`]). Nothing here knows kinds or API versions, and nothing touches files.
+//! Reading goes from text to documents ([`parse_documents`]), each a tree of [`Node`]s with their positions
+//! in the file, and from there into types ([`decode()`]) or JSON ([`Node::to_json`]). Writing goes from JSON
+//! to text ([`to_string`]). Nothing here knows kinds or API versions, and nothing touches files.
 //!
-//! Answers to sigs.k8s.io/yaml with the go-yaml v2 it builds on, to sigs.k8s.io/json, and to the reader of
-//! documents in k8s.io/apimachinery/pkg/util/yaml.
+//! Corresponds to sigs.k8s.io/yaml with the go-yaml v2 it builds on, to sigs.k8s.io/json, and to the reader
+//! of documents in k8s.io/apimachinery/pkg/util/yaml.
 //!
-//! DIFFERS: the parser underneath follows YAML 1.2, go-yaml follows 1.1. They disagree on syntax hardly anyone
-//! writes; the known cases are in the tests of [`parse()`]. Some are refused here and accepted by the reference:
-//! lines that continue a quoted text without being indented, or indented by tabs, and `fd00::` before a `,` or
-//! `}`. Others are accepted here: escapes of JSON that YAML 1.1 lacks, and tabs on otherwise empty lines.
+//! DIFFERS: the parser underneath follows YAML 1.2, go-yaml follows 1.1. They disagree on syntax hardly
+//! anyone writes; the known cases are in the tests of [`parse()`]. Some are refused here and accepted by
+//! kubeadm: lines that continue a quoted text without being indented, or indented by tabs, and `fd00::`
+//! before a `,` or `}`. Others are accepted here: escapes of JSON that YAML 1.1 lacks, and tabs on otherwise
+//! empty lines.
+
+#![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
 
 mod aliasing;
 mod builder;

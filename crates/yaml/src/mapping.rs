@@ -1,6 +1,6 @@
-//! Collects the entries of a mapping and notices the keys that come twice.
+//! Collects the entries of a mapping and detects duplicate keys.
 //!
-//! Answers to the key handling of `convertToJSONableObject` in sigs.k8s.io/yaml and to the strict mode of go-yaml.
+//! Corresponds to the key handling of `convertToJSONableObject` in sigs.k8s.io/yaml and to the strict mode of go-yaml.
 
 use std::collections::HashMap;
 
@@ -17,7 +17,7 @@ pub(crate) enum MapKey {
 }
 
 impl MapKey {
-    /// Takes a value as a key, or says what it is instead.
+    /// Converts a value to a key. The error names the type of a value that cannot be one.
     pub(crate) fn new(value: &Value) -> Result<Self, &'static str> {
         match value {
             Value::String(text) => Ok(Self::Text(text.clone())),
@@ -53,14 +53,15 @@ impl MapKey {
 #[derive(Default)]
 pub(crate) struct MappingBuilder {
     entries: Vec<Entry>,
-    /// What the keys of `entries` were before they became text.
+    /// The keys of `entries` before they were converted to strings.
     keys: Vec<MapKey>,
     positions: HashMap<String, usize>,
 }
 
 impl MappingBuilder {
-    /// Adds an entry. A key that is there already keeps its position and takes the new value; returns where
-    /// it was written before, unless the two are of different types, which the reference does not notice.
+    /// Adds an entry. An existing key keeps its position and takes the new value. Returns the position of the
+    /// earlier key, unless the two keys have different types, in which case kubeadm does not notice the
+    /// duplicate.
     pub(crate) fn insert(&mut self, key: MapKey, entry: Entry) -> Option<Span> {
         let Some(&position) = self.positions.get(&entry.key) else {
             self.positions.insert(entry.key.clone(), self.entries.len());
@@ -75,7 +76,7 @@ impl MappingBuilder {
         same.then_some(first)
     }
 
-    /// Returns the entries, and what each of their keys was.
+    /// Returns the entries and their original keys.
     pub(crate) fn finish(self) -> (Vec<Entry>, Vec<MapKey>) {
         (self.entries, self.keys)
     }

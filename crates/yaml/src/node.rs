@@ -1,13 +1,12 @@
-//! The tree a YAML document is read into: values with the place they were written at.
+//! The tree that a YAML document is parsed into: values with their positions.
 //!
-//! Owns the shapes and the ways to look things up in them; how text becomes a tree is
-//! [`crate::parse()`]'s business. Answers to the `interface{}` values that go-yaml hands to sigs.k8s.io/yaml.
+//! [`crate::parse()`] builds the tree. Corresponds to the `interface{}` values that go-yaml hands to sigs.k8s.io/yaml.
 
 use std::fmt;
 
 use crate::number;
 
-/// A place in a file: line and column, both counted from 1, columns in characters.
+/// A position in a file: line and column, both counted from 1, columns in characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Span {
     /// The line in the whole file.
@@ -25,9 +24,8 @@ impl fmt::Display for Span {
 /// A value and where it starts.
 #[derive(Clone, PartialEq)]
 pub struct Node {
-    /// What was read.
     pub value: Value,
-    /// Where it starts. A node brought in by an alias keeps the place of its anchor.
+    /// Where the value starts. A node that comes from an alias has the position of its anchor.
     pub span: Span,
 }
 
@@ -44,9 +42,7 @@ pub enum Value {
     Uint(u64),
     /// A finite number written with a point or an exponent, or too large for an integer.
     Float(f64),
-    /// Text.
     String(String),
-    /// A list.
     Sequence(Vec<Node>),
     /// Keys and values in the order of the file. Each key appears once: the last one written counts.
     Mapping(Vec<Entry>),
@@ -55,11 +51,10 @@ pub enum Value {
 /// A key of a mapping with its value.
 #[derive(Clone, PartialEq)]
 pub struct Entry {
-    /// The key; one that is a number or a boolean in YAML has become its text, as JSON needs it.
+    /// The key. A number or boolean has been converted to a string, as JSON requires.
     pub key: String,
     /// Where the key starts.
     pub key_span: Span,
-    /// The value.
     pub value: Node,
 }
 

@@ -1,6 +1,6 @@
 //! Numbers as Go writes and reads them.
 //!
-//! Answers to `strconv.FormatFloat`, `strconv.ParseInt` and `strconv.ParseFloat` in the ways go-yaml,
+//! Corresponds to `strconv.FormatFloat`, `strconv.ParseInt` and `strconv.ParseFloat` in the ways go-yaml,
 //! sigs.k8s.io/yaml and encoding/json call them.
 
 /// An integer of JSON, in the smaller type that holds it.
@@ -10,16 +10,16 @@ pub(crate) enum Integer {
     Unsigned(u64),
 }
 
-/// Returns the integer that a float is for a reader of its JSON, where Go writes `1e3` as `1000`.
+/// The integer that a float becomes when it passes through JSON, where Go writes `1e3` as `1000`.
 pub(crate) fn as_integer(value: f64) -> Option<Integer> {
     if value.fract() != 0.0 || value.abs() >= 1e21 {
         return None;
     }
-    // Not the exact value: the shortest digits that identify it, then zeros.
+    // This is not the exact value, but the shortest digits that identify it, padded with zeros.
     parse_integer(&Decimal::of(value).positional())
 }
 
-/// How Go's integer literals start when they are not decimal; the plain zero comes last.
+/// The base prefixes of Go's integer literals. The bare zero must come last.
 const BASE_PREFIXES: [(&str, u32); 7] =
     [("0x", 16), ("0X", 16), ("0o", 8), ("0O", 8), ("0b", 2), ("0B", 2), ("0", 8)];
 
@@ -46,7 +46,7 @@ pub(crate) fn parse_integer(text: &str) -> Option<Integer> {
     }
 }
 
-/// Parses a decimal float; what overflows is no number, as in Go.
+/// Parses a decimal float. As in Go, a value that overflows is not a number.
 pub(crate) fn parse_float(text: &str) -> Option<f64> {
     text.parse::<f64>().ok().filter(|value| value.is_finite())
 }

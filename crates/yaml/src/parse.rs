@@ -1,23 +1,22 @@
-//! Reads files and documents: the entry to this crate.
+//! The entry points for parsing files and documents.
 //!
-//! Owns the limits on size and the order in which errors are found. The pieces are cut in [`crate::split`]
-//! and built in [`crate::builder`]. Answers to `SplitConfigDocuments` of kubeadm and `YAMLToJSON` of
-//! sigs.k8s.io/yaml.
+//! This file enforces the size limit and the order in which errors are found. [`crate::split`] splits a file
+//! into documents, and [`crate::builder`] builds their trees. Corresponds to `SplitConfigDocuments` of
+//! kubeadm and `YAMLToJSON` of sigs.k8s.io/yaml.
 
 use crate::builder::Builder;
 use crate::error::ParseError;
 use crate::node::{Node, Span};
 use crate::{split, syntax};
 
-/// The size up to which text is read: what the API server takes as well.
+/// The size limit of the input, which is also the API server's limit.
 pub const MAX_BYTES: usize = 3 << 20;
 
 /// A document of a file.
 #[derive(Clone, PartialEq)]
 pub struct Document {
-    /// The value.
     pub root: Node,
-    /// The text of this document alone, lines ending in `\n` as the reference's reader leaves them.
+    /// The text of this document alone, lines ending in `\n` as kubeadm's reader leaves them.
     pub text: String,
     /// The line of the file on which [`Document::text`] starts.
     pub first_line: usize,
@@ -25,18 +24,18 @@ pub struct Document {
     pub duplicates: Vec<DuplicateKey>,
 }
 
-/// A key that its mapping already had.
+/// A key that occurs again in the same mapping.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DuplicateKey {
     /// The path of the value.
     pub path: String,
-    /// Where the key stands this time.
+    /// The position of the repeated key.
     pub span: Span,
-    /// Where it stood before.
+    /// The position of the earlier key.
     pub first: Span,
     /// The key as Go writes it in its source: strings are quoted.
     pub go_key: String,
-    /// The line in the document where the value starts, which the reference reports.
+    /// The line in the document where the value starts, which kubeadm reports.
     pub value_line: usize,
 }
 
@@ -44,7 +43,7 @@ pub struct DuplicateKey {
 ///
 /// # Errors
 ///
-/// Returns the first error in the order in which the reference meets them.
+/// Returns the first error in the order in which kubeadm meets them.
 pub fn parse_documents(text: &str) -> Result<Vec<Document>, ParseError> {
     check_size(text)?;
     let (pieces, bad_separator) = split::split(text);
@@ -60,7 +59,7 @@ pub fn parse_documents(text: &str) -> Result<Vec<Document>, ParseError> {
     }
 }
 
-/// Reads a text that is one document; what follows the end of the first is not looked at.
+/// Reads a text that is one document; anything after the first document is ignored.
 ///
 /// # Errors
 ///

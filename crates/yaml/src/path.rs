@@ -1,4 +1,4 @@
-//! The place of a value inside a document, spelled as sigs.k8s.io/json does: `spec.containers[0].image`.
+//! The path of a value inside a document, spelled as sigs.k8s.io/json does: `spec.containers[0].image`.
 
 use std::fmt;
 

@@ -1,68 +1,59 @@
-//! What can be wrong with a document that is good YAML: fields and values that its type does not have.
+//! Problems in a document that is valid YAML but does not match its type.
 
 use std::fmt;
 
 use crate::node::Span;
 use crate::parse::DuplicateKey;
 
-/// Something wrong with a value or field, and where.
+/// A problem with a value or field, and its position.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Problem {
     /// The field, as in `spec.containers[0].image`; empty for the document as a whole.
     pub path: String,
-    /// Where it stands in the file.
     pub span: Span,
-    /// What is wrong.
     pub kind: ProblemKind,
 }
 
 /// The kinds of [`Problem`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum ProblemKind {
-    /// The type has no such field; fields match by case, as in the reference. Does not stop decoding.
+    /// The type has no such field; fields match by case, as in kubeadm. Does not stop decoding.
     UnknownField {
         /// The field as written.
         name: String,
         /// The field that was probably meant.
         suggestion: Option<String>,
     },
-    /// The field stands in its mapping a second time; the last value counts. Does not stop decoding.
+    /// The field occurs twice in its mapping, and the last value wins. Does not stop decoding.
     DuplicateField {
-        /// Where it stood before.
+        /// The position of the earlier key.
         first: Span,
-        /// The key as the reference prints it.
+        /// The key as kubeadm prints it.
         go_key: String,
-        /// The line that the reference reports: where the value starts, counted in the document.
+        /// The line that kubeadm reports: where the value starts, counted in the document.
         value_line: usize,
     },
     /// A field that the type requires is absent.
-    MissingField {
-        /// The field.
-        name: String,
-    },
+    MissingField { name: String },
     /// The value has another type.
     WrongType {
-        /// The type asked for, such as `a string`.
+        /// The expected type, such as `a string`.
         expected: String,
         /// The type found, such as `a boolean`.
         found: &'static str,
-        /// The value, unless text was asked for or found that may be a secret.
+        /// The value, if it helps to explain the error and cannot be a secret.
         value: Option<String>,
     },
     /// The number does not fit.
     OutOfRange {
-        /// The number.
         value: String,
-        /// The smallest that fits.
+        /// The smallest allowed value.
         minimum: i128,
-        /// The largest that fits.
+        /// The largest allowed value.
         maximum: i128,
     },
-    /// The value is of the right type and still not acceptable.
-    Invalid {
-        /// Why.
-        reason: String,
-    },
+    /// The value has the right type but is invalid.
+    Invalid { reason: String },
 }
 
 impl Problem {

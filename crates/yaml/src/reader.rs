@@ -1,4 +1,4 @@
-//! Hands the nodes of a document to serde, with Go's ideas of which value suits which type.
+//! A serde deserializer over the nodes of a document, with Go's rules for which value fits which type.
 
 use std::cell::RefCell;
 use std::collections::HashSet;
@@ -14,7 +14,7 @@ use crate::number::{self, Integer};
 use crate::path::Path;
 use crate::problem::{Problem, ProblemKind, suggest};
 
-/// What is shared by all readers of one pass over a document.
+/// The state that all readers share during one pass over a document.
 pub(crate) struct Walk<'pass> {
     path: RefCell<Path>,
     unknown: RefCell<Vec<Problem>>,
@@ -51,7 +51,8 @@ impl<'de, 'walk> Reader<'de, 'walk> {
     }
 
     fn wrong_type(&self, expected: &str) -> Failure<'de> {
-        // The value explains the error; text and what stands for text are kept back, they may be secrets.
+        // Show the value where it explains the error. Other strings and would-be strings are withheld,
+        // because they may be secrets.
         let value = match &self.node.value {
             Value::Bool(value) => Some(value.to_string()),
             Value::String(text) if expected == "a boolean" => Some(text.clone()),
@@ -122,7 +123,7 @@ impl<'de, 'walk> Reader<'de, 'walk> {
             Value::Mapping(entries) => entries,
             _ => return Err(self.wrong_type("a mapping")),
         };
-        // The reference has been through JSON, which puts the keys in this order.
+        // kubeadm decodes by way of JSON, which sorts the keys.
         let mut entries: Vec<&Entry> = entries.iter().collect();
         entries.sort_by(|left, right| left.key.cmp(&right.key));
         Ok(Entries { entries: entries.into_iter(), value: None, fields, walk: self.walk })
@@ -258,7 +259,7 @@ impl<'de> Deserializer<'de> for Reader<'de, '_> {
         visitor.visit_map(self.entries(Some(fields))?)
     }
 
-    /// The enums of Kubernetes are text.
+    /// Kubernetes enums are strings.
     fn deserialize_enum<V: Visitor<'de>>(
         self,
         _name: &'static str,
@@ -304,13 +305,13 @@ struct Entries<'de, 'walk> {
     entries: vec::IntoIter<&'de Entry>,
     /// The entry whose key was handed over last.
     value: Option<&'de Entry>,
-    /// What the type has, if it is a struct.
+    /// The field names, if the type is a struct.
     fields: Option<&'static [&'static str]>,
     walk: &'walk Walk<'walk>,
 }
 
 impl Entries<'_, '_> {
-    /// Whether the type gets to see the entry; a field it does not have is noted.
+    /// Whether to pass the entry to the type. An unknown field is recorded instead.
     fn concerns(&self, entry: &Entry) -> bool {
         let Some(fields) = self.fields else { return !self.walk.leaves_out(&entry.value) };
         if !fields.contains(&entry.key.as_str()) {
@@ -322,7 +323,7 @@ impl Entries<'_, '_> {
             self.walk.unknown.borrow_mut().push(Problem { path, span: entry.key_span, kind });
             return false;
         }
-        // In a struct `null` leaves what is there, which is the default.
+        // In a struct, `null` leaves the field at its default.
         entry.value.value != Value::Null && !self.walk.leaves_out(&entry.value)
     }
 }

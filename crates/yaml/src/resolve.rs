@@ -1,6 +1,6 @@
 //! Gives scalars their type by the rules of YAML 1.1 as go-yaml v2 applies them.
 //!
-//! Answers to `resolve.go` of go-yaml v2. Used in both directions: the reader asks what a scalar means,
+//! Corresponds to `resolve.go` of go-yaml v2. Used in both directions: the reader asks what a scalar means,
 //! the writer asks whether a text would be taken for something else.
 
 use base64::Engine as _;
@@ -29,13 +29,13 @@ pub(crate) enum Scalar {
 /// Why a scalar with an explicit tag has no value.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum TagError {
-    /// The text is of another type than the tag says; both without `!!`.
+    /// The text has a different type than its tag. Both names are without `!!`.
     Mismatch { found: &'static str, tag: String, text: String },
     /// A `!!binary` that is not base64.
     Base64,
 }
 
-/// Words with a meaning of their own. Infinities and NaN follow in [`special_float`].
+/// The plain scalars that are null or boolean. Infinities and NaN are in [`special_float`].
 const WORDS: [(Scalar, &[&str]); 3] = [
     (Scalar::Null, &["", "~", "null", "Null", "NULL"]),
     (Scalar::Bool(true), &["y", "Y", "yes", "Yes", "YES", "true", "True", "TRUE", "on", "On", "ON"]),
@@ -47,8 +47,8 @@ pub(crate) fn resolve_plain(text: &str) -> Scalar {
     resolve_implicit(text, Timestamps::Recognized)
 }
 
-/// Resolves a scalar under an explicit tag, given in full (`tag:yaml.org,2002:int`), and returns the text
-/// that the value has if it is text.
+/// Resolves a scalar with an explicit tag, given in full (`tag:yaml.org,2002:int`). Also returns the text,
+/// which is the value if the scalar is a string.
 pub(crate) fn resolve_tagged(tag: &str, text: String) -> Result<(Scalar, String), TagError> {
     let Some(kind) = tag.strip_prefix(CORE_PREFIX) else { return Ok((Scalar::Text, text)) };
     let scalar = match kind {
@@ -103,7 +103,7 @@ fn special_float(text: &str) -> Option<f64> {
     }
 }
 
-/// A number that starts with its point goes to Go's own parser, where underscores stand between digits only.
+/// A number that starts with a point goes to Go's own parser, which allows underscores only between digits.
 fn resolve_after_point(text: &str) -> Option<f64> {
     let separated = text.split('_').enumerate().all(|(index, part)| {
         let after = index == 0 || part.starts_with(|first: char| first.is_ascii_digit());
@@ -115,7 +115,7 @@ fn resolve_after_point(text: &str) -> Option<f64> {
 }
 
 impl Scalar {
-    /// The name behind `!!`.
+    /// The tag name without `!!`.
     fn tag(&self) -> &'static str {
         match self {
             Scalar::Null => "null",

@@ -1,6 +1,6 @@
 //! Decides how a text is written: plain, quoted, or as a block of lines.
 //!
-//! Answers to `stringv` in `encode.go`, and to `yaml_emitter_analyze_scalar` and
+//! Corresponds to `stringv` in `encode.go`, and to `yaml_emitter_analyze_scalar` and
 //! `yaml_emitter_select_scalar_style` in `emitterc.go` of go-yaml v2.
 
 use crate::resolve::{Scalar, resolve_plain};
@@ -23,7 +23,7 @@ pub(crate) enum Role {
     Value,
 }
 
-/// What a text contains that some notation cannot express.
+/// The features of a text that rule out some notations.
 #[derive(Default)]
 struct Contents {
     /// Characters that would mean something to YAML in a plain scalar.
@@ -90,7 +90,7 @@ fn analyze(text: &str) -> Contents {
     contents
 }
 
-/// Whether the text is a number in base 60 for YAML 1.1, which no one should take it for: `190:20:30.15`.
+/// Whether YAML 1.1 would read the text as a base-60 number, such as `190:20:30.15`. Such text has to be quoted.
 fn is_base_60(text: &str) -> bool {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let (places, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));

@@ -1,8 +1,8 @@
 //! Cuts a file into its documents, by lines, before any of them is parsed.
 //!
-//! Answers to `YAMLReader` of k8s.io/apimachinery/pkg/util/yaml, whose rules are not those of YAML: every
-//! line that starts with `---` separates, a comment is all that may follow on it, and a separator in front
-//! of a document stays part of it. A piece with nothing but comments in it is a document too.
+//! Corresponds to `YAMLReader` of k8s.io/apimachinery/pkg/util/yaml, whose rules are not those of YAML: every
+//! line that starts with `---` separates, a comment is all that may follow on it, and a separator in front of
+//! a document stays part of it. A piece with nothing but comments in it is a document too.
 
 use crate::node::Span;
 
@@ -25,11 +25,11 @@ pub fn split_documents(text: &str) -> Vec<(usize, &str)> {
     split(text).0
 }
 
-/// Cuts a file into documents and reports the first separator line that the reference refuses.
+/// Cuts a file into documents and reports the first separator line that kubeadm refuses.
 pub(crate) fn split(text: &str) -> (Vec<(usize, &str)>, Option<BadSeparator>) {
     let mut documents = Vec::new();
     let mut bad_separator = None;
-    // The document under way: its first line, and where it starts.
+    // The first line and the byte offset of the current document.
     let mut current: Option<(usize, usize)> = None;
     let mut position = 0;
     for (index, line) in text.split_inclusive('\n').enumerate() {

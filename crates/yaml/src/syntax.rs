@@ -1,8 +1,9 @@
-//! Explains bad syntax: in our words for people, and in the reference's for output under its name.
+//! Explains syntax errors, both in Kubewright's wording and in kubeadm's.
 //!
-//! The parser underneath follows YAML 1.2 and finds some errors elsewhere than go-yaml does. Its findings are
-//! matched to go-yaml's problems by kind, which agrees for the usual mistakes: tabs, missing spaces and colons,
-//! wrong indentation, unclosed quotes and brackets. Answers to `parser.fail` in `decode.go` of go-yaml v2.
+//! The parser underneath follows YAML 1.2 and finds some errors at other positions than go-yaml does. Its
+//! findings are matched to go-yaml's problems by kind, which agrees for the usual mistakes: tabs, missing
+//! spaces and colons, wrong indentation, unclosed quotes and brackets. Corresponds to `parser.fail` in
+//! `decode.go` of go-yaml v2.
 
 use std::borrow::Cow;
 
@@ -11,7 +12,7 @@ use granit_parser::{ErrorKind, Marker, ScanError};
 use crate::error::{ParseError, Reference};
 use crate::node::Span;
 
-/// The place of a mark of the parser in the whole file.
+/// Converts a parser mark to a position in the whole file.
 pub(crate) fn span(mark: Marker, first_line: usize) -> Span {
     Span { line: (mark.line() + first_line).saturating_sub(1), column: mark.col() + 1 }
 }
@@ -54,7 +55,7 @@ pub(crate) fn block_scalar_header(text: &str, content: Marker) -> Marker {
     Marker::new(content.index(), content.line().saturating_sub(lines_between), column)
 }
 
-/// Refuses what go-yaml refuses of quoted text: a character in two halves of JavaScript's kind.
+/// Refuses what go-yaml refuses in quoted text: UTF-16 surrogate escapes.
 pub(crate) fn check_escapes(
     text: &str,
     start: Marker,
@@ -66,7 +67,7 @@ pub(crate) fn check_escapes(
     surrogate_error(text, quoted, start, first_line).map_or(Ok(()), Err)
 }
 
-/// The error for the first half of a character in what begins at a mark.
+/// The error for the first surrogate escape in the quoted text that begins at a mark.
 fn surrogate_error(text: &str, quoted: &str, start: Marker, first_line: usize) -> Option<ParseError> {
     let before = quoted.get(..surrogate_escape(quoted)?).unwrap_or_default();
     let (line, column) = match before.rsplit_once('\n') {
@@ -108,7 +109,7 @@ pub(crate) fn end_as_written<'text>(value: Cow<'text, str>, text: &str, end: Mar
     }
 }
 
-/// Whether a tab stands where go-yaml wants spaces: between the start of the line, or a `-`, and a token.
+/// Whether there is a tab where go-yaml requires spaces: between the start of the line, or a `-`, and a token.
 pub(crate) fn follows_tab(text: &str, mark: Marker) -> bool {
     let before = mark.byte_offset().and_then(|offset| text.get(..offset)).unwrap_or_default();
     let line = before.rsplit('\n').next().unwrap_or_default();
@@ -117,21 +118,21 @@ pub(crate) fn follows_tab(text: &str, mark: Marker) -> bool {
     blanks.contains('\t') && content.trim_start_matches([' ', '-']).is_empty()
 }
 
-/// Whether the line above has a no-break space after its colon, so that both lines are one text.
+/// Whether the previous line has a no-break space after its colon, which makes both lines one scalar.
 fn follows_no_break_space(text: &str, mark: Marker) -> bool {
     let above = mark.line().checked_sub(2).and_then(|index| text.lines().nth(index));
     above.is_some_and(|line| line.contains(":\u{a0}"))
 }
 
-/// The error that go-yaml has for such a tab.
+/// go-yaml's error for a tab that is used as indentation.
 pub(crate) fn tab_error(text: &str, mark: Marker, first_line: usize) -> ParseError {
     let problem = if is_in_block_scalar(text, mark) { TAB_FOR_SPACE } else { NO_TOKEN };
     let reference = Reference { problem, line: Line::Here.resolve(mark, text) };
     ParseError::Syntax { span: span(mark, first_line), reason: TAB.to_owned(), reference }
 }
 
-/// Whether go-yaml's parser, which runs after its scanner, would find this error: once a document is complete
-/// it does not run any more.
+/// Whether go-yaml would find this error in its parser and not in its scanner. The parser stops once a
+/// document is complete.
 pub(crate) fn is_found_by_parser(error: &ScanError) -> bool {
     matches!(Explanation::of(error.kind(), None).line, Line::Before | Line::BeforeEnd)
 }
@@ -165,7 +166,7 @@ pub(crate) fn explain(error: &ScanError, text: &str, first_line: usize, open: Op
     let explanation = Explanation::of(kind, open);
     let line = explanation.line.resolve(mark, text);
     let span = match (explanation.line, line) {
-        // The parser points at the value before the line that is wrong.
+        // The parser points at the value before the faulty line.
         (Line::NextTab, Some(line)) => Span { line: (line + first_line).saturating_sub(1), column: 1 },
         _ => place,
     };
@@ -199,21 +200,21 @@ fn is_in_block_scalar(text: &str, mark: Marker) -> bool {
     false
 }
 
-/// Which line go-yaml names, seen from the mark of our parser. It counts from 0 where its parser complains and
-/// from 1 where its scanner does, and names no line when the result is the first.
+/// The line that go-yaml reports, relative to our parser's mark. go-yaml counts from 0 for parser errors and
+/// from 1 for scanner errors, and reports no line if the result is the first.
 #[derive(Clone, Copy, PartialEq)]
 enum Line {
-    /// The scanner's, at the mark.
+    /// A scanner error at the mark.
     Here,
-    /// The parser's, at the mark.
+    /// A parser error at the mark.
     Before,
-    /// The scanner's, at the next line that starts with a tab.
+    /// A scanner error at the next line that starts with a tab.
     NextTab,
-    /// The scanner's, at the first line that cannot continue what starts at the mark.
+    /// A scanner error at the first line that cannot continue the token at the mark.
     NextToken,
-    /// The scanner's, at the end of the text.
+    /// A scanner error at the end of the text.
     End,
-    /// The parser's, at the end of the text.
+    /// A parser error at the end of the text.
     BeforeEnd,
 }
 
@@ -247,7 +248,7 @@ impl Line {
 
 /// An error in both wordings.
 struct Explanation {
-    /// Ours; empty where the parser's own words say it well.
+    /// Kubewright's message; empty if the parser's own is good enough.
     reason: &'static str,
     problem: &'static str,
     line: Line,
@@ -366,7 +367,7 @@ impl Explanation {
             Kind::MissingDirectiveName => ("", "could not find expected directive name", Line::Here),
             Kind::ExpectedDocumentStart => ("", "did not find expected <document start>", Line::Before),
             Kind::MisplacedFlowCollectionEnd => ("nothing is open that this closes", NO_NODE, Line::Before),
-            // Named after the end of the text, but found before any token that cannot start a value.
+            // Despite their names, these errors also occur before any token that cannot start a value.
             Kind::UnexpectedEofFlowSequence
             | Kind::UnexpectedEofFlowMapping
             | Kind::UnexpectedEofImplicitFlowMapping

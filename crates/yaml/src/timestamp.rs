@@ -1,7 +1,7 @@
-//! Tells which plain scalars are timestamps for go-yaml: dates, with or without a time of day.
+//! Recognizes which plain scalars are timestamps for go-yaml: dates, with or without a time of day.
 //!
-//! Such a value stays the text it is, but text that looks like one has to be quoted in output.
-//! Answers to `parseTimestamp` of go-yaml and to what `time.Parse` accepts for its four layouts.
+//! Such a value remains a string, but a string that looks like one has to be quoted in output. Corresponds to
+//! `parseTimestamp` of go-yaml and to what `time.Parse` accepts for its four layouts.
 
 /// Whether the text reads as a timestamp.
 pub(crate) fn is_timestamp(text: &str) -> bool {
@@ -25,7 +25,7 @@ fn parse(text: &str) -> Option<()> {
     }
     match rest.strip_prefix(['T', 't']) {
         Some(rest) => zone(time_of_day(rest)?),
-        // One space in a layout of Go stands for any number of them.
+        // One space in a Go layout matches any number of spaces.
         None => {
             let rest = rest.strip_prefix(' ')?.trim_start_matches(' ');
             time_of_day(rest)?.is_empty().then_some(())

@@ -64,7 +64,7 @@ impl<'de> Deserialize<'de> for Seconds {
     }
 }
 
-/// As IntOrString of Kubernetes.
+/// Like `IntOrString` in Kubernetes.
 #[derive(Debug, Deserialize, PartialEq)]
 #[serde(untagged)]
 enum Target {

@@ -62,7 +62,7 @@ fn floats_are_written_as_go_writes_them() {
     );
 }
 
-/// DIFFERS: the reference refuses the first and turns the second into a space.
+/// DIFFERS: kubeadm refuses the first and turns the second into a space.
 #[test]
 fn control_characters_are_escaped() {
     check(&json!("a\u{7f}b"), "\"a\\x7Fb\"\n");

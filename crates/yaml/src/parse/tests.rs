@@ -16,7 +16,7 @@ fn check_error(text: &str, ours: &str, reference: &str) {
     assert_eq!(error.go_text(), format!("error converting YAML to JSON: {reference}"), "for {text:?}");
 }
 
-/// Texts with what sigs.k8s.io/yaml v1.6.0 makes of them: JSON and what its strict mode adds, or an error.
+/// Texts with the results of sigs.k8s.io/yaml v1.6.0: JSON and what its strict mode adds, or an error.
 #[test]
 fn reads_what_the_reference_reads() {
     let cases = include_str!("testdata/read.jsonl");
@@ -46,7 +46,8 @@ fn strict_text(document: &super::Document) -> String {
     crate::strict_error_text(&problems).trim_start_matches("strict decoding error: ").to_owned()
 }
 
-/// Where YAML 1.2 underneath and YAML 1.1 of the reference part. The reference's reading stands beside ours.
+/// The inputs on which our YAML 1.2 parser and kubeadm's YAML 1.1 disagree. The trailing comments give
+/// kubeadm's result.
 #[test]
 fn known_differences_are_these() {
     check("[fd00::, b]", &json!([{"fd00:": null}, "b"])); // ["fd00::", "b"]
@@ -95,10 +96,10 @@ fn errors_come_in_the_order_of_the_reference() {
     let separator = parse_documents("a: 1\n--- x\n").unwrap_err();
     assert_eq!(separator.go_text(), "invalid Yaml document separator: x");
     assert_eq!(separator.span(), Some(Span { line: 2, column: 5 }));
-    // The document before the line is read first, the one that the line would end is not.
+    // Documents before a bad separator are parsed first, except the one that the separator would end.
     assert!(matches!(parse_documents("a: [\n---\nb: 1\n--- x\n"), Err(ParseError::Syntax { .. })));
     assert!(matches!(parse_documents("a: [\n--- x\n"), Err(ParseError::Separator { .. })));
-    // Bad syntax anywhere precedes a bad value.
+    // A syntax error anywhere takes precedence over an invalid value.
     assert!(matches!(parse("a: !!int x\nb: [\n"), Err(ParseError::Syntax { .. })));
 }
 
