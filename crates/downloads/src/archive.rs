@@ -1,4 +1,4 @@
-//! Compressed archives of projects: taking programs out of them.
+//! Extracts programs from the compressed archives of upstream projects.
 
 use std::fs::{self, File};
 use std::io;
@@ -13,7 +13,7 @@ use crate::DownloadError;
 use crate::image_archive::Hashed;
 use crate::transfer::{beside, hexadecimal};
 
-/// A file, and what it was when it was known to be the right one.
+/// A file with the digest that it had when it was verified.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KnownFile {
     pub path: PathBuf,
@@ -21,8 +21,7 @@ pub struct KnownFile {
     pub sha256: String,
 }
 
-/// Takes programs out of a compressed archive, by their paths in it, and puts them into a directory. Returns those that were there, by these
-/// paths.
+/// Extracts the `wanted` paths from a compressed archive into a directory. Returns the files that were found, by path.
 pub fn unpack<'a>(
     archive: &Path,
     wanted: &[&'a str],
@@ -53,7 +52,7 @@ pub fn unpack<'a>(
     unpack().map_err(|e| DownloadError::file(archive, e))
 }
 
-/// Lets everybody run a file.
+/// Sets the mode of a file to 0755.
 pub(crate) fn make_executable(path: &Path) -> Result<(), DownloadError> {
     fs::set_permissions(path, fs::Permissions::from_mode(0o755)).map_err(|e| DownloadError::file(path, e))
 }

@@ -1,4 +1,4 @@
-//! Why something that a project publishes could not be had.
+//! Errors of downloads.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -12,42 +12,42 @@ use jiff::fmt::rfc2822;
 
 use crate::Refusal;
 
-/// Why something that a project publishes could not be had.
+/// Why a download failed or was refused.
 #[derive(Debug, thiserror::Error)]
 pub enum DownloadError {
     /// The server was not reached.
     #[error(transparent)]
     Unreachable(#[from] FetchError),
-    /// The server has no such file, or does not give it.
+    /// The server returned a failure status.
     #[error("{url} cannot be downloaded: the server answers with status {status}")]
     Status {
         url: String,
         status: u16,
-        /// How long it wants to be left alone.
+        /// The delay from the `Retry-After` header.
         retry_after: Option<Duration>,
     },
-    /// The connection broke, again and again.
+    /// The connection broke repeatedly.
     #[error("the download of {url} was interrupted: {reason}")]
     Broken { url: String, reason: String },
-    /// Hardly anything arrives.
+    /// The transfer is too slow.
     #[error("the download of {url} was given up: the server sends next to nothing")]
     Slow { url: String },
-    /// It is larger than anything of its kind.
+    /// The file exceeds the size limit for its kind.
     #[error("{url} was refused: it has more than {largest} bytes")]
     TooLarge { url: String, largest: u64 },
-    /// It is not the file that is known.
+    /// The file does not have the expected digest.
     #[error("{url} was refused: its SHA-256 is {found}, not {expected}")]
     Content { url: String, expected: String, found: String },
-    /// It does not have the form that it should have.
+    /// The content is malformed.
     #[error("{url} was refused: {reason}")]
     Form { url: String, reason: String },
-    /// It names an old release as the newest one.
+    /// The server names an old release as the newest.
     #[error("{url} was refused: it says that {named} is the newest release, but there is {known}")]
     Outdated { url: String, named: String, known: String },
-    /// Nothing proves whose it is.
+    /// The signature is missing or invalid.
     #[error("{what} was refused")]
     Unproven { what: String, source: Refusal },
-    /// A project publishes nothing for this kind of machine.
+    /// The project publishes nothing for this architecture.
     #[error("there is no {what} for {architecture}")]
     NotPublished { what: &'static str, architecture: String },
     /// The cache cannot be used.
@@ -65,7 +65,7 @@ impl DownloadError {
         Self::Status { url, status, retry_after: retry_after(&answer.headers) }
     }
 
-    /// Whether it may go well if it is tried again.
+    /// Whether the error is transient, so that a retry may succeed.
     pub fn is_passing(&self) -> bool {
         match self {
             Self::Broken { .. } | Self::Slow { .. } => true,
@@ -91,7 +91,7 @@ impl DownloadError {
     }
 }
 
-/// What a server says of the next attempt: seconds, or a date, which is compared with the server's own clock.
+/// Parses `Retry-After`: seconds, or a date, which is compared with the server's own `Date` header.
 fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     let text = |name| headers.get(name)?.to_str().ok().map(str::trim);
     let wanted = text(header::RETRY_AFTER)?;
@@ -99,7 +99,7 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
         return Some(Duration::from_secs(seconds));
     }
     let date = |text: &str| rfc2822::parse(text).ok().map(|date| date.timestamp());
-    // A date that has passed asks for no pause.
+    // A date in the past means no delay.
     Some(date(wanted)?.duration_since(date(text(header::DATE)?)?).try_into().unwrap_or_default())
 }
 

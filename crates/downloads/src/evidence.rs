@@ -1,4 +1,4 @@
-//! What proves later, without a network, whose something is.
+//! The data that proves the origin of a download later, without a network.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -13,12 +13,12 @@ use sigstore_verify::types::{
 
 use crate::Refusal;
 
-/// A signature with everything that proves it, and for an image what leads from it to the content.
+/// A signature with its verification material and, for an image, the documents that link it to the content.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Evidence {
-    /// Signature, certificate and entry of the log, as Sigstore writes them.
+    /// The signature, certificate and log entry, in Sigstore's format.
     pub(crate) bundle: Bundle,
-    /// What was signed in the place of an image, and the list of its variants.
+    /// For an image, the signed payload and the manifest list.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) image: Option<ImageEvidence>,
 }
@@ -31,25 +31,25 @@ pub(crate) struct ImageEvidence {
     pub manifest: String,
 }
 
-/// That something was signed by those who publish it.
+/// The result of verifying a publisher's signature.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Signed {
     pub at: Timestamp,
 }
 
 impl Evidence {
-    /// Reads one that was kept.
+    /// Parses stored evidence.
     pub fn from_json(text: &[u8]) -> Result<Self, Refusal> {
         serde_json::from_slice(text).map_err(form)
     }
 
-    /// In the form that is kept.
+    /// Serializes the evidence for storage.
     pub fn to_json(&self) -> Result<Vec<u8>, Refusal> {
         serde_json::to_vec(self).map_err(form)
     }
 }
 
-/// Joins a signature in base64, the certificate of its signer, and its entry in the log.
+/// Builds a bundle from a base64 signature, the signer's certificate and the log entry.
 pub(crate) fn join(signature: &str, certificate: &str, entry: &LogEntry) -> Result<Bundle, Refusal> {
     let signature = SignatureBytes::from_base64(signature.trim()).map_err(form)?;
     let certificate = DerCertificate::from_pem(certificate).map_err(form)?;
@@ -64,7 +64,7 @@ pub(crate) fn join(signature: &str, certificate: &str, entry: &LogEntry) -> Resu
     ))
 }
 
-/// The entry that the log has if something was signed, to ask for.
+/// The log entry that a signature should have, as a search query for the log.
 pub(crate) fn proposed_entry(sha256: &str, signature: &str, certificate: &str) -> Value {
     let public_key = json!({ "content": STANDARD.encode(certificate) });
     json!({
@@ -77,7 +77,7 @@ pub(crate) fn proposed_entry(sha256: &str, signature: &str, certificate: &str) -
     })
 }
 
-/// A certificate in PEM, which the tool that signs writes in base64 once more.
+/// Decodes a published PEM certificate, which the signing tool may have encoded in base64 once more.
 pub(crate) fn certificate(published: &[u8]) -> Result<String, Refusal> {
     let text = std::str::from_utf8(published).map_err(form)?.trim();
     if text.starts_with("-----") {

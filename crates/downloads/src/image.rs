@@ -1,4 +1,4 @@
-//! The images of Kubernetes.
+//! Downloads and verifies the images of Kubernetes.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -19,28 +19,29 @@ use crate::trust::Signer;
 use crate::version_text::says;
 use crate::{DownloadError, Evidence, KnownFile, Refusal, Signed, Source, Trust};
 
-/// Who signs images when they are published.
+/// The identity that signs published images.
 const SIGNER: Signer = Signer {
     identity: "krel-trust@k8s-releng-prod.iam.gserviceaccount.com",
     issuer: "https://accounts.google.com",
 };
-/// The images with programs of Kubernetes, whose tag is its version.
+/// The name prefix of the images that contain Kubernetes programs and are tagged with the Kubernetes version.
 const KUBERNETES: &str = "kube-";
 
-/// An image that is there, and proven.
+/// An image that has been downloaded and checked.
 #[derive(Clone, Debug)]
 pub struct Image {
     /// `registry.k8s.io/pause:3.10.2`
     pub reference: String,
     /// An OCI layout in an archive.
     pub archive: KnownFile,
-    /// Its compressed layers, the lowest first.
+    /// The compressed layers, lowest first.
     pub layers: Vec<PathBuf>,
-    /// `None`: nobody asked for a proof.
+    /// `None` if the signature was not checked.
     pub proof: Option<(Evidence, Signed)>,
 }
 
-/// Fetches an image for an architecture. Without `trust`, its registry is believed. `pins` know which image belongs to a tag.
+/// Fetches an image for an architecture. Without `trust`, no signature is checked. `pins` give the expected
+/// digests of tags.
 pub async fn fetch_image(
     source: &Source<'_>,
     trust: Option<&Trust>,
@@ -59,7 +60,7 @@ pub async fn fetch_image(
         Some(trust) => Some(prove(&mut repository, trust, name, &published).await?),
         None => None,
     };
-    // A tag means what the registry says. That of the project is believed; signatures do not say it.
+    // Signatures do not cover tags. Believe the project's own registry about a tag, but not a mirror.
     let is_doubted = proof.is_some() && source.mirrors.instead_of(host).is_some();
     if is_doubted && pins.image(short, tag).is_some_and(|known| known != sha256(&published)) {
         let source = Refusal::Release { wanted: format!("{short} {tag}") };
@@ -78,7 +79,7 @@ pub async fn fetch_image(
     let blobs = store.join("blobs");
     let mut files = Vec::new();
     for part in parts(&manifest) {
-        // It becomes the name of a file.
+        // The digest becomes a file name, so validate it.
         let name =
             part.digest.strip_prefix("sha256:").filter(|name| name.bytes().all(|it| it.is_ascii_hexdigit()));
         let file = blobs.join(name.ok_or_else(|| bad("its manifest names a part without a SHA-256"))?);
@@ -97,7 +98,7 @@ pub async fn fetch_image(
     Ok(Image { reference: reference.to_owned(), archive, layers: files.split_off(1), proof })
 }
 
-/// Refuses an image none of whose layers has a program of this version.
+/// Refuses an image unless one of its layers contains a program of this version.
 fn require_version(reference: &str, version: &str, layers: &[PathBuf]) -> Result<(), DownloadError> {
     for layer in layers {
         let found = File::open(layer).and_then(|layer| says(GzDecoder::new(layer), version));
@@ -109,8 +110,9 @@ fn require_version(reference: &str, version: &str, layers: &[PathBuf]) -> Result
     Err(DownloadError::Unproven { what: reference.to_owned(), source })
 }
 
-/// Whether evidence is of the image in an archive, and the image is not an older one: signatures do not say that. Those of Kubernetes have to be
-/// of this release. `pins` know which image belongs to the tag of another one.
+/// Verifies evidence against the image in an archive. It also checks that the image is not an older one,
+/// which signatures do not cover: a Kubernetes image must be of this release, and another image must match
+/// `pins`.
 pub fn proven_image(
     trust: &Trust,
     pins: Option<&Pins>,
@@ -145,7 +147,7 @@ pub fn proven_image(
 fn has_program(archive: &[u8], version: &str) -> bool {
     let mut archive = Archive::new(archive);
     let mut entries = archive.entries().into_iter().flatten().flatten();
-    // What cannot be unpacked is no layer.
+    // An entry that cannot be decompressed is not a layer.
     entries.any(|entry| says(GzDecoder::new(entry), version).unwrap_or_default())
 }
 
@@ -159,8 +161,8 @@ fn variant(index: &Value, architecture: &str) -> Option<String> {
     index.get("manifests")?.as_array()?.iter().find(fits)?.get("digest")?.as_str().map(str::to_owned)
 }
 
-/// Finds a signature of the image that proves it, below the tag that `cosign` 2 gives it. Those of `cosign` 3 are referrers instead, and do not say
-/// of which image they are.
+/// Finds a valid signature of the image under the tag that `cosign` 2 uses. `cosign` 3 attaches signatures as
+/// referrers instead, and those do not name the image.
 async fn prove(
     repository: &mut Repository<'_>,
     trust: &Trust,
@@ -178,7 +180,7 @@ async fn prove(
     for layer in parsed.get("layers").and_then(Value::as_array).into_iter().flatten() {
         let signature = match repository.signature(&signatures, layer, published).await {
             Ok(signature) => signature,
-            // Another one may do.
+            // Another signature may still work.
             Err(e) if e.is_passing() => {
                 refused = e;
                 continue;
@@ -194,7 +196,7 @@ async fn prove(
 }
 
 impl Repository<'_> {
-    /// Reads a signature as `cosign` attaches it: the signed document is a blob, all else are annotations of it.
+    /// Reads a signature in `cosign`'s layout: the signed payload is a blob, and everything else is in its annotations.
     async fn signature(
         &self,
         signatures: &Manifest,
@@ -227,7 +229,7 @@ fn evidence(layer: &Value, payload: &[u8], manifest: &[u8]) -> Result<Evidence, 
     Ok(Evidence { bundle, image: Some(image) })
 }
 
-/// Whether the signed document is about the image of this name with this manifest.
+/// Checks that the signed payload is valid and names this image and this manifest.
 fn check(trust: &Trust, evidence: &Evidence, name: &str, manifest: &[u8]) -> Result<Signed, Refusal> {
     let image = evidence.image.as_ref().ok_or_else(|| form("it is that of a file"))?;
     let payload = STANDARD.decode(&image.payload).map_err(form)?;
@@ -235,7 +237,7 @@ fn check(trust: &Trust, evidence: &Evidence, name: &str, manifest: &[u8]) -> Res
     let document: Value = serde_json::from_slice(&payload).map_err(form)?;
     let field = |path: &str| document.pointer(path).and_then(Value::as_str).unwrap_or_default();
     let digest = format!("sha256:{}", sha256(manifest));
-    // A path of the registry that it was signed for may stand in front, and a tag at the end.
+    // The signed name may have another registry path in front and a tag at the end, so compare only the last element.
     let signed_name = field("/critical/identity/docker-reference");
     let signed_name = signed_name.split('@').next().unwrap_or_default();
     let last =

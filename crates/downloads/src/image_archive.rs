@@ -1,8 +1,9 @@
-//! The archive of an image: written in one form, and proven in that form alone.
+//! Image archives. They are written in one exact form, and verified only in that form.
 //!
-//! Runtimes read archives each in its own way. They clean paths, take the last of two equal entries, import every image of an index, or
-//! look at Docker's table instead. So an archive in which a signed image is found could also have another one, which is the one that is
-//! imported. In the form in which archives are written, there is no room for that.
+//! Container runtimes read archives differently: they clean paths, take the last of two equal entries, import
+//! every image of an index, or use Docker's `manifest.json` instead. An archive that contains a signed image
+//! could therefore also contain another one, which is then the one that is imported. The exact form leaves no
+//! room for that.
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, ErrorKind, Read, Write};
@@ -16,9 +17,9 @@ use crate::DownloadError;
 use crate::transfer::{beside, hexadecimal, sha256};
 
 const LAYOUT: &str = r#"{"imageLayoutVersion":"1.0.0"}"#;
-/// The table that Docker reads.
+/// The index that Docker reads.
 const TABLE: &str = "manifest.json";
-/// Documents of an image are smaller, and layers are not kept in memory.
+/// The size limit for an image's JSON documents. Layers are not held in memory.
 const LARGEST_DOCUMENT: u64 = 4 << 20;
 const BLOCK: usize = 512;
 const END: [u8; 2 * BLOCK] = [0; 2 * BLOCK];
@@ -56,8 +57,8 @@ pub(crate) fn write_image(
     write().map_err(|e| DownloadError::file(path, e))
 }
 
-/// The digest of the image in an archive, if that is just what [`write_image`] makes of the image under this name, and each part is what its
-/// digest says.
+/// The digest of the image in an archive, provided that the archive is exactly what [`write_image`] writes
+/// for this name and that each blob matches its digest.
 pub(crate) fn image_digest(archive: impl Read, reference: &str) -> io::Result<Option<String>> {
     match (Archive { source: archive }).image(reference) {
         Err(e) if matches!(e.kind(), ErrorKind::UnexpectedEof | ErrorKind::InvalidData) => Ok(None),
@@ -65,7 +66,7 @@ pub(crate) fn image_digest(archive: impl Read, reference: &str) -> io::Result<Op
     }
 }
 
-/// An archive that is read from its begin to its end.
+/// An archive that is read sequentially.
 struct Archive<R> {
     source: R,
 }
@@ -76,7 +77,7 @@ impl<R: Read> Archive<R> {
         let (path, size) = self.next()?;
         let found_index = self.document(size)?;
         let (mut next, mut size) = self.next()?;
-        // The first archives had no table.
+        // The earliest archives had no `manifest.json`.
         let mut found_table = None;
         if next == TABLE {
             found_table = Some(self.document(size)?);
@@ -107,7 +108,7 @@ impl<R: Read> Archive<R> {
         }
     }
 
-    /// Path and size of the next entry, whose header has nothing else.
+    /// The path and size of the next entry. Its header must contain nothing else.
     fn next(&mut self) -> io::Result<(String, u64)> {
         let mut found = [0; BLOCK];
         self.source.read_exact(&mut found)?;
@@ -177,7 +178,7 @@ fn table(reference: &str, manifest: &Value) -> String {
     json!([{ "Config": config, "RepoTags": [reference], "Layers": layers }]).to_string()
 }
 
-/// A part of an image.
+/// A blob of an image.
 pub(crate) struct Part {
     pub digest: String,
     pub size: u64,
@@ -220,7 +221,7 @@ fn padding(size: u64) -> usize {
     (size.next_multiple_of(BLOCK as u64) - size) as usize
 }
 
-/// Learns the digest of what is written.
+/// A writer that hashes what is written.
 pub(crate) struct Hashed<W> {
     pub inner: W,
     pub hash: Sha256,
@@ -247,7 +248,7 @@ mod tests {
     /// Files of an archive: their names and contents.
     type Entries = Vec<(String, Vec<u8>)>;
 
-    /// An image of a configuration and two layers, of which images may have the same twice.
+    /// An image with a configuration and two identical layers, which is allowed.
     struct Example {
         manifest: Vec<u8>,
         parts: Vec<&'static [u8]>,
@@ -278,7 +279,7 @@ mod tests {
         }
     }
 
-    /// An archive as any program writes it.
+    /// An archive as the `tar` library writes it.
     fn archive(entries: &[(String, Vec<u8>)]) -> Vec<u8> {
         let mut archive = tar::Builder::new(Vec::new());
         for (path, content) in entries {

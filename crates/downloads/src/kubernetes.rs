@@ -1,4 +1,4 @@
-//! The programs of Kubernetes.
+//! Downloads and verifies the Kubernetes programs.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -15,10 +15,10 @@ use crate::evidence::{certificate, form, join, proposed_entry};
 use crate::transfer::{beside, sha256};
 use crate::trust::{Signer, require_signature};
 use crate::version_text::says;
-use crate::{DownloadError, Evidence, KnownFile, Refusal, Signed, Source, Trust, Wanted};
+use crate::{DownloadError, Evidence, FileRequest, KnownFile, Refusal, Signed, Source, Trust};
 
 const SERVER: &str = "https://dl.k8s.io/release";
-/// Who signs the files of a release.
+/// The identity that signs the files of a release.
 const SIGNER: Signer = Signer {
     identity: "krel-staging@k8s-releng-prod.iam.gserviceaccount.com",
     issuer: "https://accounts.google.com",
@@ -26,11 +26,11 @@ const SIGNER: Signer = Signer {
 const LARGEST_PROGRAM: u64 = 512 << 20;
 const LARGEST_TEXT: u64 = 1 << 20;
 
-/// A program that is there, and proven.
+/// A program that has been downloaded and checked.
 #[derive(Clone, Debug)]
 pub struct Program {
     pub file: KnownFile,
-    /// `None`: nobody asked for a proof.
+    /// `None` if the signature was not checked.
     pub proof: Option<(Evidence, Signed)>,
 }
 
@@ -50,12 +50,17 @@ pub async fn fetch_program(
     {
         return Ok(program);
     }
-    // The digest tells a damaged file from one that nobody has signed; alone it proves nothing.
+    // The digest distinguishes a corrupted file from an unsigned one. On its own it proves nothing.
     let published = source.read(&format!("{url}.sha256"), LARGEST_TEXT).await?;
     let published = String::from_utf8_lossy(&published).to_lowercase();
     let sha256 = published.split_whitespace().next().unwrap_or_default();
-    let wanted =
-        Wanted { what: name, url: &url, sha256: Some(sha256), largest: LARGEST_PROGRAM, authorization: None };
+    let wanted = FileRequest {
+        what: name,
+        url: &url,
+        sha256: Some(sha256),
+        largest: LARGEST_PROGRAM,
+        authorization: None,
+    };
     let file = KnownFile { sha256: source.save(&wanted, &path).await?, path };
     make_executable(&file.path)?;
     let Some(trust) = trust else { return Ok(Program { file, proof: None }) };
@@ -69,7 +74,7 @@ pub async fn fetch_program(
     Ok(Program { file, proof: Some((evidence, signed)) })
 }
 
-/// Whether evidence is of this program, and the program of this release: signatures do not say that.
+/// Verifies evidence against a program, and that the program is of this release, which signatures do not cover.
 pub fn proven_program(
     trust: &Trust,
     evidence: &Evidence,
@@ -84,12 +89,12 @@ pub fn proven_program(
     }
 }
 
-/// Whether evidence is of a program with this SHA-256, of whatever release.
+/// Verifies evidence against a program's SHA-256, without checking the release.
 fn signed_program(trust: &Trust, evidence: &Evidence, sha256: &str) -> Result<Signed, Refusal> {
     Ok(Signed { at: trust.check(&evidence.bundle, sha256, SIGNER)? })
 }
 
-/// The program that is there already, if the proof that was kept with it holds.
+/// The cached program, if its stored evidence is still valid.
 fn proven_before(trust: &Trust, path: &Path, kept: &Path, version: &str) -> Option<Program> {
     let evidence = Evidence::from_json(&fs::read(kept).ok()?).ok()?;
     let content = fs::read(path).ok()?;
@@ -98,7 +103,8 @@ fn proven_before(trust: &Trust, path: &Path, kept: &Path, version: &str) -> Opti
     Some(Program { file, proof: Some((evidence, signed)) })
 }
 
-/// The newest patch release of a minor version such as `1.37`. A server that names an older one than is known here keeps releases back.
+/// The newest patch release of a minor version such as `1.37`. Fails if the server names an older one than
+/// this program knows, because the server is then withholding releases.
 pub async fn newest_patch(source: &Source<'_>, minor: &str) -> Result<String, DownloadError> {
     let url = source.mirrors.place(&format!("{SERVER}/stable-{minor}.txt"));
     let text = source.read(&url, LARGEST_TEXT).await?;
@@ -109,7 +115,7 @@ pub async fn newest_patch(source: &Source<'_>, minor: &str) -> Result<String, Do
     }
 }
 
-/// The release of a minor version that is known here, if it is newer than the one that somebody names.
+/// The known release of a minor version, if it is newer than `named`.
 fn newer(minor: &str, named: &str) -> Option<&'static Release> {
     let named: KubernetesVersion = named.parse().ok()?;
     let is_it = |version: &KubernetesVersion| format!("{}.{}", version.major, version.minor) == minor;
@@ -117,7 +123,8 @@ fn newer(minor: &str, named: &str) -> Option<&'static Release> {
     named.is_older_than(&known.version).then_some(known)
 }
 
-/// Proves that the release team has signed a program, and that it is the one of this version: signatures do not say that.
+/// Verifies that the release team signed a program, and that the program has this version, which signatures
+/// do not cover.
 async fn prove(
     source: &Source<'_>,
     trust: &Trust,
@@ -132,7 +139,7 @@ async fn prove(
     };
     let signature = String::from_utf8(published(".sig").await?).map_err(|e| unproven(form(e)))?;
     let certificate = certificate(&published(".cert").await?).map_err(unproven)?;
-    // The log answers only that it does not like such a question.
+    // Check the signature locally first, because the log rejects a bad one without saying why.
     require_signature(&signature, &certificate, &file.sha256).map_err(unproven)?;
     let log = source.mirrors.place(&format!("{}/api/v1/log/entries/retrieve", trust.log));
     let entries = json!({ "entries": [proposed_entry(&file.sha256, &signature, &certificate)] });

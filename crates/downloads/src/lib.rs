@@ -1,10 +1,10 @@
-//! What projects publish: fetching it, and proving that it is theirs.
+//! Downloads upstream programs and images, and verifies their origin.
 //!
-//! Programs and images of Kubernetes are signed, and each signature is listed in a public log. Both are kept as an [`Evidence`],
-//! which proves the same again later, without a network and whatever the clock says. Other projects' archives are
-//! [pinned](pinned): their digests are known beforehand.
+//! Kubernetes programs and images are signed, and each signature is recorded in a public transparency log.
+//! Both are stored as [`Evidence`], which can be verified again later, without a network and whatever the
+//! clock says. The archives of other projects are [pinned](pinned): their digests are known in advance.
 //!
-//! Files are kept below a directory of the user's, by the address that they come from.
+//! Files are cached in a directory of the user, by the address that they come from.
 
 #![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
 #![allow(
@@ -35,5 +35,5 @@ pub use kubernetes::{Program, fetch_program, newest_patch, proven_program};
 pub use mirrors::{BadMirror, Mirrors};
 pub use processors::processors;
 pub use store::Store;
-pub use transfer::{Course, Patience, Source, Wanted};
+pub use transfer::{Course, FileRequest, Patience, Source};
 pub use trust::{Refusal, Trust};

@@ -1,18 +1,18 @@
-//! Where files are fetched from instead of the projects' own servers.
+//! Mirrors, which replace the projects' own servers.
 
-/// Servers that stand in for others. The last one that is named for a host counts.
+/// A list of mirrors. If several match a host, the last one wins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Mirrors(Vec<Mirror>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Mirror {
-    /// The host that it stands in for; `None`: for each, which it has in a folder of its name.
+    /// The host that is mirrored. `None` means all hosts, each in a folder with its name.
     host: Option<String>,
     /// `https://mirror.example/folder`, without a slash at the end.
     base: String,
 }
 
-/// What is no mirror.
+/// An invalid mirror specification.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{text:?} is not a mirror: write https://MIRROR, or HOST=https://MIRROR for a single host")]
 pub struct BadMirror {
@@ -25,12 +25,12 @@ impl Mirrors {
         texts.into_iter().map(Mirror::parse).collect::<Result<_, _>>().map(Self)
     }
 
-    /// Whether all is fetched from the projects' own servers.
+    /// Whether everything is fetched from the projects' own servers.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The address where a file is fetched that a project has at another one.
+    /// The URL from which to fetch a file, given its upstream URL.
     pub fn place(&self, url: &str) -> String {
         let Some((host, path)) = url.strip_prefix("https://").and_then(|rest| rest.split_once('/')) else {
             return url.to_owned();
@@ -41,7 +41,7 @@ impl Mirrors {
         }
     }
 
-    /// The registry, as `https://host/v2/folder`, and so without the name of an image.
+    /// The base URL of a registry, such as `https://host/v2/folder`, without an image name.
     pub fn registry(&self, host: &str) -> String {
         let (base, folder) = self.of(host).unwrap_or_else(|| (format!("https://{host}"), String::new()));
         let (server, path) = match base.match_indices('/').nth(2) {
@@ -51,7 +51,7 @@ impl Mirrors {
         format!("{server}/v2{path}{folder}")
     }
 
-    /// The server that stands in for a host, if there is one.
+    /// The mirror for a host, if there is one.
     pub fn instead_of(&self, host: &str) -> Option<&str> {
         self.find(host).map(|mirror| mirror.base.as_str())
     }

@@ -1,9 +1,9 @@
-//! Archives and images of other projects, whose digests are known beforehand.
+//! Archives and images of other projects, whose digests are known in advance.
 
 use std::path::Path;
 
 use crate::archive::make_executable;
-use crate::{DownloadError, KnownFile, Source, Wanted, unpack};
+use crate::{DownloadError, FileRequest, KnownFile, Source, unpack};
 
 const DIGESTS: &str = include_str!("pinned.tsv");
 const LARGEST: u64 = 512 << 20;
@@ -12,9 +12,9 @@ const LARGEST: u64 = 512 << 20;
 #[derive(Debug)]
 pub struct Project {
     name: &'static str,
-    /// With places for the version and the architecture.
+    /// A template with `{version}` and `{architecture}`.
     url: &'static str,
-    /// The programs that are of use, by their paths in the archive. A file that is no archive is its only program.
+    /// The paths of the programs to extract. Empty if the download is the program itself.
     programs: &'static [&'static str],
 }
 
@@ -24,19 +24,19 @@ pub const CONTAINERD: Project = Project {
     url: "https://github.com/containerd/containerd/releases/download/v{version}/containerd-static-{version}-linux-{architecture}.tar.gz",
     programs: &["bin/containerd", "bin/containerd-shim-runc-v2", "bin/ctr"],
 };
-/// What starts containers.
+/// The OCI runtime that starts containers.
 pub const RUNC: Project = Project {
     name: "runc",
     url: "https://github.com/opencontainers/runc/releases/download/v{version}/runc.{architecture}",
     programs: &[],
 };
-/// What connects Pods.
+/// kubeadm CNI plugins for Pod networking.
 pub const CNI_PLUGINS: Project = Project {
     name: "cni-plugins",
     url: "https://github.com/containernetworking/plugins/releases/download/v{version}/cni-plugins-linux-{architecture}-v{version}.tgz",
     programs: &["bridge", "host-local", "loopback", "portmap", "ptp"],
 };
-/// What shows containers.
+/// The command-line client for the CRI.
 pub const CRICTL: Project = Project {
     name: "crictl",
     url: "https://github.com/kubernetes-sigs/cri-tools/releases/download/v{version}/crictl-v{version}-linux-{architecture}.tar.gz",
@@ -45,12 +45,13 @@ pub const CRICTL: Project = Project {
 
 const PROJECTS: [&Project; 4] = [&CONTAINERD, &RUNC, &CNI_PLUGINS, &CRICTL];
 
-/// Images whose signature does not say which version they are, and whose programs do not say it reliably.
+/// Images that have to be pinned: their signatures do not cover the version, and their programs do not state
+/// it reliably.
 pub const IMAGES: [&str; 2] = ["coredns", "etcd"];
-/// One digest is that of an image for all architectures.
+/// The architecture of an image's pin. One digest covers the image for all architectures.
 pub const ANY_ARCHITECTURE: &str = "any";
 
-/// Which version of each project is fetched, with its digest.
+/// The version of each project that is fetched, with its digest.
 #[derive(Clone, Debug)]
 pub struct Pins(Vec<Pin>);
 
@@ -62,7 +63,7 @@ struct Pin {
     sha256: String,
 }
 
-/// A line that pins nothing.
+/// An invalid line in a list of pins.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line} is not \"PROJECT VERSION ARCHITECTURE SHA256\", with one of the projects {}", names())]
 pub struct BadPin {
@@ -74,7 +75,7 @@ fn names() -> String {
 }
 
 impl Default for Pins {
-    /// Those that this release was made with.
+    /// The pins that are built into this release.
     fn default() -> Self {
         Self::parse(DIGESTS).unwrap_or(Self(Vec::new()))
     }
@@ -87,7 +88,7 @@ impl Pins {
         lines.map(|(line, text)| Pin::parse(text).ok_or(BadPin { line })).collect::<Result<_, _>>().map(Self)
     }
 
-    /// These, and the usual ones where a text has no others.
+    /// Adds the pins in a text. They take precedence over the existing ones.
     pub fn with(self, text: &str) -> Result<Self, BadPin> {
         let mut pins = Self::parse(text)?;
         pins.0.extend(self.0);
@@ -98,7 +99,7 @@ impl Pins {
         self.0.iter().find(|pin| pin.project == project.name && pin.architecture == architecture)
     }
 
-    /// The SHA-256 of the image that has this tag, as far as it is known.
+    /// The pinned SHA-256 of the image with this tag, if there is one.
     pub(crate) fn image(&self, name: &str, tag: &str) -> Option<&str> {
         let version = tag.trim_start_matches('v');
         let is_it = |pin: &&Pin| {
@@ -147,7 +148,7 @@ pub async fn fetch(
         [] => programs.join(project.name),
         _ => directory.join("archive"),
     };
-    let wanted = Wanted {
+    let wanted = FileRequest {
         what: project.name,
         url: &url,
         sha256: Some(&pin.sha256),

@@ -1,14 +1,14 @@
-//! For which processors an image is published.
+//! Looks up the processor architectures for which an image is published.
 
 use serde_json::Value;
 
 use crate::registry::Repository;
 use crate::{DownloadError, Source};
 
-/// Where images are that name no registry.
+/// The registry of images whose name has no host: its name, and its API host.
 const DOCKER_HUB: (&str, &str) = ("docker.io", "registry-1.docker.io");
 
-/// The processors that an image for Linux is for, such as `amd64`.
+/// The Linux architectures of an image, such as `amd64`.
 pub async fn processors(source: &Source<'_>, image: &str) -> Result<Vec<String>, DownloadError> {
     let Place { host, path, reference } = Place::of(image);
     let mut repository = Repository::new(source, &host, &path);
@@ -35,12 +35,12 @@ fn of_index(index: &Value) -> Vec<String> {
     linux.filter_map(|platform| platform.get("architecture")?.as_str().map(str::to_owned)).collect()
 }
 
-/// Where an image is, by the rules of container runtimes.
+/// An image reference, parsed by the rules of container runtimes.
 #[derive(Debug, PartialEq, Eq)]
 struct Place {
     host: String,
     path: String,
-    /// A tag, or a digest, which counts before a tag.
+    /// A tag or a digest. The digest takes precedence.
     reference: String,
 }
 
@@ -49,7 +49,7 @@ impl Place {
         let (name, digest) =
             image.split_once('@').map_or((image, None), |(name, digest)| (name, Some(digest)));
         let (name, tag) = match name.rsplit_once(':') {
-            // What follows the colon of a port has a slash.
+            // A colon that is followed by a slash belongs to a port, not to a tag.
             Some((name, tag)) if !tag.contains('/') => (name, Some(tag)),
             _ => (name, None),
         };

@@ -1,4 +1,4 @@
-//! A registry of images, read as the OCI distribution specification tells.
+//! A read-only client for image registries, following the OCI distribution specification.
 
 use std::path::Path;
 
@@ -7,9 +7,9 @@ use http::{StatusCode, header};
 use serde_json::Value;
 
 use crate::transfer::sha256;
-use crate::{DownloadError, Source, Wanted};
+use crate::{DownloadError, FileRequest, Source};
 
-/// What may describe an image.
+/// The media types that are accepted for a manifest.
 const MANIFESTS: &str = "application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, \
                          application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.v2+json";
 const LARGEST_MANIFEST: u64 = 4 << 20;
@@ -17,16 +17,16 @@ const LARGEST_MANIFEST: u64 = 4 << 20;
 /// A manifest as a server has sent it.
 pub(crate) struct Manifest {
     pub content: Vec<u8>,
-    /// Where it came from in the end.
+    /// The final URL, after redirects.
     url: String,
 }
 
-/// The images of one name.
+/// One repository in a registry.
 pub(crate) struct Repository<'a> {
     source: &'a Source<'a>,
     /// `https://registry.k8s.io/v2/coredns/coredns`
     url: String,
-    /// What anybody is given who asks.
+    /// The anonymous bearer token, if the registry requires one.
     token: Option<String>,
 }
 
@@ -51,9 +51,10 @@ impl<'a> Repository<'a> {
         }
     }
 
-    /// A small blob by its digest, which this manifest names.
+    /// Fetches a small blob that this manifest names.
     ///
-    /// Behind one registry there are several servers, of which not each has all signatures. So the one that had the manifest is asked first.
+    /// A registry can consist of several servers, not all of which have every signature. The server that
+    /// returned the manifest is therefore tried first.
     pub async fn document(&self, manifest: &Manifest, digest: &str) -> Result<Vec<u8>, DownloadError> {
         let usual = format!("{}/blobs/{digest}", self.url);
         let nearby =
@@ -67,7 +68,7 @@ impl<'a> Repository<'a> {
     }
 
     async fn blob(&self, url: &str, digest: &str) -> Result<Vec<u8>, DownloadError> {
-        // Other servers are not told what this one wants to know.
+        // Do not send the token to other servers.
         let authorization = self.token.as_deref().filter(|_| url.starts_with(&self.url));
         let question = Question { authorization, ..Question::get(url) };
         let found = self.source.answer(&question, LARGEST_MANIFEST).await?;
@@ -80,7 +81,7 @@ impl<'a> Repository<'a> {
         let Some(sha256) = digest.strip_prefix("sha256:") else {
             return Err(DownloadError::Form { url, reason: "its digest is no SHA-256".into() });
         };
-        let wanted = Wanted {
+        let wanted = FileRequest {
             what,
             url: &url,
             sha256: Some(sha256),
@@ -90,7 +91,7 @@ impl<'a> Repository<'a> {
         self.source.save(&wanted, path).await.map(drop)
     }
 
-    /// Asks for a manifest. `Err` inside: the server wants a token.
+    /// Requests a manifest. The inner `Err` is a response that asks for a token.
     async fn ask(&self, url: &str) -> Result<Result<Manifest, Answer>, DownloadError> {
         let question = Question {
             authorization: self.token.as_deref(),
@@ -112,7 +113,7 @@ impl<'a> Repository<'a> {
         self.source.persist(attempt).await
     }
 
-    /// Asks for a token where the registry says that there are some.
+    /// Requests a token from the endpoint that the registry's challenge names.
     async fn fetch_token(&self, refused: &Answer) -> Result<String, DownloadError> {
         let no_token = || DownloadError::status(refused);
         let challenge = refused.headers.get(header::WWW_AUTHENTICATE).and_then(|value| value.to_str().ok());

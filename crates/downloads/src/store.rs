@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::DownloadError;
 
-/// The directory, as long as this run may change what is in it.
+/// The cache directory, locked for this run.
 #[derive(Debug)]
 pub struct Store {
     root: PathBuf,
@@ -13,7 +13,7 @@ pub struct Store {
 }
 
 impl Store {
-    /// Takes the directory; `wait` is told if another run has it, which then is waited for.
+    /// Locks the directory. If another run holds the lock, calls `wait` and then blocks until the lock is free.
     pub fn open(root: PathBuf, wait: impl FnOnce()) -> Result<Self, DownloadError> {
         let path = root.join("lock");
         let failed = |e| DownloadError::file(&path, e);
@@ -30,7 +30,6 @@ impl Store {
         Ok(Self { root, _lock: lock })
     }
 
-    /// Where it is.
     pub fn root(&self) -> &Path {
         &self.root
     }

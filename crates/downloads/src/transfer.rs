@@ -1,4 +1,4 @@
-//! Getting a file from a server, part by part where it has to be.
+//! Downloads files, with retries and resumption.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::{DownloadError, Mirrors};
 
-/// What is not in vain: an attempt by which so much has arrived.
+/// An attempt that receives this many bytes resets the count of failed attempts.
 const PROGRESS: u64 = 1 << 20;
 
 /// How files are fetched.
@@ -22,29 +22,29 @@ pub struct Source<'a> {
     pub proxies: &'a Proxies<'a>,
     pub mirrors: &'a Mirrors,
     pub patience: Patience,
-    /// Told how far each file is.
+    /// Called with the progress of each file.
     pub follower: &'a dyn Fn(Course<'_>),
-    /// Told what went wrong, and after which pause it is tried again.
+    /// Called with each transient error and the delay before the retry.
     pub pauses: &'a dyn Fn(&DownloadError, Duration),
 }
 
-/// How long a server may take.
+/// The timeouts and the retry policy of downloads.
 #[derive(Clone, Copy, Debug)]
 pub struct Patience {
-    /// Until an answer begins.
+    /// Timeout for the start of a response.
     pub answer: Duration,
-    /// In this time, so many bytes have to arrive.
+    /// The minimum speed: this many bytes have to arrive in each such period.
     pub pace: (Duration, u64),
-    /// How often something is tried in vain.
+    /// The number of failed attempts after which a download is given up.
     pub attempts: u32,
-    /// Before the second attempt. Each further pause is twice as long.
+    /// The delay before the second attempt. Each further delay is twice as long.
     pub pause: Duration,
-    /// The longest pause that a server may ask for.
+    /// The longest `Retry-After` that is honoured. A longer one ends the retries.
     pub longest_pause: Duration,
 }
 
 impl Patience {
-    /// For the servers of projects.
+    /// The policy for the projects' servers.
     pub const USUAL: Self = Self {
         answer: Duration::from_secs(10),
         pace: (Duration::from_secs(30), 30 << 10),
@@ -53,7 +53,7 @@ impl Patience {
         longest_pause: Duration::from_secs(120),
     };
 
-    /// The pause after so many attempts in vain. `None`: there is no further one.
+    /// The delay after this many failed attempts; `None` if there is no further attempt.
     fn pause_after(&self, error: &DownloadError, attempts: u32) -> Option<Duration> {
         if !error.is_passing() || attempts >= self.attempts {
             return None;
@@ -68,36 +68,35 @@ impl Patience {
     }
 }
 
-/// How far a file is.
+/// The progress of a download.
 #[derive(Clone, Copy, Debug)]
 pub struct Course<'a> {
-    /// What is fetched, for people.
+    /// The name of the download, for display.
     pub what: &'a str,
-    /// Bytes that are there.
+    /// The number of bytes received so far.
     pub done: u64,
-    /// All bytes, if the server tells.
+    /// The total size, if the server reports it.
     pub total: Option<u64>,
 }
 
-/// A file that is to be fetched.
+/// A file to download.
 #[derive(Clone, Copy, Debug)]
-pub struct Wanted<'a> {
-    /// What it is, for people.
+pub struct FileRequest<'a> {
+    /// The name of the download, for display.
     pub what: &'a str,
-    /// Where it is fetched.
     pub url: &'a str,
-    /// Its SHA-256 in hexadecimal digits, where that is known.
+    /// The expected SHA-256 in hexadecimal, if it is known.
     pub sha256: Option<&'a str>,
-    /// It has not more bytes.
+    /// The size limit in bytes.
     pub largest: u64,
-    /// What the server has to be shown.
+    /// The `Authorization` header.
     pub authorization: Option<&'a str>,
 }
 
 impl Source<'_> {
-    /// Fetches a file to its place, and returns its SHA-256 in hexadecimal digits. One that is there already is looked at again;
-    /// one of which a part is there is completed.
-    pub async fn save(&self, wanted: &Wanted<'_>, path: &Path) -> Result<String, DownloadError> {
+    /// Downloads a file to `path`, and returns its SHA-256 in hexadecimal. An existing file is checked again,
+    /// and a partial download is resumed.
+    pub async fn save(&self, wanted: &FileRequest<'_>, path: &Path) -> Result<String, DownloadError> {
         if let Some(directory) = path.parent() {
             fs::create_dir_all(directory).map_err(|e| DownloadError::file(directory, e))?;
         }
@@ -114,7 +113,7 @@ impl Source<'_> {
         }
         let had_part = file.metadata().map_err(failed)?.len() > 0;
         let mut fetched = self.fetch(wanted, &mut file, &partial).await;
-        // The part may have been of another file.
+        // The partial download may have belonged to another file, so start over.
         if had_part && matches!(fetched, Err(DownloadError::Content { .. })) {
             file.set_len(0).map_err(failed)?;
             fetched = self.fetch(wanted, &mut file, &partial).await;
@@ -124,7 +123,7 @@ impl Source<'_> {
                 fs::rename(&partial, path).map_err(failed)?;
                 Ok(digest)
             }
-            // What has arrived is of use to the next run.
+            // Keep the partial download for the next run.
             Err(e) if e.is_passing() => Err(e),
             Err(e) => {
                 fs::remove_file(&partial).map_err(failed)?;
@@ -133,12 +132,12 @@ impl Source<'_> {
         }
     }
 
-    /// Fetches what is small enough for memory.
+    /// Downloads a small file into memory.
     pub async fn read(&self, url: &str, largest: u64) -> Result<Vec<u8>, DownloadError> {
         self.answer(&Question::get(url), largest).await
     }
 
-    /// Asks until there is an answer that is small enough for memory.
+    /// Sends a request, with retries, and reads the response body into memory.
     pub(crate) async fn answer(
         &self,
         question: &Question<'_>,
@@ -155,7 +154,7 @@ impl Source<'_> {
         self.persist(attempt).await
     }
 
-    /// Tries something until it goes well, cannot go well, or was in vain often enough.
+    /// Retries until an attempt succeeds, fails permanently, or the attempts are used up.
     pub(crate) async fn persist<T>(
         &self,
         attempt: impl AsyncFn() -> Result<T, DownloadError>,
@@ -180,7 +179,7 @@ impl Source<'_> {
         Ok(())
     }
 
-    /// Asks once, and takes any answer but that there is none.
+    /// Sends a request once, and returns the response whatever its status.
     pub(crate) async fn ask(&self, question: &Question<'_>) -> Result<Answer, DownloadError> {
         Ok(ask(question, self.patience.answer, self.proxies).await?)
     }
@@ -202,7 +201,7 @@ impl Source<'_> {
 
     async fn fetch(
         &self,
-        wanted: &Wanted<'_>,
+        wanted: &FileRequest<'_>,
         file: &mut File,
         partial: &Path,
     ) -> Result<String, DownloadError> {
@@ -223,8 +222,13 @@ impl Source<'_> {
         }
     }
 
-    /// Adds to a part of a file what is still missing.
-    async fn go_on(&self, wanted: &Wanted<'_>, file: &mut File, partial: &Path) -> Result<(), DownloadError> {
+    /// Downloads the missing rest of a partial file.
+    async fn go_on(
+        &self,
+        wanted: &FileRequest<'_>,
+        file: &mut File,
+        partial: &Path,
+    ) -> Result<(), DownloadError> {
         let largest = wanted.largest;
         let failed = |e| DownloadError::file(partial, e);
         let begun = file.seek(SeekFrom::End(0)).map_err(failed)?;
@@ -237,7 +241,7 @@ impl Source<'_> {
         let Answer { url, status, headers, mut body } = answer;
         let mut done = match (status, range(&headers)) {
             (StatusCode::PARTIAL_CONTENT, Some((from, _))) if from == Some(begun) => begun,
-            // All of it was there.
+            // The partial file was already complete.
             (StatusCode::RANGE_NOT_SATISFIABLE, Some((None, Some(total)))) if total == begun => return Ok(()),
             (StatusCode::OK, _) => 0,
             (status, _)
@@ -289,14 +293,14 @@ impl Source<'_> {
     }
 }
 
-/// A path with something after it.
+/// A path with a suffix appended.
 pub(crate) fn beside(path: &Path, suffix: &str) -> PathBuf {
     let mut beside = path.as_os_str().to_owned();
     beside.push(suffix);
     beside.into()
 }
 
-/// Where a part begins, and how long all is: `bytes 10-99/100`, `bytes */100`.
+/// Parses the start and the total size from `Content-Range`: `bytes 10-99/100`, `bytes */100`.
 fn range(headers: &HeaderMap) -> Option<(Option<u64>, Option<u64>)> {
     let range = headers.get(header::CONTENT_RANGE)?.to_str().ok()?.strip_prefix("bytes ")?;
     let (part, total) = range.split_once('/')?;

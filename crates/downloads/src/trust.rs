@@ -1,4 +1,4 @@
-//! Whom a signature has to be of, and whether it is.
+//! Verifies Sigstore signatures against an expected signer.
 
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain};
@@ -10,37 +10,37 @@ use sigstore_verify::{CertificateError, Error, TransparencyLogError, Verificatio
 
 use crate::evidence::form;
 
-/// Who signs something.
+/// The expected identity of a signer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Signer {
     pub identity: &'static str,
-    /// Who knows that identity.
+    /// The OIDC issuer that vouches for the identity.
     pub issuer: &'static str,
 }
 
-/// The authorities and logs that signatures are checked with.
+/// The CAs and logs against which signatures are verified.
 pub struct Trust {
     verifier: Verifier,
-    /// The log that lists signatures.
+    /// The URL of the transparency log.
     pub(crate) log: String,
 }
 
-/// Why a signature proves nothing.
+/// Why a signature is not accepted.
 #[derive(Debug, thiserror::Error)]
 pub enum Refusal {
-    /// Nobody has published one.
+    /// No signature is published.
     #[error("it is not signed")]
     Unsigned,
-    /// The image has no signature in the only form that is read.
+    /// The image has no signature in the only supported form.
     #[error("it has no signature {tag}; newer ones, which registries list as referrers, are not read")]
     Untagged { tag: String },
-    /// It is signed, but it is another release.
+    /// The signature is valid, but the content is another release.
     #[error("it is not {wanted}")]
     Release { wanted: String },
-    /// Somebody else has signed it.
+    /// The signer is not the expected one.
     #[error("it was signed by {found}, not by {expected}")]
     Signer { expected: &'static str, found: String },
-    /// The signature is of something else.
+    /// The signature is for other content.
     #[error("its content is not what was signed")]
     Content,
     /// The signer had no valid certificate at that time.
@@ -49,19 +49,19 @@ pub enum Refusal {
     /// The signature is not in the log.
     #[error("its signature is not proven by the public log: {0}")]
     Log(String),
-    /// It was signed later than it is here.
+    /// The signature is from the future, according to the local clock.
     #[error("it was signed in the future, by the clock of this machine: {0}")]
     Clock(String),
-    /// It has another form.
+    /// The signature cannot be parsed.
     #[error("its signature cannot be read: {0}")]
     Form(String),
-    /// What is to be trusted is not clear.
+    /// The trusted root is invalid.
     #[error("the trusted root cannot be used: {0}")]
     Root(String),
 }
 
 impl Trust {
-    /// What the projects use: the public instance of Sigstore.
+    /// The public Sigstore instance, which the projects use.
     pub fn public() -> Result<Self, Refusal> {
         Self::of(TrustedRoot::from_embedded(SigstoreInstance::PublicGood))
     }
@@ -78,7 +78,7 @@ impl Trust {
         Ok(Self { verifier: Verifier::new(&root).map_err(|e| Refusal::Root(e.to_string()))?, log })
     }
 
-    /// When something with this SHA-256 was signed by that signer.
+    /// Verifies that `signer` signed content with this SHA-256, and returns the time of the log entry.
     pub(crate) fn check(&self, bundle: &Bundle, sha256: &str, signer: Signer) -> Result<Timestamp, Refusal> {
         let digest = Sha256Hash::from_hex(sha256).map_err(|e| Refusal::Form(e.to_string()))?;
         let policy = VerificationPolicy::new(signer.identity, signer.issuer);
@@ -111,8 +111,8 @@ fn refusal(error: Error, signer: Signer) -> Refusal {
     }
 }
 
-/// Whether a signature in base64 is of something with this SHA-256, made with the key of this certificate in PEM. It says nothing about whose
-/// certificate that is, and when.
+/// Checks that a base64 signature over this SHA-256 was made with the key of a PEM certificate. It does not
+/// check whose certificate that is, or when it was valid.
 pub(crate) fn require_signature(signature: &str, certificate: &str, sha256: &str) -> Result<(), Refusal> {
     let certificate = DerCertificate::from_pem(certificate).map_err(form)?;
     let signer = parse_certificate_info(&certificate).map_err(form)?;
@@ -120,7 +120,7 @@ pub(crate) fn require_signature(signature: &str, certificate: &str, sha256: &str
     let digest = Sha256Hash::from_hex(sha256).map_err(form)?;
     let scheme = signer.key_algorithm.default_signing_scheme();
     if scheme.hash_algorithm() != Some(HashAlgorithm::Sha2256) {
-        // The log tells.
+        // This digest cannot check such a signature, so leave that to the log.
         return Ok(());
     }
     verify_signature_prehashed(&signer.public_key, digest.as_bytes(), &signature, scheme)

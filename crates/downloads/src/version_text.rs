@@ -1,13 +1,14 @@
-//! Which version a program of Kubernetes is, by the text that it has for `--version`.
+//! Checks the version of a Kubernetes program by searching the binary for its `--version` string.
 
 use std::io::{self, Read};
 
 use memchr::memmem::Finder;
 
-/// So much is looked at together.
+/// The size of the search buffer.
 const PART: usize = 1 << 20;
 
-/// Whether a program has this version as a text. A release cannot know later ones, so an old one is not taken for them.
+/// Whether a program contains this version string. A release cannot contain later version numbers, so an old
+/// one cannot pass for a newer one.
 pub(crate) fn says(mut content: impl Read, version: &str) -> io::Result<bool> {
     let (finder, mut part, mut kept) = (Finder::new(version), vec![0; PART], 0);
     loop {
@@ -23,14 +24,15 @@ pub(crate) fn says(mut content: impl Read, version: &str) -> io::Result<bool> {
         if count == 0 {
             return Ok(false);
         }
-        // It may have begun here.
+        // Keep the end of the buffer, because a match may start there.
         let end = text.len();
         kept = end.min(version.len());
         part.copy_within(end - kept..end, 0);
     }
 }
 
-/// Whether this follows another version, or that of a library in Go's list of them.
+/// Whether this byte after a match means that the match is part of another version, or a library version in
+/// Go's module list.
 fn goes_on(next: u8) -> bool {
     next.is_ascii_alphanumeric() || b".+-\t\n".contains(&next)
 }

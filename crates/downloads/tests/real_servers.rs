@@ -1,4 +1,4 @@
-//! What the projects' servers do on ordinary days is no obstacle, and what stays one is told by its cause.
+//! Downloads cope with the everyday behaviour of the real servers, and a lasting failure is reported with its cause.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "this is a test")]
 
@@ -37,7 +37,7 @@ fn servers_may_be_busy_and_have_files_in_several_places() {
     old_news(&stage);
 }
 
-/// Refusals and interruptions that pass, of files of any length.
+/// Transient refusals and interruptions, for files of any size.
 fn busy(stage: &Stage) {
     let mut site = stage.site.clone();
     site.move_signatures(&stage.server.elsewhere);
@@ -62,7 +62,7 @@ fn busy(stage: &Stage) {
     );
 }
 
-/// Whoever wants a pause that nobody waits for is not asked again meanwhile.
+/// A server that asks for too long a delay is not retried.
 fn too_busy(stage: &Stage) {
     let mut site = stage.site.clone();
     alter(&mut site, "/kubelet.sha256", |reply| *reply = Reply::later(429, 3600));
@@ -73,7 +73,7 @@ fn too_busy(stage: &Stage) {
     assert!(refused.help.unwrap().contains("3600 s"));
 }
 
-/// Nobody waits for a server that this machine does not trust.
+/// A server that this machine does not trust is not retried.
 fn strangers(stage: &Stage) {
     let (mut site, stranger) = (stage.site.clone(), Server::start(stage.site.clone()).unwrap());
     alter(&mut site, "/kubelet.sha256", |reply| *reply = Reply::redirect(&stranger.url));
@@ -85,13 +85,13 @@ fn strangers(stage: &Stage) {
     assert!(stage.pauses().is_empty());
 }
 
-/// One region of the registry has the signatures, and the others send whoever asks for them there.
+/// One region of the registry has the signatures, and the others redirect to it.
 fn signatures_elsewhere(stage: &Stage) {
     let mut site = stage.site.clone();
     site.move_signatures(&stage.server.elsewhere);
     stage.server.publish(site.clone());
     assert!(stage.pause(&stage.trust(), &stage.store("region")).unwrap().proof.is_some());
-    // A registry may also have the list there, and what is listed here.
+    // A registry may also redirect only for the signature manifest, and serve the blobs itself.
     for (path, reply) in stage.site.files.iter().filter(|(path, _)| path.contains("/blobs/")) {
         site.files.insert(path.clone(), reply.clone());
     }
@@ -111,7 +111,7 @@ fn layers_elsewhere(stage: &Stage) {
     assert!(stage.pause(&stage.trust(), &stage.store("another host")).is_ok());
 }
 
-/// An image can be signed by several, and one signature is enough.
+/// An image can have several signatures, and one valid signature is enough.
 fn one_bad_signature(stage: &Stage) {
     let mut site = stage.site.clone();
     let signatures = site.files.iter_mut().find(|(path, _)| path.starts_with(SIGNATURES)).unwrap().1;
@@ -138,7 +138,7 @@ fn rejected_by_the_log(stage: &Stage) {
     check(&refused, "rejects the signature");
 }
 
-/// A server may have an old release under the name of a new one, with all its signatures.
+/// A server may offer an old release, with all its signatures, under the name of a new one.
 fn old_releases(stage: &Stage) {
     let mut site = stage.site.clone();
     let signature = stage.sigstore.sign(&program(), Occasion::of(PROGRAMS)).unwrap();
@@ -181,7 +181,7 @@ fn old_releases(stage: &Stage) {
     assert_eq!(proven("v1.37.4").unwrap_err().to_string(), "it is not Kubernetes v1.37.4");
 }
 
-/// Neither the signature of etcd nor its programs say reliably which version it is. Its digest does.
+/// Neither the signature of the etcd image nor its programs reliably give its version. The pinned digest does.
 fn old_images(stage: &Stage) {
     let (mut site, path) = (stage.site.clone(), stage.store("layer"));
     let mut add = |tag: &str, config: &[u8]| {
@@ -204,7 +204,7 @@ fn old_images(stage: &Stage) {
     stage.server.publish(site);
     check(&image(Some(&trust)).unwrap_err(), "it is not etcd 3.6.8-0");
     assert!(image(None).is_ok(), "whoever wants no proof believes the server");
-    // Somebody can make a bundle of it.
+    // A bundle could be made from the old image.
     let old = fetch(Some(&trust), &wrong).unwrap();
     let (archive, (evidence, _)) = (fs::read(&old.archive.path).unwrap(), old.proof.unwrap());
     let proven = |pins| proven_image(&trust, pins, &evidence, (etcd, "v1.36.3"), &archive);
@@ -212,7 +212,7 @@ fn old_images(stage: &Stage) {
     assert_eq!(proven(Some(&pins)).unwrap_err().to_string(), "it is not etcd 3.6.8-0");
 }
 
-/// A server that keeps new releases back does not choose the one that is installed.
+/// A server cannot choose the installed release by withholding newer ones.
 fn old_news(stage: &Stage) {
     let newest = |named: &str| {
         let files =

@@ -1,4 +1,4 @@
-//! What is published well is taken, and everything else refused: by its reason, and with nothing of it kept.
+//! Correctly published files are accepted. Everything else is refused with its reason, and nothing of it is cached.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "this is a test")]
 
@@ -34,7 +34,7 @@ fn flip(reply: &mut Reply) {
     reply.body = server::Body::Bytes(bytes);
 }
 
-/// A site on which the kubelet was signed on another occasion.
+/// A site whose kubelet was signed by another identity or at another time.
 fn signed(stage: &Stage, occasion: Occasion<'_>) -> Site {
     let mut site = stage.site.clone();
     site.add_program(KUBELET, &program(), &stage.sigstore.sign(&program(), occasion).unwrap());
@@ -83,7 +83,7 @@ fn check(name: &str, reason: &str, error: DownloadError, store: &Path) {
     assert_eq!(kept(store), [] as [PathBuf; 0], "{name}");
 }
 
-/// What is in order is taken, proves itself again without a server, and is completed after an interruption.
+/// A valid download is accepted, can be verified again offline, and is resumed after an interruption.
 fn good(stage: &Stage) {
     let (store, trust) = (stage.store("good"), stage.trust());
     let kubelet = stage.kubelet(&trust, &store).unwrap();
@@ -99,7 +99,7 @@ fn good(stage: &Stage) {
     assert_eq!(proven_program(&trust, &evidence, &program(), "v1.37.0").unwrap(), signed);
     assert!(proven_program(&trust, &evidence, b"v1.37.0", "v1.37.0").is_err());
 
-    // Each answer breaks after a while.
+    // Each response is interrupted after a while.
     let mut breaking = stage.site.clone();
     alter(&mut breaking, "/kubelet", |reply| reply.manner = Manner::Breaking(70_000));
     stage.server.publish(breaking);
@@ -108,7 +108,7 @@ fn good(stage: &Stage) {
     stage.server.publish(Site::default());
     assert!(stage.kubelet(&trust, &store).unwrap().proof.is_some(), "it is there already");
 
-    // What is left of something else does no harm.
+    // A partial download of other content does no harm.
     stage.server.publish(stage.site.clone());
     let store = stage.store("left");
     let place = store.join("blobs");

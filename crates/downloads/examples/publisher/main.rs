@@ -1,8 +1,9 @@
-//! Plays the sites of the projects: `cargo xtask campaign downloads` lets the program download from it.
+//! A fake of the upstream download sites, for `cargo xtask campaign downloads`.
 //!
-//! `publisher DIRECTORY` signs and serves what is below `DIRECTORY/files`, by host and path, and the images below
-//! `DIRECTORY/images`, by name and tag. It writes what clients have to trust there, adds to `DIRECTORY/pins` which images are there,
-//! prints its address, and ends with its input.
+//! `publisher DIRECTORY` signs and serves the files below `DIRECTORY/files`, by host and path, and the images
+//! below `DIRECTORY/images`, by name and tag. It writes the CA and the trusted root for clients into the
+//! directory, appends the images to `DIRECTORY/pins`, prints its address, and exits when its standard input
+//! is closed.
 #![allow(clippy::disallowed_macros, clippy::disallowed_methods, reason = "it talks to a campaign")]
 
 #[allow(dead_code, reason = "tests change what is published, and how")]
@@ -52,7 +53,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
     }
     let server = Server::start(Site::default())?;
-    // As the real ones do.
+    // Behave like the real servers.
     site.move_signatures(&server.elsewhere);
     site.be_busy();
     server.publish(site);

@@ -1,4 +1,4 @@
-//! An HTTPS server on this host that plays the sites of projects.
+//! An HTTPS server on loopback that stands in for the upstream sites.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Write};
@@ -13,14 +13,14 @@ use rustls::pki_types::PrivateKeyDer;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use serde_json::{Value, json};
 
-/// Where the log is asked for entries.
+/// The path for retrieving entries from the transparency log.
 const ENTRIES: &str = "/api/v1/log/entries/retrieve";
 
 /// What is published, by host and path: `dl.k8s.io/release/stable.txt`.
 #[derive(Clone, Debug, Default)]
 pub struct Site {
     pub files: BTreeMap<String, Reply>,
-    /// What is answered before that, one after another, and in the place of the log.
+    /// Replies that are sent first, one per request, before the file or the log entry.
     pub first: BTreeMap<String, VecDeque<Reply>>,
     /// The entries of the log by the SHA-256 of what was signed.
     pub log: BTreeMap<String, Value>,
@@ -44,9 +44,9 @@ pub enum Body {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Manner {
     Well,
-    /// The connection breaks after so many bytes of each answer.
+    /// The connection breaks after this many bytes of each response.
     Breaking(u64),
-    /// It has no end.
+    /// The body never ends.
     Endless,
     /// Byte by byte.
     Slow,
@@ -61,7 +61,7 @@ impl Reply {
         Self { status, ..Self::of("") }
     }
 
-    /// An answer of a busy server.
+    /// The response of a busy server, with `Retry-After`.
     pub fn later(status: u16, seconds: u64) -> Self {
         Self { headers: vec![("Retry-After".into(), seconds.to_string())], ..Self::status(status) }
     }
@@ -85,7 +85,7 @@ pub struct Server {
 impl Server {
     pub fn start(site: Site) -> Result<Self, Box<dyn std::error::Error>> {
         let mut own = CertificateParams::new(["localhost".to_owned(), "127.0.0.1".to_owned()])?;
-        // As `openssl req -x509` makes it: an authority, and a server of its own name.
+        // Like `openssl req -x509`, make one certificate that is both the CA and the server's.
         own.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let key = KeyPair::generate()?;
         let own = own.self_signed(&key)?;
@@ -102,7 +102,7 @@ impl Server {
         thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
                 let (site, config) = (Arc::clone(&published), Arc::clone(&config));
-                // A client that leaves is no fault.
+                // A client that disconnects is not an error.
                 thread::spawn(move || answer(stream, config, &site).ok());
             }
         });
@@ -114,7 +114,7 @@ impl Server {
         })
     }
 
-    /// Publishes something else.
+    /// Replaces the published content.
     pub fn publish(&self, site: Site) {
         *self.site.lock().unwrap_or_else(PoisonError::into_inner) = site;
     }
@@ -155,7 +155,7 @@ fn answer(stream: TcpStream, config: Arc<ServerConfig>, site: &Mutex<Site>) -> i
     send(stream.get_mut(), reply, offset)
 }
 
-/// What the log has of the signatures that are asked for.
+/// The log's entries for the signature in a request.
 fn listed(site: &Site, question: &[u8]) -> Reply {
     let question: Value = serde_json::from_slice(question).unwrap_or_default();
     let wanted =

@@ -1,4 +1,5 @@
-//! An instance of Sigstore with keys of its own: it issues certificates for names, and lists signatures in a log of one entry each.
+//! A Sigstore instance with its own keys. It issues certificates for identities, and records each signature
+//! in a log with a single entry.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -11,11 +12,10 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 const LOG: &str = "https://rekor.example";
-/// The extensions with the issuer of an identity, and with the proof that a certificate is in a log.
+/// The OIDs of the extensions for the identity's issuer and for the signed certificate timestamps.
 const ISSUER: &[u64] = &[1, 3, 6, 1, 4, 1, 57264, 1, 8];
 const TIMESTAMPS: &[u64] = &[1, 3, 6, 1, 4, 1, 11129, 2, 4, 2];
 
-/// The instance.
 pub struct Sigstore {
     authority: Issuer<'static, KeyPair>,
     authority_der: Vec<u8>,
@@ -23,7 +23,7 @@ pub struct Sigstore {
     log: KeyPair,
 }
 
-/// A signature, and what the log has of it.
+/// A signature with its certificate and log entry.
 #[derive(Clone, Debug)]
 pub struct Signature {
     pub signature: String,
@@ -38,12 +38,12 @@ pub struct Occasion<'a> {
     pub identity: &'a str,
     pub issuer: &'a str,
     pub at: Timestamp,
-    /// When the log lists it.
+    /// When the signature is added to the log.
     pub logged: Timestamp,
 }
 
 impl<'a> Occasion<'a> {
-    /// A signature of a few minutes ago that the log has soon.
+    /// A signature that was made five minutes ago and logged a minute later.
     pub fn of(identity: &'a str) -> Self {
         let at = Timestamp::now() - SignedDuration::from_mins(5);
         let logged = at + SignedDuration::from_mins(1);
@@ -67,7 +67,7 @@ impl Sigstore {
         Ok(Self { authority, authority_der, certificate_log: key()?, log: key()? })
     }
 
-    /// What has to be trusted: `trusted_root.json`, with certificates issued until then.
+    /// The `trusted_root.json` of this instance. Its CA is valid until `until`.
     pub fn trusted_root(&self, until: Option<Timestamp>) -> Value {
         let begin = Timestamp::now() - SignedDuration::from_hours(24 * 365);
         let period = json!({ "start": begin, "end": until });
@@ -97,7 +97,7 @@ impl Sigstore {
         })
     }
 
-    /// Signs content for somebody.
+    /// Signs content as the identity in `occasion`.
     pub fn sign(&self, content: &[u8], occasion: Occasion<'_>) -> Result<Signature> {
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
         let certificate = self.certify(&key, occasion)?;
@@ -107,7 +107,7 @@ impl Sigstore {
         Ok(Signature { signature, certificate, entry })
     }
 
-    /// Issues a certificate for ten minutes, which proves that it is in the log of certificates.
+    /// Issues a certificate that is valid for ten minutes and embeds its proof of inclusion in the certificate log.
     fn certify(&self, key: &KeyPair, occasion: Occasion<'_>) -> Result<String> {
         let mut params = CertificateParams::default();
         params.not_before = time(occasion.at);
@@ -126,7 +126,7 @@ impl Sigstore {
         Ok(params.signed_by(key, &self.authority)?.pem().replace('\r', ""))
     }
 
-    /// RFC 6962: the list of signed timestamps for what a certificate says.
+    /// The list of signed certificate timestamps for a certificate (RFC 6962).
     fn promise(&self, certificate: &[u8]) -> Result<Vec<u8>> {
         let [.., high, middle, low] = (certificate.len() as u32).to_be_bytes();
         let moment = Timestamp::now().as_millisecond().to_be_bytes();
@@ -147,7 +147,7 @@ impl Sigstore {
         Ok([&(entry.len() as u16).to_be_bytes()[..], &entry].concat())
     }
 
-    /// What the log answers to whoever asks for the entry of a signature.
+    /// The log entry of a signature, as the log returns it.
     fn list(&self, sha256: &str, signature: &str, certificate: &str, at: Timestamp) -> Result<Value> {
         let body = json!({
             "apiVersion": "0.0.1",
@@ -201,7 +201,7 @@ fn tagged(tag: u8, content: &[u8]) -> Vec<u8> {
     [&[tag], &length[..], content].concat()
 }
 
-/// The first element of a sequence in DER with its header, which is longer than 255 bytes.
+/// The first element of a DER sequence, including its header. The element must be longer than 255 bytes.
 fn first_element(sequence: &[u8]) -> &[u8] {
     let inner = &sequence[4..];
     let length = usize::from(u16::from_be_bytes([inner[2], inner[3]]));

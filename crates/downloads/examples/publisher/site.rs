@@ -1,4 +1,4 @@
-//! The sites of the projects, with programs and images of ours in the places of theirs.
+//! The content of the fake upstream sites, with our own programs and images.
 
 use std::path::Path;
 
@@ -8,9 +8,9 @@ use sha2::{Digest, Sha256};
 use super::server::{Body, Manner, Reply, Site};
 use super::sigstore::{Occasion, Signature, Sigstore, hexadecimal};
 
-/// Who signs programs.
+/// The identity that signs programs.
 pub const PROGRAMS: &str = "krel-staging@k8s-releng-prod.iam.gserviceaccount.com";
-/// Who signs images.
+/// The identity that signs images.
 pub const IMAGES: &str = "krel-trust@k8s-releng-prod.iam.gserviceaccount.com";
 
 pub fn digest(content: &[u8]) -> String {
@@ -18,7 +18,8 @@ pub fn digest(content: &[u8]) -> String {
 }
 
 impl Site {
-    /// Publishes a program with its signature. `path` is that below the host: `release/v1.37.0/bin/linux/amd64/kubelet`.
+    /// Publishes a program with its signature. `path` is relative to the host, such as
+    /// `release/v1.37.0/bin/linux/amd64/kubelet`.
     pub fn add_program(&mut self, path: &str, content: &[u8], signed: &Signature) {
         use base64::Engine as _;
         let url = format!("dl.k8s.io/{path}");
@@ -75,7 +76,7 @@ impl Site {
 }
 
 impl Site {
-    /// Leaves the signatures of images to another server, which alone has them: one region of a registry with several.
+    /// Moves the image signatures to another server and redirects to it, as a registry with several regions does.
     pub fn move_signatures(&mut self, elsewhere: &str) {
         let is_signature = |path: &&String| path.contains("/manifests/sha256-") && path.ends_with(".sig");
         for path in self.files.keys().filter(is_signature).cloned().collect::<Vec<_>>() {
@@ -98,7 +99,7 @@ impl Site {
         }
     }
 
-    /// Has much to do: it refuses the first question for each signature, or breaks off.
+    /// Makes the site busy: the first request for each signature is refused or interrupted.
     pub fn be_busy(&mut self) {
         let broken = Reply { manner: Manner::Breaking(1), ..Reply::of("broken") };
         let moods = [
@@ -123,7 +124,7 @@ fn layers(manifest: &Reply) -> Vec<String> {
     layers.filter_map(|layer| layer["digest"].as_str().map(str::to_owned)).collect()
 }
 
-/// What is signed in the place of an image.
+/// The payload that is signed for an image.
 pub fn payload(name: &str, manifest: &str) -> String {
     json!({
         "critical": {

@@ -1,4 +1,4 @@
-//! The projects' sites, played by a server on this host with keys, certificates and a log of its own.
+//! A fake of the upstream sites on loopback, with its own keys, certificates and log.
 #![allow(dead_code, reason = "not every test needs all of it")]
 
 #[path = "../../examples/publisher/server.rs"]
@@ -37,7 +37,7 @@ pub struct Stage {
     pub site: Site,
     cache: tempfile::TempDir,
     runtime: tokio::runtime::Runtime,
-    /// Between attempts, since they were looked at.
+    /// The delays between attempts since [`Stage::pauses`] was last called.
     pauses: RefCell<Vec<Duration>>,
 }
 
@@ -62,7 +62,7 @@ impl Stage {
         Self { server, sigstore, site, cache, runtime, pauses: RefCell::default() }
     }
 
-    /// Where nothing has been kept yet.
+    /// The path of a new, empty cache.
     pub fn store(&self, name: &str) -> PathBuf {
         self.cache.path().join(name)
     }
@@ -100,7 +100,7 @@ impl Stage {
     }
 }
 
-/// Changes the reply at the end of whose path this stands.
+/// Changes the replies whose path ends with `end`.
 pub fn alter(site: &mut Site, end: &str, change: impl Fn(&mut Reply)) {
     let mut found = 0;
     for (path, reply) in &mut site.files {
