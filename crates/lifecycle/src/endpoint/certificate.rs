@@ -1,4 +1,4 @@
-//! The names in the certificate of this node's API server.
+//! Adds names to the certificate of this node's API server, and removes them.
 
 use std::time::Duration;
 
@@ -10,17 +10,17 @@ use super::EndpointError;
 use super::endpoint_host::EndpointHost;
 use super::servers::answers;
 
-/// The API server looks at its files once a minute, should it have missed that they have changed.
-const LIMIT: Duration = Duration::from_secs(90);
+/// Timeout for the API server to load its new certificate. If it misses the change, it rereads its files once a minute.
+const CERTIFICATE_RELOAD_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Gives the API server a certificate that has a name, and waits until it uses it. It goes on all the while.
+/// Adds a name to the API server's certificate, and waits until the server uses it. The server is not restarted.
 pub(super) async fn add(site: &EndpointHost<'_>, name: &str) -> Result<(), EndpointError> {
     let outcome = rename_api_server(site.context, &site.cluster, |identity| identity.add(name))?;
     if let Some(Outcome::External { .. }) = outcome {
         return Err(EndpointError::SignedElsewhere { name: name.to_owned() });
     }
     let own = local_url(&site.local);
-    let deadline = Deadline::after(LIMIT);
+    let deadline = Deadline::after(CERTIFICATE_RELOAD_TIMEOUT);
     let mut poll = Poll::local();
     loop {
         match answers(site, &own, name).await? {
@@ -33,7 +33,7 @@ pub(super) async fn add(site: &EndpointHost<'_>, name: &str) -> Result<(), Endpo
     }
 }
 
-/// Takes a name out of it.
+/// Removes a name from the API server's certificate.
 pub(super) fn remove(site: &EndpointHost<'_>, name: &str) -> Result<(), EndpointError> {
     let outcome = rename_api_server(site.context, &site.cluster, |identity| identity.take(name))?;
     match outcome {

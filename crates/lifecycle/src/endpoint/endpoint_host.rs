@@ -1,4 +1,4 @@
-//! A control-plane node whose cluster is to be reached under another address.
+//! The control-plane node on which the control-plane endpoint is being changed.
 
 use std::path::Path;
 
@@ -15,11 +15,11 @@ use kubeadm::observed::this_node::{ThisNode, api_server_endpoint};
 
 use super::EndpointError;
 
-/// A control-plane node, and the cluster as it is stored.
+/// A control-plane node, and the cluster's stored configuration.
 pub(super) struct EndpointHost<'a> {
     pub context: Context<'a>,
     pub kubeconfig: Kubeconfig,
-    /// Asks the API server of this node: it is there whether or not an endpoint leads to it.
+    /// A client for this node's own API server, which works whether or not the endpoint leads to it.
     pub client: Client,
     pub cluster: ClusterConfiguration,
     pub node: String,

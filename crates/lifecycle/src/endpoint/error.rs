@@ -1,4 +1,4 @@
-//! Why a cluster cannot be reached under another address.
+//! Errors of the `endpoint` commands.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -15,15 +15,15 @@ use kubeadm::config::stored_config::StoredError;
 use kubeadm::observed::self_hosted::SelfHosted;
 use thiserror::Error;
 
-/// Why a cluster cannot be reached under another address.
+/// Why an `endpoint` command failed.
 #[derive(Debug, Error)]
 pub enum EndpointError {
-    /// The host cannot be looked at or changed, or another run is at work.
+    /// An operation on the host failed, or another run holds the lock.
     #[error(transparent)]
     Host(#[from] HostError),
     #[error(transparent)]
     SelfHosted(#[from] SelfHosted),
-    /// The host is no node of a cluster.
+    /// The host is not a node of a cluster.
     #[error("this host is not a node of a cluster: {path} does not exist")]
     NoNode { path: PathBuf },
     /// A kubeconfig cannot be read.
@@ -37,64 +37,55 @@ pub enum EndpointError {
     Stored(#[from] StoredError),
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// The API server refused, or did not answer.
+    /// The API server refused a request or did not respond.
     #[error("{context}")]
     Api { context: &'static str, source: ApiError },
-    /// What was named is no address.
+    /// The given address is invalid.
     #[error(transparent)]
     Address(#[from] AddressError),
-    /// No address was named, and the cluster has none.
+    /// No address was given, and the cluster has no endpoint.
     #[error("the cluster has no control-plane endpoint yet, and none was given")]
     Unnamed,
-    /// The certificate of the API server cannot be made anew.
+    /// The API server's certificate cannot be reissued.
     #[error("cannot add names to the API server's certificate")]
     Certificate(#[from] CertsError),
-    /// Somebody else signs certificates.
+    /// An external CA signs the certificates.
     #[error(
         "the API server's certificate lacks the name {name}, and the CA key that could sign a new one is not on this node"
     )]
     SignedElsewhere { name: String },
-    /// The API server goes on with its former certificate.
+    /// The API server still serves its old certificate.
     #[error("the API server of this node still serves its old certificate, without the name {name}")]
-    NotServed {
-        name: String,
-        /// What it answered.
-        source: ApiError,
-    },
-    /// The configuration of the cluster names what cannot be in a certificate.
+    NotServed { name: String, source: ApiError },
+    /// The cluster configuration has a name that cannot be put into a certificate.
     #[error(transparent)]
     Subject(#[from] SubjectError),
     /// The address does not lead to the cluster.
     #[error("{url} does not reach an API server of this cluster")]
     Astray {
         url: String,
-        /// Where the API servers are.
+        /// The addresses of the API servers.
         servers: Vec<String>,
-        /// What came back.
         source: ApiError,
-        /// Who goes on with the current endpoint.
+        /// The words for what keeps the current endpoint, such as `the cluster keeps`.
         keeps: &'static str,
     },
     /// The address is in use.
     #[error("{name} is still in use: {reason}")]
-    InUse {
-        name: String,
-        /// What for.
-        reason: &'static str,
-    },
+    InUse { name: String, reason: &'static str },
     /// The kubelet cannot be restarted.
     #[error("the kubelet does not start with its new kubeconfig")]
     Kubelet(#[from] ChangeError),
-    /// Somebody else listens where the proxy is to listen.
+    /// Another program listens on the proxy's port.
     #[error("another program listens on port {port}")]
     PortTaken { port: u16 },
-    /// The program was not started by the service of the proxy.
+    /// The program was not started by the proxy's service.
     #[error("the standard input of the proxy is no listening socket")]
     NoSocket(#[source] std::io::Error),
-    /// No network interface can have the address.
+    /// No network interface is in the network of the virtual address.
     #[error("no network interface of this host is in the network of {address}")]
     NoInterface { address: IpAddr },
-    /// Nothing tells where an API server is.
+    /// No address of an API server is known.
     #[error("the addresses of the API servers are not known")]
     NoServers,
 }

@@ -1,4 +1,4 @@
-//! `endpoint forget`: a former address goes out of the configuration of the cluster and out of certificates.
+//! `endpoint forget`: removes a former address from the cluster configuration and from certificates.
 
 use std::net::SocketAddr;
 
@@ -13,14 +13,14 @@ use serde_json::Value;
 use super::endpoint_host::EndpointHost;
 use super::{EndpointError, certificate, kubeconfigs, proxy, published, servers};
 
-/// An address that is forgotten.
+/// The result of `endpoint forget`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Forgotten {
-    /// The API servers whose certificates may still have it.
+    /// The API servers whose certificates may still have the name.
     pub others: Vec<String>,
 }
 
-/// Forgets a name or an address. Whoever still uses it is refused by the API server of this node from then on.
+/// Removes a name or an address. From then on, clients that still use it cannot connect to this node's API server.
 pub async fn forget(context: Context<'_>, name: &str) -> Result<Forgotten, EndpointError> {
     self_hosted::refuse::<EndpointError>(context, "endpoint forget")?;
     let _lock = lock::host_wide(context, "endpoint forget")?;
@@ -46,7 +46,7 @@ pub async fn forget(context: Context<'_>, name: &str) -> Result<Forgotten, Endpo
     Ok(Forgotten { others: others.map(|address| address.to_string()).collect() })
 }
 
-/// Whether the certificate of the API server here has a name without being asked to.
+/// Whether this API server's certificate has a name even without `certSANs`.
 fn has_by_itself(site: &EndpointHost<'_>, name: &str) -> Result<bool, EndpointError> {
     let mut cluster = site.cluster.clone();
     cluster.api_server.cert_sans.clear();
@@ -55,7 +55,7 @@ fn has_by_itself(site: &EndpointHost<'_>, name: &str) -> Result<bool, EndpointEr
     Ok(identity.has(name))
 }
 
-/// A configuration that does not ask for a name in certificates; `None`: it does not.
+/// The configuration with the name removed from `certSANs`; `None` if it is not listed.
 fn without(text: &str, name: &str) -> Option<String> {
     let mut document = yaml::parse(text).ok()?.root.to_json();
     let names = document.pointer_mut("/apiServer/certSANs").and_then(Value::as_array_mut)?;

@@ -1,4 +1,4 @@
-//! The kubeconfigs of this node.
+//! Points the kubeconfigs of this node to the control-plane endpoint.
 
 use std::path::Path;
 use std::time::Duration;
@@ -13,10 +13,11 @@ use kubeadm::actions::kubelet::service::restart_kubelet;
 use super::EndpointError;
 use super::endpoint_host::{EndpointHost, read};
 
-/// How long the kubelet may take to be healthy again.
-const LIMIT: Duration = Duration::from_secs(240);
+/// Timeout for the kubelet to become healthy after its restart.
+const KUBELET_RESTART_TIMEOUT: Duration = Duration::from_secs(240);
 
-/// Points those of a control-plane node to where `init` would point them. The others talk to the API server beside them.
+/// Points each kubeconfig of a control-plane node to the server that `init` would choose: the endpoint, or
+/// the local API server.
 pub(super) async fn point_all(site: &EndpointHost<'_>) -> Result<(), EndpointError> {
     for spec in &KUBECONFIG_FILES {
         let path = join(KUBERNETES_DIR, spec.file);
@@ -33,14 +34,14 @@ pub(super) async fn point_all(site: &EndpointHost<'_>) -> Result<(), EndpointErr
     Ok(())
 }
 
-/// Points that of the kubelet, which reads it when it starts. It is restarted in any case: a former run may have ended before it did
-/// that. Containers go on meanwhile.
+/// Changes the kubelet's kubeconfig and restarts the kubelet, which reads the file only at start. The restart
+/// is unconditional, because an earlier run may have been killed before it. Containers keep running.
 pub(super) async fn point_kubelet(context: Context<'_>, url: &str) -> Result<(), EndpointError> {
     point(context, Path::new(KUBELET_KUBECONFIG), url)?;
-    Ok(restart_kubelet(context, LIMIT).await?)
+    Ok(restart_kubelet(context, KUBELET_RESTART_TIMEOUT).await?)
 }
 
-/// Whether a kubeconfig of this node leads to a host.
+/// Whether any kubeconfig of this node points to a host.
 pub(super) fn lead_to(context: Context<'_>, host: &str) -> Result<bool, EndpointError> {
     for spec in &KUBECONFIG_FILES {
         let path = join(KUBERNETES_DIR, spec.file);
@@ -58,7 +59,7 @@ pub(super) fn lead_to(context: Context<'_>, host: &str) -> Result<bool, Endpoint
     Ok(false)
 }
 
-/// Changes a file if its clusters are elsewhere.
+/// Points all clusters in a kubeconfig to `url`. The file is written only if that changes it.
 fn point(context: Context<'_>, path: &Path, url: &str) -> Result<(), EndpointError> {
     let mut kubeconfig = read(context, path)?;
     if kubeconfig.clusters.values().any(|cluster| cluster.server() != url) {

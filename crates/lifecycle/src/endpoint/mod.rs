@@ -1,7 +1,8 @@
-//! The address under which the API servers of a cluster are reached together.
+//! The control-plane endpoint: the shared address of a cluster's API servers.
 //!
-//! With kubeadm a cluster that was made without one never gets one, unless people change certificates, kubeconfigs and ConfigMaps
-//! by hand. [`set()`] does that while the cluster runs, and [`proxy`] provides such an address where nobody else does.
+//! With kubeadm, a cluster that was created without an endpoint can get one only by editing certificates,
+//! kubeconfigs and ConfigMaps by hand. [`set()`] does that while the cluster runs, and [`proxy`] provides an
+//! endpoint where there is no load balancer.
 
 mod certificate;
 mod endpoint_host;

@@ -1,4 +1,4 @@
-//! The administrator's kubeconfig as it works on other machines.
+//! The administrator's kubeconfig, in a form that works on other machines.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ use super::endpoint_host::read;
 use super::proxy::port_here;
 use super::reached::server;
 
-/// Reads it. Where it leads to a proxy on this node, it leads to the API server of this node.
+/// Reads `admin.conf`. If it points to a proxy on loopback, the result points to this node's API server instead.
 pub fn kubeconfig_for_others(context: Context<'_>) -> Result<String, EndpointError> {
     let mut kubeconfig = read(context, Path::new(ADMIN_KUBECONFIG))?;
     if server(&kubeconfig).is_some_and(|server| port_here(&server).is_some()) {

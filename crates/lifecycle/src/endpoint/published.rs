@@ -1,4 +1,4 @@
-//! What a cluster tells its nodes of the address: three ConfigMaps.
+//! Updates the three ConfigMaps through which a cluster publishes its endpoint to nodes.
 
 use std::time::Duration;
 
@@ -10,13 +10,13 @@ use serde_json::{Value, json};
 
 use super::EndpointError;
 
-/// How long somebody else may keep changing the same object.
-const LIMIT: Duration = Duration::from_secs(60);
+/// Timeout for updating a ConfigMap that others keep changing concurrently.
+const CONFIG_MAP_UPDATE_TIMEOUT: Duration = Duration::from_secs(60);
 const KUBE_PROXY: &str = "kube-proxy";
-/// Tells the DaemonSet of kube-proxy that its Pods have to read their configuration again.
+/// Changing this annotation restarts the kube-proxy Pods, so that they read their kubeconfig again.
 const ANNOTATION: &str = "kubewright.dev/control-plane-endpoint";
 
-/// Stores another configuration of the cluster.
+/// Edits the cluster configuration in `kubeadm-config`.
 pub(super) async fn store_configuration(
     client: &Client,
     edit: impl Fn(&str) -> Option<String>,
@@ -25,14 +25,14 @@ pub(super) async fn store_configuration(
     change(client, (KUBE_SYSTEM, "kubeadm-config", "ClusterConfiguration"), edit, failure).await.map(drop)
 }
 
-/// Lets nodes that join use the URL. Whoever signs the information notices by itself.
+/// Puts the URL into `cluster-info` for joining nodes. The controller manager signs it again by itself.
 pub(super) async fn publish(client: &Client, url: &str) -> Result<(), EndpointError> {
     let failure = "cannot update the ConfigMap cluster-info, which joining nodes read";
     let point = |text: &str| pointed(text, url);
     change(client, (KUBE_PUBLIC, CLUSTER_INFO, KUBECONFIG_KEY), point, failure).await.map(drop)
 }
 
-/// Lets every kube-proxy use the URL, if the cluster has any.
+/// Points kube-proxy to the URL, if the cluster has kube-proxy.
 pub(super) async fn point_kube_proxy(client: &Client, url: &str) -> Result<(), EndpointError> {
     let failure = "cannot update the kubeconfig of kube-proxy";
     let point = |text: &str| pointed(text, url);
@@ -51,7 +51,7 @@ pub(super) async fn point_kube_proxy(client: &Client, url: &str) -> Result<(), E
     }
 }
 
-/// A kubeconfig whose clusters are at another URL; `None`: they are there.
+/// The kubeconfig with its clusters pointed to `url`; `None` if that changes nothing or it cannot be parsed.
 fn pointed(text: &str, url: &str) -> Option<String> {
     let mut kubeconfig = Kubeconfig::parse(text).ok()?;
     kubeconfig.clusters.values_mut().for_each(|cluster| cluster.set_server(url));
@@ -59,7 +59,7 @@ fn pointed(text: &str, url: &str) -> Option<String> {
     (rendered != text).then_some(rendered)
 }
 
-/// Changes an entry of a ConfigMap, and nothing else in it; reports whether there is such an entry.
+/// Edits one entry of a ConfigMap, and returns whether the entry exists.
 async fn change(
     client: &Client,
     (namespace, name, key): (&str, &str, &str),
@@ -69,7 +69,7 @@ async fn change(
     let failed = |source| EndpointError::Api { context: failure, source };
     let path =
         ObjectPath::collection("v1", "ConfigMap", namespace).map_err(|e| failed(e.into()))?.named(name);
-    let deadline = Deadline::after(LIMIT);
+    let deadline = Deadline::after(CONFIG_MAP_UPDATE_TIMEOUT);
     let mut poll = Poll::shared();
     loop {
         let attempt = async {

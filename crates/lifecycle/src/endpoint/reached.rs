@@ -1,4 +1,4 @@
-//! Where kubeconfigs of a node lead.
+//! The servers that a node's kubeconfigs point to.
 
 use std::path::Path;
 
@@ -8,13 +8,14 @@ use kubeadm::Context;
 
 use super::endpoint_host::read;
 
-/// `host:port` at which this node reaches its cluster. On a control-plane node, the kubelet may talk to the API server beside it.
+/// The `host:port` at which this node reaches its cluster. `admin.conf` comes first, because the kubelet of a
+/// control-plane node may use the local API server.
 pub(crate) fn reaches(context: Context<'_>) -> Option<String> {
     let mut found = [ADMIN_KUBECONFIG, KUBELET_KUBECONFIG].into_iter();
     found.find_map(|path| server(&read(context, Path::new(path)).ok()?))
 }
 
-/// `host:port` of the cluster that a kubeconfig leads to.
+/// The `host:port` of the current cluster in a kubeconfig.
 pub(super) fn server(kubeconfig: &Kubeconfig) -> Option<String> {
     let (_, cluster) = kubeconfig.current_cluster()?;
     cluster.server().strip_prefix("https://").map(str::to_owned)

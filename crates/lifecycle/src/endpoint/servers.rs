@@ -1,4 +1,4 @@
-//! The API servers of a cluster, and whether they answer under a name.
+//! Lists the API servers of a cluster, and checks whether they serve a name.
 
 use std::net::SocketAddr;
 
@@ -17,13 +17,13 @@ pub(super) fn host_port(server: &ApiEndpoint) -> String {
     join_host_port(&server.advertise_address, &server.bind_port.to_string())
 }
 
-/// Those that say that they are there, which each does every ten seconds.
+/// The API servers in the Endpoints `kubernetes`, where each renews its entry every ten seconds.
 pub(crate) async fn list(client: &Client) -> Result<Vec<SocketAddr>, ApiError> {
     let endpoints = ObjectPath::collection("v1", "Endpoints", "default")?.named("kubernetes");
     Ok(parse(&client.get(&endpoints).await?))
 }
 
-/// What is no address is nowhere to go to.
+/// Reads the addresses from an Endpoints object, skipping invalid ones.
 fn parse(endpoints: &Value) -> Vec<SocketAddr> {
     let items = |value: &Value, field: &str| value[field].as_array().cloned().unwrap_or_default();
     let mut servers = Vec::new();
@@ -37,7 +37,8 @@ fn parse(endpoints: &Value) -> Vec<SocketAddr> {
     servers
 }
 
-/// Whether an API server of this cluster answers at a URL with a certificate for a name. The outer error is no answer of it.
+/// Checks that an API server of this cluster responds at a URL with a certificate for a name. The inner error
+/// is the result of the check; the outer one is a local failure.
 pub(super) async fn answers(
     site: &EndpointHost<'_>,
     url: &str,
@@ -49,7 +50,7 @@ pub(super) async fn answers(
         cluster.expect_name(name);
     }
     let client = Client::from_kubeconfig(&kubeconfig.render(), &Connection::default()).await?;
-    // Any answer at all came through a connection that was verified.
+    // Any response at all means that the certificate was verified.
     Ok(client.health("/livez").await.map(drop))
 }
 

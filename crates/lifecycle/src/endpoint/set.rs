@@ -1,8 +1,9 @@
-//! `endpoint set`: a running cluster is reached under another address.
+//! `endpoint set`: moves a running cluster to another control-plane endpoint.
 //!
-//! The order keeps everything working at every moment: first certificates get the name, then it must lead to the cluster, and only then
-//! is anybody sent there. The former address goes on working until somebody lets it be forgotten. Each step finds out by itself
-//! whether it is done, so the same command goes on after an interruption.
+//! The order keeps the cluster working throughout: first the certificates get the name, then the name must
+//! lead to the cluster, and only then are clients pointed to it. The old address works until
+//! `endpoint forget`. Each step detects whether it is already done, so the same command resumes after an
+//! interruption.
 
 use cluster::api::endpoint::{control_plane_url, local_url, parse_host_port};
 use cluster::api::internal::ApiEndpoint;
@@ -20,28 +21,29 @@ use super::endpoint_host::{EndpointHost, read};
 use super::servers::{answers, host_port};
 use super::{EndpointError, certificate, kubeconfigs, published};
 
-/// What became of it.
+/// The result of `endpoint set`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Settled {
     /// The cluster and this node use the URL.
     Used {
         url: String,
-        /// The other nodes, which follow when they are told to.
+        /// The other nodes, on which the command still has to be run.
         others: Vec<String>,
     },
-    /// The API server of this node can be reached under the name; those of other nodes cannot yet, so nobody is sent there.
+    /// This node's API server serves the name, but other API servers do not yet, so no client was changed.
     Awaited {
         url: String,
-        /// These nodes.
+        /// The nodes whose API servers do not serve the name.
         others: Vec<String>,
-        /// Those among them whose API servers do not respond at all.
+        /// Those of `others` whose API servers are unreachable.
         silent: Vec<String>,
     },
-    /// This node, which has no control plane, uses the URL.
+    /// This worker node now uses the URL.
     Followed { url: String },
 }
 
-/// Lets the cluster, or a worker alone, use an address: `host` or `host:port`. Without one, this node follows the cluster.
+/// Points the cluster, or only this worker node, to `host` or `host:port`. Without an address, this node
+/// adopts the cluster's current endpoint.
 pub async fn set(context: Context<'_>, address: Option<&str>) -> Result<Settled, EndpointError> {
     self_hosted::refuse::<EndpointError>(context, "endpoint set")?;
     let _lock = lock::host_wide(context, "endpoint set")?;
@@ -61,13 +63,13 @@ async fn set_everywhere(context: Context<'_>, address: Option<&str>) -> Result<S
     }
     let (host, _) = parse_host_port(&address)?;
     let (url, _) = control_plane_url(&address, &site.local)?;
-    // Workers don't know the port of API servers, so that it is always stored.
+    // Always store the port, because worker nodes do not know the port of the API servers.
     let address = url.trim_start_matches("https://").to_owned();
     certificate::add(&site, &host).await?;
     let failed = |source| EndpointError::Api { context: "cannot list the nodes and API servers", source };
     let mut others = node_names(&site.client).await.map_err(failed)?;
     let mut control_plane = control_plane_nodes::list(&site.client).await.map_err(failed)?;
-    // Pods of a node that was removed stay for a while.
+    // The Pods of a removed node linger for a while.
     control_plane.retain(|node| others.contains(&node.name));
     let (mut behind, mut silent) = (Vec::new(), Vec::new());
     for node in &control_plane {
@@ -83,7 +85,8 @@ async fn set_everywhere(context: Context<'_>, address: Option<&str>) -> Result<S
         let servers = control_plane.iter().map(|node| host_port(&node.server)).collect();
         return Err(EndpointError::Astray { url, servers, source, keeps: "the cluster keeps" });
     }
-    // An address of one node is in the certificate of that node, and leads to no other.
+    // Keep the old name only if it was shared. A node's own address is in that node's certificate anyway, and
+    // leads to no other.
     let is_shared = |former: &String| {
         *former != host && control_plane.iter().all(|node| node.server.advertise_address != *former)
     };
@@ -97,7 +100,8 @@ async fn set_everywhere(context: Context<'_>, address: Option<&str>) -> Result<S
     Ok(Settled::Used { url, others })
 }
 
-/// A configuration with another endpoint; the former one stays in certificates that are made from now on. `None`: it has it.
+/// The configuration with a new endpoint. The old one is added to `certSANs`, so future certificates keep it.
+/// `None` if the endpoint is already set.
 fn edited(text: &str, address: &str, former: Option<&str>) -> Option<String> {
     let mut document = yaml::parse(text).ok()?.root.to_json();
     if document["controlPlaneEndpoint"] == address {
@@ -123,7 +127,8 @@ async fn node_names(client: &Client) -> Result<Vec<String>, ApiError> {
     Ok(nodes.iter().filter_map(name).collect())
 }
 
-/// A worker has only its kubelet to point somewhere else. With an address it gets by without the one that it has.
+/// Points the kubelet of a worker node to the endpoint. With an explicit address, the current one does not
+/// have to work.
 async fn follow(context: Context<'_>, address: Option<&str>) -> Result<Settled, EndpointError> {
     let mut kubeconfig = read(context, KUBELET_KUBECONFIG.as_ref())?;
     let address = match address {

@@ -1,4 +1,5 @@
-//! What earlier releases have set up: haproxy, and keepalived for a virtual address. Both go on until the next `endpoint proxy start`.
+//! The proxy that earlier releases installed: haproxy, and keepalived for a virtual address. Both keep
+//! running until the next `endpoint proxy start`.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -18,7 +19,7 @@ const KEEPALIVED_CONFIG: &str = "/etc/kubewright/keepalived.conf";
 pub(super) const HAPROXY_UNIT: &str = "kubewright-endpoint.service";
 pub(super) const KEEPALIVED_UNIT: &str = "kubewright-endpoint-address.service";
 
-/// The settings with which our own proxy does the same; `None`: there is no such proxy.
+/// The settings with which the built-in proxy behaves like the installed haproxy; `None` if there is no haproxy.
 pub(super) fn settings(host: &dyn Observe) -> Result<Option<Settings>, HostError> {
     let read = |path: &str| {
         let text = host.read(Path::new(path))?.unwrap_or_default();
@@ -36,7 +37,7 @@ fn listener(haproxy: &str) -> Option<Listener> {
     Some(if address == "127.0.0.1" { Listener::Loopback(port) } else { Listener::Everywhere(port) })
 }
 
-/// Reads what keepalived was told, also if people have changed it.
+/// Reads the virtual address from keepalived's configuration, even if a user has edited it.
 fn virtual_address(keepalived: &str) -> Option<VirtualAddress> {
     let mut words = keepalived.split_whitespace();
     let interface = words.clone().skip_while(|word| *word != "interface").nth(1).unwrap_or_default();
@@ -44,7 +45,8 @@ fn virtual_address(keepalived: &str) -> Option<VirtualAddress> {
     VirtualAddress::parse(address.split('/').next()?, interface).ok()
 }
 
-/// Lets haproxy know other API servers. What it refuses does not stay: after the next boot it would not start.
+/// Updates haproxy's list of API servers. A configuration that haproxy rejects is rolled back, because
+/// haproxy would not start after the next boot.
 pub(super) fn tell(host: &dyn Host, servers: &[ApiServer]) -> Result<(), HostError> {
     let path = Path::new(HAPROXY_CONFIG);
     let Some(former) = host.read(path)? else { return Ok(()) };
@@ -60,7 +62,7 @@ pub(super) fn tell(host: &dyn Host, servers: &[ApiServer]) -> Result<(), HostErr
     taken
 }
 
-/// The same configuration with other servers, which stand at its end.
+/// The configuration with its `server` lines replaced. They are at the end of the file.
 fn with_servers(haproxy: &str, servers: &[ApiServer]) -> String {
     let others = haproxy.lines().filter(|line| !line.trim_start().starts_with("server "));
     let mut text: String = others.map(|line| format!("{line}\n")).collect();
@@ -70,9 +72,9 @@ fn with_servers(haproxy: &str, servers: &[ApiServer]) -> String {
     text
 }
 
-/// Removes it; reports whether there was anything.
+/// Removes haproxy and keepalived, and returns whether either was installed.
 pub(super) fn remove(host: &dyn Host) -> Result<bool, HostError> {
-    // Whoever has no proxy must not have the address.
+    // Stop keepalived first, because a node without a proxy must not hold the virtual address.
     let mut is_there = false;
     for (unit, config) in [(KEEPALIVED_UNIT, KEEPALIVED_CONFIG), (HAPROXY_UNIT, HAPROXY_CONFIG)] {
         if host.info(&unit_file(unit))?.is_some() {

@@ -1,4 +1,4 @@
-//! Before a proxy goes or listens elsewhere: does this node reach its cluster through it?
+//! Checks that this node still reaches its cluster if the proxy is removed or moved.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -19,11 +19,11 @@ use super::virtual_address::VirtualAddress;
 use crate::endpoint::endpoint_host::read;
 use crate::endpoint::reached::server;
 
-/// How long another node may take to have the virtual address: it notices within four seconds.
-const LIMIT: Duration = Duration::from_secs(15);
+/// Timeout for another node to take over the virtual address. It notices within four seconds.
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Refuses to take away what this node needs. Its own port is provided by nobody else; a virtual address is given up first, and taken back
-/// if no other node has it then.
+/// Refuses a change that would cut this node off from its cluster. No other node can replace the local port.
+/// A virtual address is released first, and reclaimed if no other node takes it over.
 pub(super) async fn prepare(
     context: Context<'_>,
     installed: &Settings,
@@ -31,7 +31,7 @@ pub(super) async fn prepare(
     address: Option<IpAddr>,
 ) -> Result<(), EndpointError> {
     for path in [KUBELET_KUBECONFIG, ADMIN_KUBECONFIG].map(Path::new) {
-        // One that is damaged leads nowhere.
+        // A damaged kubeconfig does not depend on the proxy.
         let Ok(kubeconfig) = read(context, path) else { continue };
         let Some((host, used)) = server(&kubeconfig).and_then(|server| parse_host_port(&server).ok()) else {
             continue;
@@ -67,18 +67,18 @@ async fn give_up(
     let client = Client::from_kubeconfig(&kubeconfig.render(), &Connection::default()).await?;
     take_part(context.host, installed, false)?;
     let mut poll = Poll::local();
-    let deadline = Deadline::after(LIMIT);
-    // Until then, this node would answer itself.
+    let deadline = Deadline::after(TAKEOVER_TIMEOUT);
+    // Wait until the address is gone from this node, which would otherwise answer the check itself.
     while shared.is_here(&context.host.network()?) && poll.pause(deadline).await {}
     let ask = async || client.health("/livez").await;
-    if Poll::shared().retry(Deadline::after(LIMIT), ask).await.is_err() {
+    if Poll::shared().retry(Deadline::after(TAKEOVER_TIMEOUT), ask).await.is_err() {
         take_part(context.host, installed, true)?;
         return Err(EndpointError::InUse { name, reason: "no other node has this virtual address" });
     }
     Ok(())
 }
 
-/// Lets this node have the virtual address, or no longer.
+/// Lets this node take part in the election for the virtual address, or withdraws it.
 fn take_part(host: &dyn Host, installed: &Settings, may_have: bool) -> Result<(), HostError> {
     if Settings::read(host)?.is_none() {
         let action = if may_have { ServiceAction::Start } else { ServiceAction::Stop };
@@ -88,7 +88,7 @@ fn take_part(host: &dyn Host, installed: &Settings, may_have: bool) -> Result<()
     Settings { virtual_address, ..installed.clone() }.write(host)
 }
 
-/// The port of `host:port` if the host is this one: there is a proxy, and no API server.
+/// The port of a `host:port` on loopback. Such an address belongs to the proxy, not to an API server.
 pub(in crate::endpoint) fn port_here(server: &str) -> Option<u16> {
     let (host, port) = parse_host_port(server).ok()?;
     let is_here = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());

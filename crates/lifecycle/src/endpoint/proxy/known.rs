@@ -1,6 +1,6 @@
-//! The API servers that this node has heard of, and when each was last said to be there.
+//! The API servers that this node knows, and when each was last seen.
 //!
-//! One that is not there now may be the first to come back after all were gone, so that it is not forgotten at once.
+//! A missing server is not forgotten at once, because it may be the first to come back after all were down.
 
 use std::path::PathBuf;
 
@@ -12,14 +12,15 @@ use serde::{Deserialize, Serialize};
 
 use super::server::ApiServer;
 
-/// After this time the proxy no longer looks for an API server that is not there.
-const PATIENCE: SignedDuration = SignedDuration::from_hours(1);
-/// After this time it is forgotten.
-const MEMORY: SignedDuration = SignedDuration::from_hours(30 * 24);
-/// If none has answered for so long, the proxy looks for all that it remembers: one that was away may be the only one that is back.
-const SILENCE: SignedDuration = SignedDuration::from_mins(2);
+/// The proxy stops trying an API server that has not been seen for this long.
+const STOP_TRYING_AFTER: SignedDuration = SignedDuration::from_hours(1);
+/// An API server that has not been seen for this long is forgotten.
+const FORGET_AFTER: SignedDuration = SignedDuration::from_hours(30 * 24);
+/// If no API server has been seen for this long, the proxy tries all that it remembers: one that was away may
+/// be the only one that is back.
+const TRY_ALL_AFTER: SignedDuration = SignedDuration::from_mins(2);
 
-/// An API server.
+/// An API server, and when it was last seen.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Known {
     #[serde(flatten)]
@@ -31,29 +32,29 @@ fn path(context: Context<'_>) -> PathBuf {
     context.state_directory.join("api-servers.json")
 }
 
-/// A list that cannot be read is none: the next answer of an API server makes it anew.
+/// Reads the list. One that cannot be parsed counts as empty, and the next response of an API server rebuilds it.
 pub(super) fn read(context: Context<'_>) -> Result<Vec<Known>, HostError> {
     let text = context.host.read(&path(context))?;
     Ok(text.and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default())
 }
 
-/// Where the proxy looks for them.
+/// The API servers that the proxy should try.
 pub(super) fn addresses(context: Context<'_>) -> Result<Vec<ApiServer>, HostError> {
     Ok(likely(read(context)?, context.clock.now()))
 }
 
 fn likely(known: Vec<Known>, now: Timestamp) -> Vec<ApiServer> {
-    let answered = known.iter().any(|known| now.duration_since(known.seen) < SILENCE);
-    let is_likely = |known: &Known| !answered || now.duration_since(known.seen) < PATIENCE;
+    let answered = known.iter().any(|known| now.duration_since(known.seen) < TRY_ALL_AFTER);
+    let is_likely = |known: &Known| !answered || now.duration_since(known.seen) < STOP_TRYING_AFTER;
     known.into_iter().filter(is_likely).map(|known| known.server).collect()
 }
 
-/// Notes those that are there now, and forgets those that have not been there for long.
+/// Records the API servers that are present now, and forgets those that have been missing for long.
 pub(super) fn note(context: Context<'_>, present: &[ApiServer]) -> Result<(), HostError> {
     write(context, &merge(read(context)?, present, context.clock.now()))
 }
 
-/// Forgets those at an address without a port.
+/// Forgets the API servers at a host address, whatever their port.
 pub(super) fn drop_server(context: Context<'_>, address: &str) -> Result<(), HostError> {
     let mut known = read(context)?;
     known.retain(|known| !known.server.address.is_at(address));
@@ -75,12 +76,12 @@ fn merge(mut known: Vec<Known>, present: &[ApiServer], now: Timestamp) -> Vec<Kn
     let mut merged = Vec::new();
     for server in present {
         let former = known.iter().position(|known| known.server.address == server.address);
-        // The cluster does not tell zones.
+        // Keep the known zone, because the cluster's list of API servers has no zones.
         let zone = former.and_then(|index| known.swap_remove(index).server.zone);
         let zone = server.zone.clone().or(zone);
         merged.push(Known { server: ApiServer { zone, ..server.clone() }, seen: now });
     }
-    merged.extend(known.into_iter().filter(|known| now.duration_since(known.seen) < MEMORY));
+    merged.extend(known.into_iter().filter(|known| now.duration_since(known.seen) < FORGET_AFTER));
     merged.sort_by(|a, b| a.server.cmp(&b.server));
     merged.dedup_by(|a, b| a.server.address == b.server.address);
     merged

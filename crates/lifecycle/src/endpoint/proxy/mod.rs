@@ -1,9 +1,10 @@
-//! An address for the API servers where nobody else provides one: a proxy on this node, which leads to all of them.
+//! A control-plane endpoint without a load balancer: a proxy on this node that forwards to all API servers.
 //!
-//! On each node by itself it needs no further machine and no shared address: everybody asks the proxy beside them. On control-plane
-//! nodes with a virtual address, machines outside can use it as well. This program is the proxy, so that nothing has to be installed.
+//! With a proxy on each node, no further machine and no shared address is needed. With a virtual address on
+//! the control-plane nodes, outside machines can use it as well. This program is itself the proxy, so nothing
+//! has to be installed.
 //!
-//! It is there before the node is one, and stays when the node is reset, as the container runtime does.
+//! Like the container runtime, the proxy starts before the node joins and stays when the node is reset.
 
 mod former;
 mod handover;
@@ -38,21 +39,20 @@ use super::reached::server;
 use server::ApiServer;
 use settings::{Listener, Settings};
 
-/// Where it listens unless somebody chooses another port. That of the API server is taken on control-plane nodes.
+/// The default port of the proxy. The API server's own port is taken on control-plane nodes.
 pub const PORT: u16 = 7443;
 
-/// What is wanted. What is not named stays as it is.
+/// The requested settings of the proxy. Settings that are not given stay as they are.
 #[derive(Clone, Debug, Default)]
 pub struct ProxyRequest {
-    /// API servers, `host[:port][=zone]`, instead of those that the proxy knows. On a node they need not be named.
+    /// API servers, as `host[:port][=zone]`, that replace the known ones. Optional on a node of a cluster.
     pub servers: Vec<String>,
-    /// Where the proxy listens.
     pub port: Option<u16>,
     /// An address that moves to another node when this one fails. Without one only this node uses the proxy.
     pub virtual_address: Option<VirtualAddress>,
-    /// How often each API server is asked whether it is ready, in seconds.
+    /// The interval of the readiness checks of each API server, in seconds.
     pub check_every: Option<u16>,
-    /// The zone of this node: API servers of others are used if none is ready there.
+    /// The zone of this node. API servers in other zones are used only if none is ready in this one.
     pub zone: Option<String>,
 }
 
@@ -87,14 +87,14 @@ pub async fn start(context: Context<'_>, request: &ProxyRequest) -> Result<Strin
     if let Some(installed) = &installed {
         handover::prepare(context, installed, Some(port), address).await?;
     }
-    // Connections would go round for ever.
+    // The proxy must not forward to itself, because connections would loop forever.
     let is_itself = |server: &ApiServer| {
         let (host, its_port) = server.address.parts();
         let host = host.parse::<IpAddr>().ok();
         its_port == port && host.is_some_and(|host| host.is_loopback() || Some(host) == address)
     };
     servers.retain(|server| !is_itself(server));
-    // Whoever names servers may have brought the machine into another cluster.
+    // If servers are given, forget the known ones: the machine may have moved to another cluster.
     if !servers.is_empty() {
         known::forget(context)?;
     } else if known::read(context)?.is_empty() {
@@ -118,7 +118,7 @@ pub async fn start(context: Context<'_>, request: &ProxyRequest) -> Result<Strin
     Ok(self::address(context.host).unwrap_or_default())
 }
 
-/// Lets the proxy that is there be the one of this release, whichever has started it.
+/// Replaces an installed proxy with the one of this release, whichever release installed it.
 pub async fn renew(context: Context<'_>) -> Result<(), EndpointError> {
     if units::installed(context.host)?.is_some() {
         start(context, &ProxyRequest::default()).await?;
@@ -126,7 +126,7 @@ pub async fn renew(context: Context<'_>) -> Result<(), EndpointError> {
     Ok(())
 }
 
-/// Removes it; reports whether there was one.
+/// Removes the proxy, and returns whether there was one.
 pub async fn stop(context: Context<'_>) -> Result<bool, EndpointError> {
     let _lock = lock::host_wide(context, "endpoint proxy stop")?;
     if let Some(installed) = units::installed(context.host)? {
@@ -137,14 +137,14 @@ pub async fn stop(context: Context<'_>) -> Result<bool, EndpointError> {
     Ok(removed)
 }
 
-/// Where the proxy of a host is reached; `None`: it has none.
+/// The address of a host's proxy; `None` if it has none.
 pub(crate) fn address(host: &dyn Observe) -> Option<String> {
     let settings = units::installed(host).ok()??;
     let address = settings.virtual_address.map_or(IpAddr::from([127, 0, 0, 1]), |it| it.address);
     Some(join_host_port(&address.to_string(), &settings.listener.port().to_string()))
 }
 
-/// Where the kubelet of this node finds an API server.
+/// The API server in the kubelet's kubeconfig.
 fn own_server(context: Context<'_>) -> Option<String> {
     server(&read(context, Path::new(KUBELET_KUBECONFIG)).ok()?)
 }
@@ -177,7 +177,7 @@ mod tests {
         ] {
             machine.file(&format!("{directory}/{name}"), stored(&format!("proxy/{name}")));
         }
-        // It listens there itself.
+        // The old proxy itself listens on the port.
         machine.listening("0.0.0.0:7443");
         let testbed = Testbed::new(machine);
         let (_, host) = testbed.run(async |context| renew(context).await.unwrap());

@@ -1,4 +1,4 @@
-//! Telling the proxy of API servers that come and go.
+//! Keeps the proxy's list of API servers up to date.
 
 use std::path::Path;
 
@@ -16,7 +16,8 @@ use crate::endpoint::servers;
 /// A name that the certificate of every API server has.
 const ANY_API_SERVER: &str = "kubernetes";
 
-/// Asks any API server that the proxy leads to who else is there, as the kubelet of this node. Before there is one, nothing is to be done.
+/// Gets the current API servers through the proxy, with the kubelet's credentials. Does nothing until the
+/// kubelet has a kubeconfig.
 pub async fn refresh(context: Context<'_>) -> Result<(), EndpointError> {
     let Some(proxy) = installed(context.host)? else { return Ok(()) };
     if context.host.info(Path::new(KUBELET_KUBECONFIG))?.is_none() {
@@ -53,10 +54,10 @@ pub(in crate::endpoint) fn forget_server(context: Context<'_>, address: &str) ->
     tell_proxy(context)
 }
 
-/// Lets the proxy know what this node knows.
+/// Writes the known API servers into the proxy's settings.
 fn tell_proxy(context: Context<'_>) -> Result<(), EndpointError> {
     let servers = known::addresses(context)?;
-    // A proxy that leads nowhere could never learn of any.
+    // Never empty the list: a proxy without servers could not learn of any again.
     if servers.is_empty() {
         return Ok(());
     }

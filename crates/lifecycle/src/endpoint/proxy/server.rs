@@ -1,4 +1,4 @@
-//! Where the proxy leads. Pure.
+//! The addresses that the proxy forwards to.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use cluster::api::endpoint::{EndpointError, join_host_port, parse_host_port};
 use serde::{Deserialize, Serialize};
 
-/// An API server, and the zone in which it is, as far as somebody has told it.
+/// An API server, with its zone if that was given.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct ApiServer {
     pub address: Server,
@@ -29,20 +29,20 @@ impl From<Server> for ApiServer {
     }
 }
 
-/// Where an API server is, `host:port`, and nothing but that: a word that may stand in the configuration of the proxy, whoever has
-/// told it.
+/// The validated `host:port` of an API server. It is safe to write into the proxy's configuration, wherever
+/// it came from.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub(super) struct Server(String);
 
 impl Server {
-    /// Reads `host[:port]`; the port is that of API servers unless another is named.
+    /// Parses `host[:port]`. The default port is 6443.
     pub fn parse(text: &str) -> Result<Self, EndpointError> {
         let (host, port) = parse_host_port(text)?;
         Ok(Self(join_host_port(&host, if port.is_empty() { "6443" } else { &port })))
     }
 
-    /// Whether it is at an address or name, at whatever port.
+    /// Whether the server has this address or name, at any port.
     pub fn is_at(&self, wanted: &str) -> bool {
         parse_host_port(&self.0).is_ok_and(|(host, _)| host == wanted)
     }
@@ -53,7 +53,7 @@ impl Server {
         (host, port.parse().unwrap_or_default())
     }
 
-    /// How the proxy calls it, without brackets.
+    /// The server's name in haproxy's configuration: the address without brackets.
     pub fn name(&self) -> String {
         self.0.replace(['[', ']'], "")
     }

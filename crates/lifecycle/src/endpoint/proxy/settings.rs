@@ -1,4 +1,4 @@
-//! What the proxy is told, as it is stored. It reads its settings again when they change.
+//! The stored settings of the proxy. It reloads them when they change.
 
 use std::path::Path;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use super::virtual_address::VirtualAddress;
 pub(super) const DIRECTORY: &str = "/etc/kubewright";
 pub(super) const SETTINGS: &str = "/etc/kubewright/proxy.json";
 
-/// What the proxy is told.
+/// The settings of the proxy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Settings {
@@ -22,21 +22,21 @@ pub(super) struct Settings {
     /// An address that moves to another node when this one fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub virtual_address: Option<VirtualAddress>,
-    /// How often each API server is asked whether it is ready, in seconds.
+    /// The interval of the readiness checks of each API server, in seconds.
     pub check_every: u16,
-    /// Where this node is.
+    /// The zone of this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
     pub servers: Vec<ApiServer>,
 }
 
-/// Where the proxy listens, by its port.
+/// The addresses and the port on which the proxy listens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) enum Listener {
-    /// For this node alone.
+    /// On loopback, for this node only.
     Loopback(u16),
-    /// For everybody who reaches one of its addresses.
+    /// On all addresses of the node.
     Everywhere(u16),
 }
 
@@ -46,7 +46,7 @@ impl Listener {
         port
     }
 
-    /// The same at another port.
+    /// The same kind of listener on another port.
     pub fn at(self, port: u16) -> Self {
         match self {
             Self::Loopback(_) => Self::Loopback(port),
@@ -56,7 +56,7 @@ impl Listener {
 }
 
 impl Settings {
-    /// Those of a proxy that leads nowhere yet.
+    /// Default settings, without any API servers.
     pub fn new(listener: Listener) -> Self {
         Self { listener, virtual_address: None, check_every: 1, zone: None, servers: Vec::new() }
     }
@@ -65,7 +65,7 @@ impl Settings {
         Duration::from_secs(self.check_every.max(1).into())
     }
 
-    /// Reads them; `None`: there is no proxy.
+    /// Reads the stored settings; `None` if there are none.
     pub fn read(host: &dyn Observe) -> Result<Option<Self>, HostError> {
         let Some(text) = host.read(Path::new(SETTINGS))? else { return Ok(None) };
         let unreadable = |source| HostError::File { action: "read", path: SETTINGS.into(), source };

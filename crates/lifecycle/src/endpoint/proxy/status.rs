@@ -1,4 +1,4 @@
-//! How the proxy of this node is, and the API servers to which it leads.
+//! The status of this node's proxy and of its API servers.
 
 use std::net::IpAddr;
 
@@ -10,21 +10,21 @@ use super::run::{State, look};
 use super::settings::{Listener, Settings};
 use super::{EndpointError, former, units};
 
-/// A proxy that is there.
+/// The status of an installed proxy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProxyStatus {
     pub port: u16,
-    /// Other machines can use it as well.
+    /// Whether other machines can use the proxy.
     pub is_shared: bool,
     pub is_running: bool,
-    /// It is haproxy, which an earlier release has started.
+    /// Whether the proxy is haproxy, which an earlier release installed.
     pub is_haproxy: bool,
-    /// The address that moves, and whether this node has it.
+    /// The virtual address, and whether this node holds it.
     pub virtual_address: Option<(IpAddr, bool)>,
     pub servers: Vec<ServerStatus>,
 }
 
-/// An API server as this node finds it now.
+/// The current state of an API server, as seen from this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServerStatus {
     pub address: String,
@@ -32,7 +32,7 @@ pub struct ServerStatus {
     pub state: State,
 }
 
-/// Looks at the proxy, and asks each API server; `None`: there is no proxy.
+/// Inspects the proxy and checks each API server; `None` if there is no proxy.
 pub async fn status(context: Context<'_>) -> Result<Option<ProxyStatus>, EndpointError> {
     let host = context.host;
     let Some(settings) = units::installed(host)? else { return Ok(None) };

@@ -1,4 +1,4 @@
-//! The services of the proxy, and their files.
+//! The systemd units of the proxy.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -17,10 +17,10 @@ const SOCKET: &str = "kubewright-proxy.socket";
 pub(super) const SERVICE: &str = "kubewright-proxy.service";
 const REFRESH: &str = "kubewright-endpoint-refresh";
 
-/// How often API servers are asked who else is there, at most.
+/// The shortest interval at which the list of API servers is refreshed.
 const REFRESH_EVERY: Duration = Duration::from_secs(15);
 
-/// The settings of the proxy that is there, whichever release has started it.
+/// The settings of the installed proxy, whichever release installed it.
 pub(super) fn installed(host: &dyn Observe) -> Result<Option<Settings>, HostError> {
     match Settings::read(host)? {
         None => former::settings(host),
@@ -28,7 +28,7 @@ pub(super) fn installed(host: &dyn Observe) -> Result<Option<Settings>, HostErro
     }
 }
 
-/// Writes all files, and starts the proxy, also if it runs: it may be that of an earlier release.
+/// Writes all files and starts the proxy. A running proxy is restarted, because it may be from an earlier release.
 pub(super) fn install(host: &dyn Host, settings: &Settings) -> Result<(), HostError> {
     if host.service_manager() != Some(ServiceManager::Systemd) {
         return Err(HostError::NoServiceManager);
@@ -42,7 +42,7 @@ pub(super) fn install(host: &dyn Host, settings: &Settings) -> Result<(), HostEr
     }
     host.act(Action::ReloadUnits)?;
     host.act(Action::Enable(SERVICE))?;
-    // Connections wait at the socket, which is only replaced if it is another one.
+    // Connections queue at the socket during the restart, so replace the socket only if the listener changes.
     if listened.is_some_and(|listened| listened != settings.listener) {
         host.service(ServiceAction::Stop, SOCKET)?;
     }
@@ -52,7 +52,7 @@ pub(super) fn install(host: &dyn Host, settings: &Settings) -> Result<(), HostEr
         remove_own(host)?;
     }
     started?;
-    // Until now, that of an earlier release has accepted connections as well.
+    // Remove the proxy of an earlier release only now. It has accepted connections until this point.
     former::remove(host)?;
     let every = REFRESH_EVERY.max(10 * settings.every());
     let timer = Timer {
@@ -70,19 +70,19 @@ pub(super) fn install(host: &dyn Host, settings: &Settings) -> Result<(), HostEr
 fn socket(listener: Listener) -> Unit {
     let address = match listener {
         Listener::Loopback(port) => format!("127.0.0.1:{port}"),
-        // By IPv6 and IPv4, as far as the kernel knows them.
+        // A bare port listens on IPv6 and IPv4, as far as the kernel supports them.
         Listener::Everywhere(port) => port.to_string(),
     };
     Unit::new("Accepts connections for the proxy to the API servers")
         .section("Socket")
         .set("ListenStream", address)
         .set("BindIPv6Only", "both")
-        // So that there is no moment without a proxy while it takes over from haproxy, which does the same.
+        // haproxy sets this too, so both can listen during the takeover and there is no gap.
         .set("ReusePort", "yes")
         .set("TriggerLimitIntervalSec", 0)
 }
 
-/// The kubelet may ask the proxy from its first moment.
+/// The service of the proxy. It starts before the kubelet, which may use the proxy at once.
 fn service(program: &Path) -> Unit {
     Unit::new("Proxy to the API servers of this node's cluster")
         .set("Requires", SOCKET)
@@ -98,17 +98,17 @@ fn service(program: &Path) -> Unit {
         .set("StandardError", "journal")
         .set("Restart", "always")
         .set("RestartSec", 1)
-        // Two for each connection.
+        // Each connection needs two file descriptors.
         .set("LimitNOFILE", 65536)
-        // As the kubelet: without it, the node is lost.
+        // The same as for the kubelet, because the node is cut off without the proxy.
         .set("OOMScoreAdjust", -999)
-        // For the virtual address.
+        // The virtual address needs these capabilities.
         .set("CapabilityBoundingSet", "CAP_NET_ADMIN CAP_NET_RAW")
         .section("Install")
         .set("WantedBy", "multi-user.target")
 }
 
-/// Removes everything; reports whether there was anything.
+/// Removes all units and settings, and returns whether a proxy was installed.
 pub(super) fn remove(host: &dyn Host) -> Result<bool, HostError> {
     let is_there = remove_own(host)? | former::remove(host)?;
     end_timer(host, REFRESH)?;
@@ -118,7 +118,7 @@ pub(super) fn remove(host: &dyn Host) -> Result<bool, HostError> {
 fn remove_own(host: &dyn Host) -> Result<bool, HostError> {
     let is_there = host.info(&unit_file(SERVICE))?.is_some();
     if is_there {
-        // The socket first: it would start the service again.
+        // Stop the socket first, or it would start the service again.
         host.service(ServiceAction::Stop, SOCKET)?;
         host.service(ServiceAction::Stop, SERVICE)?;
         host.act(Action::Disable(SERVICE))?;

@@ -1,4 +1,4 @@
-//! An address that moves to another node when the one that has it fails. Pure.
+//! The virtual address, which moves to another node when its holder fails.
 
 use std::net::IpAddr;
 use std::str::FromStr;
@@ -8,16 +8,16 @@ use cluster::api::ip::Subnet;
 use host::facts::{Interface, NetworkFacts};
 use serde::{Deserialize, Serialize};
 
-/// An address that moves.
+/// A virtual address and its interface.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VirtualAddress {
     pub address: IpAddr,
-    /// The network interface that is to have it, `eth0`; empty: the one in whose network it is.
+    /// The network interface, such as `eth0`. Empty means the one whose subnet contains the address.
     pub interface: String,
 }
 
 impl VirtualAddress {
-    /// Reads it from what a user typed.
+    /// Parses the user's input.
     pub fn parse(address: &str, interface: &str) -> Result<Self, EndpointError> {
         let parsed = IpAddr::from_str(address);
         let address =
@@ -25,7 +25,7 @@ impl VirtualAddress {
         Ok(Self { address, interface: interface.to_owned() })
     }
 
-    /// The same with an interface that this host has; `None`: it has none for it.
+    /// Resolves the interface on this host; `None` if there is no suitable one.
     pub(super) fn with_interface(&self, network: &NetworkFacts) -> Option<Self> {
         let is_near = |interface: &&Interface| {
             let mut subnets = interface
@@ -41,13 +41,13 @@ impl VirtualAddress {
         found.map(|interface| Self { address: self.address, interface: interface.name.clone() })
     }
 
-    /// Whether this host has it now.
+    /// Whether this host currently holds the address.
     pub(super) fn is_here(&self, network: &NetworkFacts) -> bool {
         let mut addresses = network.interfaces.iter().flat_map(|interface| &interface.addresses);
         addresses.any(|(address, _)| *address == self.address)
     }
 
-    /// Tells groups of nodes on one network apart: from 1 to 255.
+    /// The VRRP router ID, from 1 to 255, which distinguishes groups on the same network.
     pub(super) fn router(&self) -> u8 {
         let last = match self.address {
             IpAddr::V4(address) => address.octets()[3],

@@ -1,5 +1,5 @@
-//! An address on a network interface of this machine, which it has for two seconds at a time: if this program is killed or hangs, the
-//! kernel removes it.
+//! The virtual address on a network interface. It is assigned for two seconds at a time, so the kernel
+//! removes it if this program is killed or hangs.
 
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddrV6};
@@ -13,26 +13,26 @@ use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketType, ipproto, recv
 
 use crate::endpoint::proxy::virtual_address::VirtualAddress;
 
-/// How long it lasts after it was renewed.
+/// How long the address stays after each renewal.
 pub(super) const LIFETIME: Duration = Duration::from_secs(2);
 
 /// See rtnetlink(7) and `linux/if_addr.h`.
 mod rtnetlink {
     pub const NEW_ADDRESS: u16 = 20;
     pub const DELETE_ADDRESS: u16 = 21;
-    /// A request whose outcome is told, and which may replace what is there.
+    /// `NLM_F_REQUEST`, `NLM_F_ACK`, `NLM_F_REPLACE` and `NLM_F_CREATE`.
     pub const FLAGS: u16 = 0x1 | 0x4 | 0x100 | 0x400;
     pub const ADDRESS: u16 = 1;
     pub const LOCAL: u16 = 2;
     pub const LIFETIMES: u16 = 6;
-    /// Nobody has to be asked whether somebody else has it: that is what the election is for.
+    /// `IFA_F_NODAD`. Duplicate address detection is not needed, because the election prevents duplicates.
     pub const NO_DUPLICATE_DETECTION: u8 = 0x2;
 }
 
-/// An interface that can have an address, and by which address it is known.
+/// The interface for a virtual address.
 pub(super) struct Place {
     pub address: IpAddr,
-    /// For IPv6, the one that no router passes on.
+    /// The interface's own address. For IPv6, this is the link-local one.
     pub own: IpAddr,
     pub index: u32,
     link: LinkAddr,
@@ -58,7 +58,7 @@ impl Place {
         Ok(Self { address, own, index, link, netlink })
     }
 
-    /// Has the address from now on, for [`LIFETIME`].
+    /// Assigns or renews the address for [`LIFETIME`].
     pub fn keep(&self) -> io::Result<()> {
         self.change(rtnetlink::NEW_ADDRESS)
     }
@@ -79,7 +79,7 @@ impl Place {
         }
     }
 
-    /// Tells the machines of the network, which remember where an address is.
+    /// Announces the address to the network, so that neighbours update their caches.
     pub fn announce(&self) -> io::Result<()> {
         let Some(own) = self.link.addr() else { return Ok(()) };
         match self.address {
@@ -114,7 +114,8 @@ fn is_own(own: IpAddr, address: IpAddr) -> bool {
     }
 }
 
-/// A message of rtnetlink(7). Nothing on this machine chooses the address for what it sends itself: it is out of use from the beginning.
+/// An rtnetlink(7) message. The preferred lifetime is zero, so this machine never chooses the address as the
+/// source of its own connections.
 fn request(kind: u16, address: IpAddr, index: u32) -> Vec<u8> {
     let (family, prefix, bytes) = match address {
         IpAddr::V4(address) => (AddressFamily::INET, 32, address.octets().to_vec()),
@@ -138,17 +139,17 @@ fn request(kind: u16, address: IpAddr, index: u32) -> Vec<u8> {
     message
 }
 
-/// An ARP request for the own address, which changes what others remember: RFC 5227.
+/// A gratuitous ARP request, which updates the neighbours' caches (RFC 5227).
 fn announcement(own: [u8; 6], address: Ipv4Addr) -> Vec<u8> {
     let address = address.octets();
-    // To everybody; ARP; for Ethernet and IPv4; a request.
+    // Broadcast destination, source, EtherType ARP, then a request for Ethernet and IPv4.
     let head: [&[u8]; 4] = [&[0xff; 6], &own, &[8, 6], &[0, 1, 8, 0, 6, 4, 0, 1]];
     [head.concat(), own.to_vec(), address.to_vec(), vec![0; 6], address.to_vec()].concat()
 }
 
-/// The same for IPv6: RFC 4861, 7.2.6. The kernel fills in the checksum.
+/// An unsolicited IPv6 neighbour advertisement (RFC 4861, section 7.2.6). The kernel fills in the checksum.
 fn advertisement(own: [u8; 6], address: Ipv6Addr) -> Vec<u8> {
-    // A neighbour advertisement that overrides what was known.
+    // A neighbour advertisement with the override flag.
     let head = [136, 0, 0, 0, 0x20, 0, 0, 0];
     [&head[..], &address.octets(), &[2, 1], &own].concat()
 }

@@ -1,5 +1,6 @@
-//! Which node has the virtual address: all of them talk by VRRP, version 2 for IPv4 and 3 for IPv6, as keepalived does. So nodes can
-//! change from keepalived one after the other, and no cluster is needed.
+//! Elects the node that holds the virtual address, with VRRP: version 2 for IPv4 and version 3 for IPv6, as
+//! keepalived does. Nodes can therefore migrate from keepalived one at a time, and the election does not need
+//! the cluster.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -18,21 +19,23 @@ use crate::endpoint::proxy::virtual_address::VirtualAddress;
 const VRRP: u8 = 112;
 const GROUP_V4: Ipv4Addr = Ipv4Addr::new(224, 0, 0, 18);
 const GROUP_V6: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 0x12);
-/// Of all nodes. Whoever has the address keeps it.
+/// All nodes have the same priority, so the current holder keeps the address.
 const PRIORITY: u8 = 100;
-/// Of one that gives it up.
+/// The priority that a node advertises when it releases the address.
 const LEAVING: u8 = 0;
 
-/// How often the one that has the address renews it, and says so. The others are told that it is a second.
-const TURN: Duration = Duration::from_millis(500);
-/// After it has given up the address, another one waits so long, by its priority, and otherwise three seconds more.
+/// The interval at which the holder renews and advertises the address. The advertisements state an interval
+/// of one second.
+const ADVERTISE_INTERVAL: Duration = Duration::from_millis(500);
+/// VRRP's skew time for this priority: how long a node waits after the holder has released the address. If
+/// the holder just stops advertising, it waits three seconds longer.
 const SKEW: Duration = Duration::from_millis(609);
-const SILENCE: Duration = Duration::from_millis(3609);
+const HOLDER_DOWN_TIMEOUT: Duration = Duration::from_millis(3609);
 
-/// Takes part in the election for ever. Whoever drops this gives up the address.
+/// Takes part in the election forever. Dropping the future releases the address.
 pub(super) async fn share(wanted: VirtualAddress, say: fn(&str)) {
     loop {
-        // The interface may not be there yet.
+        // Retry, because the interface may not exist yet.
         if let Err(e) = take_part(&wanted, say).await {
             say(&format!("{} on {}: {e}\n", wanted.address, wanted.interface));
         }
@@ -60,39 +63,39 @@ async fn take_part(wanted: &VirtualAddress, say: fn(&str)) -> io::Result<()> {
     }
 }
 
-/// What this node knows of the election. Pure.
+/// This node's state in the election, without any I/O.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Election {
     own: IpAddr,
     has_address: bool,
-    /// When it has to do something.
+    /// When [`Election::act`] is due.
     deadline: Instant,
 }
 
 impl Election {
-    /// Somebody else may have the address.
+    /// Starts without the address, because another node may hold it.
     fn new(own: IpAddr, now: Instant) -> Self {
-        Self { own, has_address: false, deadline: now + SILENCE }
+        Self { own, has_address: false, deadline: now + HOLDER_DOWN_TIMEOUT }
     }
 
-    /// Another node has spoken.
+    /// Handles an advertisement from another node.
     fn hear(&mut self, sender: IpAddr, priority: u8, now: Instant) {
         let is_weaker = (priority, sender) < (PRIORITY, self.own);
         self.deadline = match self.has_address {
-            // It has to know better at once.
+            // Advertise at once, so that the weaker node gives way.
             true if is_weaker => now,
             false if priority == LEAVING => now + SKEW,
-            _ => now + SILENCE,
+            _ => now + HOLDER_DOWN_TIMEOUT,
         };
         self.has_address &= is_weaker;
     }
 
-    /// Nobody has spoken until the deadline; returns whether the address is here now.
+    /// Handles the deadline, and returns whether this node now holds the address.
     fn act(&mut self, now: Instant) -> bool {
-        // Whoever has slept has lost it, and somebody else may have it.
+        // If this process was suspended for too long, the address has expired and another node may hold it.
         let has_slept = self.has_address && now.duration_since(self.deadline) > LIFETIME;
         self.has_address = !has_slept;
-        self.deadline = now + if has_slept { SILENCE } else { TURN };
+        self.deadline = now + if has_slept { HOLDER_DOWN_TIMEOUT } else { ADVERTISE_INTERVAL };
         self.has_address
     }
 }
@@ -102,7 +105,7 @@ struct Seat {
     place: Place,
     group: Group,
     election: Election,
-    /// How often it has renewed the address.
+    /// How many times the address has been renewed since this node took it.
     turns: u32,
     say: fn(&str),
 }
@@ -117,7 +120,7 @@ impl Seat {
         }
         self.place.keep()?;
         self.group.say(PRIORITY)?;
-        // Switches and machines may miss it at first: for five seconds, and every half minute.
+        // Switches and hosts may miss the first announcement, so repeat it for five seconds and then every half minute.
         if self.turns < 10 || self.turns.is_multiple_of(60) {
             self.place.announce()?;
         }
@@ -128,7 +131,7 @@ impl Seat {
     fn lose(&mut self) -> io::Result<()> {
         self.turns = 0;
         (self.say)(&format!("{} is on another node\n", self.place.address));
-        // The kernel may have removed it.
+        // The kernel may already have removed the address.
         self.place.give_up().or(Ok(()))
     }
 }
@@ -142,9 +145,9 @@ impl Drop for Seat {
     }
 }
 
-/// The nodes that can have an address.
+/// The VRRP multicast group of the nodes that share an address.
 struct Group {
-    /// A raw one, which receives and sends as those of UDP do.
+    /// A raw socket, wrapped as a UDP socket because it sends and receives in the same way.
     socket: UdpSocket,
     everybody: SocketAddr,
     own: IpAddr,
@@ -192,7 +195,7 @@ impl Group {
         Ok(())
     }
 
-    /// Waits for another node to say something of this address; returns who it is, and its priority.
+    /// Waits for another node's advertisement for this address, and returns its sender and priority.
     async fn hear(&self) -> io::Result<(IpAddr, u8)> {
         let mut packet = [0; 256];
         loop {
@@ -207,16 +210,16 @@ impl Group {
     }
 }
 
-/// The message in an IPv4 packet that has come from this network: each router takes one from 255.
+/// The payload of an IPv4 packet from the local network. Its TTL must be 255, because each router decrements it.
 fn behind_header(packet: &[u8]) -> Option<&[u8]> {
     let length = usize::from(packet.first()? & 0xf) * 4;
     (packet.get(8) == Some(&255)).then(|| packet.get(length..)).flatten()
 }
 
-/// What a node says: RFC 3768, 5.1, and RFC 5798, 5.1.
+/// A VRRP advertisement (RFC 3768, section 5.1, and RFC 5798, section 5.1).
 fn advertisement(router: u8, priority: u8, address: IpAddr, own: IpAddr) -> Vec<u8> {
     let mut message = match address {
-        // Version and type; one address; no password; every second.
+        // Version and type, router ID, priority, one address, no authentication, an interval of one second.
         IpAddr::V4(address) => {
             [&[0x21, router, priority, 1, 0, 1, 0, 0][..], &address.octets(), &[0; 8]].concat()
         }
@@ -227,7 +230,7 @@ fn advertisement(router: u8, priority: u8, address: IpAddr, own: IpAddr) -> Vec<
     message
 }
 
-/// The priority of a node that speaks of this address.
+/// The sender's priority, if the message is a valid advertisement for this address.
 fn parse(message: &[u8], router: u8, address: IpAddr, sender: IpAddr) -> Option<u8> {
     let (version, bytes) = match address {
         IpAddr::V4(address) => (0x21, address.octets().to_vec()),
@@ -240,7 +243,8 @@ fn parse(message: &[u8], router: u8, address: IpAddr, sender: IpAddr) -> Option<
     is_meant.then_some(priority)
 }
 
-/// The checksum of the Internet, RFC 1071; of a message that has one: 0. With IPv6, it includes who speaks to whom.
+/// The Internet checksum (RFC 1071), which is 0 for a message with a correct checksum. For IPv6 it includes
+/// the pseudo-header.
 fn checksum(message: &[u8], sender: IpAddr) -> u16 {
     let mut covered = message.to_vec();
     if let IpAddr::V6(sender) = sender {
@@ -265,7 +269,7 @@ mod tests {
         text.parse().unwrap()
     }
 
-    /// What keepalived 2.2.7 has sent with the settings of earlier releases.
+    /// Compares with what keepalived 2.2.7 sent with the settings of earlier releases.
     #[test]
     fn keepalived_says_the_same() {
         let check = |address: &str, sender: &str, head: [u8; 8]| {
@@ -313,20 +317,20 @@ mod tests {
             assert_eq!(*election, Election { own, has_address, deadline: after(deadline) });
         };
         check(&election, false, 3609);
-        // Whoever has it keeps it, also with a lower address.
+        // The holder keeps the address, even if its own address is lower.
         election.hear(low, PRIORITY, after(1000));
         check(&election, false, 4609);
         election.hear(low, LEAVING, after(2000));
         check(&election, false, 2609);
         assert!(election.act(after(2609)));
         check(&election, true, 3109);
-        // Both have taken it: one of them gives way, and the other says so at once.
+        // Both nodes hold the address: one gives way, and the other advertises at once.
         election.hear(low, PRIORITY, after(2700));
         check(&election, true, 2700);
         election.hear(high, PRIORITY, after(2800));
         check(&election, false, 6409);
         assert!(election.act(after(6409)));
-        // It was stopped for a while.
+        // The process was suspended for a while.
         assert!(!election.act(after(9000)));
         check(&election, false, 12609);
     }

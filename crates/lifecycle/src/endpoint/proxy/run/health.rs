@@ -1,4 +1,4 @@
-//! Whether an API server is ready: it is asked again and again, over a connection that is kept.
+//! Checks the readiness of an API server periodically, over a persistent connection.
 
 use std::io::{self, ErrorKind};
 use std::rc::Rc;
@@ -10,30 +10,30 @@ use tokio::time::{sleep, timeout};
 
 use super::relay::{Backend, State, Target};
 
-/// API servers answer it to everybody, unless somebody has told them not to.
+/// API servers allow this request anonymously, unless they are configured not to.
 const QUESTION: &[u8] = b"GET /readyz HTTP/1.1\r\nHost: kubernetes\r\nUser-Agent: kubewright\r\n\r\n";
-/// Longer answers are not read to their end.
-const LIMIT: usize = 16 * 1024;
+/// Longer responses are not read to their end.
+const MAX_RESPONSE_SIZE: usize = 16 * 1024;
 
-/// How often API servers are asked, and how long each may take to respond.
+/// The interval of the checks, and the timeout of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Pace {
     pub every: Duration,
     pub patience: Duration,
 }
 
-/// What came of a question.
+/// The result of one check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
     Ready,
-    /// The server is there, and does not want to be used, or nothing listens on a machine that is there.
+    /// The server is not ready, or its machine is up but refuses the connection.
     NotReady,
-    /// The connection had ended since the last question, which says nothing.
+    /// The connection was closed since the last check, which says nothing about the server.
     Closed,
     Silent,
 }
 
-/// Notes what an API server says of itself, as long as it is in the list or has connections.
+/// Tracks the state of an API server for as long as it is in the list or has connections.
 pub(super) async fn follow(backend: Rc<Backend>, tls: TlsConnector, say: fn(&str)) {
     let Target { server, pace, .. } = &backend.target;
     let mut kept = None;
@@ -50,14 +50,14 @@ pub(super) async fn follow(backend: Rc<Backend>, tls: TlsConnector, say: fn(&str
         if backend.note(state) {
             say(&format!("{server}: {state}\n"));
         }
-        // Whoever is silent once is asked again at once.
+        // After the first timeout, check again immediately.
         if silences != 1 {
             sleep(pace.every).await;
         }
     }
 }
 
-/// Asks once, over a connection of its own.
+/// Checks once, over a new connection.
 pub(super) async fn look(target: &Target, tls: &TlsConnector) -> State {
     match ask(target, tls, &mut None).await {
         Outcome::Ready => State::Ready,
@@ -74,7 +74,7 @@ async fn ask(target: &Target, tls: &TlsConnector, kept: &mut Option<Unproven>) -
             let (host, port) = target.server.parts();
             match timeout(patience, connect_unproven(tls, &host, port)).await {
                 Ok(Ok(connection)) => (connection, true),
-                // Its machine says so, and has ended the connections of a server that is gone.
+                // The machine is up, and has already closed the connections of the server that is gone.
                 Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused => return Outcome::NotReady,
                 _ => return Outcome::Silent,
             }
@@ -85,14 +85,15 @@ async fn ask(target: &Target, tls: &TlsConnector, kept: &mut Option<Unproven>) -
             *kept = is_whole.then_some(connection);
             if is_ready { Outcome::Ready } else { Outcome::NotReady }
         }
-        // It has greeted, so that it works. Without its etcd, it takes long to say that it is not ready.
+        // The TLS handshake succeeded, so the server is alive. Without etcd it takes long to report that it
+        // is not ready.
         _ if is_new => Outcome::NotReady,
         Ok(Err(_)) => Outcome::Closed,
         Err(_) => Outcome::Silent,
     }
 }
 
-/// Whether it is ready, and whether the connection can be used for another question.
+/// Whether the server is ready, and whether the connection can be reused.
 async fn is_ready(connection: &mut Unproven) -> io::Result<(bool, bool)> {
     connection.write_all(QUESTION).await?;
     connection.flush().await?;
@@ -107,13 +108,13 @@ async fn is_ready(connection: &mut Unproven) -> io::Result<(bool, bool)> {
     }
 }
 
-/// Reads an answer; `None`: more of it has to come.
+/// Parses a response; `None` if it is still incomplete.
 ///
-/// API servers that let nobody in without a name say so with 401, ready or not. 403 comes from one that starts, and does not know the roles
-/// yet: it would refuse every client.
+/// 401 counts as ready, because a server without anonymous access returns it in any state. 403 comes from a
+/// starting server that has not loaded its roles yet and would refuse every client.
 fn parse(answer: &[u8]) -> Option<(bool, bool)> {
     let end = answer.windows(4).position(|window| window == b"\r\n\r\n");
-    let Some(end) = end else { return (answer.len() > LIMIT).then_some((false, false)) };
+    let Some(end) = end else { return (answer.len() > MAX_RESPONSE_SIZE).then_some((false, false)) };
     let head = String::from_utf8_lossy(&answer[..end]);
     let mut lines = head.lines();
     let status = lines.next().and_then(|line| line.split(' ').nth(1));
@@ -122,7 +123,7 @@ fn parse(answer: &[u8]) -> Option<(bool, bool)> {
         let (name, value) = line.split_once(':')?;
         name.eq_ignore_ascii_case("content-length").then(|| value.trim().parse::<usize>().ok())?
     });
-    match length.filter(|length| *length <= LIMIT) {
+    match length.filter(|length| *length <= MAX_RESPONSE_SIZE) {
         Some(length) => (answer.len() - end - 4 >= length).then_some((is_ready, true)),
         None => Some((is_ready, false)),
     }

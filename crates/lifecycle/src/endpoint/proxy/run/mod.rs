@@ -1,4 +1,5 @@
-//! The proxy itself: systemd starts it, and gives it the socket at which connections arrive. So they wait while it is replaced.
+//! The proxy process. systemd starts it and passes it the listening socket, so connections wait while the
+//! process is replaced.
 
 mod address;
 mod election;
@@ -27,16 +28,16 @@ use relay::{Backend, Relay, Target};
 
 pub use relay::State;
 
-/// How long an API server may take to respond before it is asked once more.
-const ANSWER_LIMIT: Duration = Duration::from_millis(1500);
-/// How often the proxy looks for other settings.
-const TURN: Duration = Duration::from_secs(1);
+/// Timeout for an API server to respond to a readiness check.
+const READINESS_TIMEOUT: Duration = Duration::from_millis(1500);
+/// The interval at which the proxy rereads its settings.
+const SETTINGS_RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Is the proxy until the service is stopped. `say` is told of API servers that come and go.
+/// Runs the proxy until the service is stopped. `say` logs API servers that come and go.
 pub async fn run(context: Context<'_>, say: fn(&str)) -> Result<(), EndpointError> {
     let listener = listener().map_err(EndpointError::NoSocket)?;
     let mut end = signal(SignalKind::terminate()).map_err(EndpointError::NoSocket)?;
-    // Tasks end with their set; that of the virtual address gives it up.
+    // Dropping the set ends its tasks, and the election task then releases the virtual address.
     let tasks = LocalSet::new();
     let work = tasks.run_until(serve(context.host, listener, say));
     tokio::select! {
@@ -45,7 +46,7 @@ pub async fn run(context: Context<'_>, say: fn(&str)) -> Result<(), EndpointErro
     }
 }
 
-/// The socket that is the standard input: see `StandardInput=socket` in systemd.exec(5).
+/// The listening socket on standard input: see `StandardInput=socket` in systemd.exec(5).
 fn listener() -> io::Result<TcpListener> {
     let socket = io::stdin().as_fd().try_clone_to_owned()?;
     if !sockopt::socket_acceptconn(&socket)? {
@@ -56,9 +57,9 @@ fn listener() -> io::Result<TcpListener> {
     TcpListener::from_std(listener)
 }
 
-/// Asks an API server once.
+/// Checks the readiness of an API server once.
 pub(super) async fn look(server: &Server, tls: &TlsConnector) -> State {
-    let pace = Pace { every: TURN, patience: ANSWER_LIMIT };
+    let pace = Pace { every: SETTINGS_RELOAD_INTERVAL, patience: READINESS_TIMEOUT };
     health::look(&Target { server: server.clone(), is_far: false, pace }, tls).await
 }
 
@@ -85,15 +86,15 @@ async fn serve(host: &dyn Observe, listener: TcpListener, say: fn(&str)) -> Resu
                 }
                 current = Some(settings);
             }
-            // What cannot be read later changes nothing.
+            // Unreadable settings are fatal only at start. Later, the current ones stay in effect.
             Err(e) if current.is_none() => return Err(e.into()),
             _ => {}
         }
-        sleep(TURN).await;
+        sleep(SETTINGS_RELOAD_INTERVAL).await;
     }
 }
 
-/// The API servers of the settings. Those that are known already stay what they are.
+/// The backends for the API servers in the settings. Existing backends are reused with their state.
 fn backends(relay: &Relay, settings: &Settings, tls: &TlsConnector, say: fn(&str)) -> Vec<Rc<Backend>> {
     let former = relay.backends();
     let backend = |target: Target| {
@@ -110,7 +111,7 @@ fn targets(settings: &Settings) -> impl Iterator<Item = Target> {
     settings.servers.iter().map(move |server| Target {
         server: server.address.clone(),
         is_far: server.zone.is_some() && settings.zone.is_some() && server.zone != settings.zone,
-        pace: Pace { every: settings.every(), patience: ANSWER_LIMIT },
+        pace: Pace { every: settings.every(), patience: READINESS_TIMEOUT },
     })
 }
 

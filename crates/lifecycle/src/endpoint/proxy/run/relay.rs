@@ -1,4 +1,4 @@
-//! Passes connections on to API servers, as they are: who asks verifies the API server itself.
+//! Forwards TCP connections to API servers unchanged, so clients verify the API server's certificate themselves.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -15,23 +15,24 @@ use tokio::time::{sleep, timeout};
 use super::health::Pace;
 use crate::endpoint::proxy::server::Server;
 
-/// What is passed on at once.
+/// The size of the copy buffer.
 const CHUNK: usize = 32 * 1024;
-/// So long may a machine take to accept a connection before another one is tried: the kernel asks again after a second.
-const CONNECT_LIMIT: Duration = Duration::from_millis(1500);
-/// A peer that says nothing is asked after this time whether it is there, and once more, before its connection ends.
+/// Timeout for a connection attempt before the next server is tried. The kernel retransmits its SYN after one second.
+const BACKEND_CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
+/// The idle time before a TCP keepalive probe, and the interval between probes. A connection ends after two
+/// unanswered probes.
 ///
-/// There is no limit for data that waits to be read: with `TCP_USER_TIMEOUT`, the kernel also ends connections of those who read
-/// later, such as `kubectl logs` in a pager.
-const SILENCE: Duration = Duration::from_secs(5);
+/// There is no timeout for unread data: with `TCP_USER_TIMEOUT`, the kernel would also end the connections of
+/// slow readers, such as `kubectl logs` in a pager.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// What an API server is like. New connections prefer those that stand first here.
+/// The state of an API server. New connections prefer the earlier variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum State {
     Ready,
-    /// It keeps its connections.
+    /// Existing connections are kept.
     NotReady,
-    /// It loses them.
+    /// Existing connections are closed.
     Silent,
 }
 
@@ -45,24 +46,24 @@ impl fmt::Display for State {
     }
 }
 
-/// Where an API server is.
+/// An API server to forward to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Target {
     pub server: Server,
-    /// It is in another zone, and used if none is ready here.
+    /// Whether the server is in another zone. It is then used only if none is ready in this zone.
     pub is_far: bool,
     pub pace: Pace,
 }
 
-/// An API server. Each connection to it holds it, so that their number is known.
+/// An API server and its state. Each connection holds an `Rc` of it, so kubeadm count gives the number of connections.
 pub(super) struct Backend {
     pub target: Target,
-    /// `None`: it has not been asked yet.
+    /// `None` until the first check.
     state: watch::Sender<Option<State>>,
 }
 
 impl Backend {
-    /// One of which nothing is known yet.
+    /// A backend that has not been checked yet.
     pub fn new(target: Target) -> Rc<Self> {
         Rc::new(Self { target, state: watch::Sender::new(None) })
     }
@@ -71,16 +72,16 @@ impl Backend {
         self.state.borrow().unwrap_or(State::NotReady)
     }
 
-    /// Notes what it is like; reports whether that is new.
+    /// Records the state, and returns whether it changed.
     pub fn note(&self, state: State) -> bool {
         self.state.send_if_modified(|former| former.replace(state) != Some(state))
     }
 }
 
-/// Where connections go.
+/// Distributes connections among the backends.
 pub(super) struct Relay {
     backends: RefCell<Vec<Rc<Backend>>>,
-    /// All connections share it, so that one that waits needs no memory.
+    /// All connections share this buffer, so an idle connection needs no memory for one.
     chunk: RefCell<Box<[u8]>>,
 }
 
@@ -90,7 +91,7 @@ impl Relay {
         Rc::new(Self { backends: RefCell::default(), chunk: RefCell::new(chunk) })
     }
 
-    /// Leads new connections there. Those that exist stay.
+    /// Sets the backends for new connections. Existing connections are not affected.
     pub fn lead_to(&self, backends: Vec<Rc<Backend>>) {
         *self.backends.borrow_mut() = backends;
     }
@@ -99,7 +100,8 @@ impl Relay {
         self.backends.borrow().clone()
     }
 
-    /// Waits until an API server is ready, or all have been asked. One that starts refuses every client, so nobody is led there by chance.
+    /// Waits until an API server is ready or all have been checked. A starting server refuses every client,
+    /// so none must be sent there by chance.
     pub async fn know_one(&self) {
         let is_known = |backend: &Rc<Backend>| backend.state.borrow().is_some();
         let is_ready = |backend: &Rc<Backend>| backend.state() == State::Ready;
@@ -113,7 +115,7 @@ impl Relay {
         loop {
             match listener.accept().await {
                 Ok((client, _)) => drop(spawn_local(Rc::clone(&self).pass_on(client))),
-                // The client has left already, or there are too many open files, which passes.
+                // The client has already gone, or there are too many open files, which is temporary.
                 Err(_) => sleep(Duration::from_millis(50)).await,
             }
         }
@@ -141,7 +143,7 @@ impl Relay {
         candidates.sort_by_key(|it| (it.state(), it.target.is_far, Rc::strong_count(it)));
         for backend in candidates {
             if let Ok(Ok(server)) =
-                timeout(CONNECT_LIMIT, TcpStream::connect(backend.target.server.parts())).await
+                timeout(BACKEND_CONNECT_TIMEOUT, TcpStream::connect(backend.target.server.parts())).await
             {
                 return Some((server, backend));
             }
@@ -149,7 +151,7 @@ impl Relay {
         None
     }
 
-    /// Passes on what one says, and that it has nothing more to say.
+    /// Copies one direction of a connection, and passes on its end as a half-close.
     async fn copy(&self, from: &TcpStream, to: &TcpStream) -> io::Result<()> {
         loop {
             from.readable().await?;
@@ -167,13 +169,13 @@ impl Relay {
                 to.writable().await?;
                 rest = &rest[unless_blocked(to.try_write(rest))?.unwrap_or_default()..];
             }
-            // One that always has something to say must not keep the others waiting.
+            // Yield, so that a busy connection does not starve the others.
             coop::consume_budget().await;
         }
     }
 }
 
-/// `None`: not now.
+/// Turns `WouldBlock` into `None`.
 fn unless_blocked(result: io::Result<usize>) -> io::Result<Option<usize>> {
     match result {
         Err(e) if e.kind() == ErrorKind::WouldBlock => Ok(None),
@@ -181,12 +183,12 @@ fn unless_blocked(result: io::Result<usize>) -> io::Result<Option<usize>> {
     }
 }
 
-/// Lets small messages go at once, and finds out when the peer is gone.
+/// Disables Nagle's algorithm, and enables keepalives to detect dead peers.
 fn prepare(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     sockopt::set_socket_keepalive(stream, true)?;
-    sockopt::set_tcp_keepidle(stream, SILENCE)?;
-    sockopt::set_tcp_keepintvl(stream, SILENCE)?;
+    sockopt::set_tcp_keepidle(stream, KEEPALIVE_INTERVAL)?;
+    sockopt::set_tcp_keepintvl(stream, KEEPALIVE_INTERVAL)?;
     Ok(sockopt::set_tcp_keepcnt(stream, 2)?)
 }
 

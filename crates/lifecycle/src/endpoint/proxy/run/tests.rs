@@ -29,7 +29,7 @@ pub async fn eventually(what: &str, holds: impl Fn() -> bool) {
     }
 }
 
-/// A server that answers each byte with its name, and where it is.
+/// Starts a server that answers each byte with its name, and returns its address.
 pub async fn named_server(name: u8) -> Server {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -43,7 +43,7 @@ pub async fn named_server(name: u8) -> Server {
     address.into()
 }
 
-/// Who answers a client; `None`: the connection has ended.
+/// The name of the server that answers a client; `None` if the connection has ended.
 pub async fn ask(client: &mut TcpStream) -> Option<u8> {
     client.write_u8(b'?').await.ok()?;
     client.read_u8().await.ok()
@@ -67,13 +67,13 @@ fn a_list_of_servers_changes_without_a_restart() {
             let mut former = TcpStream::connect(address).await.unwrap();
             assert_eq!(ask(&mut former).await, Some(b'a'));
             settings(&[b.into()]).write(&host).unwrap();
-            sleep(TURN + Duration::from_millis(200)).await;
+            sleep(SETTINGS_RELOAD_INTERVAL + Duration::from_millis(200)).await;
             let mut new = TcpStream::connect(address).await.unwrap();
             assert_eq!(ask(&mut new).await, Some(b'b'));
             assert_eq!(ask(&mut former).await, Some(b'a'));
-            // Half a file, or none, changes nothing.
+            // A truncated or missing settings file changes nothing.
             host.write_file(&FileSpec::new(SETTINGS.as_ref(), 0o644, b"{")).unwrap();
-            sleep(TURN + Duration::from_millis(200)).await;
+            sleep(SETTINGS_RELOAD_INTERVAL + Duration::from_millis(200)).await;
             let mut new = TcpStream::connect(address).await.unwrap();
             assert_eq!(ask(&mut new).await, Some(b'b'));
         };

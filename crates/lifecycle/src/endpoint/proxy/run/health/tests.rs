@@ -1,4 +1,4 @@
-//! An API server on this machine that says of itself what the test wants.
+//! Tests against a fake API server whose responses the test controls.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -18,15 +18,15 @@ const PACE: Pace = Pace { every: Duration::from_millis(50), patience: Duration::
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mood {
     Says(&'static str),
-    /// It greets, and waits for something.
+    /// Completes the TLS handshake but never responds.
     Hangs,
-    /// The process is stopped, and its kernel goes on.
+    /// The process is stopped, but its kernel still accepts connections.
     Stopped,
 }
 
 struct ApiServer {
     mood: Cell<Mood>,
-    /// How many connections there were.
+    /// The number of connections so far.
     connections: Cell<u32>,
 }
 
@@ -105,7 +105,7 @@ fn one_that_is_silent_twice_is_gone_and_one_that_greets_is_not() {
     on_one_thread(async {
         let (api, backend) = ApiServer::start().await;
         becomes(&backend, State::Ready).await;
-        // As without its etcd.
+        // This is how an API server behaves without etcd.
         api.mood.set(Mood::Hangs);
         becomes(&backend, State::NotReady).await;
         sleep(PACE.patience * 4).await;
@@ -120,7 +120,7 @@ fn one_that_is_silent_twice_is_gone_and_one_that_greets_is_not() {
     });
 }
 
-/// A process that ends loses its connections by itself, after it has finished what it was asked.
+/// A process that exits closes its connections itself, after it has finished their requests.
 #[test]
 fn where_nobody_listens_connections_stay() {
     on_one_thread(async {
@@ -148,5 +148,5 @@ fn an_answer_is_read_to_its_end() {
     check("HTTP/1.1 500 Internal Server Error\r\nTransfer-Encoding: chunked\r\n\r\n", Some((false, false)));
     check("HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n", Some((true, false)));
     check("\r\n\r\n", Some((false, false)));
-    check(&"x".repeat(LIMIT + 1), Some((false, false)));
+    check(&"x".repeat(MAX_RESPONSE_SIZE + 1), Some((false, false)));
 }

@@ -1,4 +1,4 @@
-//! Servers on this machine, whose state is told.
+//! Tests against servers on loopback whose state the test sets.
 
 use std::net::SocketAddr;
 
@@ -22,7 +22,7 @@ async fn proxy(backends: &[Rc<Backend>]) -> SocketAddr {
     address
 }
 
-/// A new connection, and who has it.
+/// A new connection, and the name of the server that answers it.
 async fn connect(proxy: SocketAddr) -> (TcpStream, Option<u8>) {
     let mut client = TcpStream::connect(proxy).await.unwrap();
     let found = ask(&mut client).await;
@@ -67,7 +67,7 @@ fn one_that_is_not_ready_keeps_its_connections_and_a_silent_one_loses_them() {
 #[test]
 fn a_refused_connection_goes_to_the_next_server() {
     on_one_thread(async {
-        // Nobody listens there any more.
+        // Nothing listens on this port any more.
         let gone = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
         let gone = Backend::new(Target { server: gone.into(), is_far: false, pace: PACE });
         gone.note(State::Ready);
@@ -102,7 +102,7 @@ fn servers_of_other_zones_come_last() {
     });
 }
 
-/// Watches say nothing for minutes. Whether the peer is there is asked by the kernel, which may wait for one that does not read.
+/// Watches are idle for minutes. Kernel keepalives detect dead peers, and tolerate a peer that does not read.
 #[test]
 fn idle_connections_stay_and_dead_peers_are_found() {
     on_one_thread(async {
