@@ -1,4 +1,4 @@
-//! What a step consists of. Each action is seen in two ways: as what the program does, and as the commands that do the same in a shell.
+//! The actions that steps consist of. The program can perform each action, or print the equivalent shell commands.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -11,13 +11,13 @@ use super::certificate::NewCertificate;
 use super::check::Check;
 use super::programs::Programs;
 
-/// Which files and directories of a worker were there before it, a path in each line.
+/// A file that lists, one per line, the paths that existed before the worker was set up.
 pub(super) const NOTE: &str = "/var/lib/kubernetes/existed";
 
-/// One thing that a step does. In paths, a `*` at the beginning of a name stands for anything.
+/// One action of a step. In paths, a `*` at the start of a file name is a wildcard.
 #[derive(Clone, Debug)]
 pub(super) enum Action {
-    /// Makes a directory, unless it is there.
+    /// Creates a directory if it does not exist.
     Directory { path: PathBuf, mode: u32 },
     /// Copies a file.
     Install { from: PathBuf, to: PathBuf, mode: u32 },
@@ -25,40 +25,40 @@ pub(super) enum Action {
     Write { path: PathBuf, mode: u32, content: String },
     /// Makes a key and a certificate for it.
     Certificate(NewCertificate),
-    /// Makes a kubeconfig of files.
+    /// Creates a kubeconfig from certificate and key files.
     Kubeconfig(MakeRequest),
-    /// Takes the programs out of a bundle.
+    /// Extracts the programs from a bundle.
     Programs(Programs),
-    /// Lets systemd ignore the file of this name that a package has brought.
+    /// Masks a packaged systemd file with this name.
     Mask(PathBuf),
-    /// Notes which of these paths are there, unless that was done before.
+    /// Records which of these paths exist, unless that was already recorded.
     Note { paths: Vec<PathBuf> },
-    /// Goes on only if there is such a note: nothing is removed from a machine that is something else.
+    /// Fails without that record, so that nothing is removed from a machine that was set up differently.
     RequireNote,
-    /// Starts a service with its present files, now and at every boot.
+    /// Starts a service with its current unit files, and enables it at boot.
     Start { service: &'static str, manager: ServiceManager },
     /// Stops a service.
     Stop { service: &'static str, manager: ServiceManager },
-    /// Ends every Pod of the container runtime.
+    /// Removes every Pod of the container runtime.
     EndPods { cri_socket: String },
-    /// Unmounts everything below a directory, and the directory from itself, as the kubelet mounts it.
+    /// Unmounts everything below a directory, and the kubelet's bind mount of the directory onto itself.
     Unmount(&'static str),
     /// Removes the cgroups of Pods.
     RemoveCgroups { manager: ServiceManager },
     /// Removes the rules of kubelet and kube-proxy from the packet filter.
     RemoveRules,
-    /// Removes paths with everything in them, but for those that are noted.
+    /// Removes paths recursively, except those that were recorded as existing before.
     Remove { paths: Vec<PathBuf> },
-    /// Lets the service of packages run again that was there before, if this file by which it starts at boot is noted.
+    /// Starts the packaged service again, if its boot link `link` was recorded as existing before.
     GiveBack { service: &'static str, manager: ServiceManager, link: PathBuf },
-    /// Removes the note, and the directory that it was in if that is empty.
+    /// Removes the record, and its directory if that is then empty.
     Forget { directory: &'static str },
-    /// Finds out whether something is right.
+    /// Runs a check.
     Check(Check),
 }
 
 impl Action {
-    /// The same for a shell, whole lines.
+    /// The equivalent shell commands, as complete lines.
     pub fn shell(&self) -> String {
         match self {
             Self::Directory { path, mode } => format!("mkdir -p -m {mode:o} {}\n", word(path)),
@@ -128,7 +128,7 @@ fn act(manager: ServiceManager, action: ServiceAction, service: &str) -> String 
     lines.map(|invocation| invocation.line() + "\n").collect()
 }
 
-/// A path as a word of a shell, in which only `*` has a meaning.
+/// A path as a shell word, with everything quoted except `*`.
 pub(super) fn word(path: &Path) -> String {
     let text = path.display().to_string();
     let parts = text.split('*').map(|part| match part {

@@ -1,4 +1,4 @@
-//! A key and a certificate for it, by the program or by `openssl`.
+//! Creates a key and its certificate, either directly or as `openssl` commands.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -13,15 +13,14 @@ use pki::{ExtendedUsage, Identity, KeyAlgorithm, LeafSpec, PrivateKey, Validity}
 use super::action::word;
 use super::error::HardWayError;
 
-/// The only kind that every version of OpenSSL makes the same way.
+/// The only key algorithm that every version of OpenSSL generates in the same way.
 const ALGORITHM: KeyAlgorithm = KeyAlgorithm::Rsa2048;
 
-/// A certificate that is to be made.
+/// A certificate to issue.
 #[derive(Clone, Debug)]
 pub(super) struct NewCertificate {
-    /// Its file and that of its key, without extensions.
+    /// The path of the certificate and the key, without extension.
     pub stem: PathBuf,
-    /// Who it is for.
     pub identity: Identity,
     pub usages: &'static [ExtendedUsage],
     pub authority: PathBuf,
@@ -30,17 +29,16 @@ pub(super) struct NewCertificate {
 }
 
 impl NewCertificate {
-    /// The certificate's file.
     pub fn file(&self) -> PathBuf {
         self.stem.with_added_extension("crt")
     }
 
-    /// The key's file.
     pub fn key_file(&self) -> PathBuf {
         self.stem.with_added_extension("key")
     }
 
-    /// The extensions stand in the order in which this program writes them, which matters to nobody but who compares.
+    /// The equivalent `openssl` commands. The extensions are in the order in which this program writes them,
+    /// which matters only for comparing the results.
     pub fn shell(&self) -> String {
         let Identity { common_name, organizations, dns_names, ip_addresses } = &self.identity;
         let subject: String = organizations.iter().map(|name| format!("/O={name}")).collect();

@@ -1,4 +1,4 @@
-//! Whether a worker belongs to its cluster, and if not, why: each check has a diagnosis of its own.
+//! Checks that a worker is a working member of its cluster. Each check has its own diagnosis.
 
 use std::path::Path;
 use std::time::Duration;
@@ -18,21 +18,21 @@ use serde_json::Value;
 use super::error::HardWayError;
 use super::worker::{CA_CERTIFICATE, KUBELET_KUBECONFIG};
 
-/// A kubelet that has just been started registers in seconds.
-const REGISTRATION: Duration = Duration::from_secs(60);
-/// It listens before that.
-const LISTENING: Duration = Duration::from_secs(30);
+/// Timeout for a new kubelet to register, which normally takes seconds.
+const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
+/// Timeout for a new kubelet to listen on its port, which it does before it registers.
+const KUBELET_LISTEN_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// One thing that must be right.
+/// One check of a worker.
 #[derive(Clone, Debug)]
 pub(super) enum Check {
     /// The certificate is for this node.
     Name { node: String },
     /// The CA has signed the certificate, and neither has expired.
     Authority,
-    /// The API server knows the node, and lets it be one.
+    /// The node is registered, and the API server authorizes it as a node.
     Member { node: String },
-    /// The kubelet refuses strangers.
+    /// The kubelet refuses anonymous clients.
     Port { node: String },
 }
 
@@ -44,7 +44,7 @@ impl Check {
             }
             Self::Authority => format!("openssl verify -CAfile {CA_CERTIFICATE} {KUBELET_DIR}/*.crt\n"),
             Self::Member { node } => {
-                let seconds = REGISTRATION.as_secs();
+                let seconds = REGISTRATION_TIMEOUT.as_secs();
                 format!(
                     "timeout {seconds} sh -c 'until kubectl --kubeconfig {KUBELET_KUBECONFIG} get node {node}; do sleep 1; done'\n"
                 )
@@ -52,12 +52,12 @@ impl Check {
             Self::Port { node } => format!(
                 "[ \"$(curl -s --retry {} --retry-delay 1 --retry-connrefused --cacert {CA_CERTIFICATE} \\\n    \
                  --resolve {node}:{KUBELET_PORT}:127.0.0.1 --output /dev/null --write-out '%{{http_code}}' https://{node}:{KUBELET_PORT}/pods)\" = 401 ]\n",
-                LISTENING.as_secs()
+                KUBELET_LISTEN_TIMEOUT.as_secs()
             ),
         }
     }
 
-    /// What was found, in a sentence.
+    /// Runs the check, and returns a sentence about what it found.
     pub async fn run(&self, context: Context<'_>) -> Result<String, HardWayError> {
         match self {
             Self::Name { node } => name(context.host, node),
@@ -113,7 +113,7 @@ async fn member(context: Context<'_>, node: &str) -> Result<String, HardWayError
     let (kubeconfig, ..) = credentials(context.host)?;
     let client = Client::from_kubeconfig(&kubeconfig.render(), &Connection::default()).await?;
     let path = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from)?.named(node);
-    let deadline = Deadline::after(REGISTRATION);
+    let deadline = Deadline::after(REGISTRATION_TIMEOUT);
     let mut poll = Poll::shared();
     loop {
         match client.find(&path).await {
@@ -136,7 +136,7 @@ async fn member(context: Context<'_>, node: &str) -> Result<String, HardWayError
             Ok(None) => {
                 return Err(HardWayError::Unregistered {
                     node: node.to_owned(),
-                    seconds: REGISTRATION.as_secs(),
+                    seconds: REGISTRATION_TIMEOUT.as_secs(),
                 });
             }
             Err(e) => return Err(e.into()),
@@ -156,10 +156,11 @@ fn readiness(node: &str, found: &Value) -> String {
     }
 }
 
-/// A stranger has to be refused. The node itself is known, and may do nothing here.
+/// Checks that the kubelet refuses anonymous requests. The node's own certificate authenticates, but has no
+/// permissions here.
 async fn port(context: Context<'_>, node: &str) -> Result<String, HardWayError> {
     let (kubeconfig, ..) = credentials(context.host)?;
-    let (deadline, mut poll) = (Deadline::after(LISTENING), Poll::shared());
+    let (deadline, mut poll) = (Deadline::after(KUBELET_LISTEN_TIMEOUT), Poll::shared());
     let answer = loop {
         match ask_kubelet(context.host, node, &Credentials::None).await? {
             Err(ApiError::Unreachable { .. }) if poll.pause(deadline).await => {}
@@ -185,7 +186,7 @@ async fn port(context: Context<'_>, node: &str) -> Result<String, HardWayError> 
     }
 }
 
-/// Asks for the Pods of this machine.
+/// Requests `/pods` from the local kubelet.
 async fn ask_kubelet(
     host: &dyn Observe,
     node: &str,

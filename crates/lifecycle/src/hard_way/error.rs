@@ -1,4 +1,4 @@
-//! Why a worker could not be made, or does not belong to its cluster.
+//! Errors of `hard-way worker`.
 
 use std::path::PathBuf;
 
@@ -13,12 +13,12 @@ use kubeadm::kubeconfig_user::MakeError;
 use kubeadm::observed::certificates::files::FileFault;
 use thiserror::Error;
 
-/// Why a worker could not be made, or does not belong to its cluster.
+/// Why a worker could not be set up, or fails its checks.
 #[derive(Debug, Error)]
 pub enum HardWayError {
     #[error(transparent)]
     Host(#[from] HostError),
-    /// The own settings cannot be read.
+    /// The user's configuration file cannot be read.
     #[error(transparent)]
     Load(#[from] LoadError),
     #[error(transparent)]
@@ -40,16 +40,16 @@ pub enum HardWayError {
     /// The step has to run on another machine.
     #[error("this machine is {here}, not {node}")]
     OtherHost { here: String, node: String },
-    /// `init` or `join` has made it one.
+    /// The machine is already a node that `init` or `join` created.
     #[error("this machine is already a node that init or join has created")]
     IsNode,
-    /// Nothing was made here, so nothing is removed.
+    /// `hard-way worker` did not set up this machine, so nothing is removed.
     #[error("this machine is not a worker that was created with 'hard-way worker'")]
     NotMade,
-    /// An earlier step has not made what this one needs.
+    /// A file from an earlier step is missing.
     #[error("{path} does not exist")]
     Missing { path: PathBuf },
-    /// Something else is in the place of a file.
+    /// A file exists with different content.
     #[error("{path} already exists with different contents")]
     Taken { path: PathBuf },
     /// The CA cannot sign.
@@ -66,7 +66,7 @@ pub enum HardWayError {
     Pods(#[source] SandboxError),
     #[error("the file systems of Pods could not be unmounted: {0}")]
     Mounts(String),
-    /// Rules of the packet filter, or cgroups.
+    /// Packet filter rules or cgroups could not be removed.
     #[error("something of kubelet and kube-proxy could not be removed: {0}")]
     Left(String),
     /// The kubelet's kubeconfig, or what it embeds, cannot be read.
@@ -74,18 +74,18 @@ pub enum HardWayError {
     Credentials(#[source] Box<dyn std::error::Error + Send + Sync>),
     #[error(transparent)]
     Connect(#[from] ConnectError),
-    /// The kubelet would come as somebody else.
+    /// The kubelet's certificate is for another node.
     #[error("the certificate of the kubelet is for {found}, but this node must be {wanted}")]
     WrongName { found: String, wanted: String },
-    /// Somebody does not believe somebody.
+    /// The kubelet and the API server do not trust the same CA.
     #[error("{0}")]
     WrongAuthority(String),
-    /// Nobody believes anybody any more.
+    /// The CA has expired, so no certificate is trusted any more.
     #[error("the CA certificate {path} expired at {end}")]
     ExpiredAuthority { path: PathBuf, end: jiff::Timestamp },
     #[error("the certificate of the kubelet expired at {end}")]
     Expired { end: jiff::Timestamp },
-    /// The API server knows who asks, and lets nodes do nothing.
+    /// The API server authenticates the node but grants it nothing.
     #[error("the API server does not let {node} read its own Node object")]
     NoNodeAuthorizer { node: String },
     #[error("the node {node} has not registered within {seconds} s")]
@@ -94,7 +94,7 @@ pub enum HardWayError {
     Api(#[from] ApiError),
     #[error("the kubelet does not respond on its port 10250")]
     SilentKubelet(#[source] ApiError),
-    /// Everybody may start programs in its containers.
+    /// The kubelet accepts anonymous requests, so anyone can run programs in its containers.
     #[error("the kubelet answers clients that do not say who they are")]
     OpenKubelet,
 }

@@ -1,4 +1,4 @@
-//! What kubelet and kube-proxy are told, and the services that run them.
+//! The configuration files and services of the kubelet and kube-proxy.
 
 use std::path::PathBuf;
 
@@ -10,16 +10,16 @@ use serde_json::{Map, Value, json};
 use super::action::Action;
 use super::worker::{CA_CERTIFICATE, KUBE_PROXY_DIR, KUBELET_KUBECONFIG, Worker};
 
-/// What runs as a service.
+/// The name of the kubelet's service.
 pub(super) const KUBELET: &str = "kubelet";
-/// The same.
+/// The name of kube-proxy's service.
 pub(super) const KUBE_PROXY: &str = "kube-proxy";
-/// Where programs are that no package has brought.
+/// The directory for programs that do not come from a package.
 pub(super) const PROGRAMS: &str = "/usr/local/bin";
-/// What packages add to the kubelet's unit: it would start the kubelet as `kubeadm` wants it.
+/// The packaged drop-in for the kubelet's unit, which would start the kubelet with kubeadm's settings.
 pub(super) const DROP_IN: &str = "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf";
 
-/// A KubeletConfiguration, own settings before all others.
+/// The KubeletConfiguration. The user's settings override the defaults.
 pub(super) fn kubelet_config(worker: &Worker) -> String {
     let driver = match worker.manager {
         ServiceManager::Systemd => "systemd",
@@ -46,7 +46,7 @@ pub(super) fn kubelet_config(worker: &Worker) -> String {
     with(settings, &worker.kubelet)
 }
 
-/// A KubeProxyConfiguration, own settings before all others.
+/// The KubeProxyConfiguration. The user's settings override the defaults.
 pub(super) fn kube_proxy_config(worker: &Worker) -> String {
     let settings = json!({
         "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
@@ -64,7 +64,7 @@ fn with(mut settings: Value, own: &Map<String, Value>) -> String {
     yaml::to_string(&settings)
 }
 
-/// What lets the service manager run the kubelet.
+/// The actions that install the kubelet's service.
 pub(super) fn kubelet_service(worker: &Worker) -> Vec<Action> {
     let arguments =
         format!("--config={KUBELET_DIR}/kubelet-config.yaml --kubeconfig={KUBELET_KUBECONFIG} --v=2");
@@ -76,13 +76,13 @@ pub(super) fn kubelet_service(worker: &Worker) -> Vec<Action> {
     actions
 }
 
-/// What lets the service manager run kube-proxy.
+/// The action that installs kube-proxy's service.
 pub(super) fn kube_proxy_service(worker: &Worker) -> Action {
     let arguments = format!("--config={KUBE_PROXY_DIR}/kube-proxy-config.yaml");
     service(worker.manager, KUBE_PROXY, "Kubernetes kube-proxy", &arguments, None)
 }
 
-/// Where the service manager finds a service.
+/// The path of a service's unit file or init script.
 pub(super) fn service_file(manager: ServiceManager, name: &str) -> PathBuf {
     match manager {
         ServiceManager::Systemd => format!("{DIRECTORY}/{name}.service"),
@@ -91,7 +91,7 @@ pub(super) fn service_file(manager: ServiceManager, name: &str) -> PathBuf {
     .into()
 }
 
-/// By this file the service manager starts a service at boot.
+/// The link that starts a service at boot.
 pub(super) fn boot_link(manager: ServiceManager, name: &str) -> PathBuf {
     match manager {
         ServiceManager::Systemd => format!("{DIRECTORY}/multi-user.target.wants/{name}.service"),
@@ -100,7 +100,7 @@ pub(super) fn boot_link(manager: ServiceManager, name: &str) -> PathBuf {
     .into()
 }
 
-/// Both restart a program five seconds after it has failed.
+/// Writes a service for systemd or OpenRC. Either restarts the program five seconds after it fails.
 fn service(
     manager: ServiceManager,
     name: &str,

@@ -1,8 +1,8 @@
-//! A worker without kubeadm's help: its certificates, files and services, step by step.
+//! Sets up a worker without kubeadm: its certificates, files and services, step by step.
 //!
-//! The steps are data. What the program does, the commands that do the same in a shell, and why it is done are three views of
-//! [`STEPS`], so none of them can say anything else than the others. Nothing that `init` and `join` keep in the cluster or on a
-//! node is written.
+//! The steps are data. What the program does, the equivalent shell commands and the explanations are three
+//! views of [`STEPS`], so they cannot disagree. None of the state that `init` and `join` keep in the cluster
+//! or on a node is written.
 
 mod action;
 mod certificate;
@@ -29,21 +29,21 @@ pub use worker::WorkerRequest;
 use steps::{Place, REMOVE};
 use worker::Worker;
 
-/// Which steps are meant.
+/// The steps to run or show.
 #[derive(Clone, Copy, Debug)]
 pub enum Chosen {
-    /// One alone.
+    /// A single step.
     One(&'static Step),
-    /// All that make a worker.
+    /// All steps that set up a worker.
     All,
 }
 
-/// How far it came.
+/// How far a run got.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Arrival {
-    /// Everything was done that was asked for.
+    /// All requested steps are done.
     Complete,
-    /// The other steps run on the machine of the worker, which needs this directory.
+    /// The remaining steps run on the worker's machine, which needs this directory.
     Elsewhere { directory: PathBuf, node: String },
 }
 
@@ -57,7 +57,7 @@ impl Chosen {
     }
 }
 
-/// Carries out steps. What was done before is not done again.
+/// Runs the steps, skipping those that are already done.
 pub async fn run(
     context: Context<'_>,
     request: &WorkerRequest,
@@ -73,7 +73,7 @@ pub async fn run(
             if !worker.is_here {
                 return elsewhere(context, worker, chosen);
             }
-            // Its kubelet would be another one's from now on.
+            // Do not take over the kubelet of a node that `init` or `join` created.
             if context.host.info(Path::new(layout::KUBELET_KUBECONFIG))?.is_some() {
                 return Err(HardWayError::IsNode);
             }
@@ -94,7 +94,8 @@ pub async fn run(
     Ok(Arrival::Complete)
 }
 
-/// Whoever wants all steps goes on where the others run; one alone is not what was meant.
+/// Handles a step that must run on the worker. A run of all steps is to be continued there, and a single step
+/// is an error.
 fn elsewhere(context: Context<'_>, worker: Worker, chosen: Chosen) -> Result<Arrival, HardWayError> {
     let Worker { name: node, directory, .. } = worker;
     match chosen {
@@ -103,7 +104,8 @@ fn elsewhere(context: Context<'_>, worker: Worker, chosen: Chosen) -> Result<Arr
     }
 }
 
-/// The commands that do the same. Those of all steps are a script, which like [`run`] goes as far as it can on a machine.
+/// The equivalent shell commands. For all steps they form a script, which like [`run`] goes as far as it can
+/// on one machine.
 pub fn show(context: Context<'_>, request: &WorkerRequest, chosen: Chosen) -> Result<String, HardWayError> {
     let worker = Worker::resolve(context, request)?;
     let mut script = String::new();

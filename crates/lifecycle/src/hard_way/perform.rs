@@ -17,7 +17,7 @@ use super::action::{Action, NOTE};
 use super::error::HardWayError;
 
 impl Action {
-    /// Carries it out; what it has found out, if that is its purpose.
+    /// Performs the action. A check returns what it found.
     pub async fn perform(&self, context: Context<'_>) -> Result<Option<String>, HardWayError> {
         let host = context.host;
         match self {
@@ -84,12 +84,13 @@ impl Action {
     }
 }
 
-/// Whether nothing is left.
+/// Fails if anything could not be removed.
 fn complete(left: Vec<String>) -> Result<(), HardWayError> {
     if left.is_empty() { Ok(()) } else { Err(HardWayError::Left(left.join("; "))) }
 }
 
-/// Whether a directory is mounted on itself, and not a disk that somebody has given to it: it comes from where the one around it comes.
+/// Whether a directory is bind-mounted onto itself and is not a separate disk: it has the same source as the
+/// enclosing mount.
 fn is_on_itself(mounts: &[Mount], directory: &Path) -> bool {
     let of = |path: &Path| mounts.iter().rfind(|mount| mount.target == path);
     let around = directory.ancestors().skip(1).find_map(of);
@@ -98,7 +99,7 @@ fn is_on_itself(mounts: &[Mount], directory: &Path) -> bool {
     })
 }
 
-/// Writes a file, unless something is there that is somebody else's.
+/// Writes a file. Fails if a different file was there before the worker was set up.
 fn write(host: &dyn Host, path: &Path, mode: u32, content: &[u8]) -> Result<(), HardWayError> {
     if let Some(directory) = path.parent().filter(|it| !it.as_os_str().is_empty())
         && host.info(directory)?.is_none()
@@ -112,7 +113,7 @@ fn write(host: &dyn Host, path: &Path, mode: u32, content: &[u8]) -> Result<(), 
     Ok(host.write_file(&FileSpec::new(path, mode, content))?)
 }
 
-/// What was there before; `None`: nobody has noted it.
+/// The paths that existed before the worker was set up; `None` if they have not been recorded.
 fn noted(host: &dyn Observe) -> Result<Option<Vec<PathBuf>>, HostError> {
     let note = host.read(Path::new(NOTE))?;
     Ok(note.map(|text| String::from_utf8_lossy(&text).lines().map(PathBuf::from).collect()))
@@ -132,7 +133,7 @@ fn note(host: &dyn Host, paths: &[PathBuf]) -> Result<(), HostError> {
     host.write_file(&FileSpec::new(Path::new(NOTE), 0o644, existing.concat().as_bytes()))
 }
 
-/// Paths with what a `*` at the beginning of a name stands for.
+/// Expands a `*` at the start of a file name.
 fn expand(host: &dyn Observe, paths: &[PathBuf]) -> Result<Vec<PathBuf>, HostError> {
     let mut found = Vec::new();
     for path in paths {

@@ -1,4 +1,4 @@
-//! The programs of a worker, out of a bundle: kubelet and kubectl as they are, and kube-proxy, of which a bundle only has the image.
+//! Extracts a worker's programs from a bundle: the kubelet and kubectl as files, and kube-proxy from its image.
 
 use std::io::{Cursor, Read};
 use std::path::{Path, PathBuf};
@@ -12,13 +12,13 @@ use kubeadm::actions::bundled::{self, Pin};
 use super::action::word;
 use super::error::HardWayError;
 
-/// Where a bundle has those that it has as files.
+/// The paths in a bundle of the programs that it has as files.
 const FILES: [&str; 2] = ["root/usr/bin/kubelet", "root/usr/bin/kubectl"];
 const KUBE_PROXY: &str = "kube-proxy";
-/// Where the image of kube-proxy has it.
+/// The path of kube-proxy in its image.
 const IN_IMAGE: &str = "usr/local/bin/kube-proxy";
 const MODE: u32 = 0o755;
-/// How a layer begins that is compressed.
+/// The magic bytes of a compressed layer.
 const GZIP: [u8; 2] = [0x1f, 0x8b];
 
 /// The programs of a worker.
@@ -26,7 +26,7 @@ const GZIP: [u8; 2] = [0x1f, 0x8b];
 pub(super) struct Programs {
     pub bundle: PathBuf,
     pub pin: Pin,
-    /// Where they go.
+    /// The target directory.
     pub directory: PathBuf,
 }
 
@@ -75,12 +75,12 @@ impl Programs {
         let unreadable = |source| HardWayError::Image { bundle: self.bundle.clone(), source };
         let program = program_of(&image).map_err(unreadable)?;
         let lacking = || HardWayError::NoProgram { bundle: self.bundle.clone(), program: KUBE_PROXY };
-        // The last one that was made, so that whoever finds it finds all.
+        // Write kube-proxy last, so that its presence means that all programs are there.
         Ok(write(KUBE_PROXY, &program.ok_or_else(lacking)?)?)
     }
 }
 
-/// The program in an image; the layers are blobs of an OCI layout, among others that are no archives.
+/// Finds kube-proxy in an image. The layers are blobs of an OCI layout, whose other blobs are not archives.
 fn program_of(image: &[u8]) -> std::io::Result<Option<Vec<u8>>> {
     let mut found = None;
     for blob in tar::Archive::new(Cursor::new(image)).entries()? {

@@ -1,4 +1,4 @@
-//! The steps, as data: what each is called, why it is there, and what it does.
+//! The steps as data: the name, the explanation and the actions of each.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -20,18 +20,17 @@ use super::files::{
 use super::programs::Programs;
 use super::worker::{CA_CERTIFICATE, KUBE_PROXY_DIR, KUBELET_KUBECONFIG, KUBERNETES_DIR, Worker};
 
-/// A step of the way.
+/// One step of setting up a worker.
 #[derive(Clone, Copy, Debug)]
 pub struct Step {
-    /// The command that runs it alone.
+    /// The subcommand that runs only this step.
     pub name: &'static str,
-    /// What it does, in a few words.
+    /// What the step does, in a few words.
     pub title: &'static str,
-    /// Why a worker needs it.
+    /// Why a worker needs the step.
     pub why: &'static str,
-    /// Where it runs.
     pub(super) place: Place,
-    /// The file by which one sees that it was done.
+    /// The file whose existence shows that the step is done.
     pub(super) made: Option<fn(&Worker) -> PathBuf>,
     pub(super) actions: fn(&Worker) -> Result<Vec<Action>, HardWayError>,
 }
@@ -39,13 +38,13 @@ pub struct Step {
 /// Where a step runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Place {
-    /// Where the key of the CA is.
+    /// On the machine that has the CA key.
     Authority,
     /// On the machine that becomes a worker.
     Worker,
 }
 
-/// Everything that makes a worker, in order, and at last what undoes it.
+/// The steps that set up a worker, in order, followed by the step that undoes them.
 pub const STEPS: [Step; 10] = [
     Step {
         name: "cert",
@@ -158,7 +157,7 @@ object remains in the cluster; an administrator deletes it with 'kubectl delete 
 pub(super) const REMOVE: &str = "remove";
 
 const SERVING: &[ExtendedUsage] = &[ExtendedUsage::ServerAuth, ExtendedUsage::ClientAuth];
-/// As whom kube-proxy is known: the API server gives this user its rights.
+/// kube-proxy's user name, to which the default RBAC rules grant its permissions.
 const KUBE_PROXY_USER: &str = "system:kube-proxy";
 const KUBE_PROXY_GROUP: &str = "system:node-proxier";
 
@@ -218,7 +217,7 @@ fn fetch(worker: &Worker) -> Result<Vec<Action>, HardWayError> {
     Ok(vec![Action::Programs(Programs { bundle, pin, directory })])
 }
 
-/// Directories, the inner ones after those around them.
+/// The directories to create, parents first.
 const DIRECTORIES: [&str; 5] =
     ["/etc/cni/net.d", "/opt/cni/bin", KUBELET_DIR, KUBE_PROXY_DIR, "/var/run/kubernetes"];
 
@@ -290,7 +289,7 @@ fn remove(worker: &Worker) -> Result<Vec<Action>, HardWayError> {
     Ok(actions)
 }
 
-/// What kubelets leave behind, should their directory have been there before.
+/// The state that the kubelet leaves in its directory. It is removed separately if the directory existed before.
 const STATE: [&str; 11] = [
     "*_state",
     "checkpoints",
@@ -305,10 +304,10 @@ const STATE: [&str; 11] = [
     "usernamespaces",
 ];
 
-/// Directories around those of the steps, and what kubelet and network plugins make themselves.
+/// The parents of the steps' directories, and the directories that the kubelet and network plugins create.
 const BY_SERVICES: [&str; 4] = ["/opt/cni", "/etc/cni", "/var/lib/cni", "/usr/libexec/kubernetes"];
 
-/// Everything that the steps and the services make, what is in a directory before the directory.
+/// Everything that the steps and the services create, with the content of a directory before the directory.
 fn removed(worker: &Worker) -> Vec<PathBuf> {
     let name = &worker.name;
     let own =

@@ -1,5 +1,5 @@
-//! What the program makes of a worker, what a shell makes of the commands that it shows, and what is said of a worker that does not
-//! belong.
+//! Tests the files that the program creates, those that its shell commands create, and the diagnosis of a
+//! misconfigured worker.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -18,7 +18,7 @@ use super::action::NOTE;
 use super::check::Check;
 use super::*;
 
-/// What is made for a worker elsewhere.
+/// The files that are prepared on another machine and copied to the worker.
 const BROUGHT: [&str; 8] = [
     "ca.crt",
     "vm.crt",
@@ -77,7 +77,7 @@ fn a_shell_makes_the_same_files_of_the_commands_that_are_shown() {
         }
         script
     });
-    // The same places, below a directory of this test.
+    // Move the script's paths below this test's directory.
     let places = ["/etc/", "/opt/", "/usr/", "/var/"];
     let script =
         places.iter().fold(script, |script, place| script.replace(place, &format!("{prefix}{place}")));
@@ -86,7 +86,7 @@ fn a_shell_makes_the_same_files_of_the_commands_that_are_shown() {
     let output = Command::new("sh").arg("-c").arg(&script).current_dir(root.path()).output().unwrap();
     assert!(output.status.success(), "{}\n{script}", String::from_utf8_lossy(&output.stderr));
     assert!(host.files().len() >= 13, "{:?}", host.files().keys());
-    // In memory a link is a copy of what it leads to.
+    // The in-memory host represents a link as a copy of its target.
     for (path, expected) in host.files().into_iter().filter(|(path, _)| path != Path::new(files::DROP_IN)) {
         let found = format!("{prefix}{}", path.display());
         let content = fs::read_to_string(&found).unwrap_or_else(|e| panic!("{found}: {e}"));
@@ -158,7 +158,7 @@ fn what_was_there_before_is_neither_replaced_nor_removed() {
     );
 }
 
-/// A CA, and when it is valid around now.
+/// A CA that expires `end` hours from now.
 fn authority(end: i64) -> (Certificate, PrivateKey) {
     let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256).unwrap();
     let hours = SignedDuration::from_hours;

@@ -1,4 +1,4 @@
-//! What a worker is to be like: what somebody has said, completed by what is true of this machine.
+//! The settings of a worker: the user's request, completed with facts about this machine.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -18,41 +18,41 @@ use serde_json::{Map, Value};
 
 use super::error::HardWayError;
 
-/// Where the credentials of kube-proxy are, and everything that it keeps.
+/// The directory for kube-proxy's credentials and state.
 pub(super) const KUBE_PROXY_DIR: &str = "/var/lib/kube-proxy";
-/// What both need.
+/// The directory for the files that the kubelet and kube-proxy share.
 pub(super) const KUBERNETES_DIR: &str = "/var/lib/kubernetes";
-/// By what both know the cluster.
+/// The cluster's CA certificate, which the kubelet and kube-proxy use.
 pub(super) const CA_CERTIFICATE: &str = "/var/lib/kubernetes/ca.crt";
 
-/// What is asked for.
+/// The options of `hard-way worker`.
 #[derive(Clone, Debug)]
 pub struct WorkerRequest {
-    /// The name of the node; `None`: that of this machine.
+    /// The name of the node; by default the host name of this machine.
     pub name: Option<String>,
-    /// The address of its machine.
+    /// The IP address of the worker.
     pub address: Option<String>,
-    /// The URL of the API server; `None`: that of the administrator's kubeconfig.
+    /// The URL of the API server; by default the one in the administrator's kubeconfig.
     pub server: Option<String>,
-    /// The CA that signs its certificates.
+    /// The certificate of the CA that signs the worker's certificates.
     pub authority: PathBuf,
     pub authority_key: PathBuf,
-    /// How long they are valid.
+    /// The validity of the certificates in days.
     pub days: u32,
-    /// Where everything is collected that the machine gets; `None`: a directory of its name.
+    /// The directory that collects the files for the worker; by default it is named after the node.
     pub directory: Option<PathBuf>,
-    /// What has the programs.
+    /// The bundle that contains the programs.
     pub bundle: Option<PathBuf>,
     pub pin: Pin,
-    /// Own settings of kubelet and kube-proxy.
+    /// A file with the user's settings for the kubelet and kube-proxy.
     pub config: Option<PathBuf>,
 }
 
-/// A worker.
+/// The resolved settings of a worker.
 #[derive(Clone, Debug)]
 pub struct Worker {
     pub(super) name: String,
-    /// Whether this is its machine.
+    /// Whether this machine is the worker.
     pub(super) is_here: bool,
     pub(super) address: Option<IpAddr>,
     pub(super) server: Option<String>,
@@ -70,10 +70,10 @@ pub struct Worker {
 }
 
 impl Worker {
-    /// Completes what somebody has said.
+    /// Fills in the defaults of a request.
     pub(super) fn resolve(context: Context<'_>, request: &WorkerRequest) -> Result<Self, HardWayError> {
         let host = context.host;
-        // As the kubelet names itself.
+        // The kubelet also lower-cases the host name.
         let own_name = host.facts()?.host_name.to_lowercase();
         let name = request.name.clone().unwrap_or_else(|| own_name.clone());
         if !is_valid_subdomain(&name) {
@@ -112,18 +112,18 @@ impl Worker {
         })
     }
 
-    /// A file that is made for it.
+    /// The path of a file in the worker's directory.
     pub(super) fn made(&self, file: &str) -> PathBuf {
         self.directory.join(file)
     }
 
-    /// The same with an ending after its name.
+    /// The path of `NAME.extension` in the worker's directory.
     pub(super) fn own(&self, extension: &str) -> PathBuf {
         self.made(&format!("{}.{extension}", self.name))
     }
 }
 
-/// The range of Pods for kube-proxy, if it has the address of a node.
+/// kube-proxy's `clusterCIDR`, if it wrongly contains the node's address.
 fn range_of_nodes(kube_proxy: &Map<String, Value>, address: IpAddr) -> Option<&str> {
     let mut ranges = kube_proxy.get("clusterCIDR")?.as_str()?.split(',');
     ranges.find(|range| Subnet::parse(range).is_some_and(|range| range.contains(address)))
@@ -136,7 +136,7 @@ fn server_of_administrator(host: &dyn Observe) -> Option<String> {
     Some(cluster.server().to_owned())
 }
 
-/// The fields that somebody has written for kubelet and kube-proxy.
+/// The user's fields for the kubelet and for kube-proxy.
 fn own_settings(host: &dyn Observe, file: Option<&Path>) -> Result<[Map<String, Value>; 2], HardWayError> {
     let Some(file) = file else { return Ok([Map::new(), Map::new()]) };
     let documents = load::documents(host, file)?;

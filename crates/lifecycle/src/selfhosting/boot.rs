@@ -1,4 +1,5 @@
-//! What brings a self-hosted node back after a boot: nobody else can tell a kubelet without an API server what to run.
+//! The service that restores a self-hosted control plane after a boot. Without an API server, the kubelet
+//! runs only static Pods.
 
 use host::HostError;
 use host::action::Action;
@@ -11,9 +12,11 @@ use kubeadm::actions::unit::{Unit, install_program};
 
 const RECOVER: [&str; 3] = ["alpha", "selfhosting", "recover"];
 
-/// Lets systemd put the static Pods back before the kubelet starts, and then give this command. On other systems a person does that.
+/// Installs a systemd service that restores the static Pods before the kubelet starts, and then runs this
+/// program with `words`. Without systemd, an administrator has to do that.
 ///
-/// The command is repeated until the cluster answers. Static Pods stay in charge if somebody has to decide something.
+/// The command is retried until the cluster responds. If it needs a decision from an administrator, the
+/// static Pods stay in charge.
 pub(super) fn begin(context: Context<'_>, words: &[&str]) -> Result<(), HostError> {
     let host = context.host;
     if host.service_manager() != Some(ServiceManager::Systemd) {

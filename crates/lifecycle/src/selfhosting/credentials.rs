@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::twin;
 
-/// Makes the Secret with the files that the arguments of a component name, and lets its DaemonSet read them there.
+/// Builds a Secret from the files that a component's arguments name, and makes its DaemonSet mount them from there.
 pub(super) fn store(
     host: &dyn Observe,
     component: Component,
@@ -35,7 +35,7 @@ pub(super) fn store(
         let place = Path::new(&place);
         let mut items = BTreeMap::new();
         for path in named.iter().map(Path::new) {
-            // What is mounted alone has a name of its own there.
+            // A file that is mounted on its own is stored under its file name.
             let below = match path.strip_prefix(place) {
                 Ok(below) if below.as_os_str().is_empty() => path.file_name().map(Path::new),
                 Ok(below) if place.starts_with(certificates) => Some(below),

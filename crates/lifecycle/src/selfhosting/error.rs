@@ -1,4 +1,4 @@
-//! Why a control plane cannot be taken over or given back.
+//! Errors of `alpha selfhosting`.
 
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use kubeadm::actions::error::ChangeError;
 use kubeadm::config::load::LoadError;
 use thiserror::Error;
 
-/// Why a control plane cannot be taken over or given back.
+/// Why a pivot to DaemonSets, or back to static Pods, failed.
 #[derive(Debug, Error)]
 pub enum SelfHostingError {
     #[error(transparent)]
@@ -21,13 +21,13 @@ pub enum SelfHostingError {
     NoControlPlane { path: PathBuf },
     #[error("the control plane of this node is not self-hosted")]
     NotSelfHosted,
-    /// What is kept is left from a cluster to which this node belonged.
+    /// The saved manifests are from a cluster that this node no longer belongs to.
     #[error(
         "the control plane that is kept in {directory} is that of another cluster: it had another CA than this node has"
     )]
     OtherCluster {
         directory: PathBuf,
-        /// Where it says by which CAs the cluster is known.
+        /// The file with the CA hashes of that cluster.
         pins: PathBuf,
     },
     #[error("{path} is not the manifest of a control-plane component")]
@@ -38,33 +38,33 @@ pub enum SelfHostingError {
     Connect(#[from] ConnectError),
     #[error("{context}")]
     Api { context: &'static str, source: ApiError },
-    /// The static Pods do not work, or do not come back.
+    /// The static Pods are not healthy, or do not come back.
     #[error(transparent)]
     Change(#[from] ChangeError),
     #[error("the container runtime returned an error")]
     Runtime(#[from] cri::Error),
-    /// The API server listens at one address only, where two cannot be told from each other.
+    /// The API server binds to a single address, so a second one could not be distinguished from it.
     #[error("the API server listens at {address} only, so a second one cannot start beside it")]
     Bound { address: String },
-    /// A DaemonSet knows only one address of each node.
+    /// A DaemonSet Pod can advertise only its node's primary address.
     #[error(
         "the API server advertises {advertised}, but the address of this node is {node}: Pods of a DaemonSet can advertise only that"
     )]
     Address { advertised: String, node: String },
-    /// One DaemonSet makes the Pods of all nodes.
+    /// This node's manifest differs from the DaemonSet, which all nodes share.
     #[error(
         "{component} of this node is not like that of the DaemonSet, which other nodes use: {difference}"
     )]
     Differs { component: &'static str, difference: String },
-    /// Each node has certificates of its own.
+    /// Each node has its own certificates, so one Secret cannot serve several nodes.
     #[error(
         "certificates can be stored in Secrets only if there is one control-plane node; this cluster has {nodes}"
     )]
     SeveralNodes { nodes: usize },
-    /// The Pod that is to take over does not work.
+    /// The replacement Pod does not become ready.
     #[error("the new Pod of {component} does not become ready: {reason}. Its static Pod is still in charge")]
     NotReady { component: &'static str, reason: String },
-    /// It took over, and then did nothing.
+    /// The replacement Pod became ready, but did not work once the static Pod was gone.
     #[error("the new Pod of {component} did not take over, so its static Pod was put back: {reason}")]
     Silent { component: &'static str, reason: String },
 }

@@ -1,8 +1,9 @@
-//! `alpha selfhosting`: the control plane as DaemonSets, made from its static Pods, and back.
+//! `alpha selfhosting`: converts the static Pods of the control plane to DaemonSets, and back.
 //!
-//! etcd stays a static Pod. Each component is taken over by a Pod of a DaemonSet that listens beside the static one on the same port, so
-//! that somebody answers at every instant. The manifests of the static Pods are kept. A service of systemd puts them back at each boot, as
-//! the kubelet learns of other Pods only from an API server, and the node is pivoted again once the others run.
+//! etcd stays a static Pod. For each other component, a DaemonSet Pod first listens on the same port next to
+//! the static Pod, so the component is always available. The static manifests are saved. At each boot a
+//! systemd service restores them, because the kubelet learns of other Pods only from an API server, and
+//! pivots the node again once the static Pods run.
 
 mod boot;
 mod credentials;
@@ -24,12 +25,12 @@ pub use pivot::{PivotRequest, pivot, recover};
 pub use status::{NodeStatus, Runs, status};
 pub use unpivot::unpivot;
 
-/// In this order components become DaemonSets. The controller that makes Pods of DaemonSets lives in the last one.
+/// The order in which components become DaemonSets. The DaemonSet controller runs in the last one.
 const ORDER: [Component; 3] =
     [Component::KubeApiServer, Component::KubeScheduler, Component::KubeControllerManager];
 
-/// Stops if another program has made this host a node of another cluster, whose control plane is not the one that is kept. The service
-/// ends as well, as it would only fail again.
+/// Fails if another tool has joined this host to a different cluster than the saved manifests belong to. Also
+/// removes the boot service, which would only fail again.
 fn require_own_cluster(context: Context<'_>) -> Result<(), SelfHostingError> {
     if self_hosted::is_of_this_cluster(context)? {
         return Ok(());

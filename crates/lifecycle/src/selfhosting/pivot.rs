@@ -27,30 +27,31 @@ use serde_json::Value;
 use super::site::{Site, is_static, manifest};
 use super::{ORDER, SelfHostingError, boot, credentials, require_own_cluster, static_pod, twin};
 
-/// How long a component may take to end: an API server waits for its clients.
-const END_LIMIT: Duration = Duration::from_secs(120);
-/// How long static Pods may take to work again after a boot, or after a run that was killed.
-const RETURN: Duration = Duration::from_secs(60);
-/// What the service does at boot. Earlier releases do not know `--yes`, and one of them may be installed again.
+/// Timeout for a static Pod to stop. An API server waits for its clients first.
+const STATIC_POD_STOP_TIMEOUT: Duration = Duration::from_secs(120);
+/// Timeout for the static Pods to become healthy after a boot or a killed run.
+const STATIC_POD_RETURN_TIMEOUT: Duration = Duration::from_secs(60);
+/// The command of the boot service. It uses `--force`, because an earlier release that lacks `--yes` may be
+/// installed again.
 const PIVOT: [&str; 4] = ["alpha", "selfhosting", "pivot", "--force"];
 const IN_SECRETS: &str = "--store-certs-in-secrets";
-/// Every address of a host.
+/// The wildcard bind addresses.
 const WILDCARDS: [&str; 2] = ["0.0.0.0", "::"];
 
-/// How the control plane of this node is taken over.
+/// The options of `alpha selfhosting pivot`.
 #[derive(Clone, Debug)]
 pub struct PivotRequest {
     pub kubeconfig: PathBuf,
     /// Store certificates and kubeconfigs in Secrets. Otherwise they stay on the node.
     pub in_secrets: bool,
-    /// Where certificates are, unless a configuration file says otherwise.
+    /// The certificate directory, unless the configuration file names another.
     pub certificates: PathBuf,
     pub config: Option<PathBuf>,
-    /// How long each component may take.
+    /// The timeout for each component.
     pub limit: Duration,
 }
 
-/// Takes the control plane of this node over, or goes on with that.
+/// Pivots the control plane of this node to DaemonSets, or resumes an interrupted pivot.
 pub async fn pivot(context: Context<'_>, request: &PivotRequest) -> Result<(), SelfHostingError> {
     let certificates = match &request.config {
         Some(file) => {
@@ -63,20 +64,23 @@ pub async fn pivot(context: Context<'_>, request: &PivotRequest) -> Result<(), S
     let request = &PivotRequest { certificates: certificates.clone().into(), ..request.clone() };
     let is_kept = || context.host.info(&self_hosted::directory(context)).map(|info| info.is_some());
     let was_kept = is_kept()?;
-    // Nothing is kept or changed before all that is there works. At boot that may take until somebody has repaired etcd, whom a lock
-    // would keep out.
+    // Save and change nothing until the existing static Pods are healthy. At boot that can last until an
+    // administrator has repaired etcd, so do not take the lock yet: it would block the repair.
     let found = present(context)?;
     keep(context, &found, Keep::Rehearse)?;
-    if was_kept && wait_for(context, request, &found, request.limit.min(RETURN)).await.is_err() {
-        // One that was told of another API server right after its start, as by a run that was killed then, waits for the former one to
-        // forget its Pod, and starts none.
+    if was_kept
+        && wait_for(context, request, &found, request.limit.min(STATIC_POD_RETURN_TIMEOUT)).await.is_err()
+    {
+        // Restart the kubelet. If the API server's manifest changed right after the kubelet started, as when
+        // a run was killed then, the kubelet waits for the old API server to delete its Pod, and starts no
+        // new one.
         let told = service::perform(context.host, ServiceAction::Restart, context.called_as)?;
         told.into_iter().for_each(|event| context.tell(event));
     }
     wait_for(context, request, &found, request.limit).await?;
     let _lock = lock::host_wide(context, "alpha selfhosting pivot")?;
     if was_kept && !is_kept()? {
-        // Somebody has gone back meanwhile.
+        // The node was unpivoted in the meantime.
         return Err(SelfHostingError::NotSelfHosted);
     }
     require_own_cluster(context)?;
@@ -100,7 +104,7 @@ pub async fn pivot(context: Context<'_>, request: &PivotRequest) -> Result<(), S
     Ok(())
 }
 
-/// Puts the static Pods back that no Pod of a DaemonSet stands in for. Returns their names.
+/// Restores the static Pod of each component whose DaemonSet Pod is not running. Returns their names.
 pub async fn recover(context: Context<'_>) -> Result<Vec<&'static str>, SelfHostingError> {
     let _lock = lock::host_wide(context, "alpha selfhosting recover")?;
     let host = context.host;
@@ -108,13 +112,13 @@ pub async fn recover(context: Context<'_>) -> Result<Vec<&'static str>, SelfHost
         return Err(SelfHostingError::NotSelfHosted);
     }
     if host.info(Path::new(KUBELET_KUBECONFIG))?.is_none() {
-        // Another kubeadm has reset it.
+        // Another tool, such as kubeadm, has reset the node.
         former_control_plane::forget(context)?;
         return Err(SelfHostingError::NotSelfHosted);
     }
     require_own_cluster(context)?;
     let socket = KubeletSettings::observe(host).cri_socket(host);
-    // A runtime that does not answer runs nothing.
+    // If the runtime does not respond, assume that nothing runs.
     let running = match Runtime::connect(&socket, Limits::default()).await {
         Ok(runtime) => running(&runtime).await.unwrap_or_default(),
         Err(_) => Vec::new(),
@@ -132,24 +136,24 @@ pub async fn recover(context: Context<'_>) -> Result<Vec<&'static str>, SelfHost
     Ok(back)
 }
 
-/// Writes a static Pod where the kubelet finds it.
+/// Writes a static Pod manifest into the manifest directory.
 fn put(context: Context<'_>, component: Component, content: &[u8]) -> Result<(), SelfHostingError> {
     let path = component.manifest();
     let path = Path::new(&path);
-    // The kubelet reads whatever is in its directory.
+    // Stage the file elsewhere, because the kubelet reads every file in the manifest directory.
     let staging = path.parent().and_then(Path::parent).map_or(Staging::Beside, Staging::In);
     context.host.write_file(&FileSpec { staging, ..FileSpec::new(path, 0o600, content) })?;
     Ok(())
 }
 
-/// The static Pods that there are, in the order in which they are taken over.
+/// The existing static Pod manifests, in pivot order.
 fn present(context: Context<'_>) -> Result<Vec<(Component, Vec<u8>)>, SelfHostingError> {
     let mut found = Vec::new();
     for component in ORDER {
         let path = PathBuf::from(component.manifest());
         match context.host.read(&path)? {
             Some(text) => found.push((component, text)),
-            // An earlier run has taken it over.
+            // An earlier run has already pivoted this component.
             None if context.host.info(&self_hosted::kept(context, component))?.is_some() => {}
             None => return Err(SelfHostingError::NoControlPlane { path }),
         }
@@ -159,12 +163,12 @@ fn present(context: Context<'_>) -> Result<Vec<(Component, Vec<u8>)>, SelfHostin
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Keep {
-    /// Only find out whether everything makes sense.
+    /// Only validate the manifests.
     Rehearse,
     Really,
 }
 
-/// Keeps the static Pods, but for those that an earlier run has changed.
+/// Saves the static Pod manifests, except those that an earlier run has modified.
 fn keep(context: Context<'_>, present: &[(Component, Vec<u8>)], how: Keep) -> Result<(), SelfHostingError> {
     let host = context.host;
     for (component, text) in present {
@@ -193,7 +197,7 @@ fn keep(context: Context<'_>, present: &[(Component, Vec<u8>)], how: Keep) -> Re
     Ok(())
 }
 
-/// Waits until the static Pods work that there are.
+/// Waits until the existing static Pods are healthy.
 async fn wait_for(
     context: Context<'_>,
     request: &PivotRequest,
@@ -210,7 +214,7 @@ async fn wait_for(
     Ok(health::wait_for_components(&targets, &api, context.host, limit, context.reporter).await?)
 }
 
-/// Whether Pods of DaemonSets can do here what the static ones do.
+/// Checks that DaemonSet Pods can replace the static Pods on this node.
 async fn check(site: &Site<'_>, request: &PivotRequest) -> Result<(), SelfHostingError> {
     let failed = |source| SelfHostingError::Api { context: "cannot read the nodes of the cluster", source };
     let nodes = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from).map_err(failed)?;
@@ -228,7 +232,7 @@ async fn check(site: &Site<'_>, request: &PivotRequest) -> Result<(), SelfHostin
     }
 }
 
-/// Restarts the static Pods once, so that others can listen beside them.
+/// Restarts the static Pods once with port sharing, so that the DaemonSet Pods can listen next to them.
 async fn share(site: &Site<'_>) -> Result<(), SelfHostingError> {
     let (mut wanted, mut is_shared) = (Vec::new(), true);
     for component in ORDER {
@@ -238,7 +242,8 @@ async fn share(site: &Site<'_>) -> Result<(), SelfHostingError> {
         wanted.push((component.name(), shared));
     }
     let host = site.context.host;
-    // A run that was killed here has written manifests, and the kubelet may be about to follow them.
+    // This marker covers a run that was killed after it wrote the manifests, when the kubelet may still be
+    // about to restart the Pods.
     let pending = self_hosted::directory(site.context).join("restart-pending");
     if is_shared && host.info(&pending)?.is_none() {
         return Ok(());
@@ -252,7 +257,7 @@ async fn share(site: &Site<'_>) -> Result<(), SelfHostingError> {
     Ok(())
 }
 
-/// Lets the Pod of a DaemonSet do what a static one does, and ends that.
+/// Starts the DaemonSet Pod of a component on this node, and then stops the static Pod.
 async fn take_over(
     site: &Site<'_>,
     component: Component,
@@ -260,7 +265,7 @@ async fn take_over(
 ) -> Result<(), SelfHostingError> {
     let name = component.name();
     let failed = |source| SelfHostingError::Api { context: "cannot create the DaemonSet", source };
-    // After a boot it stays as it is: people may have changed it since it was made.
+    // After a boot, leave an existing DaemonSet alone, because a user may have edited it.
     let successor = site.successor(component).await.map_err(failed)?;
     if successor.is_none() {
         apply(site, component, request).await?;
@@ -288,7 +293,7 @@ async fn take_over(
         put(site.context, component, sharing(component, site.manifest(component)?).as_bytes())?;
         return Err(SelfHostingError::Silent { component: name, reason });
     }
-    // What works is what the next boot begins with.
+    // The DaemonSet works, so copy its changes into the saved manifest that the next boot starts with.
     if let Some(successor) = successor
         && let Some(text) = static_pod::of(component, &site.manifest(component)?, &successor)
     {
@@ -298,7 +303,7 @@ async fn take_over(
     Ok(())
 }
 
-/// Makes the DaemonSet, unless other nodes use another one.
+/// Creates or updates the DaemonSet. Fails if other nodes use one that differs.
 async fn apply(
     site: &Site<'_>,
     component: Component,
@@ -327,7 +332,7 @@ async fn apply(
     Ok(())
 }
 
-/// Waits for the Pod on this node, and returns it; or why it is not ready.
+/// Waits for the DaemonSet Pod on this node and returns it. The error says why it is not ready.
 async fn ready(site: &Site<'_>, component: Component, limit: Duration) -> Result<Value, String> {
     let runtime = site.pods.runtime().await.map_err(|e| e.to_string())?;
     let deadline = Deadline::after(limit);
@@ -354,23 +359,24 @@ async fn ready(site: &Site<'_>, component: Component, limit: Duration) -> Result
     }
 }
 
-/// Whether the container runs that a Pod names. After a boot a Pod is what it was before, until the kubelet has reported.
+/// Whether the container in a Pod's status is really running. After a boot, the status is stale until the
+/// kubelet reports.
 fn runs(pod: &Value, component: Component, containers: &[Container]) -> bool {
     let mut statuses = pod["status"]["containerStatuses"].as_array().into_iter().flatten();
     let status = statuses.find(|status| status["name"] == component.name());
-    // As in containerd://ID.
+    // The ID has the form `containerd://ID`.
     let id = status.and_then(|status| Some(status["containerID"].as_str()?.split_once("://")?.1));
     id.is_some_and(|id| containers.iter().any(|it| it.id == id && it.state == ContainerState::Running))
 }
 
-/// What a Pod waits for, as it says itself.
+/// The reason that a Pod's status gives for not being ready.
 fn waiting(pod: &Value) -> String {
     let state = &pod["status"]["containerStatuses"][0]["state"]["waiting"]["reason"];
     let scheduled = condition(pod, "PodScheduled").and_then(|condition| condition["message"].as_str());
     state.as_str().or(scheduled).unwrap_or("its container does not report that it is ready").to_owned()
 }
 
-/// The containers that run in kube-system: the name of each, and that of its Pod.
+/// The running containers in kube-system, each as its name and the name of its Pod.
 async fn running(runtime: &Runtime) -> Result<Vec<(String, String)>, cri::Error> {
     let (pods, containers) = (runtime.pod_sandboxes().await?, runtime.containers().await?);
     let running = containers.into_iter().filter(|container| container.state == ContainerState::Running);
@@ -381,11 +387,11 @@ async fn running(runtime: &Runtime) -> Result<Vec<(String, String)>, cri::Error>
     Ok(running.filter_map(of_pod).collect())
 }
 
-/// Waits until the kubelet has ended the static Pod; or why it has not.
+/// Waits until the kubelet has stopped the static Pod. The error says why it has not.
 async fn end(site: &Site<'_>, component: Component) -> Result<(), String> {
     let runtime = site.pods.runtime().await.map_err(|e| e.to_string())?;
     let pod = format!("{}-{}", component.name(), site.node);
-    let deadline = Deadline::after(END_LIMIT);
+    let deadline = Deadline::after(STATIC_POD_STOP_TIMEOUT);
     let mut poll = Poll::shared();
     loop {
         match running(&runtime).await {
@@ -397,7 +403,7 @@ async fn end(site: &Site<'_>, component: Component) -> Result<(), String> {
     }
 }
 
-/// Waits until the successor works; or why it does not.
+/// Waits until the DaemonSet Pod does the component's work. The error says why it does not.
 async fn works(site: &Site<'_>, component: Component, limit: Duration) -> Result<(), String> {
     let deadline = Deadline::after(limit);
     if component == Component::KubeApiServer {
@@ -410,7 +416,7 @@ async fn works(site: &Site<'_>, component: Component, limit: Duration) -> Result
         };
         return Poll::shared().retry(deadline, answers).await;
     }
-    // Whoever leads renews its Lease. The static one cannot any more.
+    // The leader renews its Lease, and the static Pod is gone, so a renewal proves that there is a new leader.
     let before = Poll::shared().retry(deadline, async || renewed(site, component).await).await?;
     let is_later = async || match renewed(site, component).await? {
         now if now != before => Ok(()),
@@ -419,7 +425,7 @@ async fn works(site: &Site<'_>, component: Component, limit: Duration) -> Result
     Poll::shared().retry(deadline, is_later).await
 }
 
-/// When the Lease of a component was renewed last.
+/// The last renewal time of a component's Lease.
 async fn renewed(site: &Site<'_>, component: Component) -> Result<String, String> {
     let lease = ObjectPath::collection("coordination.k8s.io/v1", "Lease", KUBE_SYSTEM);
     let lease = lease.map_err(|e| e.to_string())?.named(component.name());

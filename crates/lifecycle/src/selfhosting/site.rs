@@ -1,4 +1,4 @@
-//! A control-plane node whose components are taken over or given back.
+//! The control-plane node that is being pivoted or unpivoted.
 
 use std::path::Path;
 use std::time::Duration;
@@ -19,19 +19,19 @@ use serde_json::{Map, Value, json};
 
 use super::{ORDER, SelfHostingError, twin};
 
-/// A control-plane node, and the ways to its kubelet and its cluster.
+/// A control-plane node, with access to its static Pods and its cluster.
 pub(super) struct Site<'a> {
     pub context: Context<'a>,
     pub client: Client,
     pub api: ApiAccess,
     pub pods: StaticPodHost,
     pub node: String,
-    /// Where its API server can be reached: `10.0.0.1:6443`.
+    /// The address of this node's API server, such as `10.0.0.1:6443`.
     endpoint: String,
 }
 
 impl<'a> Site<'a> {
-    /// Opens a node whose manifests are kept.
+    /// Opens a node that has saved manifests.
     pub async fn open(
         context: Context<'a>,
         kubeconfig: &Path,
@@ -64,12 +64,12 @@ impl<'a> Site<'a> {
         })
     }
 
-    /// The manifest that is kept of a component.
+    /// The saved manifest of a component.
     pub fn manifest(&self, component: Component) -> Result<Manifest, SelfHostingError> {
         manifest(self.context, component)
     }
 
-    /// The URL of its API server.
+    /// The URL of this node's API server.
     pub fn server(&self) -> String {
         format!("https://{}", self.endpoint)
     }
@@ -78,7 +78,7 @@ impl<'a> Site<'a> {
         Ok(ObjectPath::collection("v1", "Node", "")?.named(&self.node))
     }
 
-    /// Lets DaemonSets run on this node, or ends that.
+    /// Sets the labels that schedule the DaemonSets on this node. `None` removes them.
     pub async fn label(&self, components: &[Component], value: Option<&str>) -> Result<(), ApiError> {
         let labels: Map<String, Value> =
             components.iter().map(|component| (twin::label(*component), json!(value))).collect();
@@ -88,7 +88,7 @@ impl<'a> Site<'a> {
             .map(drop)
     }
 
-    /// The DaemonSet that has taken a component of this node over before.
+    /// The component's DaemonSet, if this node has been pivoted to it before.
     pub async fn successor(&self, component: Component) -> Result<Option<Value>, ApiError> {
         let node = self.client.get(&self.node_path()?).await?;
         if node["metadata"]["labels"].get(twin::label(component)).is_none() {
@@ -98,14 +98,15 @@ impl<'a> Site<'a> {
         self.client.find(&sets.named(&twin::name(component))).await
     }
 
-    /// The Pods of a component's DaemonSet on this node, or on all.
+    /// The Pods of a component's DaemonSet on one node, or on all nodes.
     pub async fn twins(&self, component: Component, node: Option<&str>) -> Result<Vec<Value>, ApiError> {
         let on_node = node.map(|node| format!("&fieldSelector=spec.nodeName={node}")).unwrap_or_default();
         let selector = format!("labelSelector=k8s-app={}{on_node}", twin::name(component));
         self.client.list(&ObjectPath::collection("v1", "Pod", KUBE_SYSTEM)?, Some(&selector)).await
     }
 
-    /// Tells where the API server of this node is, as its static Pod did: `join` and `status` of other nodes ask for it.
+    /// Annotates the Pod with the API server's endpoint, as the static Pod was. `join` and `status` on other
+    /// nodes read it.
     pub async fn announce(&self, pod: &Value) -> Result<(), ApiError> {
         let path =
             ObjectPath::of(&json!({ "apiVersion": "v1", "kind": "Pod", "metadata": pod["metadata"] }))?;
@@ -116,7 +117,7 @@ impl<'a> Site<'a> {
             .map(drop)
     }
 
-    /// Ends the Pods of all DaemonSets on this node. The API server goes last.
+    /// Deletes the DaemonSet Pods on this node, the API server last.
     pub async fn end_twins(&self) -> Result<(), ApiError> {
         self.label(&ORDER, None).await?;
         for component in ORDER.into_iter().rev() {
@@ -129,14 +130,14 @@ impl<'a> Site<'a> {
     }
 }
 
-/// The manifest that is kept of a component.
+/// The saved manifest of a component.
 pub(super) fn manifest(context: Context<'_>, component: Component) -> Result<Manifest, SelfHostingError> {
     let path = self_hosted::kept(context, component);
     let kept = context.host.read(&path)?.ok_or(SelfHostingError::NotSelfHosted)?;
     Manifest::parse(&String::from_utf8_lossy(&kept), component).ok_or(SelfHostingError::Manifest { path })
 }
 
-/// Whether the manifest of a static Pod is where the kubelet finds it.
+/// Whether a component has a manifest in the kubelet's manifest directory.
 pub(super) fn is_static(context: Context<'_>, component: Component) -> Result<bool, HostError> {
     Ok(context.host.info(Path::new(&component.manifest()))?.is_some())
 }

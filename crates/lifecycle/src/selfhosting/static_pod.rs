@@ -1,4 +1,4 @@
-//! The static Pod that does what the Pods of a DaemonSet do. People change DaemonSets, and a boot begins with static Pods.
+//! Converts a DaemonSet back to a static Pod. Users edit the DaemonSets, but each boot starts with static Pods.
 
 use cluster::artifacts::static_pod::Component;
 use kubeadm::observed::manifest::Manifest;
@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::twin::{self, NODE_ADDRESS, PROBES};
 
-/// Changes the manifest that is kept so that it does what a DaemonSet does; `None`: it does so already.
+/// The saved manifest, updated to match a DaemonSet; `None` if it already matches.
 pub(super) fn of(component: Component, kept: &Manifest, set: &Value) -> Option<String> {
     let mut pod = kept.clone().pod_with_arguments(&[]);
     let mut spec = set.pointer("/spec/template/spec")?.clone();
@@ -23,7 +23,7 @@ pub(super) fn of(component: Component, kept: &Manifest, set: &Value) -> Option<S
     twin::difference(&made, &twin::daemon_set(component, kept.clone())).map(|_| text)
 }
 
-/// Undoes what lets a container run on any node, and beside a static one.
+/// Undoes the changes that let a container run on any node and next to a static Pod.
 fn stand_alone(container: &mut Value, address: Option<&str>) {
     if let Some(Value::Array(variables)) = container.get_mut("env") {
         variables.retain(|variable| variable["name"] != NODE_ADDRESS);
@@ -44,7 +44,8 @@ fn stand_alone(container: &mut Value, address: Option<&str>) {
     }
 }
 
-/// A static Pod has no Secrets: it reads the files from which the Secret of its DaemonSet was made.
+/// Replaces the Secret volumes with the host paths that the Secret was built from, because a static Pod
+/// cannot use Secrets.
 fn take_files_from_node(spec: &mut Value, kept: &Value, secret: &str) {
     let own =
         |name: &Value| kept["volumes"].as_array()?.iter().find(|volume| volume["name"] == *name).cloned();

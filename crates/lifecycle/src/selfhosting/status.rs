@@ -16,9 +16,8 @@ use super::{ORDER, SelfHostingError};
 pub enum Runs {
     Static,
     SelfHosted,
-    /// Both: it is being taken over or given back.
+    /// Both a static Pod and a DaemonSet Pod, as during a pivot or an unpivot.
     Both,
-    /// Neither.
     Nothing,
 }
 
@@ -30,7 +29,7 @@ pub struct NodeStatus {
     pub components: Vec<(&'static str, Runs)>,
 }
 
-/// Looks at all control-plane nodes.
+/// Inspects all control-plane nodes.
 pub async fn status(context: Context<'_>, kubeconfig: &Path) -> Result<Vec<NodeStatus>, SelfHostingError> {
     let text = context.host.read_text(kubeconfig)?;
     let text = text.ok_or_else(|| SelfHostingError::NoKubeconfig { path: kubeconfig.into() })?;
@@ -53,7 +52,7 @@ async fn look(client: &Client) -> Result<Vec<NodeStatus>, ApiError> {
         .collect())
 }
 
-/// What runs a component on a node, by the owners of its Pods that are ready.
+/// What runs a component on a node, judged by the owners of its ready Pods.
 fn runs(pods: &[Value], node: &str, component: Component) -> Runs {
     let is_there = |owner: &str| {
         pods.iter().any(|pod| {

@@ -7,13 +7,13 @@ use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::self_hosted::SHARED_PORT;
 use serde_json::{Value, json};
 
-/// How nodes of the control plane were labelled up to release 1.23.
+/// The label of control-plane nodes up to release 1.23.
 const OLD_LABEL: &str = "node-role.kubernetes.io/master";
 pub(super) const PROBES: [&str; 3] = ["livenessProbe", "readinessProbe", "startupProbe"];
-/// What a Pod is told of the node on which it runs.
+/// The environment variable that holds the address of the Pod's node.
 pub(super) const NODE_ADDRESS: &str = "HOST_IP";
 
-/// The name of the DaemonSet, by which its Pods are found as well.
+/// The name of the DaemonSet, which is also the `k8s-app` label of its Pods.
 pub(super) fn name(component: Component) -> String {
     format!("self-hosted-{}", component.name())
 }
@@ -44,7 +44,7 @@ pub(super) fn daemon_set(component: Component, manifest: Manifest) -> Value {
         }
     }
     if let Some(fields) = spec.as_object_mut() {
-        // The API server works it out from the name of the class.
+        // The API server derives the priority from the priority class.
         fields.remove("priority");
     }
     let exists = |key: &str| json!({ "key": key, "operator": "Exists" });
@@ -52,7 +52,7 @@ pub(super) fn daemon_set(component: Component, manifest: Manifest) -> Value {
     spec["affinity"] = json!({ "nodeAffinity": { "requiredDuringSchedulingIgnoredDuringExecution": {
         "nodeSelectorTerms": [term(CONTROL_PLANE_LABEL), term(OLD_LABEL)],
     } } });
-    // Static Pods run whatever a node says, and have no service account.
+    // Static Pods ignore taints and have no ServiceAccount.
     spec["tolerations"] = json!([{ "operator": "Exists" }]);
     spec["automountServiceAccountToken"] = false.into();
     let own = json!({ "k8s-app": name(component) });
@@ -70,7 +70,8 @@ pub(super) fn daemon_set(component: Component, manifest: Manifest) -> Value {
     })
 }
 
-/// A port that is declared is taken: the Pod could not run beside a static one. Probes may name such a port.
+/// Removes the declared ports, which would conflict with those of the static Pod. Probes that name a port get
+/// its number.
 fn settle_ports(container: &mut Value, is_api_server: bool) {
     let ports = container.as_object_mut().and_then(|fields| fields.remove("ports")).unwrap_or_default();
     let number = |name: &Value| {
@@ -85,13 +86,14 @@ fn settle_ports(container: &mut Value, is_api_server: bool) {
             request["port"] = number;
         }
         if is_api_server {
-            // The static one listens everywhere but here.
+            // The static Pod does not listen on loopback, so the probe reaches this Pod.
             request["host"] = "127.0.0.1".into();
         }
     }
 }
 
-/// How the Pods of two DaemonSets differ, in a few words; `None`: they do the same. The API server has added defaults to the present one.
+/// A short description of how the Pods of two DaemonSets differ; `None` if they are equivalent. `present`
+/// also has the defaults that the API server added.
 pub(super) fn difference(present: &Value, wanted: &Value) -> Option<String> {
     let pod = |set: &Value| set.pointer("/spec/template/spec").cloned().unwrap_or_default();
     let (present_pod, wanted_pod) = (pod(present), pod(wanted));
@@ -112,7 +114,8 @@ pub(super) fn difference(present: &Value, wanted: &Value) -> Option<String> {
     }
 }
 
-/// The first field that is not as wanted. What is not wanted may be there by default, and what is empty may be left out.
+/// The first field that differs from `wanted`. Extra fields in `present` may be defaults, and empty fields
+/// may be absent.
 fn differing_field(present: &Value, wanted: &Value, name: &str) -> Option<String> {
     match (present, wanted) {
         (Value::Object(present), Value::Object(wanted)) => wanted.iter().find_map(|(field, wanted)| {

@@ -1,4 +1,4 @@
-//! Back to the static Pods that there were.
+//! Converts a self-hosted control plane back to its static Pods.
 
 use std::path::Path;
 use std::time::Duration;
@@ -14,12 +14,12 @@ use kubeadm::{Context, Event};
 use super::site::Site;
 use super::{ORDER, SelfHostingError, boot, require_own_cluster, twin};
 
-/// What the service does at boot: it goes on where a power cut has stopped.
+/// The command of the boot service, which resumes an unpivot after a power loss.
 const UNPIVOT: [&str; 3] = ["alpha", "selfhosting", "unpivot"];
-/// How long the DaemonSets may take to be gone.
-const LIMIT: Duration = Duration::from_secs(60);
+/// Timeout for deleting this node's DaemonSet Pods.
+const DAEMON_SET_POD_DELETE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Gives the control plane of this node back to its static Pods, whose manifests are what they were.
+/// Returns the control plane of this node to its static Pods, with the saved manifests.
 pub async fn unpivot(
     context: Context<'_>,
     kubeconfig: &Path,
@@ -42,15 +42,18 @@ pub async fn unpivot(
     let manifests: Vec<_> = manifests.iter().map(|(name, text)| (*name, text.as_slice())).collect();
     site.pods.put(context, &site.api, &manifests).await?;
     let failed = |source| SelfHostingError::Api { context: "cannot remove the DaemonSets", source };
-    // What the API server did not hear before, and what was made for this node meanwhile.
-    Poll::shared().retry(Deadline::after(LIMIT), async || site.end_twins().await).await.map_err(failed)?;
+    // Delete again: the first attempt may not have reached the API server, and new Pods may have been created since.
+    Poll::shared()
+        .retry(Deadline::after(DAEMON_SET_POD_DELETE_TIMEOUT), async || site.end_twins().await)
+        .await
+        .map_err(failed)?;
     remove_unused(&site).await.map_err(failed)?;
     former_control_plane::forget(context)?;
     context.say("The static Pods of this node run again, with their earlier manifests.");
     Ok(())
 }
 
-/// Removes what no node uses any more.
+/// Removes the DaemonSets and Secrets that no node uses any more.
 async fn remove_unused(site: &Site<'_>) -> Result<(), ApiError> {
     let nodes = site.client.list(&ObjectPath::collection("v1", "Node", "")?, None).await?;
     for component in ORDER {

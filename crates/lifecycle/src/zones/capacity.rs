@@ -1,10 +1,10 @@
-//! How much Pods can use.
+//! The resources that nodes offer to Pods.
 
 use std::iter::Sum;
 
 use serde_json::Value;
 
-/// Units of amounts, and how many thousandths they are.
+/// Quantity suffixes, each with its value in thousandths.
 const UNITS: [(&str, u64); 9] = [
     ("Ki", 1000 << 10),
     ("Mi", 1000 << 20),
@@ -17,19 +17,19 @@ const UNITS: [(&str, u64); 9] = [
     ("", 1000),
 ];
 
-/// What Pods can use of machines.
+/// The allocatable resources of one or more nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Capacity {
-    /// Thousandths of a processor.
+    /// In thousandths of a processor.
     pub cpu: u64,
-    /// Bytes.
+    /// In bytes.
     pub memory: u64,
-    /// How many Pods.
+    /// The maximum number of Pods.
     pub pods: u64,
 }
 
 impl Capacity {
-    /// Of a Node object.
+    /// Reads `status.allocatable` of a Node.
     pub(super) fn of(node: &Value) -> Self {
         let amount =
             |name: &str| thousandths(node["status"]["allocatable"][name].as_str().unwrap_or_default());
@@ -37,7 +37,7 @@ impl Capacity {
     }
 }
 
-/// Each kubelet says of its node what it likes.
+/// The sum saturates, because a kubelet can report any value.
 impl Sum for Capacity {
     fn sum<I: Iterator<Item = Self>>(all: I) -> Self {
         all.fold(Self::default(), |sum, one| Self {

@@ -1,4 +1,4 @@
-//! Where the control-plane endpoint leads, as far as somebody can tell who is no router.
+//! Determines where the control-plane endpoint leads, as far as addresses and DNS reveal it.
 
 use std::net::IpAddr;
 
@@ -12,14 +12,14 @@ use super::{Node, Part};
 pub enum Endpoint {
     /// A proxy on each node, which leads to all API servers.
     EachNode(String),
-    /// Addresses of these nodes, and of nothing else.
+    /// The endpoint resolves only to the addresses of these nodes.
     Nodes(String, Vec<Part>),
-    /// A load balancer, or an address that moves.
+    /// A load balancer or a virtual address.
     Elsewhere(String),
 }
 
 impl Endpoint {
-    /// Finds out what `controlPlaneEndpoint` is. Without one, nodes use the address of the only API server.
+    /// Classifies `controlPlaneEndpoint`. Without one, nodes use the address of the only API server.
     pub(super) fn find(host: &dyn Observe, address: &str, nodes: &[Node], api_servers: &[Part]) -> Self {
         let address = address.to_owned();
         if address.is_empty() {
@@ -34,7 +34,7 @@ impl Endpoint {
         let parts: Option<Vec<Part>> = found
             .iter()
             .map(|address| {
-                // Many hosts have their own name at a loopback address.
+                // Many hosts resolve their own name to a loopback address.
                 let is_it = |node: &&Node| {
                     if address.is_loopback() {
                         name.split('.').next() == Some(&node.name)
@@ -42,7 +42,7 @@ impl Endpoint {
                         node.addresses.contains(&address.to_string())
                     }
                 };
-                // A worker may say that it has the address, too.
+                // A worker node may claim the same address, so consider only API servers.
                 let names: Vec<&String> = nodes.iter().filter(is_it).map(|node| &node.name).collect();
                 api_servers.iter().find(|server| names.contains(&&server.name)).cloned()
             })
@@ -53,7 +53,7 @@ impl Endpoint {
         }
     }
 
-    /// As the cluster has it; empty if it has none.
+    /// The cluster's `controlPlaneEndpoint`; empty if it has none.
     pub fn address(&self) -> &str {
         match self {
             Self::EachNode(address) | Self::Nodes(address, _) | Self::Elsewhere(address) => address,
@@ -71,7 +71,7 @@ mod tests {
     fn a_name_at_a_loopback_address_is_the_node_that_has_it() {
         let mut machine = FakeHost::ready();
         machine.lookup = Ok(vec![IpAddr::from([127, 0, 1, 1])]);
-        // The first one is a worker that says that it has the address, too.
+        // The first node is a worker that claims the same address.
         let nodes = ["a0", "cp1"].map(|name| Node {
             name: name.into(),
             addresses: vec!["10.0.0.11".into()],

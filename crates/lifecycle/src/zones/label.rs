@@ -1,4 +1,5 @@
-//! `zone label`: says where nodes and volumes are, by today's labels, and by older ones where there are some.
+//! `zone label`: sets the zone and region labels of nodes and volumes, and updates the deprecated labels
+//! where they exist.
 
 use std::path::Path;
 
@@ -9,17 +10,17 @@ use serde_json::{Map, Value, json};
 use super::ZoneError;
 use super::observe::{REGION, ZONE};
 
-/// What is labelled.
+/// The objects to label, and the values.
 #[derive(Clone, Debug, Default)]
 pub struct LabelRequest {
     pub nodes: Vec<String>,
     pub volumes: Vec<String>,
-    /// `None`: as its labels say.
+    /// `None` takes the zone from the object's existing labels.
     pub zone: Option<String>,
     pub region: Option<String>,
 }
 
-/// What has become of a node or volume.
+/// The result for one node or volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Labelled {
     pub kind: &'static str,
@@ -40,7 +41,7 @@ pub async fn label(
     let nodes = request.nodes.iter().map(|name| ("Node", name));
     let volumes = request.volumes.iter().map(|name| ("PersistentVolume", name));
     let mut planned = Vec::new();
-    // What cannot be done is known before anything is changed.
+    // Plan all patches first, so that an impossible one is found before anything changes.
     for (kind, name) in nodes.chain(volumes) {
         let path = ObjectPath::collection("v1", kind, "").map_err(ApiError::from)?.named(name);
         let object = client.get(&path).await?;
@@ -87,7 +88,7 @@ fn wanted(object: &Value, request: &LabelRequest) -> Result<Map<String, Value>, 
         if differs(new) {
             labels.insert(new.into(), value.into());
         }
-        // Whoever still reads an older label reads the same.
+        // Keep a deprecated label in sync for tools that still read it.
         if present(old).is_some() && differs(old) {
             labels.insert(old.into(), value.into());
         }
@@ -95,7 +96,8 @@ fn wanted(object: &Value, request: &LabelRequest) -> Result<Map<String, Value>, 
     if is_placed { Ok(labels) } else { Err("nothing says where it is".into()) }
 }
 
-/// Keeps Pods with this volume in its zone. `None`: that is so, or nothing was said of a zone. An error names the zone in which it is.
+/// The node affinity that keeps Pods with this volume in its zone. `None` if the volume already has it or has
+/// no zone. The error is the other zone that the volume is bound to.
 fn affinity(volume: &Value, labels: &Map<String, Value>) -> Result<Option<Value>, String> {
     let [zone, _] = ZONE;
     let present = volume["metadata"]["labels"][zone].as_str();

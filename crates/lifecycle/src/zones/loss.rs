@@ -1,22 +1,22 @@
-//! What is left when a zone is lost. Pure, and never better than what is known.
+//! Computes what remains when a zone is lost. The result is never more optimistic than the known facts allow.
 
 use super::{Endpoint, Part, Zones};
 
-/// Whether something goes on.
+/// Whether something survives the loss of a zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Kept,
     Lost,
-    /// It depends on what nobody can see from here.
+    /// The outcome depends on something that cannot be observed from here.
     Unknown,
 }
 
-/// How many of several are left.
+/// How many replicas of something remain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Remaining {
-    /// Those that work today, and are elsewhere.
+    /// The healthy ones in other zones.
     pub left: usize,
-    /// Those that work, and are nobody knows where.
+    /// The healthy ones whose zone is unknown.
     pub unplaced: usize,
     pub all: usize,
 }
@@ -26,22 +26,22 @@ pub struct Remaining {
 pub struct Loss {
     pub zone: String,
     pub etcd: Remaining,
-    /// Whether etcd has a majority.
+    /// Whether etcd keeps its quorum.
     pub quorum: Outcome,
     pub api_servers: Remaining,
-    /// Whether the endpoint leads to an API server that is left.
+    /// Whether the endpoint leads to a remaining API server.
     pub endpoint: Outcome,
     pub dns: Remaining,
     /// Nodes that take Pods.
     pub workers: Remaining,
 }
 
-/// What the control plane survives.
+/// Which zone losses the control plane survives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// The loss of any single zone.
     AnyZone,
-    /// The same, if the endpoint leads to what is left.
+    /// The loss of any single zone, provided that the endpoint leads to the remaining API servers.
     AnyZoneIfEndpoint,
     /// There is a zone without which the cluster cannot be managed.
     NotEveryZone,
@@ -64,7 +64,7 @@ impl Remaining {
         found
     }
 
-    /// Whether so many are left.
+    /// Whether at least `needed` remain.
     fn reaches(self, needed: usize) -> Outcome {
         if self.left >= needed {
             Outcome::Kept
@@ -81,7 +81,7 @@ fn places(parts: &[Part]) -> impl Iterator<Item = (Option<&str>, bool)> {
 }
 
 impl Loss {
-    /// Whether the cluster can be managed.
+    /// Whether the control plane still works.
     pub fn control_plane(&self) -> Outcome {
         let all = [self.quorum, self.api_servers.reaches(1), self.endpoint];
         let worst = [Outcome::Lost, Outcome::Unknown].into_iter().find(|outcome| all.contains(outcome));
@@ -114,7 +114,7 @@ impl Zones {
         }
     }
 
-    /// What the control plane survives.
+    /// Which zone losses the control plane survives.
     pub fn verdict(&self) -> Verdict {
         let losses = self.losses();
         let is = |outcome| losses.iter().filter(move |loss| loss.control_plane() == outcome);

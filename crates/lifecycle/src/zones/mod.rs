@@ -27,7 +27,7 @@ pub use warnings::Warning;
 pub struct Zones {
     pub nodes: Vec<Node>,
     pub api_servers: Vec<Part>,
-    /// Members that vote.
+    /// The voting etcd members.
     pub etcd: Vec<Part>,
     /// Pods of CoreDNS.
     pub dns: Vec<Part>,
@@ -36,35 +36,35 @@ pub struct Zones {
     pub near: Vec<String>,
 }
 
-/// A node, as far as zones go.
+/// The zone-related facts of a Node.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Node {
     pub name: String,
     pub is_control_plane: bool,
     pub zone: Option<String>,
     pub region: Option<String>,
-    /// What its old labels say of zone and region.
+    /// The values of the deprecated zone and region labels.
     pub old: [Option<String>; 2],
     /// The instance type, or the architecture.
     pub kind: String,
-    /// Who runs the machine: `aws`, from `aws:///eu-west-1a/i-0123`.
+    /// The cloud provider: `aws`, from `aws:///eu-west-1a/i-0123`.
     pub provider: Option<String>,
     pub addresses: Vec<String>,
-    /// It is ready, and ordinary Pods may run there.
+    /// Whether the node is ready and accepts ordinary Pods.
     pub takes_pods: bool,
     pub capacity: Capacity,
 }
 
-/// One of several that do the same.
+/// One replica of a component, such as an API server or an etcd member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
     pub name: String,
-    /// `None`: nobody knows where it is.
+    /// `None` if the zone is unknown.
     pub zone: Option<String>,
     pub is_healthy: bool,
 }
 
-/// Why nothing is known of a cluster.
+/// Why a `zone` command failed.
 #[derive(Debug, Error)]
 pub enum ZoneError {
     #[error("there is no kubeconfig file {0}")]
@@ -75,10 +75,10 @@ pub enum ZoneError {
     Connect(#[from] ConnectError),
     #[error("the API server did not do what was asked")]
     Api(#[from] ApiError),
-    /// Labels cannot tell where something is.
+    /// The zone of an object cannot be determined from its labels.
     #[error("{object} cannot be labelled: {reason}")]
     Label { object: String, reason: String },
-    /// A disk is where it is.
+    /// A volume cannot be moved to another zone.
     #[error("PersistentVolume {volume} is in zone {zone}, and a volume cannot move")]
     Moved { volume: String, zone: String },
 }
@@ -122,7 +122,7 @@ impl Explain for ZoneError {
     }
 }
 
-/// Looks at a cluster. Changes nothing.
+/// Inspects a cluster without changing it.
 pub async fn zones(context: Context<'_>, kubeconfig: &Path) -> Result<Zones, ZoneError> {
     let text = context.host.read_text(kubeconfig)?;
     let text = text.ok_or_else(|| ZoneError::NoKubeconfig(kubeconfig.display().to_string()))?;
@@ -141,7 +141,7 @@ impl Zones {
         self.nodes.iter().filter(move |node| node.zone.as_deref() == zone)
     }
 
-    /// Where API servers and etcd members are.
+    /// The zones that have an API server or an etcd member.
     pub fn control_plane_zones(&self) -> BTreeSet<&str> {
         self.api_servers.iter().chain(&self.etcd).filter_map(|part| part.zone.as_deref()).collect()
     }

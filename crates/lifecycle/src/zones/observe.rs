@@ -1,4 +1,4 @@
-//! Looking at nodes, control plane and CoreDNS of a cluster.
+//! Inspects the nodes, the control plane and CoreDNS of a cluster.
 
 use std::time::Duration;
 
@@ -15,13 +15,13 @@ use tokio::time::timeout;
 
 use super::{Capacity, Endpoint, Node, Part, Zones};
 
-/// The label that tells the zone, and the one that did so up to release 1.17.
+/// The zone label, and the one that was used up to release 1.17.
 pub(super) const ZONE: [&str; 2] = [node_labels::ZONE, "failure-domain.beta.kubernetes.io/zone"];
 pub(super) const REGION: [&str; 2] = [node_labels::REGION, "failure-domain.beta.kubernetes.io/region"];
 const KIND: [&str; 3] =
     ["node.kubernetes.io/instance-type", "beta.kubernetes.io/instance-type", "kubernetes.io/arch"];
-/// How long etcd may take to tell of its members.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// Timeout for getting the status of the etcd members.
+const ETCD_STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) async fn zones(context: Context<'_>, client: &Client) -> Result<Zones, ApiError> {
     let pods = ObjectPath::collection("v1", "Pod", KUBE_SYSTEM)?;
@@ -34,7 +34,7 @@ pub(super) async fn zones(context: Context<'_>, client: &Client) -> Result<Zones
         client.list(&pods, Some("labelSelector=k8s-app=kube-dns")),
         client.list(&services, None),
         client.find(&config),
-        timeout(PATIENCE, status(context)),
+        timeout(ETCD_STATUS_TIMEOUT, status(context)),
     );
     let (mut control_plane, config, objects) = (control_plane?, config?, objects?);
     control_plane.retain(|pod| is_of_control_plane(pod, &objects));
@@ -44,7 +44,7 @@ pub(super) async fn zones(context: Context<'_>, client: &Client) -> Result<Zones
         control_plane.iter().filter(is_it).map(|pod| part(pod, &nodes)).collect::<Vec<_>>()
     };
     let api_servers = component("kube-apiserver");
-    // Without access to etcd, its static Pods are the next best.
+    // Without access to etcd, fall back to its static Pods.
     let etcd = match members {
         Ok(Ok(members)) => voters(&members, &nodes),
         _ => component("etcd"),
@@ -87,7 +87,7 @@ fn node(object: &Value) -> Node {
     }
 }
 
-/// A Pod, which is where its node is.
+/// A Pod as a [`Part`], in the zone of its node.
 fn part(pod: &Value, nodes: &[Node]) -> Part {
     let name = pod["spec"]["nodeName"].as_str().unwrap_or_default();
     let node = nodes.iter().find(|node| node.name == name);
@@ -95,7 +95,7 @@ fn part(pod: &Value, nodes: &[Node]) -> Part {
     Part { name: name.to_owned(), zone: node.and_then(|node| node.zone.clone()), is_healthy }
 }
 
-/// Members of etcd that vote. One that is on no node of the cluster is nobody knows where.
+/// The voting etcd members. A member that is not on a node of the cluster has no known zone.
 fn voters(status: &ClusterStatus, nodes: &[Node]) -> Vec<Part> {
     let voters = status.members.iter().filter(|found| !found.member.is_learner);
     let part = |found: &MemberStatus| {
@@ -103,7 +103,7 @@ fn voters(status: &ClusterStatus, nodes: &[Node]) -> Vec<Part> {
             let urls = || found.member.peer_urls.iter();
             node.addresses.iter().any(|address| urls().any(|url| url_host(url) == *address))
         };
-        // Each kubelet says itself which addresses its node has.
+        // Each kubelet reports its own addresses, so prefer a control-plane node if several claim one.
         let node = nodes.iter().filter(is_at).min_by_key(|node| !node.is_control_plane);
         Part {
             name: node.map_or_else(|| found.member.title(), |node| node.name.clone()),

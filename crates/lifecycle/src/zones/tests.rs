@@ -20,7 +20,7 @@ fn parts(zones: &str) -> Vec<Part> {
     let part = |zone: char| Part {
         name: format!("cp-{zone}"),
         zone: (zone != '?').then(|| zone.to_lowercase().to_string()),
-        // One that is down is written as a capital letter.
+        // A capital letter stands for a replica that is down.
         is_healthy: !zone.is_uppercase(),
     };
     zones.chars().map(part).collect()
@@ -50,13 +50,13 @@ fn only_three_zones_survive_the_loss_of_any() {
     check("abc", proxies(), Verdict::AnyZone);
     check("abc", balancer(), Verdict::AnyZoneIfEndpoint);
     check("aabbc", proxies(), Verdict::AnyZone);
-    // However many there are, one of two zones has half of them.
+    // With two zones, one always has at least half of the members.
     for zones in ["ab", "aab", "aabb", "aaabb", "aaabbb"] {
         check(zones, proxies(), Verdict::NotEveryZone);
         check(zones, balancer(), Verdict::NotEveryZone);
     }
     check("a", proxies(), Verdict::NotEveryZone);
-    // A member that is down today is no help tomorrow.
+    // A member that is already down does not count.
     check("abC", proxies(), Verdict::NotEveryZone);
     check("ab?", proxies(), Verdict::Unknown);
     check("", proxies(), Verdict::Unknown);
@@ -108,7 +108,7 @@ fn uneven_and_unknown_zones_are_warned_of() {
     );
 }
 
-/// Kubelets can run Pods that call themselves parts of the control plane, or CoreDNS.
+/// A kubelet can run Pods that pose as control-plane components or as CoreDNS.
 #[test]
 fn no_kubelet_adds_an_api_server_or_a_dns_server() {
     let pod = |node: &str, labels: Value, annotations: Value| json!({ "metadata": { "labels": labels, "annotations": annotations }, "spec": { "nodeName": node } });

@@ -1,4 +1,4 @@
-//! What is not as it should be with zones.
+//! Warnings about how a cluster is spread over zones.
 
 use std::collections::BTreeSet;
 
@@ -6,11 +6,11 @@ use cluster::artifacts::node_labels::{REGION, ZONE};
 
 use super::{Capacity, Node, Zones};
 
-/// A zone has this much of the largest one, in hundredths, or is called small.
+/// A zone is small if its capacity is below this percentage of the largest zone's.
 const SMALL: u64 = 80;
 const LABELS: [&str; 2] = [ZONE, REGION];
 
-/// Something to look into.
+/// A problem with the zones of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Warning {
     /// A stable name.
@@ -20,7 +20,6 @@ pub struct Warning {
 }
 
 impl Zones {
-    /// Everything that is not as it should be.
     pub fn warnings(&self) -> Vec<Warning> {
         let mut all = Vec::new();
         let mut warn =
@@ -91,7 +90,7 @@ impl Zones {
         all
     }
 
-    /// Zones that have less for Pods than others. Pods cannot be spread evenly over them.
+    /// Warns about zones with much less capacity than others, because Pods cannot be spread evenly over them.
     fn small_zones(&self) -> Vec<Warning> {
         let capacity = |zone: &str| -> Capacity {
             self.nodes_in(Some(zone)).filter(|node| node.takes_pods).map(|node| node.capacity).sum()
