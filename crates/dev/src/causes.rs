@@ -1,4 +1,4 @@
-//! Errors with their causes, for whoever runs chores and tests.
+//! Formats an error with its causes, for chores and tests.
 
 use std::error::Error;
 
@@ -7,12 +7,12 @@ fn causes<'a>(error: &'a dyn Error) -> impl Iterator<Item = &'a (dyn Error + 'st
     std::iter::successors(error.source(), |&cause| cause.source())
 }
 
-/// An error and its causes in a line, joined by colons.
+/// An error and its causes on one line, joined by colons.
 pub fn in_a_line(error: &dyn Error) -> String {
     causes(error).fold(error.to_string(), |line, cause| format!("{line}: {cause}"))
 }
 
-/// An error and its causes, a line each.
+/// An error and its causes, one per line.
 pub fn in_lines(error: &dyn Error) -> String {
     causes(error).fold(format!("error: {error}"), |lines, cause| format!("{lines}\n  cause: {cause}"))
 }

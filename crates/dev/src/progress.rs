@@ -1,4 +1,4 @@
-//! Owns how long work is followed by whoever waits for it.
+//! Progress reporting for long-running work.
 
 use std::io::{IsTerminal, stderr, stdout};
 use std::os::fd::AsFd;
@@ -6,21 +6,21 @@ use std::time::{Duration, Instant};
 
 use rustix::termios::tcgetwinsize;
 
-/// How often a log says how far the work is.
-const PAUSE: Duration = Duration::from_secs(30);
+/// The interval between progress lines in a log.
+const LOG_INTERVAL: Duration = Duration::from_secs(30);
 
-/// The width of a terminal that does not know its own.
+/// The width to assume if a terminal does not report one.
 const USUAL_WIDTH: u16 = 80;
 
-/// Whoever waits. Closures are told what begins and ends, and nothing else.
+/// A receiver of progress. A closure receives only the lines of [`Progress::tell`].
 pub trait Progress {
-    /// Says what has begun or ended.
+    /// Reports that something has started or ended.
     fn tell(&mut self, line: &str);
 
-    /// Says beforehand what takes long.
+    /// Announces in advance that something will take long.
     fn announce(&mut self, _line: &str) {}
 
-    /// Says how far the work is. Each line replaces the one before; an empty one only removes it.
+    /// Reports how far the work is. Each line replaces the previous one, and an empty line only removes it.
     fn advance(&mut self, _line: &str) {}
 }
 
@@ -30,25 +30,25 @@ impl<F: FnMut(&str)> Progress for F {
     }
 }
 
-/// Where lines about progress are read.
+/// The kind of output that progress is written to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Screen {
-    /// A line can be replaced by another one.
+    /// A terminal, on which a line can be overwritten.
     Terminal {
         /// In characters.
         width: usize,
     },
-    /// Every line stays.
+    /// A log, in which every line stays.
     Log,
 }
 
 impl Screen {
-    /// What standard error is.
+    /// Detects the kind of standard error.
     pub fn of_standard_error() -> Self {
         Self::of(&stderr())
     }
 
-    /// What standard output is.
+    /// Detects the kind of standard output.
     pub fn of_standard_output() -> Self {
         Self::of(&stdout())
     }
@@ -62,7 +62,7 @@ impl Screen {
     }
 }
 
-/// The line that says how far the work is: it moves on a terminal, and is repeated now and then in a log.
+/// The progress line. It is overwritten on a terminal, and repeated periodically in a log.
 #[derive(Debug, Default)]
 pub struct MovingLine {
     is_shown: bool,
@@ -70,7 +70,7 @@ pub struct MovingLine {
 }
 
 impl MovingLine {
-    /// What has to be written so that this line takes the place of the one before.
+    /// The text to write so that this line replaces the previous one.
     pub fn replace(&mut self, line: &str, screen: Screen, now: Instant) -> String {
         match screen {
             Screen::Terminal { width } => {
@@ -80,7 +80,7 @@ impl MovingLine {
                 if was_shown || self.is_shown { format!("\r{line}\x1b[K") } else { String::new() }
             }
             Screen::Log => {
-                let is_early = self.written.is_some_and(|written| now.duration_since(written) < PAUSE);
+                let is_early = self.written.is_some_and(|written| now.duration_since(written) < LOG_INTERVAL);
                 if line.is_empty() || is_early {
                     return String::new();
                 }

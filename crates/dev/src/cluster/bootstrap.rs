@@ -1,4 +1,4 @@
-//! Owns making a Kubernetes cluster of the machines by the kubeadm that is installed on them.
+//! Turns the machines into a Kubernetes cluster, with the kubeadm that is installed on them.
 
 use std::fmt;
 use std::thread;
@@ -10,8 +10,8 @@ use super::{Cluster, ClusterError};
 use crate::machine::{Machine, Output, Stage};
 use crate::progress::Progress;
 
-/// How long an `init` or `join` may take on a busy host.
-const PATIENCE: Duration = Duration::from_secs(400);
+/// Timeout for a kubeadm command such as `init` or `join`, on a busy host.
+const KUBEADM_TIMEOUT: Duration = Duration::from_secs(400);
 
 /// What a machine needs to join.
 #[derive(Clone)]
@@ -19,12 +19,12 @@ pub struct JoinTicket {
     pub token: String,
     /// The hash of the CA's public key, `sha256:…`.
     pub ca_hash: String,
-    /// The key of the uploaded certificates, if they are.
+    /// The key of the uploaded certificates, if any were uploaded.
     pub certificate_key: Option<String>,
 }
 
 impl JoinTicket {
-    /// The ticket of a join command, as `init` and `token create --print-join-command` print it.
+    /// Parses a join command as `init` and `token create --print-join-command` print it.
     pub fn parse(printed: &str) -> Option<JoinTicket> {
         let words: Vec<_> = printed.split_ascii_whitespace().collect();
         let after = |flag: &str| {
@@ -48,14 +48,14 @@ impl fmt::Debug for JoinTicket {
 /// How further control-plane nodes join.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ControlPlaneJoins {
-    /// One after the other, as the documentation has it: etcd takes one new member at a time.
+    /// One after the other, as the documentation says, because etcd adds one member at a time.
     OneByOne,
-    /// All in the same moment: the program has to cope.
+    /// All at the same time, which the program under test has to handle.
     AtOnce,
 }
 
 impl Cluster<'_> {
-    /// Makes nodes of all machines that are none yet: the first by `init`, the others by `join`.
+    /// Turns all machines that are not nodes yet into nodes: the first with `init`, the others with `join`.
     pub fn bootstrap(
         &self,
         control_planes: ControlPlaneJoins,
@@ -64,7 +64,7 @@ impl Cluster<'_> {
         self.bootstrap_with(&self.init_config()?, control_planes, progress)
     }
 
-    /// The same, where the first machine becomes a control-plane node of another configuration.
+    /// Like [`Cluster::bootstrap`], with a custom configuration for `init`.
     pub fn bootstrap_with(
         &self,
         config: &str,
@@ -100,7 +100,7 @@ impl Cluster<'_> {
         self.join_at_once(&workers, &ticket, progress)
     }
 
-    /// Lets machines join side by side.
+    /// Joins several machines in parallel.
     fn join_at_once(
         &self,
         machines: &[&Machine],
@@ -123,7 +123,7 @@ impl Cluster<'_> {
         Ok(())
     }
 
-    /// The configuration with which the first machine becomes a control-plane node.
+    /// The default configuration for `init` on the first machine.
     pub fn init_config(&self) -> Result<String, ClusterError> {
         Ok(render_init(&Init {
             machine: self.first()?.identity(),
@@ -133,19 +133,19 @@ impl Cluster<'_> {
         }))
     }
 
-    /// Makes the first machine a control-plane node.
+    /// Runs `init` on the first machine.
     pub fn init(&self) -> Result<Output, ClusterError> {
         self.init_with(&self.init_config()?)
     }
 
-    /// Makes the first machine a control-plane node of this configuration.
+    /// Runs `init` on the first machine with this configuration.
     pub fn init_with(&self, config: &str) -> Result<Output, ClusterError> {
         let machine = self.first()?;
         machine.write_file(PATH, config.as_bytes(), 0o600)?;
         self.kubeadm(machine, &["init", "--config", PATH])
     }
 
-    /// Asks the first machine for what others need to join.
+    /// Creates the credentials for joining on the first machine.
     pub fn join_ticket(&self, for_control_plane: bool) -> Result<JoinTicket, ClusterError> {
         let first = self.first()?;
         let printed = self.kubeadm(first, &["token", "create", "--print-join-command"])?.text();
@@ -166,7 +166,7 @@ impl Cluster<'_> {
         Ok(JoinTicket { certificate_key, ..ticket })
     }
 
-    /// Makes a machine a node: one of the control plane if its name says so.
+    /// Joins a machine, as a control-plane node if its name says so.
     pub fn join(&self, machine: &Machine, ticket: &JoinTicket) -> Result<Output, ClusterError> {
         let discovery = self.discovery_by(ticket)?;
         let key = ticket.certificate_key.as_deref();
@@ -180,7 +180,7 @@ impl Cluster<'_> {
         Ok(Discovery::Token { endpoint, token: &ticket.token, pin: Some(&ticket.ca_hash) })
     }
 
-    /// Writes the configuration with which a machine joins, to where [`PATH`] says.
+    /// Writes a machine's join configuration to [`PATH`].
     pub fn write_join_config(
         &self,
         machine: &Machine,
@@ -198,7 +198,7 @@ impl Cluster<'_> {
         Ok(machine.write_file(PATH, config.as_bytes(), 0o600)?)
     }
 
-    /// Makes a machine no node: of its own accord, and for the cluster if that goes on.
+    /// Resets a machine and, unless it is the first, deletes its Node from the cluster.
     pub fn reset(&self, machine: &Machine) -> Result<(), ClusterError> {
         self.kubeadm(machine, &["reset", "--force"])?;
         if machine.name() != self.first()?.name() {
@@ -210,7 +210,7 @@ impl Cluster<'_> {
     /// Runs the installed kubeadm.
     pub fn kubeadm(&self, machine: &Machine, arguments: &[&str]) -> Result<Output, ClusterError> {
         let command = [&["kubeadm"], arguments].concat();
-        Ok(machine.command(&command).timeout(PATIENCE).succeed()?)
+        Ok(machine.command(&command).timeout(KUBEADM_TIMEOUT).succeed()?)
     }
 
     pub(super) fn machines_without_node(&self) -> Vec<&str> {

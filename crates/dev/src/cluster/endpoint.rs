@@ -1,4 +1,4 @@
-//! Owns the address under which all API servers of a test cluster are reached, by the proxy that Kubewright runs on its machines.
+//! The control-plane endpoint of a test cluster, provided by Kubewright's proxy on its machines.
 
 use std::path::Path;
 
@@ -7,16 +7,16 @@ use super::spec::Role;
 use super::{Cluster, ClusterError};
 use crate::machine::{ExecError, Machine};
 
-/// Where the program goes under its own name.
+/// The path at which the program is installed as `kubewright`.
 pub const KUBEWRIGHT: &str = "/usr/bin/kubewright";
 
-/// Where a proxy for one machine is.
+/// The address of a machine's local proxy.
 const LOCAL: &str = "127.0.0.1:7443";
 const ADMIN_CONF: &str = "/etc/kubernetes/admin.conf";
 /// A kubeconfig that always names the API server of its own machine.
 const LOCAL_CONF: &str = "/etc/kubernetes/scheduler.conf";
 
-/// The administrator's kubeconfig as it works on this host, which has no proxy.
+/// The administrator's kubeconfig, adjusted for this host, which has no proxy.
 pub fn kubeconfig_for_host(machine: &Machine) -> Result<String, ExecError> {
     let read = |path| machine.read_file(path).map(|text| String::from_utf8_lossy(&text).into_owned());
     let (admin, local) = (read(ADMIN_CONF)?, read(LOCAL_CONF)?);
@@ -24,17 +24,17 @@ pub fn kubeconfig_for_host(machine: &Machine) -> Result<String, ExecError> {
     Ok(admin.replace(&format!("https://{LOCAL}"), server))
 }
 
-/// Who provides the address.
+/// How the endpoint is provided.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Endpoint {
     /// A proxy on every machine, for that machine.
     Local,
-    /// Proxies on control-plane machines, one of which has the address.
+    /// Proxies on the control-plane machines, with a virtual address.
     Virtual,
 }
 
 impl Cluster<'_> {
-    /// Starts the proxies, before there is anything that they lead to. Returns the address.
+    /// Starts the proxies before any API server exists, and returns the endpoint.
     pub fn provide_endpoint(&self, program: &Path, endpoint: Endpoint) -> Result<String, ClusterError> {
         let families = self.spec.families;
         let servers: Vec<String> =

@@ -1,4 +1,4 @@
-//! Owns what can go wrong with a test cluster.
+//! Errors of test clusters.
 
 use std::io;
 use std::path::PathBuf;
@@ -8,28 +8,28 @@ use super::template::TemplateError;
 use crate::components::ComponentsError;
 use crate::machine::{ClaimError, DownError, ExecError, LabError, NameError, OdditiesError};
 
-/// A test cluster that can't be made or asked.
+/// A failure to create or query a test cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum ClusterError {
-    /// A machine's name is none.
+    /// A machine name is invalid.
     #[error(transparent)]
     Name(#[from] NameError),
-    /// The lab doesn't know it.
+    /// The lab does not know the cluster or the machine.
     #[error(transparent)]
     Lab(#[from] LabError),
-    /// The host can't be understood.
+    /// The host cannot be inspected.
     #[error(transparent)]
     Oddities(#[from] OdditiesError),
-    /// Components lack something.
+    /// The components cannot be provided.
     #[error(transparent)]
     Components(#[from] ComponentsError),
-    /// Images can't be had.
+    /// The images cannot be imported.
     #[error(transparent)]
     Template(#[from] TemplateError),
     /// Machines can't be made.
     #[error(transparent)]
     Claim(#[from] ClaimError),
-    /// What was there before can't be removed.
+    /// An earlier cluster cannot be removed.
     #[error(transparent)]
     Down(#[from] DownError),
     /// A command inside a machine failed.
@@ -38,33 +38,33 @@ pub enum ClusterError {
     /// A file of the cluster can't be read or written.
     #[error("{path} can't be read or written")]
     Io { path: PathBuf, source: io::Error },
-    /// There is another cluster of this name.
+    /// A cluster with this name and other settings exists.
     #[error(
         "the cluster {name} already exists, with other settings (version {version}, {families:?}, {etcd_hosts} etcd \
          machines); remove it with \"down\", or choose another name"
     )]
     Differs {
         name: String,
-        /// The release of the existing one.
+        /// The Kubernetes version of the existing cluster.
         version: String,
-        /// The families of addresses of the existing one.
+        /// The IP families of the existing cluster.
         families: IpFamilies,
-        /// How many machines it has for etcd.
+        /// The number of etcd machines of the existing cluster.
         etcd_hosts: u8,
     },
     /// A cluster needs a control plane.
     #[error("the cluster {name} has no control-plane machine; it needs at least one")]
     NoControlPlane { name: String },
-    /// A program answered with something else than what it is known to answer.
+    /// A command printed unexpected output.
     #[error("\"{command}\" printed something else than expected: {found}")]
     Unexpected { command: String, found: String },
-    /// Something didn't come about in time.
+    /// A wait timed out.
     #[error("after {seconds} s still waiting for {awaited}: {state}")]
     TimedOut {
         /// What was waited for.
         awaited: String,
         seconds: u64,
-        /// What was there instead.
+        /// The last state that was observed.
         state: String,
     },
 }

@@ -1,4 +1,4 @@
-//! What a stacked etcd tells of its members.
+//! Lists the members of a stacked etcd.
 
 use super::{Cluster, ClusterError};
 use crate::machine::Machine;
@@ -7,14 +7,14 @@ use crate::machine::Machine;
 const MEMBERS: &str = "cd /etc/kubernetes/pki/etcd && etcdctl --endpoints https://127.0.0.1:2379 --cacert ca.crt \
                        --cert healthcheck-client.crt --key healthcheck-client.key member list";
 
-/// A member of etcd.
+/// An etcd member.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EtcdMember {
-    /// Its name: the node's. Empty until it has been there once.
+    /// The name of the member's node. Empty until the member has started once.
     pub name: String,
-    /// Whether it has been there.
+    /// Whether the member has ever started.
     pub started: bool,
-    /// It follows, and has no vote yet.
+    /// Whether the member is a learner, which does not vote.
     pub learner: bool,
 }
 
@@ -30,20 +30,20 @@ impl EtcdMember {
         })
     }
 
-    /// Whether it counts for the majority, and has been there.
+    /// Whether this is a voting member that has started.
     pub fn votes(&self) -> bool {
         self.started && !self.learner
     }
 }
 
 impl Cluster<'_> {
-    /// The members, as that of the first machine tells.
+    /// The etcd members, according to the member on the first machine.
     pub fn etcd_members(&self) -> Result<Vec<EtcdMember>, ClusterError> {
         etcd_members(self.first()?)
     }
 }
 
-/// The members, as that of a machine tells.
+/// The etcd members, according to the member on this machine.
 pub fn etcd_members(machine: &Machine) -> Result<Vec<EtcdMember>, ClusterError> {
     let listed = machine.command(&["sh", "-c", MEMBERS]).succeed()?.text();
     let members: Option<Vec<_>> = listed.lines().map(EtcdMember::parse).collect();

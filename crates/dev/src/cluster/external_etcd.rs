@@ -1,4 +1,4 @@
-//! Owns an etcd on machines of its own, as Kubewright makes it from the first control-plane machine, by ssh.
+//! An external etcd on separate machines, which Kubewright creates over SSH from the first control-plane machine.
 
 use std::path::Path;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use super::spec::Role;
 use super::{Cluster, ClusterError};
 use crate::machine::{Machine, Stage};
 
-/// What the control plane needs, where it looks for it: the authority, its certificate and its key.
+/// The files that the control plane needs to reach etcd: the CA certificate, the client certificate and its key.
 pub const ETCD_CLIENT_FILES: [&str; 3] = [
     "/etc/kubernetes/pki/etcd/ca.crt",
     "/etc/kubernetes/pki/apiserver-etcd-client.crt",
@@ -17,13 +17,13 @@ pub const ETCD_CLIENT_FILES: [&str; 3] = [
 
 const CLIENT_PORT: u16 = 2379;
 const CONFIG: &str = "/root/etcd.yaml";
-const PATIENCE: Duration = Duration::from_secs(400);
+const ETCD_CREATE_TIMEOUT: Duration = Duration::from_secs(400);
 const MAKE_KEY: &str = "mkdir -p /root/.ssh && { [ -e /root/.ssh/id_ed25519 ] || ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519; } && \
     echo 'StrictHostKeyChecking accept-new' >/root/.ssh/config && cat /root/.ssh/id_ed25519.pub";
 
 impl Cluster<'_> {
-    /// Makes etcd on the machines that are for it, unless it is there, and returns what `ClusterConfiguration` has to say of it.
-    /// With a port for HTTP, clients have the other one for themselves.
+    /// Creates etcd on its machines unless it exists, and returns the fields for `ClusterConfiguration`. With
+    /// `http_port`, etcd serves HTTP there and only gRPC on the client port.
     pub fn provide_etcd(&self, program: &Path, http_port: Option<u16>) -> Result<String, ClusterError> {
         let machines: Vec<&Machine> = self.machines_of(Role::Etcd).collect();
         let pending = self.machines_without_node();
@@ -38,13 +38,13 @@ impl Cluster<'_> {
             let mut command =
                 vec![KUBEWRIGHT, "etcd", "create", "--config", CONFIG, "--http-port", &http_port];
             command.extend(hosts.iter().map(String::as_str));
-            first.command(&command).timeout(PATIENCE).succeed()?;
+            first.command(&command).timeout(ETCD_CREATE_TIMEOUT).succeed()?;
             machines.iter().try_for_each(|machine| self.claim.reached(machine, Stage::Member))?;
         }
         Ok(self.external_etcd_fields(http_port))
     }
 
-    /// What `ClusterConfiguration` has to say of the machines that are for etcd.
+    /// The fields of `ClusterConfiguration` that describe the external etcd.
     pub fn external_etcd_fields(&self, http_port: Option<u16>) -> String {
         let list = |name: &str, port: u16| {
             let urls = self
@@ -60,7 +60,7 @@ impl Cluster<'_> {
         )
     }
 
-    /// Lets root of one machine in on all others, by ssh.
+    /// Gives root on one machine SSH access to all machines.
     pub fn let_in(&self, machine: &Machine) -> Result<(), ClusterError> {
         let key = machine.command(&["sh", "-c", MAKE_KEY]).succeed()?.stdout;
         for other in self.machines() {

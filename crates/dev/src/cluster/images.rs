@@ -1,11 +1,11 @@
-//! Owns giving images to the runtime of a machine.
+//! Imports images into the container runtime of a machine.
 
 use std::path::Path;
 use std::time::Duration;
 
 use crate::machine::{ExecError, Machine};
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const IMAGE_IMPORT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Imports an archive of images for the kubelet to use.
 pub fn import_images(machine: &Machine, archive: &Path) -> Result<(), ExecError> {
@@ -14,7 +14,7 @@ pub fn import_images(machine: &Machine, archive: &Path) -> Result<(), ExecError>
         command: format!("import {}", archive.display()),
         source,
     })?;
-    // The runtime's own way of importing needs a further service; the client's needs none.
+    // Importing through the runtime needs an additional service. Importing in the client does not.
     let command = ["ctr", "--namespace", "k8s.io", "images", "import", "--local", "-"];
-    machine.command(&command).input(content).timeout(PATIENCE).succeed().map(drop)
+    machine.command(&command).input(content).timeout(IMAGE_IMPORT_TIMEOUT).succeed().map(drop)
 }

@@ -1,21 +1,20 @@
-//! Owns the configuration files that kubeadm gets on these machines. Pure.
+//! Renders the kubeadm configuration files for the test machines.
 //!
-//! They say what the machines' circumstances demand and nothing else, so that all defaults are put to the test.
+//! They contain only what the machines' environment requires, so that all defaults are tested.
 
 use std::net::IpAddr;
 
 use super::spec::IpFamilies;
 use crate::machine::{Identity, Oddities};
 
-/// Where the runtime listens.
 const CRI_SOCKET: &str = "unix:///run/containerd/containerd.sock";
-/// Where a kubeadm finds the configuration.
+/// The path of the configuration file on a machine.
 pub const PATH: &str = "/root/kubeadm.yaml";
 /// The port of the API servers.
 pub const API_PORT: u16 = 6443;
 
-/// A kubelet's limits as amounts of disk, where its own limits are parts of the whole. Naming one of them
-/// takes the others away, so that of memory is repeated.
+/// Eviction thresholds as absolute amounts of disk, instead of the kubelet's percentages. Setting one
+/// threshold clears the others, so the memory threshold is repeated.
 const LITTLE_DISK: &str = "evictionHard:
   imagefs.available: 1Gi
   memory.available: 100Mi
@@ -23,36 +22,31 @@ const LITTLE_DISK: &str = "evictionHard:
 imageGCHighThresholdPercent: 100
 ";
 
-/// What the first control-plane node is to be made with.
+/// The inputs of the `init` configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct Init<'a> {
     pub machine: &'a Identity,
     /// The release: `v1.37.0`.
     pub version: &'a str,
-    /// The families of addresses.
     pub families: IpFamilies,
-    /// What is unusual about the host.
     pub oddities: &'a Oddities,
 }
 
-/// How a machine joins.
+/// The inputs of the `join` configuration.
 #[derive(Clone, Debug)]
 pub struct Join<'a> {
     pub machine: &'a Identity,
-    /// How it learns of the cluster, and comes to trust it.
     pub discovery: Discovery<'a>,
     /// The key of the uploaded certificates, for a further control-plane node.
     pub certificate_key: Option<&'a str>,
-    /// The families of addresses.
     pub families: IpFamilies,
-    /// What is unusual about the host.
     pub oddities: &'a Oddities,
 }
 
-/// How a machine learns of the cluster, and comes to trust it.
+/// How a joining machine discovers the cluster and comes to trust it.
 #[derive(Clone, Debug)]
 pub enum Discovery<'a> {
-    /// From what the API server tells anyone, with a token that proves it.
+    /// From the public `cluster-info`, verified with a token.
     Token {
         endpoint: String,
         token: &'a str,
@@ -61,9 +55,9 @@ pub enum Discovery<'a> {
     },
     /// From a kubeconfig.
     File {
-        /// Its path, or its URL.
+        /// The path or URL of the kubeconfig.
         location: &'a str,
-        /// The bootstrap token, if there are no credentials in it.
+        /// The bootstrap token, if the kubeconfig has no credentials.
         token: Option<&'a str>,
     },
 }
@@ -167,7 +161,7 @@ fn render_registration(machine: &Identity, families: IpFamilies, oddities: &Oddi
     text
 }
 
-/// Renders the documents that all nodes on this host need, each with `---` before it.
+/// Renders the component configurations that all nodes on this host need, each preceded by `---`.
 pub fn render_component_configs(oddities: &Oddities) -> String {
     let mut kubelet = String::new();
     if oddities.cgroup_v1.is_odd() {

@@ -1,4 +1,4 @@
-//! Owns asking a cluster and waiting for it, through the kubectl of its first machine.
+//! Queries a cluster and waits for conditions, with kubectl on its first machine.
 
 use std::fs;
 use std::io::Write;
@@ -14,15 +14,14 @@ use crate::machine::{Machine, Output};
 
 /// The administrator's credentials on a control-plane machine.
 const ADMIN_CONF: &str = "/etc/kubernetes/admin.conf";
-/// A request is answered or given up within this time.
-const REQUEST_PATIENCE: Duration = Duration::from_secs(60);
-const PAUSE: Duration = Duration::from_millis(250);
+/// Timeout for one kubectl command.
+const KUBECTL_TIMEOUT: Duration = Duration::from_secs(60);
+const CONDITION_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// What a look at something that is waited for has shown.
+/// The result of checking a condition.
 pub(super) enum Look {
-    /// It has come about.
     Done,
-    /// It has not; this is how it stands.
+    /// The condition does not hold yet. The string describes the current state.
     NotYet(String),
 }
 
@@ -32,14 +31,14 @@ impl Cluster<'_> {
         self.kubectl_with(arguments, Vec::new())
     }
 
-    /// Makes or changes objects, given as JSON or YAML.
+    /// Applies objects that are given as JSON or YAML.
     pub fn apply(&self, manifest: &str) -> Result<Output, ClusterError> {
         self.kubectl_with(&["apply", "--filename", "-"], manifest.into())
     }
 
     fn kubectl_with(&self, arguments: &[&str], input: Vec<u8>) -> Result<Output, ClusterError> {
         let command = [&["kubectl", "--kubeconfig", ADMIN_CONF], arguments].concat();
-        Ok(self.first()?.command(&command).input(input).timeout(REQUEST_PATIENCE).succeed()?)
+        Ok(self.first()?.command(&command).input(input).timeout(KUBECTL_TIMEOUT).succeed()?)
     }
 
     /// Lists objects.
@@ -55,7 +54,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Waits until every machine of the cluster is a node that is ready.
+    /// Waits until every machine except the etcd hosts is a ready node.
     pub fn wait_for_nodes(&self, patience: Duration) -> Result<(), ClusterError> {
         wait_for("all nodes to be Ready", patience, || {
             let nodes = match self.list(&["nodes"]) {
@@ -85,7 +84,7 @@ impl Cluster<'_> {
         })
     }
 
-    /// Writes the administrator's credentials to a file of the host, which reaches the machines, and returns its path.
+    /// Writes the administrator's kubeconfig to a file on the host, and returns its path.
     pub fn write_kubeconfig(&self) -> Result<PathBuf, ClusterError> {
         let content = kubeconfig_for_host(self.first()?)?;
         let path = self.lab.cluster_directory(&self.spec.name).join("kubeconfig");
@@ -113,7 +112,7 @@ impl Look {
     }
 }
 
-/// Looks again and again until something has come about.
+/// Polls until a condition holds or the timeout expires.
 pub(super) fn wait_for(
     awaited: &str,
     patience: Duration,
@@ -127,7 +126,7 @@ pub(super) fn wait_for(
                 let (awaited, seconds) = (awaited.to_owned(), patience.as_secs());
                 return Err(ClusterError::TimedOut { awaited, seconds, state });
             }
-            Look::NotYet(_) => std::thread::sleep(PAUSE),
+            Look::NotYet(_) => std::thread::sleep(CONDITION_POLL_INTERVAL),
         }
     }
 }

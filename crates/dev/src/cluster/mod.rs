@@ -1,11 +1,11 @@
-//! Owns test clusters: machines with the components of a Kubernetes release on them, and what tests do with these.
+//! Test clusters: machines with the components of a Kubernetes release, and what tests do with them.
 //!
-//! [`Cluster::up`] gives machines on which a kubeadm can be put to the test; [`Cluster::bootstrap`] lets that kubeadm
-//! make a cluster of them; [`scenario`] finds out whether the cluster works.
+//! [`Cluster::up`] provides machines on which a kubeadm can be tested. [`Cluster::bootstrap`] makes a cluster
+//! of them with that kubeadm, and [`scenario`] checks that the cluster works.
 //!
-//! Everything goes when the cluster is removed, but for a few kernel parameters without a namespace that kubelets set
-//! for the whole host, as they do on any node: `vm.overcommit_memory`, `kernel.panic` and `kernel.panic_on_oops`; and for the number of watches of
-//! files, which is raised.
+//! Removing the cluster undoes everything except a few host-wide kernel parameters. Kubelets set
+//! `vm.overcommit_memory`, `kernel.panic` and `kernel.panic_on_oops`, as on any node, and the inotify limit
+//! is raised.
 
 mod bootstrap;
 mod endpoint;
@@ -78,7 +78,7 @@ impl<'lab> Cluster<'lab> {
         &self.oddities
     }
 
-    /// What the cluster was to be.
+    /// The specification that the cluster was created from.
     pub fn spec(&self) -> &ClusterSpec {
         &self.spec
     }

@@ -1,4 +1,4 @@
-//! Owns the files by which a machine is prepared to become a node, beyond what the node layer of the components has.
+//! The files that prepare a machine to become a node, in addition to the node layer of the components.
 
 use std::path::{Path, PathBuf};
 
@@ -13,13 +13,13 @@ const CONTAINERD_CONFIG: &str = "/etc/containerd/config.toml";
 const SYSCTL: (&str, &str) =
     ("/etc/sysctl.d/k8s.conf", "net.ipv4.ip_forward = 1\nnet.ipv6.conf.all.forwarding = 1\n");
 
-/// Packages of the kubelet enable its unit.
+/// The link that enables the kubelet's unit, as its packages do.
 const KUBELET_ENABLED: (&str, &str) = (
     "/etc/systemd/system/multi-user.target.wants/kubelet.service",
     "/usr/lib/systemd/system/kubelet.service",
 );
 
-/// There is no name server; machines know each other by file, and don't ask for anyone else.
+/// There is no DNS server. Machines resolve each other through `/etc/hosts`, and look up nothing else.
 const NSSWITCH: (&str, &str) =
     ("/etc/nsswitch.conf", "passwd: files\ngroup: files\nshadow: files\nhosts: files\nnetworks: files\n");
 
@@ -56,24 +56,24 @@ pub fn node_files(
     Ok(files)
 }
 
-/// The files by which a machine learns that there is no name server.
+/// The resolver configuration for a machine without a DNS server.
 pub fn resolver_files(identity: &Identity, families: IpFamilies) -> Vec<SeedFile> {
     vec![text(NSSWITCH.0, NSSWITCH.1), text("/etc/resolv.conf", &render_resolv_conf(identity, families))]
 }
 
-/// A kubeadm, and its other name if it has one.
+/// The kubeadm binary and, if `has_own_name`, a link to it named `kubewright`.
 pub fn program_files(kubeadm: PathBuf, has_own_name: bool) -> Vec<SeedFile> {
     let link = SeedFile { path: KUBEWRIGHT.into(), mode: 0o777, content: Content::LinkTo(KUBEADM.into()) };
     let program = SeedFile { path: KUBEADM.into(), mode: 0o755, content: Content::CopyOf(kubeadm) };
     [program].into_iter().chain(has_own_name.then_some(link)).collect()
 }
 
-/// The file by which machines know each other.
+/// The `/etc/hosts` through which machines resolve each other.
 pub fn hosts_file(machines: &[Identity]) -> SeedFile {
     text(HOSTS, &render_hosts(machines))
 }
 
-/// Renders that file.
+/// Renders `/etc/hosts`.
 pub fn render_hosts(machines: &[Identity]) -> String {
     let mut lines = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n".to_owned();
     for machine in machines {
@@ -83,7 +83,7 @@ pub fn render_hosts(machines: &[Identity]) -> String {
     lines
 }
 
-/// CoreDNS wants to know a name server. The switch answers at once that it is none, so no one waits.
+/// CoreDNS requires a name server, so name the gateway. It rejects queries at once, so nothing waits for a timeout.
 pub fn render_resolv_conf(identity: &Identity, families: IpFamilies) -> String {
     let gateway = identity.slot.gateway();
     let server = match families {

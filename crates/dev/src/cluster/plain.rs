@@ -1,4 +1,4 @@
-//! Owns machines with nothing but a distribution on them, for what makes nodes of such.
+//! Machines with only a distribution installed, for testing the commands that prepare nodes.
 
 use std::path::{Path, PathBuf};
 
@@ -8,7 +8,7 @@ use super::spec::IpFamilies;
 use super::template::CONTAINERD_STATE;
 use crate::machine::{Claim, ClusterName, DataDirectory, Identity, Lab, Machine, MachineSpec};
 
-/// Boots machines with these names from the tree of a distribution. They know each other, and nobody else.
+/// Boots machines with these names from the tree of a distribution. They can resolve each other and nothing else.
 pub fn boot_plain<'lab>(
     lab: &'lab Lab,
     rootfs: &Path,
@@ -21,7 +21,7 @@ pub fn boot_plain<'lab>(
     Ok((claim, machines))
 }
 
-/// The same for a cluster that may have others already. An upper layer comes before those below it.
+/// Like [`boot_plain`], for a cluster that may already have machines. `layers` lists upper layers first.
 pub fn add_plain(
     claim: &Claim<'_>,
     layers: &[PathBuf],
@@ -38,7 +38,7 @@ pub fn add_plain(
         let spec = MachineSpec {
             layers: layers.to_vec(),
             files,
-            // Layers of containers can't be kept in the layers of a machine.
+            // Container layers cannot be stored on the machine's own overlay file system.
             data: vec![DataDirectory { target: PathBuf::from(CONTAINERD_STATE), template: None }],
         };
         machines.push(claim.create_machine(identity, &spec)?.0);

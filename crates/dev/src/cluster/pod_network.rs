@@ -1,22 +1,22 @@
-//! Owns the network plugins' configuration of a machine. Pure.
+//! Renders the CNI configuration of a machine.
 //!
-//! Each machine has a Pod range of its own, fixed by its number, whatever range the cluster's controller manager gives
-//! to the node: the switch between the machines has the routes. So no network add-on is needed.
+//! Each machine has a fixed Pod range that follows from its number, whatever range the controller manager
+//! assigns to the node. The switch between the machines has the routes, so no network add-on is needed.
 
 use serde_json::{Value, json};
 
 use super::spec::IpFamilies;
 use crate::machine::{Ranges, all_pod_ranges};
 
-/// Where the plugins look for it.
+/// The path of the CNI configuration.
 pub const CONFLIST: &str = "/etc/cni/net.d/10-pods.conflist";
 
-/// Ranges of Services, apart from those of Pods and machines. The IPv4 range is kubeadm's own default.
+/// The Service ranges, which do not overlap those of Pods and machines. The IPv4 range is kubeadm's default.
 const SERVICE_V4: &str = "10.96.0.0/12";
 const SERVICE_V6: &str = "fd00:10:96::/112";
 
 impl IpFamilies {
-    /// Chooses from an item for each family.
+    /// The items for the enabled families.
     fn select<T>(self, v4: T, v6: T) -> Vec<T> {
         match self {
             IpFamilies::Ipv4 => vec![v4],
@@ -25,7 +25,7 @@ impl IpFamilies {
         }
     }
 
-    /// Joins an item for each family by a comma, as Kubernetes wants them.
+    /// The items for the enabled families, joined by a comma as Kubernetes expects.
     pub fn list(self, v4: &str, v6: &str) -> String {
         self.select(v4, v6).join(",")
     }
@@ -42,7 +42,7 @@ impl IpFamilies {
     }
 }
 
-/// Renders the configuration: a link from each Pod to its machine, and ports of the machine for those who ask.
+/// Renders the configuration: a point-to-point link from each Pod to its machine, and support for host ports.
 pub fn render_conflist(families: IpFamilies, pods: &Ranges) -> String {
     let subnets: Vec<Value> =
         families.select(&pods.v4, &pods.v6).into_iter().map(|subnet| json!([{ "subnet": subnet }])).collect();

@@ -1,4 +1,4 @@
-//! Owns what a test cluster is to be: how many machines of which kind, and which kubeadm makes nodes of them. Pure.
+//! The specification of a test cluster: how many machines of each role, and which kubeadm they get.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::components::Image;
 use crate::machine::{ClusterName, MachineName, NameError};
 
-/// A cluster as its maker wants it.
+/// The specification of a test cluster.
 #[derive(Clone, Debug)]
 pub struct ClusterSpec {
     pub name: ClusterName,
@@ -16,25 +16,23 @@ pub struct ClusterSpec {
     pub control_planes: u8,
     /// Number of worker machines, `w1` and so on.
     pub workers: u8,
-    /// Number of machines for an etcd of its own, `etcd1` and so on.
+    /// Number of machines for an external etcd, `etcd1` and so on.
     pub etcd_hosts: u8,
     /// The families of addresses that Pods and Services have.
     pub families: IpFamilies,
     /// The program that is installed as `/usr/bin/kubeadm`.
     pub kubeadm: Kubeadm,
-    /// Machines that get another one.
+    /// Machines that get a different kubeadm.
     pub exceptions: BTreeMap<MachineName, Kubeadm>,
-    /// Images that machines have besides those of their own release, say of the release that they are upgraded to.
+    /// Additional images for the machines, such as those of the release that they will be upgraded to.
     pub further_images: Vec<Image>,
 }
 
-/// The families of addresses that Pods and Services have. Machines have both in any case.
+/// The IP families of Pods and Services. Machines always have both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum IpFamilies {
-    /// IPv4 alone.
     Ipv4,
-    /// IPv6 alone.
     Ipv6,
     /// Both, IPv4 first.
     DualStack,
@@ -43,20 +41,18 @@ pub enum IpFamilies {
 /// The program that is installed as `/usr/bin/kubeadm`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Kubeadm {
-    /// That of the Kubernetes release.
+    /// The upstream kubeadm of the Kubernetes release.
     Reference,
-    /// Another one, from this file of the host.
+    /// Another program, from this file on the host.
     Program(PathBuf),
 }
 
 /// What a machine is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// It runs the control plane.
     ControlPlane,
-    /// It runs other Pods only.
     Worker,
-    /// It runs etcd, and is no node.
+    /// Runs an external etcd member, and is not a node.
     Etcd,
 }
 
@@ -71,7 +67,7 @@ impl Role {
         format!("{prefix}{number}").parse()
     }
 
-    /// The role of a machine, which its name tells.
+    /// The role of a machine, derived from its name.
     pub fn of(name: &MachineName) -> Role {
         match name.as_str() {
             name if name.starts_with("cp") => Role::ControlPlane,

@@ -1,7 +1,7 @@
-//! Owns the state of a containerd that has a release's images imported, which new machines begin with.
+//! A containerd state directory with a release's images already imported, which new machines start from.
 //!
-//! Importing takes seconds for each machine; links to files that exist take milliseconds, and no space. The state is
-//! made once for a set of images, by the same containerd in a machine made for it, and kept in the cache.
+//! Importing takes seconds per machine, while linking existing files takes milliseconds and no space. The
+//! state is created once per set of images, by the same containerd in a temporary machine, and is cached.
 
 use std::fs::File;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -22,26 +22,26 @@ use crate::progress::Progress;
 /// Where containerd keeps its state in a machine.
 pub const CONTAINERD_STATE: &str = "/var/lib/containerd";
 
-/// What containerd never changes once it is written: contents, and the files of unpacked layers.
+/// The directories that containerd never changes once written: blobs and unpacked layers.
 const IMMUTABLE: &[&str] =
     &["io.containerd.content.v1.content/blobs", "io.containerd.snapshotter.v1.overlayfs/snapshots"];
 
-/// What each containerd is to have of its own.
+/// The directories that must not be shared between containerd instances.
 const OWN: &[&str] = &["io.containerd.grpc.v1.introspection", "tmpmounts"];
 
-/// Imported images that can't be had.
+/// A failure to create a template.
 #[derive(Debug, thiserror::Error)]
 pub enum TemplateError {
-    /// The name of the cluster in which they are imported is none.
+    /// The name of the temporary cluster is invalid.
     #[error(transparent)]
     Name(#[from] NameError),
-    /// The components lack something.
+    /// The components cannot be provided.
     #[error(transparent)]
     Components(#[from] ComponentsError),
     /// The machine can't be made.
     #[error(transparent)]
     Claim(#[from] ClaimError),
-    /// The machine can't be ended.
+    /// The machine can't be stopped.
     #[error(transparent)]
     Cgroup(#[from] CgroupError),
     /// The machine can't be removed.
@@ -50,12 +50,12 @@ pub enum TemplateError {
     /// An image can't be imported.
     #[error(transparent)]
     Exec(#[from] ExecError),
-    /// A file can't be read, or the result not be kept.
+    /// A file can't be read, or the result can't be stored.
     #[error("{path} can't be read or written")]
     Io { path: PathBuf, source: io::Error },
 }
 
-/// Returns the state, and makes it unless the cache has it.
+/// Returns the state, and creates it if the cache does not have it.
 pub fn ensure(
     lab: &Lab,
     set: &ComponentSet,
@@ -68,13 +68,13 @@ pub fn ensure(
     let cluster: ClusterName = "images".parse()?;
     let is_left = || lab.cluster_directory(&cluster).exists();
     if !directory.exists() || is_left() {
-        // Others may be making another state, also labs with other state directories and the same cache.
+        // Other runs may be creating a state, including labs that share only the cache.
         let _lock = lock(&kept).map_err(|source| TemplateError::Io { path: kept.clone(), source })?;
         if !directory.exists() {
             progress.tell(&format!("images: importing {} for machines to begin with", images.len()));
             make(&lab.claim(&cluster)?, set, images, oddities, &directory)?;
         }
-        // A run that was killed may have left the cluster, too.
+        // A killed run may also have left the temporary cluster behind.
         if is_left() {
             lab.down(&cluster)?;
         }
@@ -82,7 +82,7 @@ pub fn ensure(
     Ok(Template { directory, immutable: IMMUTABLE.iter().map(PathBuf::from).collect() })
 }
 
-/// Waits until no other run makes a state, and keeps others from it.
+/// Takes the lock for creating templates, waiting for other runs if necessary.
 pub(super) fn lock(directory: &Path) -> io::Result<File> {
     std::fs::create_dir_all(directory)?;
     let lock = File::create(directory.join("lock"))?;
@@ -90,7 +90,7 @@ pub(super) fn lock(directory: &Path) -> io::Result<File> {
     Ok(lock)
 }
 
-/// Names the state by what is in it.
+/// The cache key of a state, derived from its content.
 fn key(set: &ComponentSet, images: &[Image]) -> String {
     let mut hasher = DefaultHasher::new();
     for image in images {
@@ -125,7 +125,7 @@ fn make(
     keep(&state, target).map_err(failed)
 }
 
-/// Moves a state to where it is kept. It appears there complete or not at all, also after a power cut.
+/// Moves a state into the cache. It appears there complete or not at all, even after a power loss.
 fn keep(source: &Path, target: &Path) -> io::Result<()> {
     for own in OWN {
         match std::fs::remove_dir_all(source.join(own)) {
@@ -139,7 +139,7 @@ fn keep(source: &Path, target: &Path) -> io::Result<()> {
     if partial.exists() {
         std::fs::remove_dir_all(partial)?;
     }
-    // The cache may be on another file system, which `mv` knows how to deal with.
+    // The cache may be on another file system, which `mv` handles.
     let moved = Command::new("mv").args(["--no-target-directory", "--"]).args([source, partial]).output()?;
     if !moved.status.success() {
         return Err(io::Error::other(String::from_utf8_lossy(&moved.stderr).into_owned()));

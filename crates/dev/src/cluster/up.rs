@@ -1,4 +1,4 @@
-//! Owns making the machines of a cluster, and finding those that an earlier run has left.
+//! Creates the machines of a cluster, and reuses those of an earlier run.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -17,27 +17,27 @@ use crate::machine::{
 };
 use crate::progress::Progress;
 
-/// The file that says it.
+/// The file in which [`Common`] is stored.
 const COMMON: &str = "common.json";
 
-/// What machines of a cluster have in common, kept so that no machine is added that doesn't fit.
+/// The settings that all machines of a cluster share. They are stored so that no incompatible machine is added.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Common {
     version: String,
     families: IpFamilies,
-    /// Where etcd is cannot be changed.
+    /// A cluster cannot change between stacked and external etcd.
     etcd_hosts: u8,
 }
 
-/// Which machines stay and which are to be made.
+/// The machines to keep and the machines to create.
 struct Sorted {
     kept: Vec<Machine>,
     wanted: Vec<Identity>,
 }
 
 impl<'lab> Cluster<'lab> {
-    /// Makes the machines of a cluster. Those that are nodes already stay as they are; all others are made anew,
-    /// since it isn't known how far an earlier run got with them.
+    /// Creates the machines of a cluster. Machines that are already nodes are kept. All others are recreated,
+    /// because it is unknown how far an earlier run got with them.
     pub fn up(
         lab: &'lab Lab,
         set: &ComponentSet,
@@ -79,13 +79,13 @@ impl<'lab> Cluster<'lab> {
         Ok(Cluster { lab, claim, spec: spec.clone(), version, images, oddities, machines })
     }
 
-    /// The version of a cluster that is there.
+    /// The Kubernetes version of an existing cluster.
     pub fn version_of(lab: &Lab, name: &ClusterName) -> Option<String> {
         let common = std::fs::read(lab.cluster_directory(name).join(COMMON)).ok()?;
         serde_json::from_slice::<Common>(&common).ok().map(|common| common.version)
     }
 
-    /// Like [`Cluster::up`], but with nothing that was there before.
+    /// Like [`Cluster::up`], but removes any existing cluster first.
     pub fn up_anew(
         lab: &'lab Lab,
         set: &ComponentSet,
@@ -97,7 +97,7 @@ impl<'lab> Cluster<'lab> {
     }
 }
 
-/// Makes sure that machines made by an earlier run fit.
+/// Checks that the machines of an earlier run have the same settings.
 fn check_common(
     lab: &Lab,
     claim: &Claim<'_>,
@@ -109,7 +109,7 @@ fn check_common(
     let wanted =
         Common { version: set.version.clone(), families: spec.families, etcd_hosts: spec.etcd_hosts };
     let found = match std::fs::read(&path) {
-        // A torn file is that of a run that made no machine.
+        // A truncated file comes from a run that created no machine.
         Ok(text) => serde_json::from_slice::<Common>(&text).ok(),
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
         Err(error) => return Err(failed(error)),
@@ -127,8 +127,8 @@ fn write_common(path: &Path, common: &Common) -> io::Result<()> {
     std::fs::write(path, serde_json::to_vec(common)?)
 }
 
-/// Keeps machines that are nodes, unless the first control plane isn't one: then there is no cluster they are nodes
-/// of. Announces all others, which removes what exists of them.
+/// Keeps the machines that are nodes, unless the first control-plane machine is not one, in which case their
+/// cluster is gone. Announces all other machines, which removes their remains.
 fn sort_out(claim: &Claim<'_>, names: &[MachineName]) -> Result<Sorted, ClusterError> {
     let recorded = claim.machines();
     let is_node = |name: &MachineName| {
@@ -174,7 +174,7 @@ fn plan_machine(
     })
 }
 
-/// Boots machines side by side: those that are kept, if they don't run, and the new ones, which it returns.
+/// Boots, in parallel, the kept machines that are not running and the new ones. Returns the new ones.
 fn boot_all(
     claim: &Claim<'_>,
     kept: &[Machine],
@@ -206,7 +206,7 @@ fn boot_all(
     Ok(made.into_iter().map(|(machine, _)| machine).collect())
 }
 
-/// Waits for all threads, also if the first has failed.
+/// Joins all threads, even if one has failed.
 fn join_all<T, E>(handles: Vec<thread::ScopedJoinHandle<'_, Result<T, E>>>) -> Result<Vec<T>, E> {
     let results: Vec<_> = handles
         .into_iter()

@@ -1,7 +1,7 @@
-//! Owns what virtual machines begin with: the disk and the memory of one that has come up, so that others are there
+//! The starting state of virtual machines: the disk and the memory of a booted one, so that others start
 //! within seconds.
 //!
-//! It is made once for a disk, by a machine that installs the distribution's own boot loader on it, and kept in the cache.
+//! It is created once per disk, by a machine that installs the distribution's boot loader, and is cached.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -14,14 +14,14 @@ use crate::machine::vm::{Hardware, Kernel, SavedMachine};
 use crate::machine::{Claim, ClusterName, Lab, Machine};
 use crate::progress::Progress;
 
-/// Carried out on the first machine of a disk.
+/// The script that runs on the first boot of a disk.
 const FIRST_BOOT: &str = "set -e
     systemctl disable --quiet apt-daily.timer apt-daily-upgrade.timer e2scrub_all.timer firewalld
     systemctl enable --quiet systemd-networkd
     grub-install --target=i386-pc /dev/vda
     update-grub";
 
-/// Returns what a machine begins with that is up within seconds, of a distribution with directories over its tree.
+/// Returns the saved state of a booted machine, for a distribution with the directories of `over` laid over its tree.
 pub fn ensure_saved(
     lab: &Lab,
     debian: Debian,
@@ -54,7 +54,7 @@ pub fn ensure_saved(
     SavedMachine(directory.clone()).hardware().map_err(read)
 }
 
-/// Boots virtual machines with these names. They know each other, and nobody else.
+/// Boots virtual machines with these names. They can resolve each other and nothing else.
 pub fn boot_virtual<'lab>(
     lab: &'lab Lab,
     hardware: &Hardware,
@@ -78,10 +78,10 @@ pub fn boot_virtual<'lab>(
     Ok((claim, machines))
 }
 
-/// To be raised when the same disk is to give another machine.
+/// Increase this when the same disk should produce a different machine.
 const REVISION: u32 = 1;
 
-/// Names a machine by its disk, and by the QEMU whose memory it is.
+/// The cache key of a saved machine: its disk, and the QEMU version that saved its memory.
 fn key(image: &DiskImage) -> String {
     let disk = image.disk.parent().and_then(Path::file_name).unwrap_or_default().to_string_lossy();
     let said = Command::new("qemu-img").arg("--version").output().map(|output| output.stdout);

@@ -1,10 +1,11 @@
-//! Owns the cache: directories that are made once, under a name that says what they were made from.
+//! The cache: directories that are created once, under a name that identifies their inputs.
 //!
-//! An entry is complete if and only if it is there under its name: it is made in a directory beside it and
-//! renamed at the end. Two runs don't make the same entry at once, and a run that was killed leaves at worst
-//! a partial directory, which the next run replaces. Nothing but the name decides whether an entry fits:
-//! whatever has an influence on its content must be part of its key. Entries that no version asks for any
-//! longer stay; the whole directory can be removed while no run is going on.
+//! An entry is complete if and only if it exists under its name, because it is built in a sibling directory
+//! and renamed at the end. Two runs never build the same entry at once. A killed run leaves at worst a
+//! partial directory, which the next run replaces.
+//!
+//! Only the name decides whether an entry is reused, so everything that affects its content must be part of
+//! its key. Unused entries are never deleted; the whole directory can be removed while nothing is running.
 
 use std::fs::{File, OpenOptions};
 use std::path::{Path, PathBuf};
@@ -19,7 +20,7 @@ use super::files::{self, FileError};
 use super::news::Reporter;
 use super::workspace::Workspace;
 
-/// What an entry was made from, as a short text for its name.
+/// A short hash of an entry's inputs, for its name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Key(String);
 
@@ -28,7 +29,7 @@ impl Key {
     pub fn of(parts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Self {
         let mut hash = Sha256::new();
         for part in parts {
-            // With its length ahead, a part can't run into the next one.
+            // The length prefix keeps adjacent parts from running together.
             hash.update((part.as_ref().len() as u64).to_le_bytes());
             hash.update(part);
         }
@@ -41,7 +42,7 @@ impl Key {
 pub(super) struct Entry {
     /// The folder of the cache that holds all entries of this kind.
     pub kind: &'static str,
-    /// What it is, for people: `etcd-3.7.0`.
+    /// A readable name, such as `etcd-3.7.0`.
     pub name: String,
     pub key: Key,
 }
@@ -51,13 +52,13 @@ impl Entry {
         format!("{}-{}", self.name, self.key.0)
     }
 
-    /// Its path in a cache, whether it is there or not.
+    /// The path of the entry in a cache, whether or not it exists.
     pub fn below(&self, root: &Path) -> PathBuf {
         root.join(self.kind).join(self.directory())
     }
 }
 
-/// The cache, and whom to tell what is being made.
+/// The cache, with a reporter for progress.
 pub(super) struct Cache {
     root: PathBuf,
     pub reporter: Reporter,
@@ -68,17 +69,17 @@ impl Cache {
         Self { root: root.to_owned(), reporter }
     }
 
-    /// The part of a path that doesn't depend on where the cache is: it names the entry, and so its content.
+    /// A path relative to the cache. It names the entry, and so identifies its content.
     pub fn identity(&self, path: &Path) -> String {
         path.strip_prefix(&self.root).unwrap_or(path).display().to_string()
     }
 
-    /// Whether an entry is there.
+    /// Whether an entry exists.
     pub fn has(&self, entry: &Entry) -> bool {
         entry.below(&self.root).exists()
     }
 
-    /// Returns the directory of an entry, which `make` fills if it isn't there yet.
+    /// Returns the directory of an entry. If the entry does not exist, `make` builds it first.
     pub fn ensure(
         &self,
         entry: &Entry,
@@ -121,10 +122,9 @@ impl Cache {
     }
 }
 
-/// Gives a finished directory its name.
+/// Renames a finished directory to its final name.
 fn publish(result: &Path, complete: &Path) -> Result<(), FileError> {
-    // The content has to reach the disk before the name does: else a power failure could leave a name
-    // that stands for empty files.
+    // Sync the content before the rename. Otherwise a power loss could leave an entry with empty files.
     let directory = File::open(result).map_err(files::at("open", result))?;
     syncfs(&directory).map_err(|errno| files::at("sync", result)(errno.into()))?;
     files::rename(result, complete)

@@ -1,7 +1,7 @@
-//! Owns when Go's compiler collects garbage.
+//! Tunes the garbage collector of Go's compiler.
 //!
-//! Its processes end after seconds. Where there is memory enough not to collect any, they need a fifth less
-//! processor time.
+//! Compiler processes exit after seconds. With enough memory to skip garbage collection, they need a fifth
+//! less processor time.
 
 use std::{env, fs};
 
@@ -9,18 +9,18 @@ use super::estimate::processors;
 
 const GIB: u64 = 1 << 30;
 
-/// What a process may use before it collects garbage after all: the largest packages need 1 GB.
-const LIMIT: &str = "1536MiB";
+/// The memory limit at which a process collects garbage after all. The largest packages need 1 GB.
+const GO_MEMORY_LIMIT: &str = "1536MiB";
 
-/// What has to be available for each process, so that other programs on this host have enough.
+/// The memory that must be available per process, so that other programs on this host have enough.
 const NEEDED: u64 = 2 * GIB;
 
-/// The variables with which Go is to be run. Whoever has set them has chosen.
+/// The environment variables for Go. If the user has set either of them, the result is empty.
 pub(super) fn variables() -> &'static [(&'static str, &'static str)] {
     let is_chosen = ["GOGC", "GOMEMLIMIT"].iter().any(|name| env::var_os(name).is_some());
     let memory = fs::read_to_string("/proc/meminfo").ok().and_then(|text| parse_available(&text));
     let is_ample = is_ample(memory.unwrap_or_default(), processors());
-    if is_ample && !is_chosen { &[("GOGC", "off"), ("GOMEMLIMIT", LIMIT)] } else { &[] }
+    if is_ample && !is_chosen { &[("GOGC", "off"), ("GOMEMLIMIT", GO_MEMORY_LIMIT)] } else { &[] }
 }
 
 /// Whether there is enough for a compiler on each processor, and for the `go` that starts them.

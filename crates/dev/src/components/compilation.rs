@@ -1,18 +1,17 @@
-//! Owns how far a run of `go build` is.
+//! Tracks the progress of `go build`.
 //!
-//! Go lists beforehand which packages a program consists of, and names each in its log when it begins to compile it.
+//! Go lists a program's packages in advance, and logs each one when it starts to compile it.
 
 use std::collections::{HashMap, HashSet};
 use std::fs;
 use std::path::PathBuf;
 
-/// What `go list -deps` has to print of each package.
+/// The format in which `go list -deps` has to print each package.
 pub(super) const LIST_FORMAT: &str = "{{.ImportPath}} {{len .Deps}} {{.Stale}}";
 
-/// What compiling a package costs apart from what it costs to read the packages that it depends on, as a number of
-/// such packages. Of simple measures, this one is closest to the times that Kubernetes' packages take: after any
-/// number of them it is off by at most 5 % of the whole. Counting packages is off by 15 %, and adding up their
-/// source text by 31 %.
+/// The fixed cost of compiling a package, in units of the cost of reading one dependency. Among simple
+/// measures, this one is closest to the real times of Kubernetes' packages: at any point it is off by at most
+/// 5 % of the total. Counting packages is off by 15 %, and adding up their source text by 31 %.
 const BASE_WEIGHT: u64 = 300;
 
 /// The packages of a run of `go build`.
@@ -21,20 +20,20 @@ pub(super) struct Compilation {
     log: PathBuf,
     /// The weight of all packages.
     whole: u64,
-    /// The weights of those that Go does not have from earlier runs.
+    /// The weights of the packages that are not in Go's build cache.
     missing: HashMap<String, u64>,
 }
 
-/// How far a compilation is.
+/// The progress of a compilation.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Stage {
-    /// How many packages have been begun.
+    /// The number of packages that have been started.
     pub begun: usize,
-    /// How many packages there are to compile.
+    /// The number of packages to compile.
     pub packages: usize,
-    /// The part of the whole work that this run has done.
+    /// The fraction of the total work that this run has done.
     pub done: f64,
-    /// The part of the whole work that is left.
+    /// The fraction of the total work that is left.
     pub left: f64,
 }
 
@@ -44,7 +43,7 @@ impl Stage {
 }
 
 impl Compilation {
-    /// Takes what `go list` has printed, and where `go build -v` is going to write.
+    /// Takes the output of `go list`, and the path of the log of `go build -v`.
     pub fn new(list: &str, log: PathBuf) -> Self {
         let packages = list.lines().filter_map(|line| {
             let [name, dependencies, is_stale] = line.split(' ').collect::<Vec<_>>()[..] else { return None };
@@ -65,9 +64,9 @@ impl Compilation {
         self.missing.keys().cloned().collect()
     }
 
-    /// Looks into the log.
+    /// Reads the progress from the log.
     pub fn stage(&self) -> Stage {
-        // A log that can't be read is that of a run that fails for the same reason.
+        // If the log can't be read, the build fails for the same reason.
         let log = fs::read(&self.log).unwrap_or_default();
         self.stage_after(&String::from_utf8_lossy(&log))
     }

@@ -1,4 +1,4 @@
-//! Owns disks that virtual machines begin with: a Debian tree with a kernel, and what is put over it, as an image.
+//! Disk images for virtual machines: a Debian tree with a kernel, and further directories laid over it.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,7 +8,8 @@ use super::rootfs::{self, Debian};
 use super::{ComponentsError, files};
 use crate::machine::vm::{SERVICE, SERVICE_NAME};
 
-/// Debian as people install it on a machine, as far as Kubernetes can tell the difference. Firewalls and SELinux are there, and off.
+/// The packages that make Debian look like a normal installation to Kubernetes. Firewalls and SELinux are
+/// installed but off.
 const PACKAGES: &[&str] = &[
     "apparmor",
     "cloud-guest-utils",
@@ -27,11 +28,11 @@ const PACKAGES: &[&str] = &[
     "zstd",
 ];
 
-/// The whole disk. Only what is written takes space. The end is free, for partitions that a test makes.
+/// The size of the sparse disk. `FREE` bytes at its end are left for partitions that a test creates.
 const SIZE: u64 = 24 << 30;
 const FREE: u64 = 2 << 30;
 
-/// A table with a place for the boot loader, and the root file system behind it.
+/// A partition table with a BIOS boot partition, followed by the root file system.
 const PARTITIONS: &str = "label: gpt\nstart=2048, size=2048, type=21686148-6449-6E6F-744E-656564454649\nstart=4096, size=ROOT, type=linux\n";
 const ROOT_BEGIN: u64 = 4096 * 512;
 
@@ -47,10 +48,10 @@ const FILES: &[(&str, &str)] = &[
     ("etc/initramfs-tools/conf.d/quick", "COMPRESS=lz4\nRESUME=none\n"),
 ];
 
-/// To be raised when the same parts are to give another disk.
+/// Increase this when the same inputs should produce a different disk.
 const REVISION: &str = "2";
 
-/// A disk without a boot loader, and what starts it for the first time.
+/// A disk without a boot loader, with the kernel and initrd for its first boot.
 #[derive(Clone, Debug)]
 pub struct DiskImage {
     pub disk: PathBuf,
@@ -58,15 +59,15 @@ pub struct DiskImage {
     pub initial_disk: PathBuf,
 }
 
-/// The distributions of virtual machines, the usual one first.
+/// The distributions for virtual machines, the default first.
 pub const VIRTUAL: [Debian; 2] = [of_virtual_machines("trixie"), of_virtual_machines("bookworm")];
 
 const fn of_virtual_machines(suite: &'static str) -> Debian {
     Debian { suite, further: PACKAGES, ..Debian::USUAL }
 }
 
-/// Returns a disk with the tree of a distribution and the content of directories over it: where each belongs, and where
-/// it is on this host.
+/// Returns a disk with the tree of a distribution. `over` lists directories to lay over it, each as its path
+/// on the disk and its path on this host.
 pub(super) fn ensure(
     cache: &Cache,
     debian: Debian,
@@ -81,7 +82,7 @@ pub(super) fn ensure(
     let entry = Entry { kind: "disks", name, key: Key::of(parts) };
     let directory = cache.ensure(&entry, |workspace| {
         let root = workspace.scratch.join("root");
-        // Names of the same files: a file that differs takes the place of one, and is never written into it.
+        // Copy as hard links. A differing file replaces the link and is never written through it.
         let link = |source: &Path, target: &Path| {
             let mut copy = Command::new("cp");
             copy.args(["-a", "--link", "--force", "--remove-destination", "--no-target-directory", "--"]);
@@ -103,10 +104,10 @@ pub(super) fn ensure(
         }
         let wanted = root.join("etc/systemd/system/multi-user.target.wants").join(SERVICE_NAME);
         files::link_symbolically(&format!("../{SERVICE_NAME}"), &wanted)?;
-        // The console is a file, where nobody logs in.
+        // The console is a file, so it needs no login prompt.
         files::link_symbolically("/dev/null", &root.join("etc/systemd/system/serial-getty@ttyS0.service"))?;
         for (link, name) in [("vmlinuz", "kernel"), ("initrd.img", "initial-disk")] {
-            // The distribution's links lead from the root of its tree into /boot.
+            // The distribution's links point from the root of its tree into /boot.
             let target = std::fs::read_link(root.join(link)).map_err(files::at("read", &root.join(link)))?;
             files::link_or_copy(&root.join(target), &workspace.result.join(name))?;
         }

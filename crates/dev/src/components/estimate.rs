@@ -1,4 +1,4 @@
-//! Owns the estimate of how long it takes until everything is compiled.
+//! Estimates how long it takes until everything is compiled.
 
 use std::num::NonZero;
 use std::thread::available_parallelism;
@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use super::compilation::Stage;
 
-/// For how long what was measured elsewhere counts as much as what this machine does now.
+/// The weight of the built-in times: they count as much as this much time measured on this machine.
 const TRUST: Duration = Duration::from_secs(60);
 
-/// What is compiled, and the time that this machine needs for it if it has nothing else to do.
+/// The builds, with the time that each needs on this machine when it is otherwise idle.
 #[derive(Debug)]
 pub(super) struct Estimate {
     /// The builds that are not complete.
@@ -25,13 +25,13 @@ impl Estimate {
         Self { ahead, done: Duration::ZERO }
     }
 
-    /// A build is complete, and this is how far it came in this run.
+    /// Records that a build is complete, with the stage that it reached in this run.
     pub fn complete(&mut self, name: &str, stage: Stage) {
         self.done += self.time_of(name).mul_f64(stage.done);
         self.ahead.retain(|(other, _)| *other != name);
     }
 
-    /// What takes how long; nothing if everything is there.
+    /// A line that says what will be compiled and how long it takes; `None` if nothing has to be compiled.
     pub fn announcement(&self) -> Option<String> {
         let names: Vec<_> = self.ahead.iter().map(|(name, _)| *name).collect();
         let time = in_words(self.ahead.iter().map(|(_, time)| *time).sum());
@@ -40,7 +40,7 @@ impl Estimate {
             .then(|| format!("compiling {names}, once for each release: {time}, longer on a busy machine"))
     }
 
-    /// The time that is left while a build is at this stage, `took` after the first one has begun.
+    /// The remaining time while a build is at this stage, `took` after the first build started.
     pub fn time_left(&self, name: &str, stage: Stage, took: Duration) -> Duration {
         let time = self.time_of(name);
         let others: Duration =
@@ -59,7 +59,7 @@ pub(super) fn processors() -> usize {
     available_parallelism().map_or(1, NonZero::get)
 }
 
-/// A time as people say it.
+/// A duration in words, rounded to minutes.
 pub(super) fn in_words(time: Duration) -> String {
     match (time.as_secs() + 30) / 60 {
         0 => "less than a minute".to_owned(),
@@ -100,7 +100,7 @@ mod tests {
         let begun = Stage { left: 1.0, ..Stage::default() };
         assert_eq!(estimate.time_left("kubernetes", begun, Duration::ZERO), 12 * MINUTE);
         assert_eq!(estimate.time_left("kubernetes", half(), 5 * MINUTE), 7 * MINUTE);
-        // A machine that has other work as well takes twice as long.
+        // A machine that is busy with other work takes twice as long.
         assert_eq!(estimate.time_left("kubernetes", half(), 11 * MINUTE), 14 * MINUTE);
         estimate.complete("kubernetes", Stage { done: 1.0, ..Stage::default() });
         assert_eq!(estimate.time_left("etcd", half(), 11 * MINUTE), MINUTE);

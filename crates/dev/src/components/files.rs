@@ -1,4 +1,4 @@
-//! Owns file operations whose errors say which path they were about.
+//! File operations whose errors include the path.
 
 use std::fs;
 use std::io;
@@ -11,13 +11,12 @@ use std::path::{Path, PathBuf};
 pub struct FileError {
     /// `create`, `remove`, ...
     pub action: &'static str,
-    /// The file or directory.
     pub path: PathBuf,
     #[source]
     pub source: io::Error,
 }
 
-/// Turns the system's answer into an error with the path.
+/// Turns an I/O error into a [`FileError`].
 pub(super) fn at<'a>(action: &'static str, path: &'a Path) -> impl FnOnce(io::Error) -> FileError + 'a {
     move |source| FileError { action, path: path.to_owned(), source }
 }
@@ -44,13 +43,13 @@ pub(super) fn link_symbolically(target: &str, path: &Path) -> Result<(), FileErr
     symlink(target, path).map_err(at("link", path))
 }
 
-/// Gives a file a second name, or copies it to where a second name can't be had (another file system).
+/// Creates a hard link, or a copy if that is impossible, as across file systems.
 pub(super) fn link_or_copy(from: &Path, to: &Path) -> Result<(), FileError> {
     create_parent(to)?;
     fs::hard_link(from, to).or_else(|_| fs::copy(from, to).map(drop)).map_err(at("copy", from))
 }
 
-/// Removes a directory with all that is in it, if it is there.
+/// Removes a file.
 pub(super) fn remove_file(path: &Path) -> Result<(), FileError> {
     fs::remove_file(path).map_err(at("remove", path))
 }

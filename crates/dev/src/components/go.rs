@@ -1,6 +1,6 @@
-//! Owns compiling programs with the `go` client of this host.
+//! Compiles programs with this host's `go` command.
 //!
-//! Modules come, and are checked, the way the environment tells that client (GOPROXY, GOSUMDB and so on).
+//! Modules are downloaded and verified as the environment configures (GOPROXY, GOSUMDB and so on).
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -25,27 +25,27 @@ pub use published::Unpublished;
 
 mod published;
 
-/// Where Go's own installation instructions put it, for when PATH doesn't have it.
+/// Where Go's installation instructions put it. This is the fallback if it is not on PATH.
 const USUAL_DIRECTORY: &str = "/usr/local/go/bin";
 
-/// To be raised when the same parts are to give other programs.
+/// Increase this when the same inputs should produce different programs.
 const REVISION: &str = "1";
 
 /// Go can't be used.
 #[derive(Debug, thiserror::Error)]
 pub enum GoError {
-    /// There is none.
+    /// Go is not installed.
     #[error("there is no `go` on PATH or in {USUAL_DIRECTORY}; install Go from https://go.dev/dl")]
     Missing,
-    /// It doesn't describe itself.
+    /// `go env` printed unexpected output.
     #[error("{} doesn't tell its version, system and architecture; it said {said:?}", go.display())]
     Unknown { go: PathBuf, said: String },
-    /// It has no source text.
+    /// Go did not report the source directory of a module.
     #[error("{} doesn't tell where the source text of {module} is", go.display())]
     NoSource { go: PathBuf, module: String },
 }
 
-/// A program that isn't of the version that it should be of.
+/// A program that reports the wrong version.
 #[derive(Debug, thiserror::Error)]
 #[error("{} should print the line {expected:?} but printed {said:?}", program.display())]
 pub struct WrongVersion {
@@ -81,14 +81,14 @@ impl Go {
         Ok(Self { program, version, system, architecture })
     }
 
-    /// How long it takes to make those of these builds that the cache does not have.
+    /// Estimates the time for those of these builds that are not cached.
     pub fn estimate(&self, cache: &Cache, release: &Release, builds: &[&Build]) -> Estimate {
         let missing = builds.iter().filter(|build| !cache.has(&self.entry(release, build)));
         let times = missing.map(|build| (build.name, Duration::from_secs(build.seconds)));
         Estimate::new(processors(), times)
     }
 
-    /// Where the source text of a module is, which is downloaded if it is not there.
+    /// The source directory of a module, which is downloaded if necessary.
     pub fn source(&self, module: &str, version: &str) -> Result<PathBuf, ComponentsError> {
         let mut download = Command::new(&self.program);
         download.args(["mod", "download", "-json", &format!("{module}@{version}")]).env("GOWORK", "off");
@@ -117,7 +117,7 @@ impl Go {
         made
     }
 
-    /// Where the cache has a build.
+    /// The cache entry of a build.
     pub fn entry(&self, release: &Release, build: &Build) -> Entry {
         let version = release.expand(build.version);
         let flags = build_flags(build, release);
@@ -169,7 +169,7 @@ impl Go {
         };
         let flags = build_flags(build, release);
         let packages = packages(build);
-        // `go test` names no packages, so what tests need is compiled before.
+        // `go test` does not log packages, so compile the tests' dependencies first, to get progress.
         let needed = match build.purpose {
             Purpose::Use => packages.iter().map(|package| (*package).to_owned()).collect(),
             Purpose::Tests => {
@@ -190,7 +190,7 @@ impl Go {
         workspace.run_explained(compile.args(&flags).args(&needed), |line| !names.contains(line))?;
         if build.purpose == Purpose::Tests {
             let mut compile = go("test");
-            // Upstream has looked for faults in its sources before.
+            // Skip `go vet`, which upstream has already run.
             compile.args(["-c", "-vet=off", "-o"]).arg(&workspace.result).args(&flags).args(&packages);
             workspace.run(&mut compile)?;
         }
@@ -199,12 +199,12 @@ impl Go {
     }
 }
 
-/// Keeps Go from looking at modules around the workspace.
+/// Keeps Go from using modules outside the workspace.
 fn isolate<'c>(command: &'c mut Command, workspace: &Workspace) -> &'c mut Command {
     command.current_dir(&workspace.scratch).env("GOWORK", "off")
 }
 
-/// What Go is told of how to compile.
+/// The flags for `go build`.
 fn build_flags(build: &Build, release: &Release) -> Vec<String> {
     let mut linker = String::from("-s -w");
     if build.linking == Linking::GoAndC {
@@ -214,7 +214,7 @@ fn build_flags(build: &Build, release: &Release) -> Vec<String> {
         linker.push_str(" -X ");
         linker.push_str(&release.expand(variable));
     }
-    // -mod=mod lets Go write down what the requirements require in turn.
+    // -mod=mod lets Go add the transitive requirements to go.mod.
     let mut arguments: Vec<String> = ["-mod=mod", "-trimpath", "-buildvcs=false"].map(String::from).into();
     if !build.tags.is_empty() {
         arguments.extend(["-tags".to_owned(), build.tags.join(",")]);
@@ -227,7 +227,7 @@ fn packages(build: &Build) -> Vec<&'static str> {
     build.programs.iter().map(|program| program.package).collect()
 }
 
-/// Gives programs their names, where Go has named them after the last word of the package.
+/// Renames the programs that Go has named after the last element of their package path.
 fn name_programs(directory: &Path, build: &Build) -> Result<(), FileError> {
     for program in build.programs {
         let name = default_name(program.package);
@@ -245,7 +245,7 @@ fn default_name(package: &str) -> &str {
     package.rsplit('/').find(|word| !is_major(word)).unwrap_or(package)
 }
 
-/// Runs a program and requires that it tells the version that it is meant to be.
+/// Runs a program and checks that it reports the expected version.
 pub(super) fn require_version(
     program: &Path,
     probe: &Probe,
@@ -255,7 +255,7 @@ pub(super) fn require_version(
         .args(probe.arguments)
         .output()
         .map_err(|source| CommandError::Start { program: program.display().to_string(), source })?;
-    // Some tell it on standard output, some on standard error.
+    // Some programs print their version to standard output, others to standard error.
     let said = [output.stdout, output.stderr].concat();
     let said = String::from_utf8_lossy(&said);
     let expected = release.expand(probe.line);

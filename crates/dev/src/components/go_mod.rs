@@ -1,14 +1,15 @@
-//! Owns the text of the `go.mod` from which a build's programs are compiled.
+//! Renders the `go.mod` from which a build's programs are compiled.
 //!
-//! The modules can't be installed by themselves: their own `go.mod` files replace modules by directories of
-//! their repositories. So they become requirements of a module that has nothing else in it.
+//! The modules can't be installed directly, because their own `go.mod` files replace modules with directories
+//! of their repositories. They therefore become requirements of an otherwise empty module.
 
 use std::fmt::Write as _;
 
 use super::program::{LeftOut, Requirements};
 
 /// Renders the `go.mod` for modules of one version. `upstream` is the `go.mod` of the first of them, whose
-/// choice of Go version and Go behaviour is kept. A module that is left out is in the directory of its last name.
+/// choice of Go version and Go behaviour is kept. A module that is left out is replaced by a directory named
+/// after its last path element.
 pub(super) fn render_go_mod(
     modules: &[&str],
     version: &str,
@@ -36,7 +37,7 @@ pub(super) fn render_go_mod(
     text
 }
 
-/// Where a module is that stands in for another.
+/// The directory of the stub that replaces a module.
 pub(super) fn directory_of(module: &str) -> &str {
     module.rsplit('/').next().unwrap_or(module)
 }

@@ -1,4 +1,4 @@
-//! Owns which Debian packages this host needs, to compile components and to run machines.
+//! The Debian packages that this host needs to compile components and run machines.
 
 use std::path::Path;
 use std::process::Command;
@@ -6,7 +6,7 @@ use std::process::Command;
 use super::workspace::{CommandError, answer};
 use crate::progress::Progress;
 
-/// A package, and a file by which to tell that it is installed: looking is a thousand times faster than asking dpkg.
+/// A package, and a file that shows that it is installed. Checking a file is a thousand times faster than asking dpkg.
 struct Package {
     name: &'static str,
     file: &'static str,
@@ -26,7 +26,7 @@ const PACKAGES: &[Package] = &[
     Package { name: "util-linux", file: "/usr/bin/unshare" },
 ];
 
-/// What virtual machines need besides.
+/// The additional packages for virtual machines.
 const EMULATOR: &[Package] = &[
     Package { name: "e2fsprogs", file: "/sbin/mke2fs" },
     Package { name: "fdisk", file: "/sbin/sfdisk" },
@@ -44,12 +44,12 @@ pub struct HostPackagesError {
     pub source: CommandError,
 }
 
-/// Installs what is missing of the packages that compiling components and running machines need.
+/// Installs the missing packages for compiling components and running machines.
 pub fn ensure_host_packages(progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
     install(missing(PACKAGES, Path::exists), progress)
 }
 
-/// Installs what is missing of the packages that virtual machines need.
+/// Installs the missing packages for virtual machines.
 pub fn ensure_emulator(progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
     install(missing(EMULATOR, Path::exists), progress)
 }

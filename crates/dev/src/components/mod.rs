@@ -1,9 +1,9 @@
-//! Owns the real parts that machines run: Kubernetes, etcd, containerd and the rest, the Debian tree that
-//! they are put into, and their images.
+//! The real components that machines run: Kubernetes, etcd, containerd and the rest, the Debian tree that
+//! they are installed in, and their images.
 //!
-//! All are compiled from published source, or come from Debian, on this host: no container registry takes part.
-//! They are kept in a cache outside the repository, so that only the first run takes minutes.
-//! What is done with them (machines, clusters) is not this module's matter.
+//! All are compiled on this host from published source, or come from Debian; no container registry is used.
+//! They are cached outside the repository, so only the first run takes minutes. Machines and clusters are in
+//! other modules.
 
 mod cache;
 mod collector;
@@ -52,35 +52,35 @@ pub use workspace::CommandError;
 
 use crate::progress::Progress;
 
-/// The parts of one Kubernetes release, all there and none to be changed: other runs use the same files.
+/// The components of one Kubernetes release. The files must not be changed, because other runs share them.
 #[derive(Clone, Debug)]
 pub struct ComponentSet {
     /// The release: `v1.37.0`.
     pub version: String,
     /// A Debian tree without anything of Kubernetes: the lowest directory of a machine's overlay.
     pub rootfs: PathBuf,
-    /// What makes it a node of this release, apart from kubeadm: the next directory of the overlay.
+    /// The files that make a machine a node of this release, except kubeadm: the next directory of the overlay.
     pub node_layer: PathBuf,
     /// What `kubeadm init` installs, and `agnhost` for tests.
     pub images: Vec<Image>,
     pub kubeadm_reference: PathBuf,
     pub kubelet: PathBuf,
     pub kubectl: PathBuf,
-    /// Not there if the parts were downloaded: then it is in its image alone.
+    /// Does not exist if the components were downloaded, because the program is then only in its image.
     pub kube_apiserver: PathBuf,
-    /// As the API server.
+    /// Like `kube_apiserver`, this does not exist if the components were downloaded.
     pub etcd: PathBuf,
     pub containerd: PathBuf,
     pub runc: PathBuf,
 }
 
-/// Components that can't be had.
+/// A failure to provide components.
 #[derive(Debug, thiserror::Error)]
 pub enum ComponentsError {
     /// There is no such release in the table.
     #[error(transparent)]
     UnknownRelease(#[from] UnknownRelease),
-    /// Nobody has published it.
+    /// The version is not published.
     #[error(transparent)]
     Unpublished(#[from] Unpublished),
     /// This host lacks packages.
@@ -89,13 +89,13 @@ pub enum ComponentsError {
     /// Go can't be used.
     #[error(transparent)]
     Go(#[from] GoError),
-    /// A command that makes something failed.
+    /// A build command failed.
     #[error(transparent)]
     Command(#[from] CommandError),
     /// A file operation failed.
     #[error(transparent)]
     File(#[from] FileError),
-    /// What was made is of another version than was asked for.
+    /// A compiled program has the wrong version.
     #[error(transparent)]
     WrongVersion(#[from] WrongVersion),
     /// The images aren't those of the release.
@@ -104,18 +104,18 @@ pub enum ComponentsError {
     /// Containerd can't be configured.
     #[error(transparent)]
     ContainerdConfig(#[from] ContainerdConfigError),
-    /// Something in the cache isn't what it was made from.
+    /// A cache entry has been modified.
     #[error("{} has changed since it was made; delete it, and run the same command again", entry.display())]
     Changed {
-        /// The directory.
+        /// The directory of the entry.
         entry: PathBuf,
     },
 }
 
-/// Returns the parts of a Kubernetes release such as `v1.37.0`, and makes those that the cache doesn't have.
+/// Returns the components of a Kubernetes release such as `v1.37.0`, and builds those that are not cached.
 ///
-/// `progress` is told what is made, how far it is, and how long it took. Runs at the same time, and runs after one
-/// that was killed, are safe.
+/// `progress` receives what is being built, how far it is, and how long it took. Concurrent runs, and runs
+/// after a killed one, are safe.
 pub fn ensure(
     cache: &Path,
     version: &str,
@@ -125,7 +125,7 @@ pub fn ensure(
     news::follow(progress, |reporter| make(&Cache::new(&root, reporter), &go, &release))
 }
 
-/// Finds what a build is made with, and makes sure of its source text before anything is done for it.
+/// Finds the release, Go and the cache, and checks that the build's source is published before any work starts.
 fn begin(
     cache: &Path,
     version: &str,
@@ -156,7 +156,7 @@ pub fn are_there(cache: &Path, version: &str) -> bool {
 
 fn make(cache: &Cache, go: &Go, release: &Release) -> Result<ComponentSet, ComponentsError> {
     cache.reporter.ahead(Programs::estimate(cache, go, release));
-    // The Debian tree waits for the network and the disk, and programs for the processors.
+    // Build both in parallel: the Debian tree is bound by network and disk, and the programs by the processors.
     let (rootfs, programs) = thread::scope(|scope| {
         let rootfs = scope.spawn(|| {
             let failed = |_: &ComponentsError| {
@@ -173,7 +173,7 @@ fn make(cache: &Cache, go: &Go, release: &Release) -> Result<ComponentSet, Compo
     Ok(ComponentSet::new(release.tag(), (rootfs, node_layer), images, &programs.of_nodes()))
 }
 
-/// A release of each minor version whose parts can be made, the newest first.
+/// One buildable release of each minor version, the newest first.
 pub fn releases() -> impl Iterator<Item = String> {
     Release::all().map(Release::tag)
 }
@@ -189,7 +189,7 @@ pub fn images_of_nodes(version: &str) -> Result<Vec<String>, ComponentsError> {
     Ok(image::of_kubeadm(&Release::find(version)?))
 }
 
-/// Returns the reference kubeadm of a release, without the parts that a cluster of it needs.
+/// Returns the upstream kubeadm of a release, without building the other components.
 pub fn ensure_reference(
     cache: &Path,
     version: &str,
@@ -204,7 +204,7 @@ pub fn ensure_reference(
     Ok(programs.join("kubeadm"))
 }
 
-/// Returns the images of the Pod network Flannel, which a cluster has only if it is told so.
+/// Returns the images of the Pod network Flannel, which clusters get only on request.
 pub fn ensure_flannel(
     cache: &Path,
     version: &str,
@@ -224,11 +224,11 @@ pub fn ensure_flannel(
 pub struct ConformanceTests {
     /// The directory of `e2e.test` and `e2e_node.test`.
     pub programs: PathBuf,
-    /// What they run in Pods.
+    /// The images that the tests run in Pods.
     pub images: TestImages,
 }
 
-/// Returns the tests of a release, which no cluster needs.
+/// Returns the conformance tests of a release, which are not needed to run a cluster.
 pub fn ensure_conformance(
     cache: &Path,
     version: &str,
@@ -253,7 +253,7 @@ pub fn ensure_conformance(
     })
 }
 
-/// Returns the tree that makes a machine a node, of programs that somebody else has made.
+/// Returns the node layer for prebuilt programs.
 pub fn ensure_node_layer(
     cache: &Path,
     name: &str,
@@ -267,7 +267,7 @@ pub fn ensure_node_layer(
     })
 }
 
-/// Joins parts that somebody else has made to a set: a tree with what makes a machine a node, images, and programs.
+/// Combines prebuilt parts into a set: a node layer, images and programs.
 pub fn join(
     cache: &Path,
     (version, node_layer, images): (&str, PathBuf, Vec<Image>),
@@ -289,7 +289,7 @@ pub fn ensure_debian(
     news::follow(progress, |reporter| rootfs::ensure(&Cache::new(&root, reporter), debian))
 }
 
-/// Returns a disk for virtual machines: the tree of a release of Debian, and directories with what is put over it.
+/// Returns a disk for virtual machines: a Debian tree with the directories of `over` laid over it.
 pub fn ensure_disk(
     cache: &Path,
     debian: Debian,
@@ -332,11 +332,10 @@ impl ComponentSet {
     }
 }
 
-/// The cache of a machine, for those who have no home.
+/// The system-wide cache, for users without a home directory.
 pub const SYSTEM_CACHE: &str = "/var/cache/kubewright";
 
-/// Where the cache is unless something else is asked for: `$KUBEWRIGHT_CACHE`, or `kubewright` among the
-/// user's caches.
+/// The default cache directory: `$KUBEWRIGHT_CACHE`, or `kubewright` in the user's cache directory.
 pub fn default_cache_dir() -> PathBuf {
     cache_dir(|name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from))
 }

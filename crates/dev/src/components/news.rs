@@ -1,4 +1,4 @@
-//! Owns telling whoever waits what the threads that make components do, and how far they are.
+//! Reports the progress of the threads that build components.
 
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread;
@@ -8,24 +8,24 @@ use super::compilation::{Compilation, Stage};
 use super::estimate::{Estimate, in_words};
 use crate::progress::Progress;
 
-/// How often the line that says how far the work is gets renewed.
-const PAUSE: Duration = Duration::from_secs(1);
+/// The interval at which the progress line is updated.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What there is to tell.
+/// A progress event.
 enum News {
-    /// Something has begun or ended.
+    /// A line about something that has started or ended.
     Line(String),
-    /// This is going to be compiled.
+    /// The builds that will be compiled.
     Ahead(Estimate),
     /// The source text of a build is being downloaded.
     Downloading(&'static str),
     /// A build is being compiled.
     Compiling(&'static str, Compilation),
-    /// A build is there.
+    /// A build is complete.
     Compiled(&'static str),
 }
 
-/// Takes news from any thread.
+/// Sends progress events from any thread.
 #[derive(Clone)]
 pub(super) struct Reporter(Sender<News>);
 
@@ -51,19 +51,19 @@ impl Reporter {
     }
 
     fn send(&self, news: News) {
-        // Whoever listens does so until the last reporter is gone.
+        // The receiver lives until the last reporter is dropped, so this cannot fail.
         let _ = self.0.send(news);
     }
 }
 
-/// Does work on another thread, and tells `progress` its news until it is done.
+/// Runs `work` on another thread, and forwards its events to `progress` until it is done.
 pub(super) fn follow<T: Send>(progress: &mut dyn Progress, work: impl FnOnce(Reporter) -> T + Send) -> T {
     let (sender, news) = mpsc::channel();
     thread::scope(|scope| {
         let work = scope.spawn(|| work(Reporter(sender)));
         let mut course = Course::begin();
         loop {
-            match news.recv_timeout(PAUSE) {
+            match news.recv_timeout(PROGRESS_INTERVAL) {
                 Ok(news) => course.take(news, progress),
                 Err(RecvTimeoutError::Timeout) => progress.advance(&course.line()),
                 Err(RecvTimeoutError::Disconnected) => break,
@@ -74,11 +74,11 @@ pub(super) fn follow<T: Send>(progress: &mut dyn Progress, work: impl FnOnce(Rep
     })
 }
 
-/// How far everything is.
+/// The overall progress.
 struct Course {
     estimate: Estimate,
     begin: Instant,
-    /// The build that is being made, and its packages as soon as they are known.
+    /// The current build, and its packages once they are known.
     current: Option<(&'static str, Option<Compilation>)>,
 }
 
@@ -106,7 +106,7 @@ impl Course {
         }
     }
 
-    /// Nothing while nothing is compiled.
+    /// The progress line; empty while nothing is being compiled.
     fn line(&self) -> String {
         let Some((build, compilation)) = &self.current else { return String::new() };
         let left = |stage| in_words(self.estimate.time_left(build, stage, self.begin.elapsed()));

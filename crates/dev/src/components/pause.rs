@@ -1,4 +1,4 @@
-//! Owns the program of the sandbox image, which is compiled from C: nothing else starts as fast and as small.
+//! The program of the sandbox image. It is compiled from C, because nothing else is as small and starts as fast.
 
 use std::path::PathBuf;
 
@@ -12,7 +12,7 @@ use super::release::Release;
 const SOURCE: &str = include_str!("pause.c");
 const FLAGS: &[&str] = &["-O2", "-static", "-s"];
 
-/// The reference's upgrade health check runs `pause -v`.
+/// kubeadm's upgrade health check runs `pause -v`.
 const PROBE: Probe = Probe { arguments: &["-v"], line: "pause.c {pause}" };
 
 /// Returns the directory with the program.

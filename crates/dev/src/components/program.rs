@@ -1,4 +1,4 @@
-//! Owns the table of the programs that are compiled from Go modules, and how each tells its version.
+//! The table of the programs that are compiled from Go modules, and how each reports its version.
 //!
 //! The flags follow those of the projects' own release builds as far as they change what the programs do.
 //! `{kubernetes}`, `{etcd}` and so on stand for the versions of a [`Release`](super::release::Release).
@@ -11,11 +11,11 @@ pub(super) struct Program {
     pub probe: Probe,
 }
 
-/// How a program tells its version.
+/// How to get a program's version.
 #[derive(Debug)]
 pub(super) struct Probe {
     pub arguments: &'static [&'static str],
-    /// A line that it prints, apart from space around it.
+    /// A line that the program must print, ignoring surrounding white space.
     pub line: &'static str,
 }
 
@@ -34,11 +34,11 @@ pub(super) struct Build {
     pub tags: &'static [&'static str],
     /// Variables that the linker sets.
     pub variables: &'static [&'static str],
-    /// The processor time that compiling takes after the builds before it, whose packages Go uses again.
+    /// The processor time for compiling, given that Go reuses the packages of the earlier builds.
     pub seconds: u64,
 }
 
-/// What is unlike the requirements that modules have published.
+/// Changes to the requirements that the modules have published.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Requirements {
     /// Modules with their versions, which replace older ones.
@@ -46,7 +46,7 @@ pub(super) struct Requirements {
     pub left_out: &'static [LeftOut],
 }
 
-/// A module that no test needs, and what stands in its place.
+/// A module that no test needs, and the stub that replaces it.
 #[derive(Debug)]
 pub(super) struct LeftOut {
     pub module: &'static str,
@@ -60,13 +60,13 @@ const AS_PUBLISHED: Requirements = Requirements { newer: &[], left_out: &[] };
 /// What packages are compiled for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
-    /// They are programs.
+    /// The packages are programs.
     Use,
-    /// They have tests, which become a program.
+    /// The packages' tests are compiled into a program.
     Tests,
 }
 
-/// What is linked into a program. All are static: they run in any root file system.
+/// What is linked into a program. All programs are static, so they run in any root file system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Linking {
     Go,
@@ -74,7 +74,7 @@ pub(super) enum Linking {
     GoAndC,
 }
 
-/// All builds, for what holds of each.
+/// All builds, for tests that check each of them.
 #[cfg(test)]
 pub(super) const BUILDS: &[Build] = &[
     KUBERNETES,
@@ -91,7 +91,7 @@ pub(super) const BUILDS: &[Build] = &[
     TEST_PROGRAMS,
 ];
 
-/// The parts of Kubernetes and the reference kubeadm.
+/// The Kubernetes components and upstream kubeadm.
 pub(super) const KUBERNETES: Build = Build {
     name: "kubernetes",
     modules: &["k8s.io/kubernetes"],
@@ -123,7 +123,7 @@ pub(super) const KUBERNETES: Build = Build {
     seconds: 1450,
 };
 
-/// The reference kubeadm alone, of releases whose other parts nobody needs.
+/// Only upstream kubeadm, for releases whose other components are not needed.
 pub(super) const KUBEADM: Build = Build {
     name: "kubeadm",
     modules: &["k8s.io/kubernetes"],
@@ -140,7 +140,7 @@ pub(super) const KUBEADM: Build = Build {
 const REFERENCE: Program =
     program("kubeadm", "k8s.io/kubernetes/cmd/kubeadm", &["version", "-o", "short"], "v{kubernetes}");
 
-/// Without them programs report v0.0.0, which no version check accepts.
+/// Without these variables, programs report v0.0.0, which no version check accepts.
 const KUBERNETES_VARIABLES: &[&str] = &[
     "k8s.io/component-base/version.gitVersion=v{kubernetes}",
     "k8s.io/component-base/version.gitMajor=1",
@@ -288,7 +288,7 @@ pub(super) const COREDNS: Build = Build {
     seconds: 230,
 };
 
-/// The Pod network Flannel, for those who ask for it. The version is that of the manifest in
+/// The Pod network Flannel, which is built on request. The version is that of the manifest in
 /// `crates/kubeadm/src/network/published`.
 pub(super) const FLANNEL: Build = Build {
     name: "flannel",
@@ -310,8 +310,8 @@ pub(super) const FLANNEL: Build = Build {
     seconds: 120,
 };
 
-/// What Flannel's daemon is called by for each Pod. This is the last version that was published as a part of the plugins; with the
-/// newer library it understands the configuration in today's manifest.
+/// The CNI plugin that connects each Pod to Flannel. This is the last version that was published as a part of
+/// the CNI plugins. With the newer library it understands the configuration in today's manifest.
 pub(super) const FLANNEL_PLUGIN: Build = Build {
     name: "flannel-plugin",
     modules: &["github.com/containernetworking/plugins"],
@@ -330,7 +330,8 @@ pub(super) const FLANNEL_PLUGIN: Build = Build {
     seconds: 5,
 };
 
-/// Upstream's own tests, of clusters and of nodes. Only the first tells its version, but both know the images of their release.
+/// Upstream's own tests, of clusters and of nodes. Only the first reports its version, but both know the
+/// images of their release.
 pub(super) const CONFORMANCE: Build = Build {
     name: "conformance",
     modules: &["k8s.io/kubernetes"],
@@ -347,8 +348,8 @@ pub(super) const CONFORMANCE: Build = Build {
     seconds: 900,
 };
 
-/// Small programs that only Pods of those tests run. The official image of the second has one of v0.29.2; that of the release is made of
-/// packages that are compiled anyway.
+/// Small programs that only the Pods of those tests run. The official image has sample-apiserver v0.29.2;
+/// this uses the release's own version, whose packages are compiled anyway.
 pub(super) const TEST_PROGRAMS: Build = Build {
     name: "test-programs",
     modules: &["k8s.io/kubernetes"],
@@ -400,7 +401,7 @@ mod tests {
     fn every_package_is_in_a_module_of_its_build() {
         for build in BUILDS {
             for program in build.programs {
-                // Some are developed in the same repository as Kubernetes, whose requirements name them.
+                // Some modules are developed in the Kubernetes repository, and come in through its requirements.
                 let staged =
                     |module: &str| module == "k8s.io/kubernetes" && program.package.starts_with("k8s.io/");
                 let inside = |module: &&str| program.package.starts_with(*module) || staged(module);

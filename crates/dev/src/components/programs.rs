@@ -1,4 +1,4 @@
-//! Owns making all programs of a release, and where they are.
+//! Builds all programs of a release.
 
 use std::path::PathBuf;
 
@@ -13,7 +13,7 @@ use super::program::{
 };
 use super::release::Release;
 
-/// What a cluster needs, in the order in which it is made.
+/// The builds that a cluster needs, in build order.
 const BUILDS: &[&Build] = &[&KUBERNETES, &AGNHOST, &ETCD, &CONTAINERD, &RUNC, &CNI_PLUGINS, &COREDNS];
 
 /// The directory of each build. The programs in it have the names of the table.
@@ -30,7 +30,7 @@ pub(super) struct Programs {
 }
 
 impl Programs {
-    /// Those that nodes have.
+    /// The directories of the programs that nodes have.
     pub fn of_nodes(&self) -> NodePrograms {
         NodePrograms {
             kubernetes: self.kubernetes.clone(),
@@ -41,7 +41,7 @@ impl Programs {
         }
     }
 
-    /// How long it takes to make those that the cache does not have.
+    /// Estimates the time for the builds that are not cached.
     pub fn estimate(cache: &Cache, go: &Go, release: &Release) -> Estimate {
         go.estimate(cache, release, BUILDS)
     }
@@ -61,7 +61,7 @@ impl Programs {
     }
 }
 
-/// The directories of the programs that make the Pod network Flannel, which no cluster needs unless somebody wants it.
+/// The directories of Flannel's programs, which are built only on request.
 #[derive(Debug)]
 pub(super) struct FlannelPrograms {
     pub daemon: PathBuf,

@@ -1,9 +1,9 @@
-//! Owns which versions of the other parts go with a Kubernetes release.
+//! The versions of the other components that go with each Kubernetes release.
 //!
-//! etcd, CoreDNS and pause are those that Kubewright installs with a minor version, and so those that are downloaded for
-//! it; agnhost is the one of the end-to-end tests. Adding a minor version means adding a row: the build compares the row
-//! with what the reference kubeadm answers, and stops when they differ. The container runtime and its plugins are ours to
-//! choose.
+//! etcd, CoreDNS and pause have the versions that Kubewright installs, and so downloads, for a minor version.
+//! agnhost has the version of the end-to-end tests. To add a minor version, add a row: the build compares it
+//! with upstream kubeadm's list of images, and stops if they differ. We choose the container runtime and its
+//! plugins ourselves.
 
 use std::borrow::Cow;
 
@@ -21,7 +21,7 @@ pub(super) struct Release {
     pub agnhost: &'static str,
 }
 
-/// A row for each minor version, with the patch release that is meant where none is named.
+/// One row per minor version, with its default patch release.
 const RELEASES: &[Release] = &[
     Release {
         kubernetes: Cow::Borrowed("1.37.0"),
@@ -53,7 +53,7 @@ const RELEASES: &[Release] = &[
     },
 ];
 
-/// A version that no row stands for.
+/// A version whose minor version is not in the table.
 #[derive(Debug, thiserror::Error)]
 #[error("{version:?} can't be built; what can are patch releases of {known}")]
 pub struct UnknownRelease {
@@ -69,7 +69,7 @@ impl Release {
         RELEASES.iter()
     }
 
-    /// Finds out what runs with a version such as `v1.37.0`. Whether it was ever published is not known here.
+    /// The component versions for a Kubernetes version such as `v1.37.0`. Does not check that the version is published.
     pub fn find(version: &str) -> Result<Self, UnknownRelease> {
         let number = version.strip_prefix('v').and_then(|number| {
             let (minor, patch) = number.rsplit_once('.')?;
@@ -96,12 +96,12 @@ impl Release {
         self.kubernetes.rsplit_once('.').map_or("", |(minor, _)| minor)
     }
 
-    /// Whether a row has it, and not only another patch release of the same minor version.
+    /// Whether this exact patch release has a row in the table.
     pub fn has_row(&self) -> bool {
         RELEASES.iter().any(|release| release.kubernetes == self.kubernetes)
     }
 
-    /// Puts versions in the place of `{kubernetes}`, `{etcd}` and so on.
+    /// Replaces `{kubernetes}`, `{etcd}` and so on with the versions.
     pub fn expand(&self, template: &str) -> String {
         let places = [
             ("{kubernetes}", &*self.kubernetes),

@@ -1,6 +1,6 @@
-//! Owns the Debian tree that machines boot from, without any part of Kubernetes.
+//! The Debian tree that machines boot from, without any part of Kubernetes.
 //!
-//! It is made by debootstrap from the mirror, and through the proxy, that this host's own apt is configured with.
+//! debootstrap builds it, using the mirror and the proxy that this host's apt is configured with.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -10,28 +10,25 @@ use super::cache::{Cache, Entry, Key};
 use super::files;
 use super::workspace::answer;
 
-/// A release of Debian, with packages that others lack.
+/// A Debian release, with additional packages.
 #[derive(Clone, Copy, Debug)]
 pub struct Debian {
-    /// Its name.
+    /// The code name, such as `bookworm`.
     pub suite: &'static str,
-    /// Further packages.
     pub further: &'static [&'static str],
-    /// What starts services.
     pub init: Init,
 }
 
-/// What starts the services of a machine.
+/// The init system of a machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Init {
-    /// systemd.
     Systemd,
-    /// The init of System V, with OpenRC.
+    /// System V init with OpenRC.
     OpenRc,
 }
 
 impl Debian {
-    /// What machines are made of: its systemd is the last of a stable release that boots on cgroup v1.
+    /// The default for machines. It is the last stable release whose systemd boots on cgroup v1.
     pub const USUAL: Debian = Debian { suite: "bookworm", further: &[], init: Init::Systemd };
 }
 
@@ -60,29 +57,29 @@ const PACKAGES: &[&str] = &[
     "util-linux",
 ];
 
-/// Those of them that bring systemd.
+/// The packages in [`PACKAGES`] that provide systemd.
 const SYSTEMD: &[&str] = &["systemd", "systemd-sysv"];
 
-/// What stands in their place on a machine without it. What debootstrap takes with it, OpenRC replaces.
+/// The replacements for systemd. OpenRC then replaces the rc system that debootstrap installs with sysvinit.
 const SYSTEM_V: &str = "sysvinit-core";
 const OPENRC: &str = "openrc";
 
-/// Where OpenRC has links to what it starts, stops and sets up. Debian's scripts are for hardware.
+/// The directory of OpenRC's runlevel links. Debian's default scripts there are meant for real hardware.
 const RUNLEVELS: &str = "etc/runlevels";
 
-/// Services that are there to be used, and that nobody has configured.
+/// Services that are installed for tests to use, but not configured.
 const UNUSED: &[&str] = &["haproxy", "keepalived"];
 
-/// What debootstrap leaves that no machine reads.
+/// Files that debootstrap leaves behind and that no machine reads.
 const LEFTOVERS: &[&str] = &["var/cache/apt/archives", "var/lib/apt/lists", "usr/share/doc", "usr/share/man"];
 
-/// What debootstrap or systemd takes from this host, or makes for one machine. Each machine has its own.
+/// Files that identify a machine. debootstrap or systemd copies or generates them, but each machine needs its own.
 const IDENTITY: &[&str] = &["etc/hostname", "etc/machine-id", "etc/resolv.conf"];
 
-/// To be raised when the same parts are to give another tree.
+/// Increase this when the same inputs should produce a different tree.
 const REVISION: &str = "2";
 
-/// Returns the tree.
+/// Returns the tree, and builds it if it is not cached.
 pub(super) fn ensure(cache: &Cache, debian: Debian) -> Result<PathBuf, ComponentsError> {
     let Debian { suite, further, init } = debian;
     let packages = match init {
@@ -136,7 +133,8 @@ pub(super) fn ensure(cache: &Cache, debian: Debian) -> Result<PathBuf, Component
     })
 }
 
-/// Where this host's apt gets the usual suite from, which has the others, too; else debootstrap's own choice is best.
+/// The mirror from which this host's apt gets the default suite; it has the other suites too. `None` leaves
+/// the choice to debootstrap.
 fn mirror() -> Result<Option<String>, ComponentsError> {
     let format = "$(CREATED_BY) $(COMPONENT) $(RELEASE) $(REPO_URI)";
     let targets = answer(Command::new("apt-get").args(["indextargets", "--format", format]))?;
@@ -150,7 +148,7 @@ fn parse_mirror(targets: &str) -> Option<&str> {
     })
 }
 
-/// Through what this host's apt reaches its mirrors.
+/// The HTTP proxy that this host's apt uses.
 fn proxy() -> Result<Option<String>, ComponentsError> {
     let said = answer(Command::new("apt-config").args(["shell", "proxy", "Acquire::http::Proxy"]))?;
     Ok(parse_proxy(&said).map(str::to_owned))

@@ -1,11 +1,11 @@
-//! Owns directories of tests.
+//! Temporary directories for tests.
 
 use std::fs;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::{env, process};
 
-/// A directory of a test, which goes away with the test.
+/// A directory that is removed when it is dropped.
 pub(super) struct TestDirectory(pub PathBuf);
 
 impl TestDirectory {

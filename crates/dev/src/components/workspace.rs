@@ -1,8 +1,8 @@
-//! Owns the place where one entry of the cache is made, and the commands that make it.
+//! The workspace in which one cache entry is built, and the commands that build it.
 //!
-//! Commands write to the entry's log. They hold the entry's lock as their standard input, which none of them
-//! reads: a lock of `flock(2)` is held until the last process that has the file open is gone, so the next run
-//! doesn't begin while commands of a killed one still write.
+//! Commands write to the entry's log. They get the entry's lock file as their standard input, which they do
+//! not read. A `flock(2)` lock is held until the last process with the file open has exited, so the next run
+//! does not start while commands of a killed run are still writing.
 
 use std::ffi::OsStr;
 use std::fs::{self, File, OpenOptions};
@@ -15,34 +15,34 @@ use super::files::{self, FileError};
 /// How much of a log an error shows.
 const LINES_SHOWN: usize = 20;
 
-/// A command that didn't do its work.
+/// A command that failed.
 #[derive(Debug, thiserror::Error)]
 pub enum CommandError {
-    /// It couldn't be started.
+    /// The command couldn't be started.
     #[error("\"{program}\" can't be run; is its package installed?")]
     Start { program: String, source: io::Error },
-    /// It ended with another status than 0.
+    /// The command exited with a non-zero status.
     #[error("\"{command}\" ended with {status}; it said:\n{said}")]
     Failed {
         command: String,
         status: ExitStatus,
-        /// The end of what it printed.
+        /// The end of its output.
         said: String,
     },
-    /// Its log couldn't be read or written.
+    /// The log couldn't be read or written.
     #[error(transparent)]
     Log(#[from] FileError),
 }
 
-/// Where an entry is made. What is left in `result` becomes the entry.
+/// The directories in which an entry is built.
 pub(super) struct Workspace {
     /// Becomes the entry.
     pub result: PathBuf,
-    /// For files on the way to the result.
+    /// For intermediate files.
     pub scratch: PathBuf,
     /// For temporary files of commands. Go ignores a `go.mod` that is directly in such a directory.
     temporary: PathBuf,
-    /// What commands print.
+    /// The file that receives the output of commands.
     pub log: PathBuf,
     lock: File,
 }
@@ -58,8 +58,8 @@ impl Workspace {
         Ok(Self { result, scratch, temporary, log: log.to_owned(), lock })
     }
 
-    /// A command in process and mount namespaces of its own: when this process ends, for whatever reason, so
-    /// do the command, all its descendants and all their mounts. Its temporary files are in the workspace.
+    /// A command in its own PID and mount namespaces. When this process ends, for whatever reason, so do the
+    /// command, its descendants and their mounts. Its temporary files go into the workspace.
     pub fn contained(&self, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL", "unshare", "--mount", "--pid", "--fork", "--kill-child"]);
@@ -72,7 +72,7 @@ impl Workspace {
         self.run_explained(command, |_| true)
     }
 
-    /// Like [`Workspace::run`], for a command that also prints lines which say nothing about a failure.
+    /// Like [`Workspace::run`], but an error shows only the log lines for which `explains` is true.
     pub fn run_explained(
         &self,
         command: &mut Command,
@@ -92,7 +92,7 @@ impl Workspace {
     }
 }
 
-/// Runs a command that only answers, and returns what it prints.
+/// Runs a query command and returns its standard output.
 pub(super) fn answer(command: &mut Command) -> Result<String, CommandError> {
     let output = command
         .stdin(Stdio::null())

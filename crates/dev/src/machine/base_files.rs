@@ -1,5 +1,5 @@
-//! Owns the files that every machine has, whatever it is used for: its identity, and what keeps its init system away
-//! from the host's hardware and kernel settings.
+//! The files that every machine has: its identity, and settings that keep its init system away from the
+//! host's hardware and kernel parameters.
 
 use std::fs;
 use std::io;
@@ -10,24 +10,24 @@ use super::spec::{Content, LayOutError, SeedFile};
 
 /// Units of Debian that are of no use in a machine, or harmful.
 const MASKED_UNITS: &[&str] = &[
-    // The console is a file: a login prompt there ends at once, again and again.
+    // The console is a file, so a login prompt would exit and restart endlessly.
     "console-getty.service",
-    // Modules and debugging file systems are the host's matter.
+    // Kernel modules and debugging file systems belong to the host.
     "modprobe@.service",
     "systemd-modules-load.service",
     "sys-kernel-debug.mount",
     "sys-kernel-tracing.mount",
-    // There is no disk to care for, and nothing to download.
+    // There is no disk to maintain, and nothing to download.
     "apt-daily-upgrade.timer",
     "apt-daily.timer",
-    // It would ask the network which cloud it is in.
+    // cloud-init would probe the network for a cloud.
     "cloud-init.target",
     "e2scrub_all.timer",
     "e2scrub_reap.service",
     "fstrim.timer",
 ];
 
-/// The journal is kept, to be read when the machine has stopped, and doesn't take in the kernel messages of the host.
+/// The journal is persistent, so it can be read after the machine has stopped, and excludes the host's kernel messages.
 const JOURNALD: (&str, &str) = (
     "/etc/systemd/journald.conf.d/machine.conf",
     "[Journal]\nStorage=persistent\nSystemMaxUse=200M\nReadKMsg=no\n",
@@ -44,7 +44,8 @@ pub fn base_files(identity: &Identity, layers: &[PathBuf]) -> Result<Vec<SeedFil
         text(JOURNALD.0, JOURNALD.1.to_owned()),
     ];
     files.extend(MASKED_UNITS.iter().map(|unit| masked(&Path::new("/etc/systemd/system").join(unit))));
-    // Settings of the distribution are for the whole kernel; those that users put into /etc are applied.
+    // Mask the distribution's sysctl files, which would affect the host's kernel. Those that users put into
+    // /etc still apply.
     for name in packaged_settings(layers)? {
         files.push(masked(&Path::new("/etc/sysctl.d").join(name)));
     }
@@ -59,7 +60,7 @@ fn masked(path: &Path) -> SeedFile {
     SeedFile { path: path.to_owned(), mode: 0o644, content: Content::LinkTo("/dev/null".into()) }
 }
 
-/// Without one of its own a machine would take its first boot for that of a new installation, and enable all units.
+/// Generates a machine ID. Without one, systemd would treat the first boot as a new installation and enable all units.
 fn machine_id() -> Result<String, LayOutError> {
     let path = Path::new("/proc/sys/kernel/random/uuid");
     let uuid = fs::read_to_string(path);

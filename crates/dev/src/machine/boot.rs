@@ -1,4 +1,4 @@
-//! Owns starting a machine that is laid out, and waiting until its init system has come up.
+//! Starts a machine whose files are in place, and waits until it has booted.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -9,49 +9,49 @@ use super::exec::ExecError;
 use super::host_command::{HostCommandError, run};
 use super::machine::Machine;
 
-/// How long a boot may take, on a busy host too; and how long on an emulated processor.
-const PATIENCE: Duration = Duration::from_secs(120);
-const EMULATED_PATIENCE: Duration = Duration::from_secs(900);
-const PAUSE: Duration = Duration::from_millis(25);
+/// Timeout for a boot, even on a busy host. An emulated processor gets a longer one.
+const BOOT_TIMEOUT: Duration = Duration::from_secs(120);
+const EMULATED_BOOT_TIMEOUT: Duration = Duration::from_secs(900);
+const BOOT_POLL_INTERVAL: Duration = Duration::from_millis(25);
 
-/// The socket on which systemd answers.
+/// systemd's private control socket.
 const SYSTEMD_SOCKET: &str = "run/systemd/private";
-/// Where OpenRC says which services it starts or has started, and whether it still does.
+/// The files that show OpenRC's current runlevel, and whether it is still starting services.
 const OPENRC_LEVEL: &str = "run/openrc/softlevel";
 const OPENRC_STARTING: &str = "run/openrc/rc.starting";
 
-/// A machine that doesn't come up.
+/// A machine that fails to boot.
 #[derive(Debug, thiserror::Error)]
 pub enum BootError {
-    /// Its init can't be put into its namespaces.
+    /// The init process can't be started in its namespaces.
     #[error(transparent)]
     Start(#[from] HostCommandError),
-    /// Its state can't be found out.
+    /// The state of the machine can't be determined.
     #[error(transparent)]
     Exec(#[from] ExecError),
-    /// It has stopped.
+    /// The machine stopped during the boot.
     #[error("{machine} stopped while it booted; its console said:\n{console}")]
     Stopped {
         machine: String,
-        /// The end of its console's text.
+        /// The end of the console output.
         console: String,
     },
-    /// It hangs.
+    /// The boot did not finish in time.
     #[error("{machine} is still {state} {seconds} s after its start; its console said:\n{console}", seconds = patience.as_secs())]
     TimedOut {
         machine: String,
         patience: Duration,
-        /// What its init system says of itself.
+        /// The state that the init system reports.
         state: String,
-        /// The end of its console's text.
+        /// The end of the console output.
         console: String,
     },
 }
 
-/// How a machine came up.
+/// The result of a boot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Boot {
-    /// Units that failed. A machine is of use nevertheless.
+    /// Units that failed. The machine is usable regardless.
     pub failed_units: Vec<String>,
     pub took: Duration,
 }
@@ -61,7 +61,7 @@ pub fn plan_path(machine: &Path) -> PathBuf {
     machine.join("boot.json")
 }
 
-/// The file that holds what a machine's console said.
+/// The file that holds a machine's console output.
 pub fn console_path(machine: &Path) -> PathBuf {
     machine.join("console.log")
 }
@@ -76,7 +76,7 @@ pub fn start(lock: &File, machine: &Machine) -> Result<(), BootError> {
 /// Waits until the init system has started what it is to start at boot.
 pub fn wait_for_services(machine: &Machine) -> Result<Boot, BootError> {
     let begin = Instant::now();
-    let patience = if machine.is_virtual() { EMULATED_PATIENCE } else { PATIENCE };
+    let patience = if machine.is_virtual() { EMULATED_BOOT_TIMEOUT } else { BOOT_TIMEOUT };
     loop {
         let left = patience.saturating_sub(begin.elapsed());
         let state = if machine.is_virtual() { ask(machine, left)? } else { observe(machine, left)? };
@@ -84,7 +84,7 @@ pub fn wait_for_services(machine: &Machine) -> Result<Boot, BootError> {
             "running" => Vec::new(),
             "degraded" => failed_units(machine)?,
             _ if begin.elapsed() < patience => {
-                std::thread::sleep(PAUSE);
+                std::thread::sleep(BOOT_POLL_INTERVAL);
                 continue;
             }
             _ => {
@@ -96,7 +96,7 @@ pub fn wait_for_services(machine: &Machine) -> Result<Boot, BootError> {
     }
 }
 
-/// What the init system says of itself, which it may take a while to say.
+/// The state that the init system reports. This may block for up to `patience`.
 fn observe(machine: &Machine, patience: Duration) -> Result<String, BootError> {
     let Some(init) = machine.init()? else {
         return if machine.has_processes().map_err(ExecError::from)? {
@@ -120,7 +120,7 @@ fn ask(machine: &Machine, patience: Duration) -> Result<String, BootError> {
     match asked {
         Ok(output) => Ok(output.text().trim().to_owned()),
         Err(ExecError::TimedOut { .. }) => Ok("starting units".to_owned()),
-        // The init was between two of its control groups, or has ended: the next look tells which.
+        // The init process was moving between cgroups, or has exited. The next poll shows which.
         Err(ExecError::NotRunning { .. }) => Ok("on its way".to_owned()),
         Err(error) => Err(error.into()),
     }

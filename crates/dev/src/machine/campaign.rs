@@ -1,8 +1,8 @@
-//! Owns the proof that nothing is left of a cluster when its maker is killed at any point and `down` is called then.
+//! A kill campaign, which shows that `down` leaves nothing of a cluster, at whatever point `up` was killed.
 //!
-//! A run of the program is killed with SIGKILL, alone, so that commands that it has started go on for a while, as they
-//! do when the kernel kills for lack of memory. Points are spread over the lines of the record, not over
-//! time, since most of the time goes into waiting; every other kill hits while such a command runs.
+//! Only the program itself gets SIGKILL, so the commands that it has started keep running for a while, as
+//! they do after an out-of-memory kill. Kill points are spread over the lines of the record and not over
+//! time, because most of the time is spent waiting. Every other kill hits while such a command is running.
 
 use std::io;
 use std::path::Path;
@@ -15,25 +15,25 @@ use super::lab::record_path;
 use super::{ClusterName, DownError, ExecError, Lab, LabError};
 use crate::progress::Progress;
 
-/// A `down` may take this long on a busy host.
+/// The longest that `down` may take on a busy host.
 const DOWN_LIMIT: Duration = Duration::from_secs(60);
-/// The kernel, and those who bury orphans, finish within this time.
+/// The time within which the kernel finishes cleaning up and orphans are reaped.
 const SETTLE: Duration = Duration::from_secs(5);
-const PAUSE: Duration = Duration::from_millis(1);
+const KILL_POINT_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// A campaign: which cluster is made and removed, how, and how often.
 #[derive(Debug)]
 pub struct Campaign<'a> {
     pub lab: &'a Lab,
-    /// The cluster, of which nothing exists.
+    /// The name of the cluster, which must not exist yet.
     pub cluster: ClusterName,
-    /// Arguments by which this program makes the cluster's machines.
+    /// The arguments with which this program creates the cluster's machines.
     pub up: &'a [String],
-    /// Arguments by which it removes them.
+    /// The arguments with which this program removes them.
     pub down: &'a [String],
     /// Number of kills.
     pub kills: u32,
-    /// Where randomness begins; the same seed gives the same points.
+    /// The random seed. The same seed gives the same kill points.
     pub seed: u64,
 }
 
@@ -43,16 +43,16 @@ pub enum CampaignError {
     /// The program can't be run again.
     #[error("can't run the program with {arguments:?}")]
     Run { arguments: Vec<String>, source: io::Error },
-    /// It failed without having been killed.
+    /// The program failed without having been killed.
     #[error("the program with {arguments:?} ended with {status} although nobody killed it")]
     Failed { arguments: Vec<String>, status: std::process::ExitStatus },
-    /// The host can't be looked at.
+    /// The host can't be inspected.
     #[error(transparent)]
     View(#[from] ViewError),
     /// The lab can't be read.
     #[error(transparent)]
     Lab(#[from] LabError),
-    /// A machine can't be asked.
+    /// A machine can't be queried.
     #[error(transparent)]
     Exec(#[from] ExecError),
     /// Removing the cluster failed.
@@ -60,21 +60,11 @@ pub enum CampaignError {
     Down { kill: u32, point: String, source: DownError },
     /// Removing the cluster took too long.
     #[error("kill {kill} ({point}): removing the cluster took {seconds:.1} s")]
-    Slow {
-        kill: u32,
-        point: String,
-        /// How long.
-        seconds: f64,
-    },
-    /// Something was left.
+    Slow { kill: u32, point: String, seconds: f64 },
+    /// Something was left behind.
     #[error("kill {kill} ({point}): left behind:\n{}", left.join("\n"))]
-    Left {
-        kill: u32,
-        point: String,
-        /// What was left.
-        left: Vec<String>,
-    },
-    /// An unbroken run has left nothing to see, so seeing nothing would prove nothing.
+    Left { kill: u32, point: String, left: Vec<String> },
+    /// An uninterrupted run created nothing visible on the host, so finding no leftovers would prove nothing.
     #[error("an unbroken run made nothing that can be seen on the host")]
     Blind,
     /// A run after a kill didn't bring all machines up.
@@ -82,9 +72,8 @@ pub enum CampaignError {
     NotResumed {
         kill: u32,
         point: String,
-        /// Machines that run.
+        /// The number of running machines.
         found: usize,
-        /// Machines that were to run.
         expected: usize,
     },
 }
@@ -100,33 +89,34 @@ enum Sequel {
     Resume,
 }
 
-/// When exactly to kill.
+/// When exactly to kill the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Moment {
     /// At once.
     Any,
-    /// As soon as a command runs for the program, which then survives it.
+    /// As soon as the program is running a command, which then outlives it.
     WithinCommand,
 }
 
-/// An unbroken run, against which the kills are measured.
+/// The measurements of an uninterrupted run, from which the kill points are chosen.
 struct Unbroken {
     lines: usize,
     took: Duration,
     machines: usize,
 }
 
-/// Carries a campaign out.
+/// Runs a campaign.
 pub fn run(campaign: &Campaign<'_>, progress: &mut dyn Progress) -> Result<(), CampaignError> {
     let mut random = Random(campaign.seed | 1);
     progress.tell(&format!("campaign: {} kills, seed {}", campaign.kills, campaign.seed));
-    // The first namespace of a host lets `ip` make a mount that stays, so there is one before the first look.
+    // `ip` creates a permanent mount along with a host's first namespace, so do one full run before taking
+    // the baseline.
     campaign.finish(campaign.down)?;
     let unbroken = campaign.run_unbroken(progress)?;
     let before = HostView::observe(campaign.lab)?;
     for kill in 1..=campaign.kills {
         let lines = random.below(unbroken.lines + 1);
-        // Short delays are more likely, as most is made soon after it is announced.
+        // Prefer short delays, because most resources are created soon after they are recorded.
         let delay = unbroken.took.mul_f64(random.fraction() * random.fraction());
         let moment = if random.fraction() < 0.5 { Moment::Any } else { Moment::WithinCommand };
         let hit = campaign.kill_up(lines, delay, moment)?;
@@ -182,12 +172,12 @@ impl Campaign<'_> {
         Ok(Unbroken { lines, took, machines })
     }
 
-    /// Kills an `up` a while after its record has reached a number of lines, and tells what was hit.
+    /// Kills an `up` a while after its record has reached a number of lines, and returns what the kill hit.
     fn kill_up(&self, lines: usize, delay: Duration, moment: Moment) -> Result<&'static str, CampaignError> {
         let mut up = self.start(self.up)?;
         let failed = |source| CampaignError::Run { arguments: self.up.to_vec(), source };
         while self.recorded_lines() < lines && up.try_wait().map_err(failed)?.is_none() {
-            std::thread::sleep(PAUSE);
+            std::thread::sleep(KILL_POINT_POLL_INTERVAL);
         }
         std::thread::sleep(delay);
         while moment == Moment::WithinCommand
@@ -199,7 +189,7 @@ impl Campaign<'_> {
         self.end(&mut up, self.up)
     }
 
-    /// Kills a run, unless it has come to its end.
+    /// Kills a run, unless it has already finished.
     fn end(&self, child: &mut Child, arguments: &[String]) -> Result<&'static str, CampaignError> {
         let failed = |source| CampaignError::Run { arguments: arguments.to_vec(), source };
         if let Some(status) = child.try_wait().map_err(failed)? {
@@ -231,7 +221,7 @@ impl Campaign<'_> {
             if begin.elapsed() > took + SETTLE {
                 return Err(CampaignError::Left { kill, point: point.to_owned(), left });
             }
-            std::thread::sleep(PAUSE * 50);
+            std::thread::sleep(KILL_POINT_POLL_INTERVAL * 50);
         }
     }
 
@@ -281,7 +271,7 @@ fn count_lines(path: &Path) -> usize {
     text.iter().filter(|byte| **byte == b'\n').count()
 }
 
-/// A small generator of numbers that look random (xorshift), so that a campaign can be repeated.
+/// A small pseudo-random generator (xorshift), so that a campaign can be repeated.
 struct Random(u64);
 
 impl Random {

@@ -1,7 +1,7 @@
-//! Owns the control groups of machines: one group per machine in every hierarchy of the host, cgroup v1 or v2.
+//! The cgroups of machines: one group per machine in every hierarchy of the host, v1 or v2.
 //!
-//! What a machine makes below its group is removed with it. Groups of others are never looked at, and nothing
-//! is changed above a machine's group, but that controllers are made available to it on cgroup v2.
+//! Whatever a machine creates below its group is removed with it. Other groups are never read, and nothing
+//! above a machine's group is changed, except that controllers are enabled for it on cgroup v2.
 
 use std::collections::{BTreeSet, HashSet};
 use std::fs;
@@ -22,18 +22,18 @@ pub enum CgroupError {
     /// The hierarchies can't be read.
     #[error("the control group hierarchies can't be found in {path}")]
     Observe {
-        /// The file of the kernel.
+        /// The file in `/proc`.
         path: &'static str,
         source: io::Error,
     },
-    /// There is none that an init system can use.
+    /// No hierarchy is usable by an init system.
     #[error(
         "no control group hierarchy of systemd is mounted below /sys/fs/cgroup: neither cgroup v2 nor name=systemd of v1"
     )]
     NoInitHierarchy,
     #[error("the control group {path} can't be set up or read")]
     Access { path: PathBuf, source: io::Error },
-    /// Processes don't end although they were killed.
+    /// Processes did not exit after they were killed.
     #[error("still there {seconds} s after they were killed: processes {}", left.join(", "))]
     Immortal {
         /// The processes and their groups.
@@ -45,9 +45,9 @@ pub enum CgroupError {
     Busy { path: PathBuf, source: io::Error },
 }
 
-/// How long processes may take to end, and groups to become empty.
-const PATIENCE: Duration = Duration::from_secs(20);
-const PAUSE: Duration = Duration::from_millis(10);
+/// Timeout for killed processes to exit, and for groups to become empty.
+const CGROUP_EMPTY_TIMEOUT: Duration = Duration::from_secs(20);
+const CGROUP_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The hierarchies of this host.
 #[derive(Clone, Debug)]
@@ -76,7 +76,7 @@ impl Hierarchies {
         self.0.iter()
     }
 
-    /// The kind of host that this is.
+    /// Whether this host uses cgroup v1 or v2.
     pub fn layout(&self) -> Layout {
         hierarchy::layout(&self.0)
     }
@@ -124,7 +124,7 @@ impl Hierarchies {
         Ok(pids)
     }
 
-    /// The process of a group that is process 1 of a namespace of its own: a machine's init.
+    /// A machine's init: the process in the group that is PID 1 of its own namespace.
     pub fn init(&self, group: &str) -> Result<Option<Pid>, CgroupError> {
         for hierarchy in self.0.iter().filter(|hierarchy| hierarchy.serves_init()) {
             let root = hierarchy.mount.join(group);
@@ -147,15 +147,15 @@ impl Hierarchies {
             .any(|path| path.split('/').any(|component| component == group))
     }
 
-    /// The groups that a process belongs to, one directory a hierarchy.
+    /// The groups that a process belongs to, one directory per hierarchy.
     pub fn groups_of(&self, pid: Pid) -> Vec<PathBuf> {
         let text = fs::read_to_string(format!("/proc/{}/cgroup", pid.as_raw_nonzero())).unwrap_or_default();
         hierarchy::parse_membership(&self.0, &text)
     }
 
-    /// Ends every process of these groups and waits until none is left.
+    /// Kills every process in these groups and waits until none is left.
     pub fn kill(&self, groups: &BTreeSet<String>) -> Result<(), CgroupError> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + CGROUP_EMPTY_TIMEOUT;
         loop {
             let mut left = Vec::new();
             for group in groups {
@@ -166,11 +166,14 @@ impl Hierarchies {
             }
             if Instant::now() > deadline {
                 let left = left.iter().map(|(group, pid)| format!("{} of {group}", pid.as_raw_nonzero()));
-                return Err(CgroupError::Immortal { left: left.collect(), seconds: PATIENCE.as_secs() });
+                return Err(CgroupError::Immortal {
+                    left: left.collect(),
+                    seconds: CGROUP_EMPTY_TIMEOUT.as_secs(),
+                });
             }
             for (group, pid) in left {
-                // The descriptor keeps meaning the same process, so what is checked is what is killed. A process
-                // that can't be opened or signalled any more has ended.
+                // A pidfd always refers to the same process, so the one that is checked is the one that is
+                // killed. A process that can't be opened or signalled has already exited.
                 if let Ok(process) = pidfd_open(pid, PidfdFlags::empty())
                     && self.contains(group, pid)
                 {
@@ -178,18 +181,19 @@ impl Hierarchies {
                 }
             }
             self.thaw(groups)?;
-            std::thread::sleep(PAUSE);
+            std::thread::sleep(CGROUP_POLL_INTERVAL);
         }
     }
 
-    /// Lets processes go on that were stopped by the freezer of cgroup v1: they can't be killed before.
+    /// Thaws the processes that the cgroup v1 freezer has stopped, because frozen processes can't be killed.
     fn thaw(&self, groups: &BTreeSet<String>) -> Result<(), CgroupError> {
         for root in groups.iter().flat_map(|group| self.directories(group)) {
             if !root.join("freezer.state").exists() {
                 continue;
             }
             for directory in tree(&root).map_err(|source| CgroupError::Access { path: root, source })? {
-                // A group that is gone needs no thawing; one that stays frozen shows as processes that are left.
+                // Ignore errors: a group that is gone needs no thawing, and one that stays frozen shows up as
+                // leftover processes.
                 let _ = fs::write(directory.join("freezer.state"), "THAWED");
             }
         }
@@ -198,13 +202,13 @@ impl Hierarchies {
 
     /// Removes a group, which has no processes any more, from every hierarchy.
     pub fn remove(&self, group: &str) -> Result<(), CgroupError> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + CGROUP_EMPTY_TIMEOUT;
         for root in self.directories(group) {
             while let Err((path, source)) = remove_tree(&root) {
                 if Instant::now() > deadline {
                     return Err(CgroupError::Busy { path, source });
                 }
-                std::thread::sleep(PAUSE);
+                std::thread::sleep(CGROUP_POLL_INTERVAL);
             }
         }
         Ok(())
@@ -247,7 +251,7 @@ fn remove_tree(root: &Path) -> Result<(), (PathBuf, io::Error)> {
 fn direct_processes(group: &Path) -> Result<Vec<Pid>, CgroupError> {
     match fs::read_to_string(group.join("cgroup.procs")) {
         Ok(text) => Ok(text.lines().filter_map(|line| line.parse().ok().and_then(Pid::from_raw)).collect()),
-        // A threaded group of cgroup v2 lists its processes at its root, which is looked at too.
+        // A threaded group of cgroup v2 lists its processes at its root, which is also read.
         Err(source) if is_gone(&source) || source.kind() == io::ErrorKind::Unsupported => Ok(Vec::new()),
         Err(source) => Err(CgroupError::Access { path: group.to_owned(), source }),
     }
@@ -258,7 +262,7 @@ fn is_gone(error: &io::Error) -> bool {
         || error.raw_os_error() == Some(rustix::io::Errno::NODEV.raw_os_error())
 }
 
-/// Whether a process is number 1 in a process namespace directly below this one.
+/// Whether a process is PID 1 in a PID namespace directly below this one.
 fn is_machine_init(pid: Pid) -> bool {
     let status = fs::read_to_string(format!("/proc/{}/status", pid.as_raw_nonzero())).unwrap_or_default();
     let numbers = status.lines().find_map(|line| line.strip_prefix("NSpid:"));

@@ -1,6 +1,6 @@
-//! Owns the right to change a cluster's machines: making, starting and removing them.
+//! Exclusive access to a cluster's machines, for creating, starting and removing them.
 //!
-//! Whoever holds a [`Claim`] holds the cluster's lock. Machines of one claim may be made side by side.
+//! A [`Claim`] holds the cluster's lock. The machines of one claim may be created in parallel.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -28,13 +28,13 @@ use super::vm::{self, Hardware, PowerError, SaveError, SavedMachine};
 /// A machine that can't be made, started or removed.
 #[derive(Debug, thiserror::Error)]
 pub enum ClaimError {
-    /// Another run works on the cluster.
+    /// Another run holds the cluster's lock.
     #[error(transparent)]
     Lock(#[from] LockError),
-    /// The cluster can't have a number on this host.
+    /// No slot can be reserved for the cluster on this host.
     #[error(transparent)]
     Reservation(#[from] ReservationError),
-    /// The record can't be kept.
+    /// The record can't be read or written.
     #[error(transparent)]
     Record(#[from] RecordError),
     /// The network can't be made.
@@ -78,12 +78,12 @@ pub struct Claim<'lab> {
 }
 
 impl Lab {
-    /// Takes the right to change a cluster, and makes its network if it has none.
+    /// Locks a cluster for changes, and creates its network if it has none.
     pub fn claim(&self, cluster: &ClusterName) -> Result<Claim<'_>, ClaimError> {
         let directory = self.cluster_directory(cluster);
         let lock = lock::acquire(&lock_path(&directory))?;
         let mut record = Record::open(&record_path(&directory))?;
-        // Machines keep their addresses if the reservation was lost, say in a reboot.
+        // Machines keep their addresses if the reservation was lost, for example in a reboot.
         let made_with = record.state().slot.filter(|_| !record.state().machines.is_empty());
         let announce = |slot| record.append(&Entry::Slot(slot));
         let slot = Table::open(Path::new(TABLE))?.reserve(&directory, made_with, announce)?;
@@ -107,8 +107,8 @@ impl Claim<'_> {
         recorded.into_iter().map(|(name, record)| (machine(name, record.index), record.stage)).collect()
     }
 
-    /// Announces a machine, which gives it a number and therewith its addresses. What exists of an earlier machine
-    /// of this name is removed, and its number is used again.
+    /// Announces a machine in the record, which gives it a number and so its addresses. The remains of an
+    /// earlier machine with this name are removed, and its number is reused.
     pub fn announce(&self, name: &MachineName) -> Result<Identity, ClaimError> {
         let earlier = self.record().state().machines.get(name).map(|machine| machine.index);
         if let Some(index) = earlier {
@@ -136,7 +136,7 @@ impl Claim<'_> {
         Ok((machine, boot))
     }
 
-    /// Makes an announced machine with a kernel of its own, and boots it.
+    /// Creates an announced machine as a virtual machine, and boots it.
     pub fn create_virtual_machine(
         &self,
         identity: &Identity,
@@ -150,26 +150,27 @@ impl Claim<'_> {
         Ok((machine, boot))
     }
 
-    /// Changes what a virtual machine that doesn't run consists of. It keeps its disk.
+    /// Changes the hardware of a stopped virtual machine. It keeps its disk.
     pub fn change_hardware(&self, machine: &Machine, hardware: &Hardware) -> Result<(), ClaimError> {
         let path = machine.directory();
         hardware.keep(path).map_err(|source| ClaimError::Write { path: path.into(), source })
     }
 
-    /// Ends a virtual machine that runs, and writes what others need to go on from there into a directory.
+    /// Saves the memory and the disk of a running virtual machine into a directory, and stops the machine.
     pub fn save(&self, machine: &Machine, target: &Path) -> Result<SavedMachine, ClaimError> {
         Ok(vm::save(machine, target)?)
     }
 
-    /// Boots a machine that doesn't run, with the files that it had.
+    /// Boots a stopped machine with its existing files.
     pub fn start(&self, machine: &Machine) -> Result<Boot, ClaimError> {
         let identity = machine.identity();
         let group = identity.group();
         if machine.is_virtual() {
-            // What is left are connections to the machine, which were cut with it.
+            // Kill leftover SSH connections, which broke when the machine stopped.
             machine.kill()?;
         }
-        // A boot leaves no cgroup. With those of earlier Pods a kubelet would spend minutes before it starts any.
+        // Start with fresh cgroups, as after a real boot. With those of earlier Pods, a kubelet would spend
+        // minutes before it starts any.
         self.lab.hierarchies.remove(&group)?;
         self.lab.hierarchies.ensure(&group)?;
         let (slot, index, scratch) = (identity.slot, identity.index, self.scratch()?);
@@ -188,7 +189,7 @@ impl Claim<'_> {
         Ok(boot)
     }
 
-    /// Notes that a machine has reached a stage.
+    /// Records that a machine has reached a stage.
     pub fn reached(&self, machine: &Machine, stage: Stage) -> Result<(), ClaimError> {
         let name = machine.identity().name.clone();
         Ok(self.record().append(&Entry::Reached { name, stage })?)
@@ -236,7 +237,7 @@ impl Claim<'_> {
         write().map_err(|source| ClaimError::Write { path: path.clone(), source })
     }
 
-    /// A directory for files that live as long as a command.
+    /// A directory for the temporary files of commands.
     fn scratch(&self) -> Result<PathBuf, ClaimError> {
         let path = self.directory.join("scratch");
         std::fs::create_dir_all(&path).map_err(|source| ClaimError::Write { path: path.clone(), source })?;
@@ -244,7 +245,7 @@ impl Claim<'_> {
     }
 
     fn record(&self) -> MutexGuard<'_, Record> {
-        // A thread that panicked has not left a line half appended: lines are appended in one piece.
+        // Poisoning is harmless: lines are appended in one piece, so a panic leaves no partial line.
         self.record.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

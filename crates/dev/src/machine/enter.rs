@@ -1,4 +1,4 @@
-//! Owns the hidden helpers: processes with a single thread that enter, or become, a machine.
+//! The hidden helpers: single-threaded processes that enter, or become, a machine.
 //!
 //! The program that uses machines is its own helper: it calls [`run_hidden_helper_if_asked`] first in its
 //! `main`, and is started again by this crate with an argument that no user types.
@@ -17,28 +17,28 @@ mod init;
 
 /// The running program, even if its file was replaced meanwhile.
 pub(super) const PROGRAM: &str = "/proc/self/exe";
-/// Argument of the helper that puts a new init into its namespaces.
+/// The argument of the helper that starts a new init in its namespaces.
 pub(super) const BOOT: &str = "__machine-boot";
 /// Argument of the helper that becomes a machine's init.
 const INIT: &str = "__machine-init";
 /// Argument of the helper that runs a command inside a machine.
 pub(super) const EXEC: &str = "__machine-exec";
 
-/// Argument of the helper that becomes a program of the host that runs for a machine.
+/// The argument of the helper that runs a host program on behalf of a machine.
 pub(super) const ATTEND: &str = "__machine-attend";
 
-/// Exit status of a helper that failed itself, as `env` and container runtimes have it.
+/// The exit status when the helper itself fails, as with `env` and container runtimes.
 pub(super) const HELPER_FAILED: u8 = 125;
 
 static INSTALLED: AtomicBool = AtomicBool::new(false);
 
-/// A step on the way into a machine that failed.
+/// A failure while entering a machine.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum EnterError {
-    /// The plan isn't one.
+    /// The plan can't be parsed.
     #[error("the plan {plan} can't be read")]
     Plan {
-        /// Path or text.
+        /// The path of the plan, or a description of it.
         plan: String,
         source: io::Error,
     },
@@ -59,7 +59,7 @@ fn step<T, E: Into<io::Error>>(result: Result<T, E>, step: impl FnOnce() -> Stri
     result.map_err(|error| EnterError::Step { step: step(), source: error.into() })
 }
 
-/// Becomes a helper if the first argument says so, and doesn't return then. To be called before anything else.
+/// Runs a helper and exits if the first argument names one. Call this before anything else in `main`.
 pub fn run_hidden_helper_if_asked() {
     INSTALLED.store(true, Ordering::Relaxed);
     let mut arguments = std::env::args_os().skip(1);
@@ -87,6 +87,6 @@ fn complain(helper: &OsString, error: &EnterError) {
     use std::io::Write;
     let name = helper.to_string_lossy();
     let text = format!("{}: {}", name.trim_start_matches('_'), in_a_line(error));
-    // There is nobody else to tell.
+    // If writing to standard error fails, there is no other way to report the error.
     let _ = writeln!(io::stderr(), "{text}");
 }

@@ -1,4 +1,4 @@
-//! Owns running commands inside a machine from outside it: what they get and what comes back.
+//! Runs commands inside a machine from the host.
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal, Read, Write};
@@ -19,54 +19,46 @@ use super::vm;
 pub(super) const BASE_ENVIRONMENT: &[(&str, &str)] =
     &[CONTAINER, ("HOME", "/root"), ("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")];
 
-/// What tells systemd and others that they have no kernel of their own.
+/// The variable from which systemd and others learn that they run in a container.
 const CONTAINER: (&str, &str) = ("container", "kubewright-dev");
 
-/// How much longer than the command its connection may take.
+/// The extra time that an SSH connection gets beyond its command's timeout.
 const CONNECTION_GRACE: Duration = Duration::from_secs(20);
 /// The status of a command that SIGKILL has ended.
 const KILLED: i32 = 128 + 9;
 
-/// A command that couldn't be carried out inside a machine, or failed where success was asked for.
+/// A command that couldn't be run in a machine, or that failed although success was required.
 #[derive(Debug, thiserror::Error)]
 pub enum ExecError {
-    /// There is no machine to run it in.
+    /// The machine is not running.
     #[error("the machine {machine} is not running")]
     NotRunning { machine: String },
-    /// The machine's state can't be found out.
+    /// The machine's state can't be determined.
     #[error(transparent)]
     Cgroup(#[from] CgroupError),
     /// The helper can't be started or talked to.
     #[error("can't run \"{command}\" on {machine}")]
     Start { machine: String, command: String, source: io::Error },
-    /// It took too long and was ended.
+    /// The command timed out and was killed.
     #[error("\"{command}\" on {machine} didn't end within {seconds} s:\n{output}")]
     TimedOut {
         machine: String,
         command: String,
         seconds: u64,
-        /// What it had said.
+        /// The output so far.
         output: String,
     },
-    /// It ended with another status than 0.
+    /// The command exited with a non-zero status.
     #[error("\"{command}\" on {machine} ended with status {status}:\n{output}")]
-    Failed {
-        machine: String,
-        command: String,
-        status: i32,
-        /// What it said.
-        output: String,
-    },
+    Failed { machine: String, command: String, status: i32, output: String },
 }
 
-/// How a command ended and what it said.
+/// The exit status and output of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Output {
-    /// Exit status, or 128 and the number of the signal that ended it.
+    /// The exit status, or 128 plus the number of the signal that killed the command.
     pub status: i32,
-    /// Standard output.
     pub stdout: Vec<u8>,
-    /// Standard error.
     pub stderr: Vec<u8>,
 }
 
@@ -86,7 +78,7 @@ impl Output {
         String::from_utf8_lossy(&self.stderr).into_owned()
     }
 
-    /// Both streams, standard error first, as an error message wants them.
+    /// Both streams, standard error first, for error messages.
     pub fn both(&self) -> String {
         [self.error_text(), self.text()].concat().trim_end().to_owned()
     }
@@ -95,9 +87,7 @@ impl Output {
 /// One of the streams that a command writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stream {
-    /// Standard output.
     Stdout,
-    /// Standard error.
     Stderr,
 }
 
@@ -138,7 +128,7 @@ impl<'machine> MachineCommand<'machine> {
         self
     }
 
-    /// Ends the command, and what it has started, if it takes longer.
+    /// Kills the command and its children if it takes longer than this.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = Some(timeout);
@@ -160,10 +150,10 @@ impl<'machine> MachineCommand<'machine> {
         Err(ExecError::Failed { machine, command, status: output.status, output: output.both() })
     }
 
-    /// Runs the command to its end and hands over what it writes as it comes; the result has all of it once more.
+    /// Runs the command to its end, and calls `each` with output as it arrives. The result also has all the output.
     pub fn stream(self, each: &mut dyn FnMut(Stream, &[u8])) -> Result<Output, ExecError> {
         let (machine, line, timeout) = (self.machine, self.line(), self.timeout);
-        // In a virtual machine the limit is kept inside, where all that the command has started can be found.
+        // In a virtual machine the timeout is enforced inside, where the command's children can be found.
         let grace = if machine.is_virtual() { CONNECTION_GRACE } else { Duration::ZERO };
         let begin = Instant::now();
         let deadline = timeout.map(|timeout| begin + timeout + grace);
@@ -201,7 +191,7 @@ impl<'machine> MachineCommand<'machine> {
     pub fn spawn(self) -> Result<Running, ExecError> {
         let mut helper = self.helper(Streams::Pipes)?;
         let piped = helper.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        // A group of its own, so that a time-out ends the command together with what it has started.
+        // A separate process group lets a timeout kill the command together with its children.
         let child = piped.process_group(0).spawn().map_err(|source| self.start_error(source))?;
         Ok(Running { child })
     }
@@ -235,7 +225,7 @@ impl<'machine> MachineCommand<'machine> {
         Ok(helper)
     }
 
-    /// The way into a virtual machine. The connection is one of the machine's processes, so it ends with it.
+    /// The SSH command into a virtual machine. It runs in the machine's cgroups, so it ends with the machine.
     fn connection(&self, streams: Streams) -> Result<Command, ExecError> {
         if !self.machine.is_running()? {
             return Err(ExecError::NotRunning { machine: self.machine.to_string() });
@@ -269,11 +259,11 @@ impl<'machine> MachineCommand<'machine> {
     }
 }
 
-/// What the streams of a command are.
+/// How a command's standard streams are connected.
 #[derive(Clone, Copy, Debug)]
 enum Streams {
     Pipes,
-    /// Those of the caller.
+    /// Inherited from the caller.
     Terminal,
 }
 
@@ -284,7 +274,7 @@ pub struct Running {
 }
 
 impl Running {
-    /// The streams, and whether the command still runs.
+    /// The helper process, for access to its streams and its state.
     pub fn child(&mut self) -> &mut Child {
         &mut self.child
     }
@@ -294,7 +284,7 @@ impl Running {
         self.child.wait().map(exit_status)
     }
 
-    /// Ends the command and what it has started with SIGKILL, unless it made process groups of its own.
+    /// Kills the command and its children with SIGKILL, except children in other process groups.
     pub fn kill(&mut self) -> io::Result<()> {
         if let Some(group) = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw)
             && self.child.try_wait()?.is_none()
@@ -307,7 +297,7 @@ impl Running {
     /// Writes the input and reads both outputs, each in a thread of its own, until the command closes them.
     fn pump(&mut self, input: Vec<u8>, sender: &Sender<(Stream, Vec<u8>)>) {
         if let Some(mut stdin) = self.child.stdin.take() {
-            // A command that doesn't read its input is no error.
+            // It is not an error if the command doesn't read its input.
             std::thread::spawn(move || stdin.write_all(&input));
         }
         if let Some(stdout) = self.child.stdout.take() {

@@ -1,4 +1,5 @@
-//! Owns files inside a machine that runs. All access is by commands inside it, so links mean what they mean there.
+//! Reads and writes files in a running machine. All access is through commands inside it, so links resolve as
+//! they do there.
 
 use std::io::{self, Write};
 use std::path::Path;
@@ -12,22 +13,21 @@ use super::machine::Machine;
 const WRITE: &str =
     r#"mkdir -p -- "${1%/*}/" && cat > "$1.new" && chmod "$2" "$1.new" && mv -- "$1.new" "$1""#;
 
-/// Writes an archive of what its first argument names.
+/// Writes a tar archive of the path in its first argument to standard output.
 const PACK: &str = r#"source=$(realpath -- "$1") && tar --create --directory "$(dirname -- "$source")" -- "$(basename -- "$source")""#;
 
-/// Reads such an archive: into the directory that its first argument names, or else to that name.
+/// Extracts such an archive into the directory in its first argument or, if that is not a directory, to that name.
 const UNPACK: &str = r#"if [ -d "$1" ]; then exec tar --extract --directory "$1"; fi
 place=$(mktemp --directory -- "$(dirname -- "$1")/.copy-XXXXXX") && tar --extract --directory "$place" &&
     mv -- "$place/$(ls -A -- "$place")" "$1" && rmdir -- "$place""#;
 
 impl Machine {
-    /// Writes a file, with the directories that lead to it.
+    /// Writes a file and creates its parent directories.
     pub fn write_file(&self, path: &str, content: &[u8], mode: u32) -> Result<(), ExecError> {
         let mode = format!("{mode:o}");
         self.command(&["sh", "-c", WRITE, "write", path, &mode]).input(content).succeed().map(|_| ())
     }
 
-    /// Reads a file.
     pub fn read_file(&self, path: &str) -> Result<Vec<u8>, ExecError> {
         Ok(self.command(&["cat", "--", path]).succeed()?.stdout)
     }
@@ -64,7 +64,7 @@ impl Machine {
             let stdin = child.stdin.take();
             let writer = std::thread::spawn(move || stdin.map(|mut stdin| stdin.write_all(&input)));
             let output = child.wait_with_output()?;
-            // What went wrong with the input, the script tells.
+            // If writing the input failed, the script reports it.
             let _ = writer.join();
             if output.status.success() {
                 return Ok(output.stdout);

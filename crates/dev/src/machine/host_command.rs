@@ -1,26 +1,26 @@
-//! Owns running commands of this host (`ip`, `cp`) on behalf of a cluster.
+//! Runs host commands (`ip`, `cp`) on behalf of a cluster.
 //!
-//! The cluster's lock is the standard input of each of them. None reads it; but a lock of `flock(2)` is held
-//! until the last process that has the file open is gone, so a run that was killed counts as over only
-//! when the commands that it had started are over too.
+//! Each command gets the cluster's lock file as its standard input, which it does not read. A `flock(2)` lock
+//! is held until the last process with the file open has exited, so a killed run keeps the lock until its
+//! commands have finished too.
 
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
 use std::process::{Command, ExitStatus, Stdio};
 
-/// A command of the host that didn't do its work.
+/// A host command that failed.
 #[derive(Debug, thiserror::Error)]
 pub enum HostCommandError {
-    /// It can't be started.
+    /// The command can't be started.
     #[error("\"{program}\" can't be run; is its package installed?")]
     Start { program: String, source: io::Error },
-    /// It ended with another status than 0.
+    /// The command exited with a non-zero status.
     #[error("\"{command}\" ended with {status}: {stderr}")]
     Failed {
         command: String,
         status: ExitStatus,
-        /// What it said, without a final line break.
+        /// Its standard error, without the final line break.
         stderr: String,
     },
 }

@@ -1,7 +1,7 @@
-//! Owns a list of everything on this host that machines may leave behind, to compare before and after.
+//! A list of everything on this host that machines could leave behind, for comparing before and after.
 //!
-//! It looks at the host by itself, not through the modules that make and remove things, and at all names, not only
-//! at those that machines have: what bears a wrong name is found too.
+//! It inspects the host directly, not through the modules that create and remove things. It lists all names,
+//! not only those of machines, so it also finds something that was given a wrong name.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,7 +12,7 @@ use super::reservation::{TABLE, Table};
 use super::slot::Slot;
 use super::{Lab, ReservationError};
 
-/// A host that can't be looked at.
+/// A failure to inspect the host.
 #[derive(Debug, thiserror::Error)]
 pub enum ViewError {
     /// A directory or file can't be read.
@@ -28,7 +28,7 @@ pub enum ViewError {
 pub struct HostView(BTreeSet<String>);
 
 impl HostView {
-    /// Looks at the host, leaving out what belongs to clusters of other labs.
+    /// Inspects the host, leaving out what belongs to clusters of other labs.
     pub fn observe(lab: &Lab) -> Result<HostView, ViewError> {
         let state = &lab.dirs().state;
         let foreign = slots(|holder| !holder.starts_with(state))?;
@@ -59,13 +59,13 @@ impl HostView {
         Ok(HostView(lines))
     }
 
-    /// What is here and wasn't there before.
+    /// The lines that are not in `before`.
     pub fn beyond(&self, before: &HostView) -> Vec<String> {
         self.0.difference(&before.0).cloned().collect()
     }
 }
 
-/// The slots whose holders pass a test.
+/// The slots whose holder matches a predicate.
 fn slots(holder: impl Fn(&Path) -> bool) -> Result<Vec<Slot>, ViewError> {
     let table = Table::open(Path::new(TABLE))?;
     let mut slots = Vec::new();
@@ -84,19 +84,19 @@ fn mounts() -> Result<Vec<String>, ViewError> {
     Ok(text.lines().filter_map(|line| line.split(' ').nth(4)).map(str::to_owned).collect())
 }
 
-/// Processes of machines, of helpers and of commands that work for a machine; and dead ones that nobody has buried.
+/// The processes of machines, helpers and commands that work for a machine, and orphaned zombies.
 fn processes(state: &Path, is_foreign: impl Fn(&str) -> bool) -> Result<Vec<String>, ViewError> {
     let mut lines = Vec::new();
     let pids = list(Path::new("/proc"))?.into_iter().filter_map(|name| name.parse::<u32>().ok());
     for pid in pids.filter(|pid| *pid != std::process::id()) {
-        // A process may end while it is looked at.
+        // A process may exit while it is being read.
         let read = |file: &str| fs::read(format!("/proc/{pid}/{file}")).unwrap_or_default();
         let text = |file: &str| String::from_utf8_lossy(&read(file)).into_owned();
         let (command, groups, status) = (text("cmdline").replace('\0', " "), text("cgroup"), text("stat"));
         let group = groups.split(['/', '\n']).find(|name| Slot::all().any(|slot| slot.owns(name)));
         let works_for_machine =
             command.contains(" __machine-") || command.contains(&*state.to_string_lossy());
-        // The state of a process stands behind its name, which may contain anything.
+        // The state follows the process name, which may contain any character.
         let dead = status.rsplit(')').next().is_some_and(|rest| rest.starts_with(" Z 1 "));
         let counts = match group {
             Some(group) => !is_foreign(group),

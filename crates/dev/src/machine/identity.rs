@@ -1,4 +1,4 @@
-//! Owns which machine is which: its names, its numbers, and all that follows from these. Pure.
+//! The identity of a machine: its names, its numbers and everything derived from them.
 
 use std::fmt;
 
@@ -23,7 +23,6 @@ impl Identity {
         self.slot.machine(self.index)
     }
 
-    /// The machine's addresses.
     pub fn addresses(&self) -> Addresses {
         self.slot.machine_addresses(self.index)
     }

@@ -1,4 +1,4 @@
-//! Owns the way in: the directories of the test machines, and finding clusters and machines in them.
+//! The entry point: the lab's directories, and finding clusters and machines in them.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -16,15 +16,14 @@ use super::slot::Slot;
 /// Where test machines live.
 #[derive(Clone, Debug)]
 pub struct LabDirs {
-    /// What takes long to make and is kept: components, images. Must be on the same file system as `state` for
-    /// machines to share it without copying.
+    /// The cache for components and images. It must be on the same file system as `state` for machines to
+    /// share it without copying.
     pub cache: PathBuf,
-    /// Clusters and their machines. Not on overlayfs.
+    /// Clusters and their machines. Must not be on overlayfs.
     pub state: PathBuf,
 }
 
-/// Where clusters are unless something else is asked for: `$KUBEWRIGHT_STATE`, or `kubewright` among the user's
-/// state directories.
+/// The default state directory: `$KUBEWRIGHT_STATE`, or `kubewright` in the user's state directory.
 pub fn default_state_dir() -> PathBuf {
     state_dir(|name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from))
 }
@@ -39,12 +38,12 @@ fn state_dir(variable: impl Fn(&str) -> Option<PathBuf>) -> PathBuf {
 /// A lab that can't be opened, or a machine that can't be found.
 #[derive(Debug, thiserror::Error)]
 pub enum LabError {
-    /// The program doesn't lend itself as the helper.
+    /// The program has not installed the hidden helpers.
     #[error(
         "this program can't enter machines: call dev::machine::run_hidden_helper_if_asked() first in its main"
     )]
     NoHelper,
-    /// Machines need rights that this process lacks.
+    /// Machines need root.
     #[error("test machines need root: run this command as root")]
     NotRoot,
     /// A directory can't be used.
@@ -53,7 +52,7 @@ pub enum LabError {
     /// The host's control groups can't be used.
     #[error(transparent)]
     Cgroup(#[from] CgroupError),
-    /// The state directory is no place for machines.
+    /// The state directory is unsuitable for machines.
     #[error(transparent)]
     Oddities(#[from] OdditiesError),
     /// A record can't be read.
@@ -66,9 +65,8 @@ pub enum LabError {
     })]
     Unknown {
         cluster: ClusterName,
-        /// The machine asked for.
         machine: MachineName,
-        /// The machines that the cluster has; none: there is no such cluster.
+        /// The machines that the cluster has; empty if there is no such cluster.
         known: Vec<String>,
     },
 }
@@ -89,7 +87,7 @@ impl Lab {
         if !rustix::process::geteuid().is_root() {
             return Err(LabError::NotRoot);
         }
-        // Slots are held under the cluster's path, so each directory must have one name.
+        // Canonicalize, because slots are reserved under the cluster's path, which must therefore be unique.
         let make = |path: &Path| {
             std::fs::create_dir_all(path)
                 .and_then(|()| path.canonicalize())
@@ -100,12 +98,11 @@ impl Lab {
         Ok(Lab { dirs, hierarchies: Arc::new(Hierarchies::observe()?) })
     }
 
-    /// The directories.
     pub fn dirs(&self) -> &LabDirs {
         &self.dirs
     }
 
-    /// The clusters of which anything is left.
+    /// The clusters that have a directory, including partly removed ones.
     pub fn clusters(&self) -> Result<Vec<ClusterName>, LabError> {
         let path = self.clusters_directory();
         let entries = match std::fs::read_dir(&path) {
@@ -119,7 +116,7 @@ impl Lab {
         Ok(names)
     }
 
-    /// What the record of a cluster says; empty for an unknown cluster.
+    /// The state in a cluster's record; empty for an unknown cluster.
     pub fn recorded(&self, cluster: &ClusterName) -> Result<ClusterState, LabError> {
         Ok(record::load(&record_path(&self.cluster_directory(cluster)))?)
     }
@@ -155,7 +152,7 @@ impl Lab {
         Machine::new(identity, directory, Arc::clone(&self.hierarchies))
     }
 
-    /// Where a cluster keeps what belongs to it. Removed with the cluster.
+    /// The directory for a cluster's files. It is removed with the cluster.
     pub fn cluster_directory(&self, cluster: &ClusterName) -> PathBuf {
         self.clusters_directory().join(cluster.as_str())
     }
@@ -170,22 +167,22 @@ impl Lab {
     }
 }
 
-/// The record of a cluster.
+/// The path of a cluster's record.
 pub(super) fn record_path(cluster: &Path) -> PathBuf {
     cluster.join("record")
 }
 
-/// The lock of a cluster.
+/// The path of a cluster's lock file.
 pub(super) fn lock_path(cluster: &Path) -> PathBuf {
     cluster.join("lock")
 }
 
-/// Where all machines of a cluster are.
+/// The directory that holds all machines of a cluster.
 pub(super) fn machines_directory(cluster: &Path) -> PathBuf {
     cluster.join("machines")
 }
 
-/// Where a machine is.
+/// The directory of a machine.
 pub(super) fn machine_directory(cluster: &Path, name: &MachineName) -> PathBuf {
     machines_directory(cluster).join(name.as_str())
 }

@@ -1,4 +1,4 @@
-//! Owns the lock of a cluster: one run at a time makes or removes its machines.
+//! The lock of a cluster: only one run at a time creates or removes its machines.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, Write};
@@ -9,32 +9,32 @@ use std::time::{Duration, Instant};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
-/// How long a run waits for another one that ends, say after a kill.
-const PATIENCE: Duration = Duration::from_secs(20);
-const PAUSE: Duration = Duration::from_millis(20);
+/// How long to wait for the lock, for example while the commands of a killed run finish.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(20);
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
-/// A lock that can't be had.
+/// A failure to take the lock.
 #[derive(Debug, thiserror::Error)]
 pub enum LockError {
     /// The file can't be accessed.
     #[error("the lock {path} can't be accessed")]
     Io { path: PathBuf, source: io::Error },
-    /// Another run has it.
+    /// Another run holds the lock.
     #[error(
         "another command is working on this cluster (process {holder}, lock {path}); wait for it to finish, or stop it"
     )]
     Held {
         path: PathBuf,
-        /// The process that took the lock. It may have ended and left commands that still run.
+        /// The process that took the lock. It may have exited while its commands still run.
         holder: String,
     },
 }
 
-/// Takes the lock and makes its file, with the directory, if it is absent. It is held until the file, and every
+/// Takes the lock, creating its file and directory if necessary. The lock is held until the file, and every
 /// copy of the descriptor that commands have inherited, is closed.
 pub fn acquire(path: &Path) -> Result<File, LockError> {
     let failed = |source| LockError::Io { path: path.to_owned(), source };
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + LOCK_TIMEOUT;
     let open = || {
         if let Some(directory) = path.parent() {
             std::fs::create_dir_all(directory)?;
@@ -48,7 +48,7 @@ pub fn acquire(path: &Path) -> Result<File, LockError> {
                 if [io::ErrorKind::NotFound, io::ErrorKind::AlreadyExists].contains(&error.kind())
                     && Instant::now() < deadline =>
             {
-                std::thread::sleep(PAUSE);
+                std::thread::sleep(LOCK_RETRY_INTERVAL);
                 continue;
             }
             opened => opened.map_err(failed)?,
@@ -58,14 +58,14 @@ pub fn acquire(path: &Path) -> Result<File, LockError> {
                 sign(&mut file).map_err(failed)?;
                 return Ok(file);
             }
-            // Its holder has removed the file together with the cluster: take the lock of the new one.
+            // The previous holder removed the file together with the cluster, so lock the new file.
             Ok(()) => {}
             Err(Errno::WOULDBLOCK) if Instant::now() > deadline => {
                 let mut holder = String::new();
                 let _ = file.read_to_string(&mut holder);
                 return Err(LockError::Held { path: path.to_owned(), holder });
             }
-            Err(Errno::WOULDBLOCK) => std::thread::sleep(PAUSE),
+            Err(Errno::WOULDBLOCK) => std::thread::sleep(LOCK_RETRY_INTERVAL),
             Err(error) => return Err(failed(error.into())),
         }
     }
@@ -80,7 +80,7 @@ fn is_at(file: &File, path: &Path) -> io::Result<bool> {
     }
 }
 
-/// Leaves the number of this process for those who wait.
+/// Writes this process's ID into the lock file, for the error message of other runs.
 fn sign(file: &mut File) -> io::Result<()> {
     file.set_len(0)?;
     file.rewind()?;

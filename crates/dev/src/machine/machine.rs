@@ -1,4 +1,4 @@
-//! Owns a machine as its users see it: a name, addresses, and what can be done inside it.
+//! A machine as tests use it: a name, addresses, and what can be done inside it.
 //!
 //! Making, starting and removing machines changes the host and needs the cluster's lock: see [`super::claim`].
 
@@ -19,14 +19,14 @@ use super::plan::BootPlan;
 use super::slot::Addresses;
 use super::vm::{self, Hardware};
 
-/// How long systemd may take to stop its units, and how long on an emulated processor.
-const STOP_PATIENCE: Duration = Duration::from_secs(60);
-const EMULATED_STOP_PATIENCE: Duration = Duration::from_secs(300);
+/// Timeout for systemd to stop its units. An emulated processor gets a longer one.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(60);
+const EMULATED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// How the kernel names the processes of QEMU, so far as names go there.
+/// The prefix of QEMU's process name, which the kernel truncates.
 const EMULATOR: &str = "qemu-system";
 
-/// A test machine: a root file system, an init system and an address of its own.
+/// A test machine, with its own root file system, init system and addresses.
 #[derive(Clone, Debug)]
 pub struct Machine {
     identity: Identity,
@@ -49,18 +49,17 @@ impl Machine {
         self.identity.name.as_str()
     }
 
-    /// The machine's addresses.
     pub fn addresses(&self) -> Addresses {
         self.identity.addresses()
     }
 
-    /// What the machine's console has said, from its first boot on.
+    /// The machine's console output since its first boot.
     pub fn console(&self) -> String {
         let text = std::fs::read(super::boot::console_path(&self.directory)).unwrap_or_default();
         String::from_utf8_lossy(&text).into_owned()
     }
 
-    /// The last lines of that, for errors.
+    /// The last lines of the console output, for errors.
     pub(super) fn end_of_console(&self) -> String {
         const LINES: usize = 20;
         let console = self.console();
@@ -80,7 +79,7 @@ impl Machine {
         if !self.is_virtual() {
             return Ok(self.init()?.is_some());
         }
-        // Connections to the machine belong to its groups as well, and may outlast it.
+        // Look for QEMU itself, because SSH connections are in the same groups and may outlive it.
         let is_emulator = |pid: &Pid| {
             let name = std::fs::read_to_string(format!("/proc/{}/comm", pid.as_raw_nonzero()));
             name.is_ok_and(|name| name.starts_with(EMULATOR))
@@ -88,17 +87,17 @@ impl Machine {
         Ok(self.hierarchies.processes(&self.group())?.iter().any(is_emulator))
     }
 
-    /// Whether the machine has a kernel of its own.
+    /// Whether this is a virtual machine, with its own kernel.
     pub fn is_virtual(&self) -> bool {
         vm::is_in(&self.directory)
     }
 
-    /// What a virtual machine consists of.
+    /// The hardware of a virtual machine.
     pub fn hardware(&self) -> io::Result<Hardware> {
         Hardware::load(&self.directory)
     }
 
-    /// Where the host keeps a data directory of the machine, by its path inside.
+    /// The host path of one of the machine's data directories, given its path inside the machine.
     pub fn data_directory(&self, target: &Path) -> Option<PathBuf> {
         let plan = BootPlan::load(&super::boot::plan_path(&self.directory)).ok()?;
         plan.data.into_iter().find_map(|(source, inside)| (inside == target).then_some(source))
@@ -114,16 +113,16 @@ impl Machine {
         MachineCommand::new(self, command)
     }
 
-    /// Ends the machine like a power cut ends a computer: no process gets a chance to do anything.
+    /// Stops the machine as abruptly as a power loss: no process gets to react.
     pub fn kill(&self) -> Result<(), CgroupError> {
         self.hierarchies.kill(&BTreeSet::from([self.group()]))
     }
 
-    /// Shuts the machine down in order, and ends what doesn't stop in time.
+    /// Shuts the machine down cleanly, and kills what doesn't stop in time.
     pub fn stop(&self) -> Result<(), ExecError> {
         if self.is_running()? {
-            let patience = if self.is_virtual() { EMULATED_STOP_PATIENCE } else { STOP_PATIENCE };
-            // The command is ended with the machine, so its status tells nothing.
+            let patience = if self.is_virtual() { EMULATED_SHUTDOWN_TIMEOUT } else { SHUTDOWN_TIMEOUT };
+            // The command dies with the machine, so its status means nothing.
             self.command(&["systemctl", "poweroff"]).timeout(patience).run()?;
             let deadline = Instant::now() + patience;
             while self.is_running()? && Instant::now() < deadline {
@@ -137,7 +136,7 @@ impl Machine {
         &self.directory
     }
 
-    /// The directories of its control groups, one a hierarchy.
+    /// The directories of the machine's cgroups, one per hierarchy.
     pub(super) fn group_directories(&self) -> Vec<PathBuf> {
         self.hierarchies.directories(&self.group())
     }
@@ -154,7 +153,7 @@ impl Machine {
         Ok((inside.is_some() && inside != place(Path::new("/"))).then_some(init))
     }
 
-    /// Whether any process of the machine exists, be it on its way in or out.
+    /// Whether the machine has any process, even while it is starting or stopping.
     pub(super) fn has_processes(&self) -> Result<bool, CgroupError> {
         Ok(!self.hierarchies.processes(&self.group())?.is_empty())
     }

@@ -1,19 +1,18 @@
-//! Owns test machines: a root file system, an init system and network addresses of their own, as Linux namespaces of
-//! one host. Any number can run at once, in clusters that don't see each other.
+//! Test machines: each has its own root file system, init system and network addresses, in Linux namespaces
+//! of one host. Any number can run at once, in clusters that are isolated from each other.
 //!
-//! It knows nothing of Kubernetes; [`crate::cluster`] does. Machines are no security boundary: root inside one can do
-//! on the host what root can.
+//! This module knows nothing about Kubernetes; [`crate::cluster`] does. Machines are not a security boundary:
+//! root inside one can do anything that root on the host can.
 //!
-//! How a machine comes about, and what is left when the program is killed meanwhile:
+//! How a machine is created, such that a killed run can be cleaned up:
 //!
-//! - a *slot*, reserved host-wide, numbers the cluster; all names and addresses derive from it (`slot`,
-//!   `reservation`);
-//! - the *record* announces each machine before anything of it is made (`record`);
+//! - a *slot*, reserved host-wide, numbers the cluster; all names and addresses derive from it (`slot`, `reservation`);
+//! - the *record* announces each machine before any part of it is created (`record`);
 //! - the *network* is one namespace for the cluster's switch and one for each machine (`network`);
 //! - *control groups* hold every process of a machine from its first instruction on (`cgroup`);
-//! - all *mounts* are made inside the machine's namespace and go with its last process (`enter`);
-//! - a machine may have a kernel of its own instead, as a virtual machine on the same switch (`vm`);
-//! - *down* removes whatever bears a name of the slot, then the files, then the reservation (`teardown`).
+//! - all *mounts* are made inside the machine's namespace and disappear with its last process (`enter`);
+//! - a machine may instead be a virtual machine with its own kernel, on the same switch (`vm`);
+//! - *down* removes everything that has a name of the slot, then the files, then the reservation (`teardown`).
 
 mod base_files;
 mod boot;

@@ -1,14 +1,14 @@
-//! Owns the names of clusters and machines, as users type them.
+//! The names of clusters and machines, as users type them.
 //!
 //! Names of host resources (links, network namespaces, control groups) are not made from these but from
-//! numbers, see [`super::slot`]: they must fit where the kernel allows 15 bytes.
+//! numbers, see [`super::slot`]: the kernel limits some of them to 15 bytes.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// A name that is no DNS label of at most 30 bytes.
+/// A name that is not a DNS label of at most 30 bytes.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[error(
     "\"{name}\" can't be the name of a {what}: use 1 to {MAX_LENGTH} of a-z, 0-9 and \"-\", beginning and ending with a letter or digit"
@@ -76,7 +76,7 @@ macro_rules! label {
 }
 
 label!(
-    /// The name of a cluster: a set of machines on one network of their own.
+    /// The name of a cluster: a set of machines on a separate network.
     ClusterName,
     "cluster"
 );

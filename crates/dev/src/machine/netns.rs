@@ -1,4 +1,4 @@
-//! Owns running code inside a network namespace of this host, for the settings that `ip` doesn't know.
+//! Runs code inside a network namespace, for the settings that `ip` can't change.
 
 use std::fs::File;
 use std::io;
@@ -14,7 +14,7 @@ pub fn path(name: &str) -> PathBuf {
     Path::new(DIRECTORY).join(name)
 }
 
-/// Enters a network namespace for good with the calling thread.
+/// Moves the calling thread into a network namespace permanently.
 pub fn enter(name: &str) -> io::Result<()> {
     use std::os::fd::AsFd;
     let namespace = File::open(path(name))?;
@@ -23,7 +23,7 @@ pub fn enter(name: &str) -> io::Result<()> {
 
 /// Sets kernel parameters (`net.…`, with slashes) in a network namespace; those that the kernel lacks are left out.
 pub fn set_parameters(name: &str, parameters: &[(&str, &str)]) -> io::Result<()> {
-    // A thread of its own, so that only it changes its namespace; `/proc/sys/net` shows the caller's.
+    // Use a separate thread, so that only it changes namespace. `/proc/sys/net` shows the calling thread's namespace.
     std::thread::scope(|scope| {
         let setting = scope.spawn(|| {
             enter(name)?;

@@ -1,9 +1,9 @@
-//! Owns the network of a cluster: a switch with one link to the host, and one link to each machine.
+//! The network of a cluster: a switch with one link to the host, and one link to each machine.
 //!
-//! The switch is a network namespace that holds a bridge. It is also the machines' default gateway: it has the
-//! routes to their Pod ranges and none to the outside, so that a machine that addresses the outside gets
-//! "network unreachable" at once. As the bridge isn't in the host's namespace, the host's
-//! firewall doesn't see what machines say to each other, whatever its rules are.
+//! The switch is a network namespace that holds a bridge. It is also the machines' default gateway: it has
+//! the routes to their Pod ranges and none to the outside, so that a machine that addresses the outside gets
+//! "network unreachable" at once. As the bridge isn't in the host's namespace, the host's firewall doesn't
+//! see the traffic between machines, whatever its rules are.
 
 use std::fs::File;
 use std::io;
@@ -16,7 +16,7 @@ use super::slot::{MachineIndex, Slot, V4_PREFIX, V6_PREFIX};
 /// A network that can't be made or removed.
 #[derive(Debug, thiserror::Error)]
 pub enum NetworkError {
-    /// `ip` refused.
+    /// An `ip` command failed.
     #[error(transparent)]
     Command(#[from] HostCommandError),
     /// The commands can't be handed to `ip`, or a kernel parameter can't be set.
@@ -30,17 +30,17 @@ pub enum NetworkError {
 const SWITCH_PARAMETERS: &[(&str, &str)] = &[
     ("net/ipv4/ip_forward", "1"),
     ("net/ipv6/conf/all/forwarding", "1"),
-    // Machines send their gateway what is for a neighbour's Pods: that is meant, no cause for a redirect.
+    // Machines deliberately send traffic for a neighbour's Pods to the gateway, so do not redirect them.
     ("net/ipv4/conf/all/send_redirects", "0"),
     ("net/ipv4/conf/default/send_redirects", "0"),
-    // Every unreachable address is answered, not one a second.
+    // Report every unreachable address, not only one per second.
     ("net/ipv4/icmp_ratelimit", "0"),
     ("net/ipv6/icmp/ratelimit", "0"),
     ("net/bridge/bridge-nf-call-iptables", "0"),
     ("net/bridge/bridge-nf-call-ip6tables", "0"),
 ];
 
-/// Commands for `ip` in three namespaces, carried out in this order.
+/// Commands for `ip` in three namespaces, run in this order.
 #[derive(Debug, PartialEq, Eq)]
 struct Wiring {
     host: Vec<String>,
@@ -91,7 +91,7 @@ fn plan_machine(slot: Slot, index: MachineIndex) -> Wiring {
     }
 }
 
-/// By which the switch sends Pods on a machine what is for them.
+/// The routes by which the switch reaches the Pods on a machine.
 fn plan_pod_routes(slot: Slot, index: MachineIndex) -> [String; 2] {
     let (own, pods) = (slot.machine_addresses(index), index.pod_ranges());
     [
@@ -100,13 +100,13 @@ fn plan_pod_routes(slot: Slot, index: MachineIndex) -> [String; 2] {
     ]
 }
 
-/// Name of the switch's end of the link to a machine. That of a virtual machine has no other end: QEMU is there.
+/// The name of the switch's end of the link to a machine. For a virtual machine it is a tap device that QEMU opens.
 pub fn port(index: MachineIndex) -> String {
     format!("m{}", index.number())
 }
 
-/// Makes the switch of a cluster and its link to the host, unless they are there. `scratch` is a directory for
-/// files that live as long as a command.
+/// Creates the switch of a cluster and its link to the host, unless they exist. `scratch` is a directory for
+/// temporary files.
 pub fn ensure_switch(lock: &File, slot: Slot, scratch: &Path) -> Result<(), NetworkError> {
     let name = slot.switch();
     let linked = Path::new("/sys/class/net").join(&name).join("address").exists();
@@ -122,12 +122,12 @@ pub fn ensure_switch(lock: &File, slot: Slot, scratch: &Path) -> Result<(), Netw
     batch(lock, Some(&name), &plan.switch, scratch)
 }
 
-/// Whether the last command of [`plan_switch`] has been carried out.
+/// Whether the last command of [`plan_switch`] has been run.
 fn has_switch(lock: &File, name: &str) -> bool {
     run(lock, "ip", ["-n", name, "-o", "link", "show", "switch", "up"]).is_ok_and(|shown| !shown.is_empty())
 }
 
-/// Makes the network namespace of a machine anew and links it to the switch.
+/// Recreates the network namespace of a machine and links it to the switch.
 pub fn wire_machine(
     lock: &File,
     slot: Slot,
@@ -136,7 +136,7 @@ pub fn wire_machine(
 ) -> Result<(), NetworkError> {
     let (switch, name) = (slot.switch(), slot.machine(index));
     remove(lock, &name)?;
-    // The link goes with the namespace, but some time after it.
+    // The link disappears with the namespace, but only after a delay, so remove it explicitly.
     unplug(lock, slot, index)?;
     let plan = plan_machine(slot, index);
     add_namespace(lock, &name)?;
@@ -144,7 +144,7 @@ pub fn wire_machine(
     batch(lock, Some(&name), &plan.machine, scratch)
 }
 
-/// Makes the link of a virtual machine to the switch anew.
+/// Recreates the link between a virtual machine and the switch.
 pub fn wire_virtual_machine(
     lock: &File,
     slot: Slot,
@@ -165,13 +165,13 @@ fn plan_virtual_machine(slot: Slot, index: MachineIndex) -> Vec<String> {
 pub fn unplug(lock: &File, slot: Slot, index: MachineIndex) -> Result<(), NetworkError> {
     let (switch, port) = (slot.switch(), port(index));
     if run(lock, "ip", ["-n", &switch, "link", "show", &port]).is_ok() {
-        // It may go between the question and the answer.
+        // The link may disappear between the two commands.
         let _ = run(lock, "ip", ["-n", &switch, "link", "del", &port]);
     }
     Ok(())
 }
 
-/// Removes the link and the network namespace of this name, so far as they exist.
+/// Removes the link and the network namespace with this name, if they exist.
 pub fn remove(lock: &File, name: &str) -> Result<(), NetworkError> {
     if Path::new("/sys/class/net").join(name).exists() {
         run(lock, "ip", ["link", "del", name])?;
@@ -206,7 +206,7 @@ fn add_namespace(lock: &File, name: &str) -> Result<(), NetworkError> {
 
 fn remove_namespace(lock: &File, name: &str) -> Result<(), NetworkError> {
     let Err(error) = run(lock, "ip", ["netns", "del", name]) else { return Ok(()) };
-    // An `ip netns add` that was killed leaves a file that is no mount, which `ip netns del` refuses.
+    // A killed `ip netns add` leaves a file that is not a mount, which `ip netns del` refuses to remove.
     std::fs::remove_file(netns::path(name)).map_err(|_| error)?;
     Ok(())
 }
@@ -219,7 +219,8 @@ fn batch(
     scratch: &Path,
 ) -> Result<(), NetworkError> {
     let label = namespace.unwrap_or("host");
-    // `ip` reads commands from a file as its standard input is the lock; machines are wired side by side.
+    // `ip` reads the commands from a file, because its standard input is the lock. The file name includes the
+    // thread, because machines are wired in parallel.
     let file = scratch.join(format!("ip-{label}-{:?}", std::thread::current().id()));
     std::fs::write(&file, commands.join("\n") + "\n")
         .map_err(|source| NetworkError::SetUp { namespace: label.to_owned(), source })?;

@@ -1,5 +1,5 @@
-//! Owns what is unusual about the host as a place for machines. All of it is observed, nothing assumed: on an
-//! ordinary host with cgroup v2 the same program finds nothing.
+//! Detects what is unusual about the host as a place for machines. Everything is observed and nothing is
+//! assumed: an ordinary host with cgroup v2 has no oddities.
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -9,15 +9,15 @@ use rustix::thread::{CapabilitySet, UnshareFlags, capabilities, unshare_unsafe};
 
 use super::cgroup::{CgroupError, Hierarchies, Layout};
 
-/// A fact about the host that can't be found out.
+/// A failure to determine a fact about the host.
 #[derive(Debug, thiserror::Error)]
 pub enum OdditiesError {
     #[error(transparent)]
     Cgroup(#[from] CgroupError),
-    /// Another fact.
+    /// Reading a fact from the kernel failed.
     #[error("can't find out {fact}")]
     Observe { fact: &'static str, source: io::Error },
-    /// Overlays don't stack.
+    /// The state directory is on overlayfs, which can't be stacked.
     #[error(
         "{path} is on overlayfs, where machines can't have root file systems; choose a state directory on a disk"
     )]
@@ -29,7 +29,6 @@ pub enum OdditiesError {
 pub enum Finding {
     /// As on an ordinary host.
     Usual,
-    /// Otherwise.
     Odd,
 }
 
@@ -47,21 +46,21 @@ impl Finding {
 /// What was found about the host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Oddities {
-    /// Odd if controllers are those of cgroup v1, which current kubelets refuse unless they are told not to.
+    /// Odd if the controllers are on cgroup v1, which current kubelets refuse by default.
     pub cgroup_v1: Finding,
-    /// Odd if this process lacks CAP_SYS_RESOURCE: nothing below it can lower its OOM score then.
+    /// Odd if this process lacks CAP_SYS_RESOURCE, so that none of its descendants can lower its OOM score.
     pub no_sys_resource: Finding,
-    /// Odd if a network namespace can't have its own number of tracked connections, which kube-proxy tries to set.
+    /// Odd if a network namespace can't set its own conntrack limit, which kube-proxy tries to do.
     pub conntrack_read_only: Finding,
-    /// Odd if the host has swap space, which kubelets refuse unless they are told not to.
+    /// Odd if the host has swap space, which kubelets refuse by default.
     pub swap: Finding,
-    /// Odd if so little of the disk is free that kubelets would evict Pods and remove images. Their limits are parts of
-    /// the whole, 15 % and less, which is a lot on a large disk.
+    /// Odd if so little of the disk is free that kubelets would evict Pods and remove images. Their
+    /// thresholds are percentages, up to 15 %, which is a lot on a large disk.
     pub little_disk: Finding,
 }
 
 impl Oddities {
-    /// Looks at the host, whose machines are in this directory.
+    /// Inspects the host, whose machines are in the directory `state`.
     pub fn observe(state: &Path) -> Result<Oddities, OdditiesError> {
         let permitted = capabilities(None)
             .map_err(|errno| OdditiesError::Observe { fact: "the capabilities", source: errno.into() })?
@@ -105,14 +104,15 @@ pub fn check_state_directory(path: &Path) -> Result<(), OdditiesError> {
         fact: "the file system of the state directory",
         source: errno.into(),
     })?;
-    // Its type depends on the processor.
+    // The type of `f_type` depends on the architecture.
     if i128::from(found.f_type) == OVERLAYFS_SUPER_MAGIC {
         return Err(OdditiesError::OverlayState { path: path.to_owned() });
     }
     Ok(())
 }
 
-/// Whether kubelets would soon mind: there is some room above their limits for what tests write.
+/// Whether less than a quarter of the disk is free. This leaves a margin above the kubelets' thresholds for
+/// what tests write.
 fn is_little_free(state: &Path) -> Result<bool, OdditiesError> {
     let found = rustix::fs::statvfs(state).map_err(|errno| OdditiesError::Observe {
         fact: "how much of the disk is free",
@@ -121,7 +121,7 @@ fn is_little_free(state: &Path) -> Result<bool, OdditiesError> {
     Ok(found.f_bavail < found.f_blocks / 4)
 }
 
-/// Tries it in a network namespace made for this question, as the answer differs from that in the host's.
+/// Tests this in a new network namespace, because the result differs from that in the host's.
 fn is_conntrack_read_only() -> Result<bool, OdditiesError> {
     let ask = || {
         // SAFETY: only the network namespace of this thread changes, and the thread ends here.

@@ -1,6 +1,6 @@
-//! Owns what the hidden helpers need to know: the plan of a machine's boot and that of a command inside one.
+//! The input of the hidden helpers: the plan for booting a machine, and the plan for running a command in one.
 //!
-//! Data only. It crosses a process boundary since namespaces are entered by processes with one thread only.
+//! These are plain data that cross a process boundary, because only a single-threaded process can enter the namespaces.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use super::cgroup::{Hierarchies, Kind, Layout};
 /// Everything from which a machine is booted; kept in its directory to boot it again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BootPlan {
-    /// The groups that the machine's processes belong to, one directory a hierarchy.
+    /// The machine's cgroups, one directory per hierarchy.
     pub groups: Vec<PathBuf>,
     pub network: String,
     pub host_name: String,
@@ -25,11 +25,11 @@ pub struct BootPlan {
     pub work: PathBuf,
     /// An empty directory of the host, on which the root file system is mounted within the machine's namespace.
     pub root: PathBuf,
-    /// Directories of the host that the machine sees at the path beside them.
+    /// Host directories to mount, each with its path inside the machine.
     pub data: Vec<(PathBuf, PathBuf)>,
     /// The control group hierarchies that the machine sees.
     pub cgroups: Vec<CgroupMount>,
-    /// The file that takes what the boot and the console say.
+    /// The file that receives the boot messages and the console output.
     pub console: PathBuf,
 }
 
@@ -47,7 +47,6 @@ pub struct CgroupMount {
     pub directory: Option<String>,
     /// `cgroup` or `cgroup2`.
     pub file_system: String,
-    /// Options of the mount.
     pub options: String,
     /// Other names of the directory.
     pub links: Vec<String>,
@@ -56,7 +55,7 @@ pub struct CgroupMount {
 /// A command to run inside a machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExecPlan {
-    /// The machine's init, as the host numbers it.
+    /// The PID of the machine's init in the host's namespace.
     pub init: i32,
     /// The machine's group: the init must belong to it.
     pub group: String,
@@ -72,16 +71,16 @@ impl ExecPlan {
     }
 }
 
-/// A program of the host that runs for a machine, and ends with it.
+/// A host program that runs on behalf of a machine, and ends with it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttendantPlan {
-    /// The machine's groups, one directory a hierarchy.
+    /// The machine's cgroups, one directory per hierarchy.
     pub groups: Vec<PathBuf>,
-    /// The network namespace that it belongs into, if not that of the host.
+    /// The network namespace to run in, if not the host's.
     pub network: Option<String>,
     /// Program and arguments.
     pub command: Vec<String>,
-    /// The file that takes what it says. Nobody waits for such a program.
+    /// The file that receives the program's output. A program with a log runs in the background.
     pub log: Option<PathBuf>,
 }
 

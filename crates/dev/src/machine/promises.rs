@@ -1,4 +1,4 @@
-//! Owns the proof that machines do what this module says of them, on machines that run.
+//! Checks on running machines that they behave as this module documents.
 
 use std::time::{Duration, Instant};
 
@@ -8,14 +8,10 @@ use crate::progress::Progress;
 /// A promise that isn't kept.
 #[derive(Debug, thiserror::Error)]
 pub enum PromiseError {
-    /// Something else happened than was promised.
+    /// The machine behaved differently than documented.
     #[error("{promise}: found {found}")]
-    Broken {
-        promise: &'static str,
-        /// What was found.
-        found: String,
-    },
-    /// A machine can't be asked.
+    Broken { promise: &'static str, found: String },
+    /// A machine can't be queried.
     #[error(transparent)]
     Exec(#[from] ExecError),
     /// A machine can't be started.
@@ -45,7 +41,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("a machine that was stopped or killed starts again with its files", restart),
 ];
 
-/// Puts all promises to the test on two running machines, and tells each that is kept.
+/// Checks all promises on two running machines, and reports each one that holds.
 pub fn check(
     claim: &Claim<'_>,
     machine: &Machine,
@@ -144,7 +140,7 @@ fn identity(pair: &Pair<'_>) -> Result<(), PromiseError> {
     let addresses = shell(machine, "ip -brief address")?;
     let (v4, v6) = (machine.addresses().v4.to_string(), machine.addresses().v6.to_string());
     expect("addresses", addresses.contains(&v4) && addresses.contains(&v6), true)?;
-    // A process outside of the groups that the machine sees would have a path that leads upwards.
+    // A process outside the machine's cgroup namespace would show a path with `..`.
     expect(
         "groups above the machine's",
         shell(machine, "grep -c /\\\\.\\\\. /proc/self/cgroup || true")?,
@@ -160,7 +156,7 @@ fn reach(pair: &Pair<'_>) -> Result<(), PromiseError> {
         let greeting = format!("read -r -t 5 line < /dev/tcp/{host}/22 && echo \"$line\"");
         expect("greeting of the other's sshd", shell(pair.machine, &greeting)?.starts_with("SSH-2.0"), true)?;
     }
-    // Addresses of documentation (RFC 5737, RFC 3849) belong to no one.
+    // The documentation addresses (RFC 5737, RFC 3849) are not assigned to any host.
     for outside in ["198.51.100.7", "[2001:db8::7]"] {
         let begin = Instant::now();
         let url = format!("http://{outside}/");

@@ -1,8 +1,8 @@
-//! Owns the record of a cluster: an append-only file of what is about to be made and what has been reached.
+//! The record of a cluster: an append-only file of what is about to be created and what has been reached.
 //!
-//! A line is on the disk before the thing that it announces is made, so that whoever finds the record
-//! after a kill knows at least everything that exists. What exists in truth is always looked up on the
-//! host; the record only tells which names to look for.
+//! Each line is synced before the thing that it announces is created, so after a kill the record covers
+//! everything that exists. What really exists is always looked up on the host; the record only says which
+//! names to look for.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -28,15 +28,15 @@ pub enum Entry {
     Removed { name: MachineName },
 }
 
-/// How far a machine has got. A machine is made anew from nothing if a run ended between two stages.
+/// How far a machine has got. If a run ended between two stages, the machine is recreated from scratch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Stage {
-    /// It was announced; whatever exists of it is of no use.
+    /// The machine was announced. Whatever exists of it is unusable.
     Announced,
-    /// Its init system has come up.
+    /// The machine has booted.
     Booted,
-    /// It has become a node of its cluster.
+    /// The machine is a node of its cluster.
     Member,
 }
 
@@ -48,7 +48,7 @@ pub struct MachineRecord {
     pub stage: Stage,
 }
 
-/// What the lines of a record add up to.
+/// The state that results from all lines of a record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterState {
     /// The slot that the cluster announced last.
@@ -58,7 +58,7 @@ pub struct ClusterState {
 }
 
 impl ClusterState {
-    /// Adds one line.
+    /// Applies one line.
     pub fn apply(&mut self, entry: &Entry) {
         match entry {
             Entry::Slot(slot) => self.slot = Some(*slot),
@@ -86,7 +86,7 @@ impl ClusterState {
 /// A record that can't be read or written.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
-    /// The file system refused.
+    /// A file operation failed.
     #[error("the record {path} can't be accessed")]
     Io { path: PathBuf, source: io::Error },
     /// A line that this program didn't write.
@@ -101,7 +101,7 @@ pub enum RecordError {
     },
 }
 
-/// Reads what a record adds up to; an absent one is empty.
+/// Reads the state of a record. A missing record is empty.
 pub fn load(path: &Path) -> Result<ClusterState, RecordError> {
     let text = match std::fs::read_to_string(path) {
         Ok(text) => text,
@@ -120,7 +120,7 @@ pub fn load(path: &Path) -> Result<ClusterState, RecordError> {
     Ok(state)
 }
 
-/// Leaves out a last line that a kill or a power cut tore: what it announces was not made.
+/// Drops a last line that a kill or a power loss truncated. What it announces was never created.
 fn whole_lines(text: &str) -> &str {
     text.rfind('\n').and_then(|end| text.get(..=end)).unwrap_or_default()
 }
@@ -134,7 +134,7 @@ pub struct Record {
 }
 
 impl Record {
-    /// Opens the record, makes it if it is absent, and cuts off a torn last line.
+    /// Opens the record, creates it if it is missing, and cuts off a truncated last line.
     pub fn open(path: &Path) -> Result<Record, RecordError> {
         let state = load(path)?;
         let open = || {
@@ -153,7 +153,7 @@ impl Record {
         Ok(Record { path: path.to_owned(), file, state })
     }
 
-    /// What the record adds up to.
+    /// The current state.
     pub fn state(&self) -> &ClusterState {
         &self.state
     }

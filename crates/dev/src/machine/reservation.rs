@@ -1,7 +1,7 @@
-//! Owns the host-wide table of slots: which cluster, of which state directory, holds which [`Slot`].
+//! The host-wide table of slots: which cluster, of which state directory, holds which [`Slot`].
 //!
-//! A slot is held by a file of its number that contains the path of the cluster's directory. The table is at
-//! a fixed place since links and network namespaces have names that are unique on the host, whatever
+//! A slot is held by a file that is named after its number and contains the path of the cluster's directory.
+//! The table has a fixed location, because the names of links and network namespaces are host-wide, whatever
 //! state directory a program uses.
 
 use std::fs::{File, OpenOptions};
@@ -14,10 +14,10 @@ use rustix::fs::{FlockOperation, flock};
 use super::record::RecordError;
 use super::slot::Slot;
 
-/// Where the table is.
+/// The directory of the table.
 pub const TABLE: &str = "/run/kubewright-dev/slots";
 
-/// A slot that can't be had.
+/// A failure to reserve a slot.
 #[derive(Debug, thiserror::Error)]
 pub enum ReservationError {
     /// The table can't be accessed.
@@ -48,7 +48,7 @@ pub struct Table {
 }
 
 impl Table {
-    /// Opens and locks the table. The lock is held for milliseconds only, by anyone.
+    /// Opens and locks the table. Every user holds the lock for milliseconds only.
     pub fn open(directory: &Path) -> Result<Table, ReservationError> {
         let path = directory.join("lock");
         let open = || {
@@ -72,8 +72,9 @@ impl Table {
         Ok(held)
     }
 
-    /// Reserves a slot for a cluster: the one that it holds, or else the one that its machines were made with, or
-    /// else the first one that neither a cluster holds nor the host uses. The choice is announced before it is made.
+    /// Reserves a slot for a cluster: the one that it already holds, else the one that its machines were
+    /// created with, else the first that is neither reserved nor in use on the host. `announce` is called
+    /// before the slot is taken.
     pub fn reserve(
         &self,
         owner: &Path,
@@ -116,8 +117,8 @@ impl Table {
         self.directory.join(slot.0.to_string())
     }
 
-    /// Who holds a slot. An empty file was left by a run that was killed while it reserved: since the lock of
-    /// the table is free, no one is going to use it.
+    /// The cluster directory that holds a slot. An empty file counts as free: a run was killed while
+    /// reserving it, and no longer holds the table's lock.
     pub fn holder(&self, slot: Slot) -> Result<Option<PathBuf>, ReservationError> {
         let path = self.path(slot);
         match std::fs::read_to_string(&path) {

@@ -1,7 +1,7 @@
-//! Owns the numbers from which everything of a cluster on the host derives: link, network namespace and
-//! control group names, addresses, and the Pod ranges of its machines.
+//! The numbers from which a cluster's host resources derive: the names of links, network namespaces and
+//! cgroups, the addresses, and the Pod ranges.
 //!
-//! Pure. Who holds which slot is the matter of [`super::reservation`].
+//! [`super::reservation`] tracks which cluster holds which slot.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
@@ -34,18 +34,14 @@ impl From<MachineIndex> for u8 {
 /// One address of each family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Addresses {
-    /// The IPv4 address.
     pub v4: Ipv4Addr,
-    /// The IPv6 address.
     pub v6: Ipv6Addr,
 }
 
 /// One range of each family, in CIDR notation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ranges {
-    /// The IPv4 range.
     pub v4: String,
-    /// The IPv6 range.
     pub v6: String,
 }
 
@@ -57,9 +53,9 @@ const V6_BLOCK: [u16; 3] = [0xfd4b, 0x7770, 0x0213];
 const GATEWAY: u8 = 1;
 /// Host part of the address under which this host is seen by the machines.
 const HOST: u8 = 2;
-/// Host part of an address that machines may share.
+/// Host part of the virtual address that machines may share.
 const SHARED: u8 = 250;
-/// Host part of the address of machine 1, less one.
+/// Host part of a machine's address, minus the machine's number.
 const MACHINES: u8 = 10;
 
 /// Prefix lengths of the subnet of a cluster.
@@ -81,7 +77,6 @@ impl MachineIndex {
         (1..=Self::MAX).map(MachineIndex)
     }
 
-    /// The number.
     pub fn number(self) -> u8 {
         self.0
     }
@@ -146,7 +141,7 @@ impl Slot {
         self.addresses(HOST)
     }
 
-    /// Addresses that machines may share, and that none has of its own.
+    /// The virtual addresses that machines may share. No machine has them permanently.
     pub fn shared(self) -> Addresses {
         self.addresses(SHARED)
     }

@@ -1,4 +1,4 @@
-//! Owns what a machine is made of, as its maker says it, and laying that out in the machine's directory.
+//! The specification of a machine, and laying out its files in the machine's directory.
 
 use std::fs;
 use std::io::{self, Write};
@@ -12,7 +12,7 @@ use super::host_command::{HostCommandError, run};
 pub struct MachineSpec {
     /// Read-only directories that make up the root file system, uppermost first.
     pub layers: Vec<PathBuf>,
-    /// Files that are put over these before the machine boots.
+    /// Files that are put over the layers before the machine boots.
     pub files: Vec<SeedFile>,
     /// Directories that are on the host's own file system rather than on the machine's overlay.
     pub data: Vec<DataDirectory>,
@@ -30,11 +30,10 @@ pub struct SeedFile {
 /// Content of a [`SeedFile`].
 #[derive(Clone, Debug)]
 pub enum Content {
-    /// These bytes.
     Bytes(Vec<u8>),
-    /// Those of a file of the host.
+    /// A copy of a file on the host.
     CopyOf(PathBuf),
-    /// None: it is a symbolic link to this.
+    /// A symbolic link to this target.
     LinkTo(PathBuf),
 }
 
@@ -43,7 +42,7 @@ pub enum Content {
 pub struct DataDirectory {
     /// Absolute path inside the machine.
     pub target: PathBuf,
-    /// What it holds at first.
+    /// The initial content.
     pub template: Option<Template>,
 }
 
@@ -51,35 +50,31 @@ pub struct DataDirectory {
 #[derive(Clone, Debug)]
 pub struct Template {
     pub directory: PathBuf,
-    /// Directories in it whose files no machine ever changes. Machines get further links to these files, which takes
-    /// neither time nor space, and the kernel caches them once for all machines.
+    /// The directories whose files no machine ever changes. Machines get hard links to these files, which
+    /// takes neither time nor space, and the kernel caches them once for all machines.
     pub immutable: Vec<PathBuf>,
 }
 
 /// A machine whose files can't be laid out.
 #[derive(Debug, thiserror::Error)]
 pub enum LayOutError {
-    /// The file system refused.
+    /// A file operation failed.
     #[error("{path} can't be made")]
-    Io {
-        /// The file or directory.
-        path: PathBuf,
-        source: io::Error,
-    },
-    /// A path that doesn't say where in the machine it is.
+    Io { path: PathBuf, source: io::Error },
+    /// A path is not a plain absolute path.
     #[error("{path} is not a plain absolute path")]
     NotAbsolute { path: PathBuf },
-    /// `cp` refused.
+    /// `cp` failed.
     #[error(transparent)]
     Copy(#[from] HostCommandError),
 }
 
-/// The directory of the overlay that takes a machine's changes.
+/// The upper directory of the overlay, which receives a machine's changes.
 pub fn upper(machine: &Path) -> PathBuf {
     machine.join("upper")
 }
 
-/// The directories beside it.
+/// The work directory of the overlay.
 pub fn work(machine: &Path) -> PathBuf {
     machine.join("work")
 }
@@ -92,8 +87,8 @@ pub fn data_directories(machine: &Path, spec: &MachineSpec) -> Vec<(PathBuf, Pat
     spec.data.iter().enumerate().map(number).collect()
 }
 
-/// Makes the directories and files of a machine that doesn't run: those of its spec, and `base` so far as
-/// the spec hasn't them. `machine` is empty or absent.
+/// Creates the directories and files of a stopped machine: those of its spec, and those of `base` that the
+/// spec does not override. `machine` must be empty or absent.
 pub fn lay_out(
     lock: &fs::File,
     machine: &Path,
@@ -157,7 +152,7 @@ fn instantiate(lock: &fs::File, template: &Template, target: &Path) -> Result<()
     Ok(())
 }
 
-/// Gives a directory its own copies of those files that may change.
+/// Replaces the hard links to mutable files with private copies.
 fn separate(template: &Path, immutable: &[PathBuf], target: &Path) -> io::Result<()> {
     let mut pending = vec![PathBuf::new()];
     while let Some(directory) = pending.pop() {

@@ -1,7 +1,7 @@
-//! Owns removing a cluster, whatever a run that ended at any point has left of it.
+//! Removes a cluster, whatever state an interrupted run left it in.
 //!
-//! It doesn't rely on the record. The table of slots tells which names are the cluster's; everything that has
-//! such a name is removed, and last the cluster's directory and its slot.
+//! This doesn't rely on the record. The table of slots says which names belong to the cluster. Everything
+//! with such a name is removed, and finally the cluster's directory and its slot.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -19,13 +19,13 @@ use super::vm;
 /// A cluster that can't be removed.
 #[derive(Debug, thiserror::Error)]
 pub enum DownError {
-    /// Another run works on it.
+    /// Another run holds the cluster's lock.
     #[error(transparent)]
     Lock(#[from] LockError),
-    /// Its number can't be found or given back.
+    /// The cluster's slot can't be found or released.
     #[error(transparent)]
     Reservation(#[from] ReservationError),
-    /// Its processes or groups resist.
+    /// The cluster's processes or cgroups can't be removed.
     #[error(transparent)]
     Cgroup(#[from] CgroupError),
     #[error(transparent)]
@@ -45,9 +45,7 @@ pub struct DirectoryError {
 /// Whether there was anything to remove.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Down {
-    /// There was, and it is gone.
     Removed,
-    /// There was not.
     Absent,
 }
 
@@ -72,7 +70,8 @@ impl Lab {
             }
             vm::remove_runtime(*slot)?;
         }
-        // What takes long goes first, then the reservation, then what tells that there is a cluster.
+        // Remove the large directories first, then the reservation, and last the directory that shows that
+        // the cluster exists.
         remove_directory(&machines_directory(&directory))?;
         for slot in slots {
             Table::open(Path::new(TABLE))?.release(slot)?;
@@ -82,8 +81,8 @@ impl Lab {
     }
 }
 
-/// Removes the directory of a cluster, and its lock after everything else. From then on, whoever waits for the lock can begin the cluster
-/// anew in the same place, which then stays.
+/// Removes the directory of a cluster, with its lock file last. From then on, a run that waits for the lock
+/// can recreate the cluster in the same place, and that directory is left alone.
 fn remove_last(cluster: &Path) -> Result<(), DirectoryError> {
     let failed = |source| DirectoryError { path: cluster.to_owned(), source };
     unmount_all(cluster).map_err(failed)?;
@@ -103,7 +102,7 @@ fn remove_last(cluster: &Path) -> Result<(), DirectoryError> {
     }
 }
 
-/// Removes a directory and what is in it, but never what is mounted in it: that is unmounted first.
+/// Removes a directory tree. Anything that is mounted in it is unmounted first, never deleted.
 pub(super) fn remove_directory(path: &Path) -> Result<(), DirectoryError> {
     let failed = |source| DirectoryError { path: path.to_owned(), source };
     unmount_all(path).map_err(failed)?;
@@ -131,7 +130,7 @@ fn mounts_below(directory: &Path, mountinfo: &str) -> Vec<PathBuf> {
         .collect()
 }
 
-/// The kernel writes blanks and backslashes in paths as three octal digits.
+/// Decodes a path from the mount table, where white space and backslashes are octal escapes.
 fn unescape(path: &str) -> String {
     [("\\040", " "), ("\\011", "\t"), ("\\012", "\n"), ("\\134", "\\")]
         .iter()

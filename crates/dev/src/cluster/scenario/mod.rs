@@ -1,4 +1,4 @@
-//! Owns questions about a whole cluster that end-to-end tests ask again and again.
+//! Checks of a whole cluster that many end-to-end tests share.
 
 mod network;
 

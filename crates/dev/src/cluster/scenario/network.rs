@@ -1,7 +1,7 @@
-//! Owns finding out whether Pods of a cluster reach each other in all the ways that Kubernetes promises.
+//! Checks that the Pods of a cluster reach each other in all the ways that Kubernetes promises.
 //!
-//! One Pod on each machine answers with its name. Behind each is a Service of its own, so that an answer shows
-//! which way a request took.
+//! One Pod on each machine responds with its name. Each has its own Service, so a response shows which path a
+//! request took.
 
 use std::time::{Duration, Instant};
 
@@ -13,25 +13,25 @@ use crate::progress::Progress;
 
 const NAMESPACE: &str = "network-scenario";
 const PORT: u16 = 8080;
-/// Pods start, and kube-proxy hears of Services, within this time.
-const PATIENCE: Duration = Duration::from_secs(90);
-const PAUSE: Duration = Duration::from_millis(500);
-/// A request is answered within this time, in seconds.
+/// Timeout for Pods to start and for kube-proxy to pick up Services.
+const NETWORK_READY_TIMEOUT: Duration = Duration::from_secs(90);
+const REQUEST_RETRY_INTERVAL: Duration = Duration::from_millis(500);
+/// Timeout for one request, in seconds.
 const REQUEST: &str = "3";
 
-/// A way through the cluster that doesn't lead where it should, or a cluster that doesn't answer at all.
+/// A network path that does not work, or a cluster that does not respond.
 #[derive(Debug, thiserror::Error)]
 pub enum NetworkFault {
-    /// Asking the cluster failed.
+    /// Querying the cluster failed.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
-    /// A request got no answer or a wrong one.
-    #[error("{way}: expected \"{expected}\" within {seconds} s, got: {found}", seconds = PATIENCE.as_secs())]
+    /// A request got no response, or a wrong one.
+    #[error("{way}: expected \"{expected}\" within {seconds} s, got: {found}", seconds = NETWORK_READY_TIMEOUT.as_secs())]
     Way {
-        /// From where to where.
+        /// The source and the destination.
         way: String,
         expected: String,
-        /// What came.
+        /// The response or the error.
         found: String,
     },
     /// The cluster has no image for the Pods.
@@ -39,7 +39,7 @@ pub enum NetworkFault {
     NoImage,
 }
 
-/// A Pod that answers, and its Service.
+/// A Pod that responds with its name, and its Service.
 struct Echo<'a> {
     machine: &'a Machine,
     name: String,
@@ -56,7 +56,7 @@ pub fn check_network(cluster: &Cluster<'_>, progress: &mut dyn Progress) -> Resu
     let image = &image.ok_or(NetworkFault::NoImage)?.reference;
     let begin = Instant::now();
     cluster.apply(&render_manifest(cluster.machines(), image))?;
-    cluster.wait_for_pods(&["--namespace", NAMESPACE], PATIENCE)?;
+    cluster.wait_for_pods(&["--namespace", NAMESPACE], NETWORK_READY_TIMEOUT)?;
     let echoes = observe(cluster)?;
     for echo in &echoes {
         check_families(cluster.spec().families, echo)?;
@@ -119,7 +119,7 @@ fn check_ways(cluster: &Cluster<'_>, from: &Echo<'_>, to: &Echo<'_>) -> Result<(
     Ok(())
 }
 
-/// Asks a Service by its address, and by its port of the node that the asking Pod is on.
+/// Requests a Service by its cluster IP, and by its node port on the node of the requesting Pod.
 fn check_service(
     cluster: &Cluster<'_>,
     from: &Echo<'_>,
@@ -127,7 +127,7 @@ fn check_service(
     service: &str,
 ) -> Result<(), NetworkFault> {
     let addresses = from.machine.addresses();
-    // A Service has ports of nodes in the family of its address.
+    // A Service has node ports only in the family of its address.
     let node = if service.contains(':') { addresses.v6.to_string() } else { addresses.v4.to_string() };
     let (url, node_url) = (hostname_of(service, u64::from(PORT)), hostname_of(&node, to.node_port));
     expect(&way(from, to, "Pod to Service"), &to.name, || in_pod(cluster, from, &curl(&url)))?;
@@ -154,13 +154,13 @@ fn check_log(cluster: &Cluster<'_>, echo: &Echo<'_>) -> Result<(), NetworkFault>
     })
 }
 
-/// Repeats a request until it is answered as it should be.
+/// Repeats a request until it gets the expected response.
 fn expect(
     way: &str,
     expected: &str,
     mut request: impl FnMut() -> Result<String, ClusterError>,
 ) -> Result<(), NetworkFault> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + NETWORK_READY_TIMEOUT;
     loop {
         let found = match request() {
             Ok(found) if found == expected => return Ok(()),
@@ -171,7 +171,7 @@ fn expect(
             let (way, expected) = (way.to_owned(), expected.to_owned());
             return Err(NetworkFault::Way { way, expected, found });
         }
-        std::thread::sleep(PAUSE);
+        std::thread::sleep(REQUEST_RETRY_INTERVAL);
     }
 }
 
@@ -188,7 +188,7 @@ fn authority(host: &str, port: u64) -> String {
     format!("{}:{port}", authority_prefix(host))
 }
 
-/// A host as it stands before a port: IPv6 addresses have brackets there.
+/// A host as it is written before a port, with brackets for IPv6.
 fn authority_prefix(host: &str) -> String {
     if host.contains(':') { format!("[{host}]") } else { host.to_owned() }
 }

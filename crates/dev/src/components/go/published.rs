@@ -1,4 +1,4 @@
-//! Owns which versions of a module are published.
+//! Looks up which versions of a Go module are published.
 
 use std::process::Command;
 
@@ -6,7 +6,7 @@ use super::Go;
 use crate::components::ComponentsError;
 use crate::components::workspace::{CommandError, answer};
 
-/// A version that is not to be had, where others of its minor version are.
+/// A version that is not published, although other patch releases of its minor version are.
 #[derive(Debug, thiserror::Error)]
 #[error("{module} {version} is not published; the newest release of {minor} is {newest}")]
 pub struct Unpublished {
@@ -15,12 +15,12 @@ pub struct Unpublished {
     /// `v1.37`.
     pub minor: String,
     pub newest: String,
-    /// What Go said.
+    /// Go's error.
     pub source: CommandError,
 }
 
 impl Go {
-    /// Requires that a version of a module can be had.
+    /// Checks that a version of a module is published.
     pub fn require_published(&self, module: &str, version: &str) -> Result<(), ComponentsError> {
         let Err(source) = self.resolve(module, version) else { return Ok(()) };
         let minor = version.rsplit_once('.').map_or(version, |(minor, _)| minor);
@@ -33,10 +33,10 @@ impl Go {
         }
     }
 
-    /// Returns the version that is meant by one or by its beginning: `v1.37` is the newest of its patch releases.
+    /// Resolves a version or a version prefix: `v1.37` means its newest patch release.
     pub fn resolve(&self, module: &str, version: &str) -> Result<String, CommandError> {
         let mut list = Command::new(&self.program);
-        // Modules around the current directory have no say.
+        // Ignore any module around the current directory.
         list.current_dir("/").env("GOWORK", "off");
         list.args(["list", "-m", "-f", "{{.Version}}"]).arg(format!("{module}@{version}"));
         Ok(answer(&mut list)?.trim().to_owned())
@@ -51,7 +51,7 @@ mod tests {
     use super::*;
     use crate::components::test_directory::TestDirectory;
 
-    /// A script stands for Go.
+    /// Uses a script in place of `go`.
     fn refused(version: &str) -> Option<String> {
         let directory = TestDirectory::new();
         let program = directory.0.join("go");
@@ -68,7 +68,7 @@ mod tests {
         assert_eq!(refused("v1.37.0"), None);
         let newest = "m v1.37.9 is not published; the newest release of v1.37 is v1.37.3";
         assert_eq!(refused("v1.37.9").as_deref(), Some(newest));
-        // Where Go finds nothing, what it says is the reason.
+        // If Go finds no version at all, its own message is the reason.
         assert!(refused("v1.99.0").is_some_and(|error| error.contains("no such version")));
     }
 }

@@ -55,7 +55,7 @@ fn go_names_a_program_after_its_package() {
     check("example.org/vault", "vault");
 }
 
-/// A shell stands for the program.
+/// Uses a shell in place of the program.
 fn accepted(arguments: &'static [&'static str], line: &'static str) -> bool {
     match require_version(Path::new("/bin/sh"), &Probe { arguments, line }, &release()) {
         Ok(()) => true,

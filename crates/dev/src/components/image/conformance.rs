@@ -1,6 +1,6 @@
-//! Owns the images that upstream's conformance tests run in Pods.
+//! The images that upstream's conformance tests run in Pods.
 //!
-//! They are put together of parts, which images share. Which tags there have to be, the tests of the release say.
+//! They are assembled from shared parts. The tests of the release list the required tags.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -16,18 +16,18 @@ use super::layer::{PROGRAM, Tree};
 use super::layout::{self, Packed, Process};
 use super::tools::{self, Tools};
 
-/// What the tools of the images come from.
+/// The Debian tree from which the images take their tools.
 pub const DEBIAN: Debian = Debian {
     further: &["bind9-dnsutils", "bind9-host", "busybox", "iperf", "netcat-openbsd", "nginx"],
     ..Debian::USUAL
 };
 
-/// Where official images of the tests are.
+/// The registry path of the official test images.
 const REGISTRY: &str = "registry.k8s.io/e2e-test-images/";
-/// Images that nodes have anyway, in which tests run things as well.
+/// Images that nodes already have, and that tests also use.
 const OF_NODES: [&str; 2] = ["registry.k8s.io/etcd:", "registry.k8s.io/pause:"];
 
-/// To be raised when the same parts are to give another archive.
+/// Increase this when the same inputs should produce a different archive.
 const REVISION: &str = "2";
 
 /// The programs that are compiled for images, each with its directory.
@@ -41,7 +41,7 @@ pub struct Compiled {
 pub struct TestImages {
     /// For `ctr images import`.
     pub archive: PathBuf,
-    /// A line for each image that tests need: those of the archive, and some that nodes have anyway.
+    /// A file with one line for each image that the tests need: those in the archive, and some that nodes already have.
     pub list: PathBuf,
 }
 
@@ -50,7 +50,7 @@ pub struct TestImages {
 struct Part {
     name: &'static str,
     tools: Option<Tools>,
-    /// Every name under which busybox is another program.
+    /// Whether to add a link for every busybox applet.
     has_applets: bool,
     program: Option<Program>,
     texts: &'static [(&'static str, &'static str)],
@@ -69,11 +69,11 @@ enum Program {
 }
 
 impl Program {
-    /// Where it is, and its path and permissions in images.
+    /// The program's path on this host, and its path and mode in images.
     fn place(self, compiled: &Compiled) -> (PathBuf, &'static str, u32) {
         match self {
             Self::Agnhost => (compiled.agnhost.join("agnhost"), "agnhost", PROGRAM),
-            // Everybody who runs it becomes root, unless that is forbidden.
+            // The program is setuid root, which takes effect unless privilege escalation is forbidden.
             Self::NoNewPrivileges => (compiled.others.join("nnp"), "usr/local/bin/nnp", 0o4755),
             Self::SampleApiserver => (compiled.others.join("sample-apiserver"), "sample-apiserver", PROGRAM),
         }
@@ -106,7 +106,7 @@ const SHELL: Part = Part {
     ..part("shell")
 };
 
-/// What the official agnhost has, to look at networks.
+/// The network tools that the official agnhost image has.
 const NETWORK: Part = Part {
     tools: Some(Tools {
         programs: &[
@@ -129,7 +129,7 @@ const NETWORK: Part = Part {
     ..part("network")
 };
 
-/// Some tests run the program under a second name, or as a user who is in a group of the image alone.
+/// Some tests run the program under a second name, or as a user whose group exists only in the image.
 const AGNHOST: Part = Part {
     program: Some(Program::Agnhost),
     links: &[("agnhost-2", "agnhost")],
@@ -165,7 +165,7 @@ const NGINX: Part = Part {
     ..part("nginx")
 };
 
-/// Busybox serves these pages. Tests of v1.34 only want to see the server run.
+/// Busybox serves these pages. The tests of v1.34 only check that the server runs.
 const HTTPD: Part =
     Part { texts: &[("usr/local/apache2/htdocs/index.html", "<h1>It works!</h1>\n")], ..part("httpd") };
 
@@ -191,7 +191,7 @@ const fn recipe(
 
 const WEB_SERVER: &[&str] = &["test-webserver"];
 
-/// The images of all releases; each has some of them.
+/// The images of all releases. Each release uses some of them.
 const RECIPES: &[Recipe] = &[
     recipe("agnhost", &[&SHELL, &NETWORK, &AGNHOST], &["/agnhost"], &["pause"]),
     recipe("busybox", &[&SHELL], &[], &["sh"]),
@@ -210,7 +210,7 @@ const RECIPES: &[Recipe] = &[
     recipe("sample-apiserver", &[&SAMPLE_APISERVER], &["/sample-apiserver"], &[]),
 ];
 
-/// Returns the images for the tests of a release, which is that of `tests`.
+/// Returns the images for a release's tests, which are in the directory `tests`.
 pub fn ensure(
     cache: &Cache,
     (version, architecture): (&str, &str),
@@ -221,7 +221,7 @@ pub fn ensure(
 ) -> Result<TestImages, ComponentsError> {
     let programs = [tests, &compiled.agnhost, &compiled.others, rootfs];
     let programs = programs.map(|directory| cache.identity(directory));
-    // The table is a part of what the archive is made of.
+    // The recipe table is part of the archive's cache key.
     let table: Vec<String> =
         RECIPES.iter().map(|recipe| format!("{:?} {:?}", recipe.parts, recipe.process)).collect();
     let parts = [REVISION, version].into_iter().chain(programs.iter().chain(&table).map(String::as_str));
@@ -256,7 +256,7 @@ pub fn ensure(
 const ARCHIVE: &str = "images.tar";
 const LIST: &str = "images.txt";
 
-/// The listed images that begin so.
+/// The listed images that start with `beginning`.
 fn references(listed: &str, beginning: &str) -> Vec<String> {
     let mut found: Vec<String> =
         listed.lines().filter(|line| line.starts_with(beginning)).map(str::to_owned).collect();
@@ -264,13 +264,13 @@ fn references(listed: &str, beginning: &str) -> Vec<String> {
     found
 }
 
-/// The layers of all parts, which images borrow.
+/// The layers of all parts, which the images share.
 struct Layers<'a> {
     compiled: &'a Compiled,
     rootfs: &'a Path,
-    /// Kubernetes' own.
+    /// The Kubernetes source tree.
     source: PathBuf,
-    /// By the names of parts.
+    /// The layers that have been built, by part name.
     made: BTreeMap<&'static str, Vec<u8>>,
 }
 

@@ -1,4 +1,4 @@
-//! Owns the file tree of an image, and its form as a layer: an uncompressed tar archive.
+//! The file tree of an image, and its form as a layer: an uncompressed tar archive.
 //!
 //! The same tree gives the same bytes: paths are sorted, and times and owners are zero.
 
@@ -7,7 +7,7 @@ use std::io;
 
 use tar::{Builder, EntryType, Header};
 
-/// The permissions of files that are run.
+/// The mode of executable files.
 pub(super) const PROGRAM: u32 = 0o755;
 
 /// The file tree of an image. Paths have no leading slash.
@@ -22,19 +22,19 @@ enum Node {
 }
 
 impl Tree {
-    /// Adds a directory, with those above it.
+    /// Adds a directory and its parents.
     pub fn add_directory(&mut self, path: &str, mode: u32) {
         self.add_parents(path);
         self.0.insert(path.to_owned(), Node::Directory { mode });
     }
 
-    /// Adds a file, with the directories above it.
+    /// Adds a file and its parent directories.
     pub fn add_file(&mut self, path: &str, mode: u32, content: Vec<u8>) {
         self.add_parents(path);
         self.0.insert(path.to_owned(), Node::File { mode, content });
     }
 
-    /// Adds a symbolic link, with the directories above it.
+    /// Adds a symbolic link and its parent directories.
     pub fn add_link(&mut self, path: &str, target: &str) {
         self.add_parents(path);
         self.0.insert(path.to_owned(), Node::Link { target: target.to_owned() });
@@ -68,7 +68,7 @@ impl Tree {
     }
 }
 
-/// A header without a path, of an entry that belongs to root and to no time.
+/// A tar header without a path, owned by root and with time 0.
 pub(super) fn header(kind: EntryType, mode: u32, size: usize) -> Header {
     let mut header = Header::new_gnu();
     header.set_entry_type(kind);

@@ -1,4 +1,4 @@
-//! Owns the form of an image archive: an OCI image layout in a tar file, with the table that Docker reads instead.
+//! Writes image archives: an OCI image layout in a tar file, plus the `manifest.json` that Docker reads instead.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -15,26 +15,26 @@ const CONFIG: &str = "application/vnd.oci.image.config.v1+json";
 const LAYER: &str = "application/vnd.oci.image.layer.v1.tar";
 const PATH: &str = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/// What a container of an image runs unless it is told otherwise.
+/// The default process of an image.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Process<'a> {
     pub entrypoint: &'a [&'a str],
     pub command: &'a [&'a str],
-    /// Its number; nothing: root.
+    /// The user ID; empty means root.
     pub user: &'a str,
 }
 
 /// An image to be written.
 #[derive(Debug)]
 pub(super) struct Packed<'a> {
-    /// Every name that it has.
+    /// All names of the image.
     pub references: Vec<String>,
     pub process: Process<'a>,
     /// Tar archives, the lowest first.
     pub layers: Vec<&'a [u8]>,
 }
 
-/// Writes an archive of images. What several of them have in common is in it once.
+/// Writes an archive of images. Shared blobs are stored once.
 pub(super) fn write(archive: impl io::Write, architecture: &str, images: &[Packed<'_>]) -> io::Result<()> {
     let mut blobs: Vec<Cow<'_, [u8]>> = Vec::new();
     let (mut named, mut for_docker) = (Vec::new(), Vec::new());
@@ -54,7 +54,7 @@ pub(super) fn write(archive: impl io::Write, architecture: &str, images: &[Packe
         }));
         for reference in &image.references {
             let mut manifest = descriptor(MANIFEST, manifest.as_bytes());
-            // The first is what containerd names the image by; the second is the specification's.
+            // containerd names the image by the first annotation. The second is the one in the OCI specification.
             manifest["annotations"] = json!({ "io.containerd.image.name": reference, "org.opencontainers.image.ref.name": reference });
             named.push(manifest);
         }
@@ -186,7 +186,7 @@ mod tests {
         let index = parsed(&files()["index.json"]);
         let layers = |number: usize| parsed(&blob(&index["manifests"][number]))["layers"].clone();
         assert_eq!(layers(0)[0], layers(1)[0]);
-        // Three files that describe the archive, two layers, and what each image says of itself.
+        // Three files that describe the archive, two layers, and the configuration and manifest of each image.
         assert_eq!(tar::Archive::new(archive().as_slice()).entries().expect("entries").count(), 3 + 2 + 4);
     }
 

@@ -1,7 +1,7 @@
-//! Owns the images of the programs that run in Pods: which there are, what is in them, and making them.
+//! Builds the images of the programs that run in Pods.
 //!
-//! There is no registry: each is an archive that a machine imports. Their names, and the versions in
-//! them, are those that the reference kubeadm of the release asks for.
+//! There is no registry: each image is an archive that a machine imports. Their names and versions are those
+//! that the release's upstream kubeadm asks for.
 
 pub(super) mod conformance;
 mod layer;
@@ -30,13 +30,13 @@ pub struct Image {
     pub reference: String,
     /// An OCI image layout in a tar file, for `ctr --namespace k8s.io images import --local`.
     pub archive: PathBuf,
-    /// It runs on nodes, and not only in tests.
+    /// Whether clusters need the image, and not only tests.
     pub of_nodes: bool,
 }
 
 const ARCHIVE: &str = "image.tar";
 
-/// To be raised when the same parts are to give other archives.
+/// Increase this when the same inputs should produce different archives.
 const REVISION: &str = "2";
 
 /// Returns all images of a release.
@@ -76,7 +76,7 @@ pub(super) fn ensure_flannel(
     FLANNEL.iter().map(make).collect()
 }
 
-/// Returns an image.
+/// Returns an image, and builds it if it is not cached.
 fn ensure_image<P>(
     cache: &Cache,
     recipe: &Recipe<P>,
@@ -112,8 +112,9 @@ fn entry<P>(cache: &Cache, recipe: &Recipe<P>, reference: &str, programs: &P, ro
     Entry { kind: "images", name, key: Key::of(parts) }
 }
 
-/// A row of the table has to be right. Further patch releases have the images of their row, whatever their own kubeadm
-/// installs: they are those that Kubewright asks for, and that are downloaded.
+/// Checks the table's images against upstream kubeadm. A difference is an error only for a release that has
+/// its own row. Other patch releases use the images of their minor version's row, because those are what
+/// Kubewright asks for and downloads.
 fn compare_with_reference(
     cache: &Cache,
     release: &Release,

@@ -1,35 +1,37 @@
-//! Owns the table of images: each has what the published one has, so that tests find out what is missing on real nodes.
+//! The table of images. Each has the same content as the published image, so that tests notice what would be
+//! missing on real nodes.
 
 use std::path::PathBuf;
 
 use super::super::programs::{FlannelPrograms, Programs};
 use super::tools::Tools;
 
-/// Who asks for an image.
+/// What needs an image.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
     Kubeadm,
     EndToEndTests,
 }
 
-/// What an image is made of, where programs are in directories of `P`.
+/// The recipe of an image. `P` holds the directories of the compiled programs.
 #[derive(Debug)]
 pub(super) struct Recipe<P = Programs> {
-    /// With places for the versions of the release.
+    /// A template with placeholders for the versions of the release.
     pub reference: &'static str,
     pub origin: Origin,
     pub directory: fn(&P) -> &PathBuf,
     /// Programs of that directory. The image runs the first.
     pub programs: &'static [&'static str],
-    /// Where they are in the image.
+    /// The directory of the programs in the image.
     pub folder: &'static str,
     pub tools: Option<&'static Tools>,
 }
 
-/// kube-proxy runs these to change the kernel's packet filters. There is no shell, and nothing else that people would look for in a node.
+/// kube-proxy runs these to change the kernel's packet filters. There is no shell, and no other tool that
+/// people would expect on a node.
 ///
-/// The published image has `ipset` and `kmod` too, for the mode `ipvs`. It chooses between both kinds of iptables; here that is nftables, as
-/// on the machines.
+/// The published image has `ipset` and `kmod` too, for the mode `ipvs`. It chooses between both kinds of
+/// iptables; here that is nftables, as on the machines.
 const PROXY_TOOLS: Tools = Tools {
     programs: &["usr/sbin/xtables-nft-multi", "usr/sbin/xtables-legacy-multi", "usr/sbin/nft"],
     links: &[
@@ -50,7 +52,7 @@ const TEST_TOOLS: Tools = Tools {
     extensions: &[],
 };
 
-/// Above each is the source that tells what the published image has.
+/// The comment above each recipe names the source that defines the published image.
 pub(super) const RECIPES: &[Recipe] = &[
     // build/common.sh of kubernetes/kubernetes. The program go-runner is left out: kubeadm does not use it.
     kubernetes("registry.k8s.io/kube-apiserver:v{kubernetes}", &["kube-apiserver"]),
@@ -88,7 +90,8 @@ pub(super) const RECIPES: &[Recipe] = &[
         folder: "",
         tools: None,
     },
-    // test/images/agnhost/Dockerfile of kubernetes/kubernetes. Of its Alpine Linux this is what the tests run.
+    // test/images/agnhost/Dockerfile of kubernetes/kubernetes. From its Alpine base, only what the tests run
+    // is included.
     Recipe {
         reference: "registry.k8s.io/e2e-test-images/agnhost:{agnhost}",
         origin: Origin::EndToEndTests,
@@ -101,7 +104,7 @@ pub(super) const RECIPES: &[Recipe] = &[
 
 /// The images that Flannel's manifest names.
 pub(super) const FLANNEL: &[Recipe<FlannelPrograms>] = &[
-    // images/Dockerfile of flannel-io/flannel. Of its Alpine Linux this is what Flannel runs.
+    // images/Dockerfile of flannel-io/flannel. From its Alpine base, only what Flannel runs is included.
     Recipe {
         reference: "ghcr.io/flannel-io/flannel:v0.28.11",
         origin: Origin::EndToEndTests,
@@ -110,7 +113,7 @@ pub(super) const FLANNEL: &[Recipe<FlannelPrograms>] = &[
         folder: "opt/bin/",
         tools: Some(&FLANNEL_TOOLS),
     },
-    // Dockerfile.amd64 of flannel-io/cni-plugin. Of its Alpine Linux this is what the manifest runs.
+    // Dockerfile.amd64 of flannel-io/cni-plugin. From its Alpine base, only what the manifest runs is included.
     Recipe {
         reference: "ghcr.io/flannel-io/flannel-cni-plugin:v1.10.0-flannel1",
         origin: Origin::EndToEndTests,
@@ -121,7 +124,7 @@ pub(super) const FLANNEL: &[Recipe<FlannelPrograms>] = &[
     },
 ];
 
-/// Flannel changes packet filters, and copies its configuration to the node, by a program that does what `cp` does.
+/// Flannel changes packet filter rules, and copies its configuration to the node with a program that works like `cp`.
 const FLANNEL_TOOLS: Tools = Tools {
     programs: &["usr/sbin/xtables-nft-multi", "usr/bin/cp"],
     links: &[
@@ -134,7 +137,7 @@ const FLANNEL_TOOLS: Tools = Tools {
     extensions: &["xtables"],
 };
 
-/// The plugin is copied to the node.
+/// The manifest copies the plugin to the node with `cp`.
 const COPY: Tools = Tools { programs: &["usr/bin/cp"], links: &[], extensions: &[] };
 
 impl<P> Recipe<P> {
@@ -166,7 +169,7 @@ mod tests {
         let programs = || BUILDS.iter().flat_map(|build| build.programs);
         let place =
             |text: &str| text.split_once('{').map(|(_, rest)| rest.split('}').next().map(str::to_owned));
-        // pause is compiled apart, from C.
+        // pause is compiled separately, from C.
         for recipe in RECIPES.iter().filter(|recipe| recipe.programs != ["pause"]) {
             for name in recipe.programs {
                 let program =
@@ -176,7 +179,7 @@ mod tests {
         }
     }
 
-    /// Earlier images of etcd have no `etcdutl`, which restoring a snapshot takes.
+    /// Earlier etcd images lack `etcdutl`, which is needed to restore a snapshot.
     #[test]
     fn the_images_of_etcd_are_of_versions_that_have_all_its_programs() {
         for release in Release::all() {

@@ -1,4 +1,4 @@
-//! Owns the comparison of our images with those that the reference kubeadm asks for.
+//! Compares our images with those that upstream kubeadm asks for.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,18 +8,18 @@ use super::super::ComponentsError;
 use super::super::release::Release;
 use super::super::workspace::answer;
 
-/// The release's own kubeadm installs other images than the table of releases leads to.
+/// The release's own kubeadm installs different images than the table of releases gives.
 #[derive(Debug, thiserror::Error)]
 #[error("the reference kubeadm v{kubernetes} installs {wanted}, where Kubewright installs {made}")]
 pub struct OtherImages {
     pub kubernetes: String,
-    /// The images that the reference has and we don't.
+    /// The images that kubeadm has and we don't.
     pub wanted: String,
-    /// The images that we have and the reference doesn't.
+    /// The images that we have and kubeadm doesn't.
     pub made: String,
 }
 
-/// Requires that these images are the ones that the reference installs.
+/// Checks that these are exactly the images that kubeadm installs.
 pub(super) fn require_images(
     kubeadm: &Path,
     release: &Release,

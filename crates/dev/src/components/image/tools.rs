@@ -1,4 +1,4 @@
-//! Owns what an image takes from the Debian tree: programs with the libraries that they load.
+//! Copies programs, with the libraries that they load, from the Debian tree into an image.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -17,13 +17,13 @@ use super::layer::{PROGRAM, Tree};
 #[derive(Debug)]
 pub(super) struct Tools {
     pub programs: &'static [&'static str],
-    /// Names for them, and what each links to.
+    /// Symbolic links, each as its path and its target.
     pub links: &'static [(&'static str, &'static str)],
-    /// Names of folders, beside the libraries, with extensions that the programs load.
+    /// Folders next to the libraries that hold extensions, which the programs load at run time.
     pub extensions: &'static [&'static str],
 }
 
-/// In Debian these are links since its files have moved below `usr`.
+/// In Debian these are links into `usr`, since the /usr merge.
 const MERGED: &[&str] = &["bin", "sbin", "lib", "lib64"];
 const LIBRARIES: &str = "usr/lib";
 
@@ -33,7 +33,7 @@ pub(super) fn add(tools: &Tools, rootfs: &Path, tree: &mut Tree) -> Result<(), C
     for extension in tools.extensions {
         binaries.extend(extension_files(rootfs, extension)?);
     }
-    // Extensions have libraries of their own. Without them iptables fails only for the rules that need them.
+    // Extensions need libraries too. Without them iptables fails only for the rules that use the extension.
     let mut ldd = Command::new("chroot");
     ldd.arg(rootfs).arg("ldd").args(binaries.iter().map(|binary| format!("/{binary}")));
     binaries.extend(parse_libraries(&answer(&mut ldd)?));
@@ -49,7 +49,7 @@ pub(super) fn add(tools: &Tools, rootfs: &Path, tree: &mut Tree) -> Result<(), C
     Ok(())
 }
 
-/// The files of a folder that is somewhere in a folder of libraries: `usr/lib/x86_64-linux-gnu/xtables`.
+/// The files of an extension folder below a library directory, such as `usr/lib/x86_64-linux-gnu/xtables`.
 fn extension_files(rootfs: &Path, folder: &str) -> Result<Vec<String>, FileError> {
     let mut found = Vec::new();
     for architecture in names(&rootfs.join(LIBRARIES))? {
@@ -76,7 +76,7 @@ fn parse_libraries(said: &str) -> BTreeSet<String> {
     paths.map(|path| if path.starts_with("usr/") { path.to_owned() } else { format!("usr/{path}") }).collect()
 }
 
-/// Reads a file of a tree whose links, absolute ones too, are meant to be followed inside the tree.
+/// Reads a file in a tree, resolving links, including absolute ones, inside the tree.
 fn read_inside(rootfs: &Path, path: &str) -> Result<Vec<u8>, FileError> {
     let whole = rootfs.join(path);
     let root = File::open(rootfs).map_err(files::at("open", rootfs))?;

@@ -1,17 +1,16 @@
-//! Owns containerd's configuration: its own default with the few settings that a node needs.
+//! Renders containerd's configuration: its own defaults, with the few settings that a node needs.
 
-/// What a machine chooses.
+/// The containerd settings that can differ between machines.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ContainerdSettings {
     /// The image whose process holds the namespaces of a Pod open.
     pub sandbox_image: String,
-    /// Who makes the cgroups of containers.
     pub cgroup_driver: CgroupDriver,
     /// Whether containers may be protected from the out-of-memory killer.
     pub oom_scores: OomScores,
 }
 
-/// Who makes the cgroups of containers.
+/// The manager of the containers' cgroups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CgroupDriver {
     /// systemd, as kubeadm sets up the kubelet.
@@ -28,7 +27,7 @@ pub enum OomScores {
     Restricted,
 }
 
-/// The default configuration isn't of the form that the edits are made for.
+/// containerd's default configuration does not have the form that the edits expect.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "containerd's default configuration has {found} lines that set {setting}, and not one; \
@@ -36,7 +35,7 @@ pub enum OomScores {
 )]
 pub struct ContainerdConfigError {
     pub setting: &'static str,
-    /// How many lines set it.
+    /// The number of lines that set the setting.
     pub found: usize,
 }
 

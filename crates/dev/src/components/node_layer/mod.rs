@@ -1,8 +1,8 @@
-//! Owns the tree that makes a Debian machine a node: runtime, kubelet, plugins and their units.
+//! The tree that makes a Debian machine a node: the container runtime, the kubelet, CNI plugins and their units.
 //!
-//! A machine mounts it above the Debian tree. Where files are, and what the units say, is as in the projects' own
-//! packages. It has no kubeadm, since which one is put to the test is the machine's matter, and no
-//! network configuration. Whether the kubelet's unit is enabled is the machine's matter too.
+//! A machine mounts it over the Debian tree. Paths and units are the same as in the projects' own packages.
+//! The tree has no kubeadm and no network configuration, and does not enable the kubelet's unit: each machine
+//! decides these.
 
 mod containerd_config;
 
@@ -20,14 +20,14 @@ pub use containerd_config::{
     CgroupDriver, ContainerdConfigError, ContainerdSettings, OomScores, render_containerd_config,
 };
 
-/// To be raised when the same parts are to give another tree.
+/// Increase this when the same inputs should produce a different tree.
 const REVISION: &str = "1";
 
 /// What `containerd config default` prints, for machines that need other settings.
 pub(super) const CONTAINERD_DEFAULTS: &str = "usr/share/containerd/config.default.toml";
 const CONTAINERD_CONFIG: &str = "etc/containerd/config.toml";
 
-/// What `containerd config default` need not be asked for: containerd completes it.
+/// A minimal configuration that containerd completes itself, for when `containerd config default` is not run.
 const CONTAINERD_SETTINGS: &str = include_str!("containerd.toml");
 
 /// The directories with the programs of a node.
@@ -43,17 +43,17 @@ pub struct NodePrograms {
 /// A plain file of the tree.
 #[derive(Clone, Debug)]
 pub struct NodeFile {
-    /// From the root of the node: `usr/bin/kubelet`.
+    /// The path relative to the node's root, such as `usr/bin/kubelet`.
     pub path: String,
     pub content: NodeContent,
 }
 
-/// What a file of the tree is.
+/// The content of a file in the tree.
 #[derive(Clone, Debug)]
 pub enum NodeContent {
-    /// A program, which is there already.
+    /// An existing program on this host.
     Program(PathBuf),
-    /// Settings.
+    /// The text of a configuration file or a unit.
     Text(String),
 }
 
@@ -88,7 +88,7 @@ const FILES: &[(&str, &str)] = &[
     ("usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf", include_str!("10-kubeadm.conf")),
 ];
 
-/// Containerd's unit is enabled.
+/// The link that enables containerd's unit.
 const LINKS: &[(&str, &str)] = &[(
     "etc/systemd/system/multi-user.target.wants/containerd.service",
     "/usr/lib/systemd/system/containerd.service",
@@ -96,7 +96,7 @@ const LINKS: &[(&str, &str)] = &[(
 
 const DIRECTORIES: &[&str] = &["etc/cni/net.d", "etc/kubernetes/manifests", "var/lib/kubelet"];
 
-/// Returns the tree.
+/// Returns the tree, and builds it if it is not cached.
 pub(super) fn ensure(
     cache: &Cache,
     release: &Release,
@@ -110,7 +110,7 @@ pub(super) fn ensure(
     })
 }
 
-/// The plain files of the tree of programs that somebody else has made, for machines of any kind.
+/// The plain files of the tree for prebuilt programs, for any kind of machine.
 pub fn published_files(
     programs: &NodePrograms,
     sandbox_image: &str,
@@ -118,7 +118,7 @@ pub fn published_files(
     files_of(programs, CONTAINERD_SETTINGS, &settings(sandbox_image.to_owned()))
 }
 
-/// Returns that tree.
+/// Returns the tree for prebuilt programs.
 pub(super) fn ensure_published(
     cache: &Cache,
     name: &str,
@@ -133,7 +133,7 @@ pub(super) fn ensure_published(
         }
     }
     let files = published_files(programs, sandbox_image)?;
-    // Machines that run stand on it, so it is never changed.
+    // Running machines use the tree as a layer, so it is never changed.
     let entry = Entry { kind: "node-layers", name: name.to_owned(), key: Key::of(parts) };
     let root = cache.ensure(&entry, |workspace| Ok(lay_out(&workspace.result, &files)?))?;
     match files.iter().map(|file| is_laid_out(&root, file)).find(|is_it| !matches!(is_it, Ok(true))) {
@@ -143,7 +143,7 @@ pub(super) fn ensure_published(
     }
 }
 
-/// Whether a file in the tree is what it was made of, whoever could write there since.
+/// Whether a file in the tree still has its original content.
 fn is_laid_out(root: &Path, file: &NodeFile) -> Result<bool, FileError> {
     let found = read(&root.join(&file.path))?;
     Ok(match &file.content {

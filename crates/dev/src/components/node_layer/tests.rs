@@ -23,7 +23,8 @@ fn a_tree_that_has_changed_since_it_was_made_is_not_used() {
     for path in ["usr/local/bin/runc", "usr/lib/systemd/system/kubelet.service"] {
         let path = root.join(path);
         let content = fs::read(&path).expect("a file of the tree");
-        // Another file in its place: the tree shares its programs with the directories that they come from.
+        // Replace the file instead of writing to it, because the tree hard-links its programs to their source
+        // directories.
         fs::remove_file(&path).and_then(|()| fs::write(&path, "changed")).expect("another file");
         let refused = ensure().expect_err("no tree").to_string();
         assert!(refused.contains("has changed") && refused.contains("v1.37.0-"), "{refused}");

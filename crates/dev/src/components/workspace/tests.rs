@@ -30,7 +30,7 @@ fn what_commands_say_is_in_the_log_and_in_the_error() {
 fn the_lock_is_held_until_the_last_descendant_of_a_command_is_gone() {
     let directory = TestDirectory::new();
     let workspace = workspace(&directory);
-    // What a shell starts in the background has another standard input, unless it is told.
+    // A shell redirects the standard input of a background job, unless it is passed explicitly.
     let script = "exec 3<&0; (until [ -e done ]; do sleep 0.01; done) <&3 &";
     run(&workspace, script).expect("success");
     let done = workspace.scratch.join("done");

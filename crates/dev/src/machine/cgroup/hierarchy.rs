@@ -1,4 +1,4 @@
-//! Owns what a control group hierarchy is, and how one is recognised among the mounts of the host.
+//! Finds the cgroup hierarchies among the host's mounts.
 
 use std::fs;
 use std::io;
@@ -7,9 +7,7 @@ use std::path::{Path, PathBuf};
 /// A mounted hierarchy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hierarchy {
-    /// Where it is mounted.
     pub mount: PathBuf,
-    /// What it controls.
     pub kind: Kind,
 }
 
@@ -104,7 +102,7 @@ pub fn layout(hierarchies: &[Hierarchy]) -> Layout {
 }
 
 impl Hierarchy {
-    /// Whether systemd keeps track of its processes here.
+    /// Whether systemd tracks its processes in this hierarchy.
     pub fn serves_init(&self) -> bool {
         match &self.kind {
             Kind::Unified => true,
@@ -113,7 +111,7 @@ impl Hierarchy {
         }
     }
 
-    /// Makes a group directly below the root and lets it hold processes.
+    /// Creates a group directly below the root, ready to take processes.
     pub(super) fn ensure_group(&self, path: &Path, layout: Layout) -> io::Result<()> {
         if self.kind == Kind::Unified && layout == Layout::V2 {
             self.offer_controllers()?;
@@ -122,7 +120,7 @@ impl Hierarchy {
         if let Kind::Controllers(controllers) = &self.kind
             && controllers.iter().any(|controller| controller == "cpuset")
         {
-            // A cpuset of v1 takes no process before it has processors and memory, nor do those below it.
+            // A v1 cpuset, and those below it, accept no process until they have processors and memory nodes.
             for file in ["cpuset.cpus", "cpuset.mems"] {
                 fs::write(path.join(file), fs::read(self.mount.join(file))?)?;
             }

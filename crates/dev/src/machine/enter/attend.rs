@@ -1,4 +1,4 @@
-//! Owns programs of the host that run for a machine: in its control groups, so that they end with it.
+//! Runs host programs on behalf of a machine. They run in its cgroups, so they end with it.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::OpenOptions;
@@ -10,7 +10,7 @@ use super::super::plan::AttendantPlan;
 use super::boot::join;
 use super::{EnterError, step};
 
-/// Becomes the program; or, if it has a log, starts it and doesn't wait for it.
+/// Executes the program in place of this process. If the plan has a log, starts it in the background instead.
 pub fn attend(plan: &OsStr) -> Result<(), EnterError> {
     let plan: AttendantPlan = serde_json::from_slice(plan.as_encoded_bytes())
         .map_err(|error| EnterError::Plan { plan: "of a program".to_owned(), source: error.into() })?;
@@ -26,6 +26,6 @@ pub fn attend(plan: &OsStr) -> Result<(), EnterError> {
     let open = || OpenOptions::new().create(true).append(true).open(log);
     let what = || format!("open {}", log.display());
     command.stdin(Stdio::null()).stdout(step(open(), what)?).stderr(step(open(), what)?);
-    // What ends the caller's group, such as Ctrl-C, doesn't end the machine.
+    // A separate process group keeps signals to the caller's group, such as Ctrl-C, from stopping the machine.
     command.process_group(0).spawn().map(drop).map_err(failed)
 }

@@ -1,4 +1,4 @@
-//! Owns the way from a process of the host to a new process 1: control groups first, then namespaces.
+//! Starts a machine's PID 1 from a host process: first it joins the cgroups, then it creates the namespaces.
 
 use std::fs::OpenOptions;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ pub fn boot(plan_path: &Path) -> Result<(), EnterError> {
     let plan = load(plan_path)?;
     join(&plan.groups)?;
     step(netns::enter(&plan.network), || format!("enter the network namespace {}", plan.network))?;
-    // The cgroup namespace begins at the groups just joined.
+    // The root of the new cgroup namespace is the groups that were just joined.
     let namespaces = UnshareFlags::NEWNS
         | UnshareFlags::NEWUTS
         | UnshareFlags::NEWIPC
@@ -40,8 +40,8 @@ pub fn load(path: &Path) -> Result<BootPlan, EnterError> {
     BootPlan::load(path).map_err(|source| EnterError::Plan { plan: path.display().to_string(), source })
 }
 
-/// Joins the machine's groups. Before this, nothing ties the process to the machine; so nothing is made before, and
-/// if the machine was removed meanwhile, its groups are gone and the way ends here.
+/// Joins the machine's cgroups. Until then nothing ties the process to the machine, so nothing may be created
+/// earlier. If the machine has been removed, its groups are gone and this fails.
 pub fn join(groups: &[PathBuf]) -> Result<(), EnterError> {
     for group in groups {
         let joined = std::fs::write(group.join("cgroup.procs"), "0");

@@ -1,4 +1,4 @@
-//! Owns running a command inside a machine: the way in, and handing back how the command ended.
+//! The helper that enters a machine, runs a command there and passes on its exit status.
 
 use std::ffi::OsStr;
 use std::os::fd::AsFd;
@@ -13,11 +13,11 @@ use super::super::cgroup::Hierarchies;
 use super::super::plan::ExecPlan;
 use super::{EnterError, step};
 
-/// Status of a command that can't be run, and of one that doesn't exist, as in a shell.
+/// The exit statuses for a command that can't be executed and for one that doesn't exist, as in a shell.
 const NOT_RUN: u8 = 126;
 const NOT_FOUND: u8 = 127;
 
-/// Runs the command and returns its exit status, or 128 and the number of the signal that ended it.
+/// Runs the command and returns its exit status, or 128 plus the number of the signal that killed it.
 pub fn exec(plan: &OsStr) -> Result<u8, EnterError> {
     let plan: ExecPlan = serde_json::from_slice(plan.as_encoded_bytes())
         .map_err(|error| EnterError::Plan { plan: "of the command".to_owned(), source: error.into() })?;
@@ -25,7 +25,7 @@ pub fn exec(plan: &OsStr) -> Result<u8, EnterError> {
     let Some((program, arguments)) = plan.command.split_first() else { return Ok(0) };
     let mut command = Command::new(program);
     command.args(arguments).env_clear().envs(plan.environment);
-    // The first child after entering a process namespace is the first to be in it.
+    // Entering a PID namespace affects only children, so the command has to be a child process.
     match command.status() {
         Ok(status) => {
             let signal = status.signal().map(|signal| 128 + signal);
@@ -46,8 +46,8 @@ pub fn exec(plan: &OsStr) -> Result<u8, EnterError> {
 fn enter(plan: &ExecPlan) -> Result<(), EnterError> {
     let stopped = || EnterError::Stopped { pid: plan.init, group: plan.group.clone() };
     let init = plan.init().ok_or_else(stopped)?;
-    // The descriptor pins the process; that it is the machine's is checked afterwards. Were its number one of the
-    // host's processes by now, the command would otherwise run on the host.
+    // Open a pidfd first, then check that the process belongs to the machine. If the PID had been reused on
+    // the host, the command would otherwise run on the host.
     let process = step(pidfd_open(init, PidfdFlags::empty()), || format!("open process {init:?}"))?;
     let hierarchies =
         step(Hierarchies::observe().map_err(std::io::Error::other), || "find the control groups".to_owned())?;
@@ -65,7 +65,7 @@ fn enter(plan: &ExecPlan) -> Result<(), EnterError> {
     step(chdir("/root").or_else(|_| chdir("/")), || "change to the home directory".to_owned())
 }
 
-/// Joins the control groups of the machine's init: they exist, and may hold processes on cgroup v2 too.
+/// Joins the cgroups of the machine's init. They are known to exist and, even on cgroup v2, to accept processes.
 fn join_groups_of(init: Pid, hierarchies: &Hierarchies) -> Result<(), EnterError> {
     for group in hierarchies.groups_of(init) {
         let joined = std::fs::write(Path::new(&group).join("cgroup.procs"), "0");

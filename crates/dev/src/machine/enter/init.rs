@@ -1,4 +1,4 @@
-//! Owns the first steps of a machine's process 1: its mounts, its host name, and the hand-over to systemd.
+//! The first steps of a machine's PID 1: mounts, host name, and the hand-over to systemd.
 
 use std::convert::Infallible;
 use std::ffi::CString;
@@ -34,7 +34,7 @@ const DEVICE_LINKS: &[(&str, &str)] = &[
 /// Becomes the init of a machine.
 pub fn become_init(plan_path: &Path) -> Result<Infallible, EnterError> {
     let plan = load(plan_path)?;
-    // Nothing that is mounted from here on may show on the host, and nothing unmounted vanish from it.
+    // Keep mounts and unmounts from propagating to the host.
     let private = MountPropagationFlags::PRIVATE | MountPropagationFlags::REC;
     step(mount_change("/", private), || "make mounts private".to_owned())?;
     step(sethostname(plan.host_name.as_bytes()), || "set the host name".to_owned())?;
@@ -51,7 +51,7 @@ pub fn become_init(plan_path: &Path) -> Result<Infallible, EnterError> {
     change_root(&plan.root)?;
     // The environment tells systemd that it runs in a container, where it leaves hardware alone.
     let error = Command::new("/sbin/init")
-        // Else what it says before there is a journal would go to the kernel's log, which is the host's.
+        // Otherwise its messages from before the journal starts would go to the host's kernel log.
         .args(["--log-target=journal", "--show-status=0"])
         .env_clear()
         .envs(super::super::exec::BASE_ENVIRONMENT.iter().copied())
@@ -70,7 +70,7 @@ fn mount_root(plan: &BootPlan) -> Result<(), EnterError> {
     mount_new("overlay", &plan.root, &options)
 }
 
-/// Writes a path as an option of overlayfs, where colons and commas separate.
+/// Escapes a path for an overlayfs option, in which colons and commas are separators.
 fn escape(path: &Path) -> String {
     let mut escaped = String::new();
     for character in path.to_string_lossy().chars() {
@@ -122,13 +122,13 @@ fn mount_devices(plan: &BootPlan) -> Result<(), EnterError> {
 fn change_root(root: &Path) -> Result<(), EnterError> {
     let what = || format!("change the root to {}", root.display());
     step(chdir(root), what)?;
-    // With one directory as both arguments the old root ends up on top of the new one, and is taken off there.
+    // With the same directory for both arguments, the old root is stacked on the new one, and is then unmounted.
     step(pivot_root(".", "."), what)?;
     step(unmount(".", UnmountFlags::DETACH), what)?;
     step(chdir("/"), what)
 }
 
-/// The place within the machine's root file system, as seen before the root is changed, of an absolute path.
+/// Where an absolute path of the machine is before the root is changed.
 fn inside(plan: &BootPlan, path: &Path) -> PathBuf {
     plan.root.join(path.strip_prefix("/").unwrap_or(path))
 }

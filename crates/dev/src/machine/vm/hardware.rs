@@ -1,4 +1,4 @@
-//! Owns what a virtual machine consists of, and how QEMU is told. Pure, apart from reading and writing the description.
+//! The hardware of a virtual machine, and the QEMU command line for it.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -8,23 +8,23 @@ use serde::{Deserialize, Serialize};
 use super::{disk_path, hardware_path};
 use crate::machine::identity::Identity;
 
-/// What a virtual machine consists of. It is kept in the machine's directory, to start it again.
+/// The hardware of a virtual machine. It is stored in the machine's directory for later starts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hardware {
     pub processor: Processor,
-    /// How many of them.
+    /// The number of processors.
     pub processors: u8,
     /// In MiB.
     pub memory: u32,
-    /// The disk that it begins with. It is read only, and many machines may have the same.
+    /// The base disk. It is read-only, so many machines can share it.
     pub disk: PathBuf,
-    /// Read-only disks beside it.
+    /// Additional read-only disks.
     pub further_disks: Vec<PathBuf>,
-    /// The memory of a machine that was saved with the disk: the first start goes on from there.
+    /// The memory image that was saved with the disk. The first start resumes from it.
     pub resumes: Option<PathBuf>,
-    /// What is started if the disk has no boot loader.
+    /// The kernel to boot if the disk has no boot loader.
     pub kernel: Option<Kernel>,
-    /// What the clock on the board says when the machine is switched on, such as `2024-02-29T12:00:00`; without it, it is right.
+    /// The hardware clock at power-on, such as `2024-02-29T12:00:00`. `None` means the real time.
     #[serde(default)]
     pub clock: Option<String>,
 }
@@ -46,7 +46,7 @@ pub struct Kernel {
 }
 
 impl Processor {
-    /// QEMU for it.
+    /// The QEMU program for this architecture.
     pub fn emulator(self) -> &'static str {
         match self {
             Self::Amd64 => "qemu-system-x86_64",
@@ -54,7 +54,7 @@ impl Processor {
         }
     }
 
-    /// The device on which a kernel of this processor speaks first.
+    /// The serial console device of this architecture.
     pub fn console(self) -> &'static str {
         match self {
             Self::Amd64 => "ttyS0",
@@ -62,11 +62,11 @@ impl Processor {
         }
     }
 
-    /// Machine and processor as QEMU names them: one that has everything which can be emulated quickly.
+    /// QEMU's machine and processor options. The processor has every feature that can be emulated quickly.
     fn model(self) -> [&'static str; 4] {
         match self {
             Self::Amd64 => ["-machine", "pc", "-cpu", "max"],
-            // Real signatures of pointers take half of the time.
+            // Emulating the real pointer authentication algorithm would take half of the time.
             Self::Arm64 => ["-machine", "virt", "-cpu", "max,pauth-impdef=on"],
         }
     }
@@ -97,7 +97,7 @@ impl Hardware {
         std::fs::write(hardware_path(machine), serde_json::to_vec_pretty(self)?)
     }
 
-    /// The disks beside the machine's own, with names for QEMU.
+    /// The additional disks, with their names for QEMU.
     pub(super) fn named_disks(&self) -> impl Iterator<Item = (String, &PathBuf)> {
         self.further_disks.iter().enumerate().map(|(number, disk)| (format!("further{number}"), disk))
     }
@@ -120,7 +120,8 @@ impl Hardware {
         add(&["-chardev", &console, "-serial", "chardev:console"]);
         let monitor = format!("unix:{},server=on,wait=off", option(&runtime.join("monitor")));
         add(&["-qmp", &monitor]);
-        // A power cut ends QEMU and not this host, which still has what QEMU has written: nothing needs to wait for the disk.
+        // `cache=unsafe` is safe here: a simulated power loss kills only QEMU, and the host still has
+        // everything that QEMU wrote.
         let own = format!("if=none,id=disk,format=qcow2,cache=unsafe,file={}", option(&disk_path(machine)));
         add(&["-drive", &own, "-device", "virtio-blk-pci,drive=disk"]);
         let link = format!("tap,id=link,ifname={link},script=no,downscript=no");
@@ -137,7 +138,7 @@ impl Hardware {
             add(&["-kernel", &image, "-initrd", &disk, "-append", arguments]);
         }
         if let Some(memory) = &self.resumes {
-            // The memory knows the devices that the machine had: further disks are added when it runs.
+            // The saved memory expects the original devices, so additional disks are hot-plugged later.
             add(&["-incoming", &format!("exec:{}", super::saved::reading(memory))]);
             return words;
         }
@@ -149,7 +150,7 @@ impl Hardware {
     }
 }
 
-/// Writes a path as the value of an option of QEMU, where a comma separates and two are one.
+/// Escapes a path for a QEMU option, in which a literal comma is doubled.
 fn option(path: &Path) -> String {
     path.display().to_string().replace(',', ",,")
 }

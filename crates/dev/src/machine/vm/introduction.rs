@@ -1,6 +1,7 @@
-//! Owns what a virtual machine is told at each start: its name, its addresses, the time, and who may log in. Pure.
+//! The script that gives a virtual machine its identity at each start: its name, its addresses, the time, and
+//! the SSH key.
 //!
-//! Many machines begin with the same disk, or go on from the same memory. So nothing of this can be on the disk.
+//! Many machines start from the same disk or the same saved memory, so none of this can be on the disk.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -10,8 +11,9 @@ use crate::machine::slot::{V4_PREFIX, V6_PREFIX};
 /// Where systemd-networkd finds the addresses.
 const NETWORK: &str = "/etc/systemd/network/10-machine.network";
 
-/// Makes a machine nobody before it is saved. Others that go on from there would else speak with its addresses, and the switch send them
-/// what is for each other. What is in memory only because it was read would make the memory large.
+/// Removes a machine's network identity before it is saved. Otherwise the machines that resume from it would
+/// all use its addresses, and the switch would mix up their traffic. Also drops the page cache, to keep the
+/// memory image small.
 pub const FORGET: &str = "\
 systemctl stop systemd-networkd.socket systemd-networkd
 rm /etc/systemd/network/10-machine.network
@@ -20,7 +22,7 @@ sync
 echo 3 >/proc/sys/vm/drop_caches
 ";
 
-/// Renders the commands that make a machine this one. They can be given again.
+/// Renders the commands that give a machine this identity. They are idempotent.
 pub fn render(identity: &Identity, machine_id: &str, key: &str, now: SystemTime) -> String {
     let (own, gateway) = (identity.addresses(), identity.slot.gateway());
     let (name, mac) = (&identity.name, identity.mac());

@@ -1,12 +1,13 @@
-//! Owns virtual machines: machines with a kernel of their own, which QEMU runs without help of the processor.
+//! Virtual machines: machines with their own kernel, which QEMU emulates without hardware acceleration.
 //!
-//! Their names, addresses and place on the host are those of the other machines, and the same commands work on them:
+//! They have the same names, addresses and directories as other machines, and the same commands work on them:
 //!
-//! - the *hardware* says what QEMU is started with (`hardware`, `power`);
-//! - the *port* is a shell inside that needs no network: by it a machine learns who it is (`port`, `introduction`);
-//! - commands come by SSH (`ssh`);
-//! - QEMU itself is told what to do by its *monitor* (`monitor`);
-//! - a machine that runs can be *saved* with its memory; others go on from there within seconds (`saved`).
+//! - the *hardware* determines QEMU's command line (`hardware`, `power`);
+//! - the *port* is a shell inside that needs no network; a machine gets its identity through it (`port`,
+//!   `introduction`);
+//! - commands run over SSH (`ssh`);
+//! - QEMU itself is controlled through its *monitor* (`monitor`);
+//! - a running machine can be *saved* with its memory, and others resume from it within seconds (`saved`).
 
 mod hardware;
 mod introduction;
@@ -31,7 +32,7 @@ pub(super) use ssh::arguments as ssh_arguments;
 use super::slot::Slot;
 use super::teardown::{DirectoryError, remove_directory};
 
-/// Where machines have the sockets and pipes of their QEMU: paths of sockets have to be short.
+/// The directory for QEMU's sockets and pipes. It is under `/run` because socket paths have to be short.
 const RUNTIME: &str = "/run/kubewright-dev/machines";
 
 /// The sockets and pipes of a machine.
@@ -46,7 +47,7 @@ pub(super) fn remove_runtime(slot: Slot) -> Result<(), DirectoryError> {
     groups.filter(|group| slot.owns(group)).try_for_each(|group| remove_directory(&runtime_directory(&group)))
 }
 
-/// The file that tells what a virtual machine consists of; other machines have none.
+/// The file that describes a virtual machine's hardware. Other machines have none.
 fn hardware_path(machine: &Path) -> PathBuf {
     machine.join("hardware.json")
 }
@@ -71,7 +72,7 @@ pub fn pack_disk(directory: &Path, label: &str, image: &Path) -> io::Result<()> 
             if entry.file_type()?.is_dir() {
                 pending.push(entry.path());
             } else {
-                // So much is lost at most with a block that isn't full, and for the entry itself.
+                // Allow for a partly filled block and for the directory entry.
                 size += entry.metadata()?.len() + 8192;
             }
         }

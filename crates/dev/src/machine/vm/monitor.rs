@@ -1,4 +1,4 @@
-//! Owns talking to the monitor of a running QEMU, in QMP: one JSON object a line.
+//! A client for the monitor of a running QEMU. The protocol is QMP: one JSON object per line.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;
@@ -10,16 +10,16 @@ use serde_json::{Value, json};
 use super::runtime_directory;
 use crate::machine::identity::Identity;
 
-const PAUSE: Duration = Duration::from_millis(50);
-/// So long QEMU may take until it listens, on a busy host too.
-const START: Duration = Duration::from_secs(60);
+const MONITOR_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Timeout for QEMU to start listening, even on a busy host.
+const MONITOR_CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The socket of a machine's monitor.
 pub fn path(identity: &Identity) -> PathBuf {
     runtime_directory(&identity.group()).join("monitor")
 }
 
-/// A connection to a monitor, which has one at a time.
+/// A connection to a monitor. QEMU accepts only one at a time.
 pub struct Monitor {
     socket: BufReader<UnixStream>,
 }
@@ -27,10 +27,10 @@ pub struct Monitor {
 impl Monitor {
     /// Connects to a QEMU that is starting.
     pub fn await_socket(path: &Path) -> io::Result<Monitor> {
-        let deadline = Instant::now() + START;
+        let deadline = Instant::now() + MONITOR_CONNECT_TIMEOUT;
         loop {
             match Monitor::connect(path) {
-                Err(_) if Instant::now() < deadline => std::thread::sleep(PAUSE),
+                Err(_) if Instant::now() < deadline => std::thread::sleep(MONITOR_POLL_INTERVAL),
                 connected => return connected,
             }
         }
@@ -42,7 +42,7 @@ impl Monitor {
         Ok(monitor)
     }
 
-    /// Gives a command and returns the answer. Greetings and events, which come between, have other fields.
+    /// Sends a command and returns the response, skipping greetings and events.
     pub fn ask(&mut self, command: &str, arguments: &Value) -> io::Result<Value> {
         let mut question = json!({"execute": command, "arguments": arguments}).to_string();
         question.push('\n');
@@ -59,20 +59,20 @@ impl Monitor {
         }
     }
 
-    /// Lets a machine run that goes on from a saved memory, once that is read.
+    /// Waits until QEMU has loaded the saved memory, and lets the machine run.
     pub fn resume(&mut self) -> io::Result<()> {
         loop {
             let answer = self.ask("query-status", &json!({}))?;
             match answer.pointer("/return/status").and_then(Value::as_str) {
                 Some("running") => return Ok(()),
-                Some("inmigrate") => std::thread::sleep(PAUSE),
-                // It was saved while it stood still.
+                Some("inmigrate") => std::thread::sleep(MONITOR_POLL_INTERVAL),
+                // The machine was saved while it was paused.
                 _ => drop(self.ask("cont", &json!({}))?),
             }
         }
     }
 
-    /// Puts a read-only disk into a running machine.
+    /// Hot-plugs a read-only disk into a running machine.
     pub fn add_disk(&mut self, name: &str, image: &Path) -> io::Result<()> {
         let file = json!({"driver": "file", "filename": image, "read-only": true});
         let disk = json!({"driver": "raw", "node-name": name, "read-only": true, "file": file});

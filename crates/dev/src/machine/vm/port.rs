@@ -1,4 +1,4 @@
-//! Owns the port of a virtual machine: a shell inside that reads commands from the host, whatever the network is like.
+//! The port of a virtual machine: a shell inside that reads commands from the host, independently of the network.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
@@ -13,7 +13,7 @@ pub const NAME: &str = "kubewright.port";
 
 /// The unit that has to be on the disk of each virtual machine.
 pub const SERVICE_NAME: &str = "kubewright-port.service";
-/// Its content.
+/// The text of the unit [`SERVICE_NAME`].
 pub const SERVICE: &str = "\
 [Unit]
 Description=Commands of the host that runs this virtual machine
@@ -29,23 +29,23 @@ RestartSec=1
 WantedBy=multi-user.target
 ";
 
-/// What the shell says when it has carried out everything.
+/// The line that the shell prints when it has run all commands.
 const DONE: &str = "kubewright: done";
-const PAUSE: Duration = Duration::from_millis(100);
+const PORT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A machine that doesn't answer on its port.
+/// A failure to run commands through a machine's port.
 #[derive(Debug, thiserror::Error)]
 pub enum PortError {
     #[error("{path} can't be used")]
     Io { path: PathBuf, source: io::Error },
     #[error("its port has not answered within {seconds} s")]
     Silent { seconds: u64 },
-    /// QEMU has ended.
+    /// QEMU has exited.
     #[error("it stopped before its port answered")]
     Stopped,
 }
 
-/// The host's ends of a port. They have to be there before QEMU starts.
+/// The host's ends of a port. They must exist before QEMU starts.
 #[derive(Debug)]
 pub struct Port {
     into: PathBuf,
@@ -58,7 +58,7 @@ impl Port {
         Port { into: runtime.join("port.in"), out_of: runtime.join("port.out") }
     }
 
-    /// Makes the pipes anew: an earlier machine may have left words in them.
+    /// Recreates the pipes, because an earlier machine may have left data in them.
     pub fn make(runtime: &Path) -> Result<Port, PortError> {
         let port = Port::of(runtime);
         for path in [&port.into, &port.out_of] {
@@ -72,7 +72,7 @@ impl Port {
         Ok(port)
     }
 
-    /// Has commands carried out, and waits until they are. The machine may still be on its way.
+    /// Runs commands and waits until they have finished. The machine may still be booting.
     pub fn run(
         &self,
         commands: &str,
@@ -80,13 +80,13 @@ impl Port {
         is_running: impl Fn() -> bool,
     ) -> Result<(), PortError> {
         let deadline = Instant::now() + patience;
-        // Opened for both, a pipe doesn't wait for somebody at its other end.
+        // A FIFO that is opened for both reading and writing doesn't wait for its other end.
         let open = |path: &PathBuf| {
             let opened = OpenOptions::new().read(true).write(true).custom_flags(nonblocking()).open(path);
             opened.map_err(|source| PortError::Io { path: path.clone(), source })
         };
         let (mut into, mut out_of) = (open(&self.into)?, open(&self.out_of)?);
-        // A line of its own, since what the commands print has no end.
+        // Print a line break first, so that the marker is on its own line.
         let script = format!("{{\n{commands}}} </dev/null >/dev/null 2>&1\necho; echo '{DONE}'\n");
         let written = into.write_all(script.as_bytes());
         written.map_err(|source| PortError::Io { path: self.into.clone(), source })?;
@@ -101,7 +101,7 @@ impl Port {
                 if Instant::now() > deadline {
                     return Err(PortError::Silent { seconds: patience.as_secs() });
                 }
-                std::thread::sleep(PAUSE);
+                std::thread::sleep(PORT_POLL_INTERVAL);
             }
         }
         Ok(())
@@ -109,11 +109,11 @@ impl Port {
 }
 
 fn nonblocking() -> i32 {
-    // The flags of a file are small numbers on every processor.
+    // Open flags fit an `i32` on every architecture.
     i32::try_from(OFlags::NONBLOCK.bits()).unwrap_or_default()
 }
 
-/// Reads what there is; false: nothing.
+/// Reads the available data, and returns whether there was any.
 fn read_more(file: &mut File, said: &mut Vec<u8>) -> io::Result<bool> {
     let mut buffer = [0; 4096];
     match file.read(&mut buffer) {

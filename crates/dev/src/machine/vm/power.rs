@@ -1,4 +1,4 @@
-//! Owns making the disk of a virtual machine, and switching the machine on.
+//! Creates the disk of a virtual machine, and powers the machine on.
 
 use std::fs::File;
 use std::io;
@@ -15,8 +15,8 @@ use crate::machine::machine::Machine;
 use crate::machine::network;
 use crate::machine::plan::AttendantPlan;
 
-/// How long the kernel and the first services may take, on an emulated processor that others use as well.
-const PATIENCE: Duration = Duration::from_secs(900);
+/// Timeout for the kernel and the first services to start, on an emulated processor of a busy host.
+const POWER_ON_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// A virtual machine that can't be switched on.
 #[derive(Debug, thiserror::Error)]
@@ -28,13 +28,13 @@ pub enum PowerError {
     #[error("{machine} can't be told who it is; its console said:\n{console}")]
     Port {
         machine: String,
-        /// The end of its console's text.
+        /// The end of the console output.
         console: String,
         source: PortError,
     },
 }
 
-/// Makes the machine's own disk, which holds only what differs from the one that it begins with.
+/// Creates the machine's own disk as an overlay that holds only the differences from the base disk.
 pub fn create_disk(lock: &File, machine: &Path, hardware: &Hardware) -> Result<(), PowerError> {
     let disk = disk_path(machine);
     let format = if hardware.disk.extension().is_some_and(|end| end == "qcow2") { "qcow2" } else { "raw" };
@@ -44,7 +44,7 @@ pub fn create_disk(lock: &File, machine: &Path, hardware: &Hardware) -> Result<(
     hardware.keep(machine).map_err(|source| PowerError::Io { path: machine.to_owned(), source })
 }
 
-/// Switches the machine on, and returns once it knows its name and its addresses.
+/// Powers the machine on, and returns once it has its name and its addresses.
 pub fn start(lock: &File, machine: &Machine, groups: Vec<PathBuf>) -> Result<(), PowerError> {
     let (directory, identity) = (machine.directory(), machine.identity());
     let io = |path: &Path| {
@@ -72,7 +72,7 @@ pub fn start(lock: &File, machine: &Machine, groups: Vec<PathBuf>) -> Result<(),
     let key = ssh::ensure_key(lock, directory)?;
     let id = machine_id(directory).map_err(io(directory))?;
     let commands = introduction::render(identity, &id, &key, SystemTime::now());
-    port.run(&commands, PATIENCE, || machine.is_running().unwrap_or(true)).map_err(told)?;
+    port.run(&commands, POWER_ON_TIMEOUT, || machine.is_running().unwrap_or(true)).map_err(told)?;
     if hardware.resumes.take().is_some() {
         let socket = monitor::path(identity);
         let add_disks = || {
@@ -85,7 +85,7 @@ pub fn start(lock: &File, machine: &Machine, groups: Vec<PathBuf>) -> Result<(),
     Ok(())
 }
 
-/// The machine's id, which it keeps.
+/// The machine ID, which is generated once and then kept.
 fn machine_id(machine: &Path) -> io::Result<String> {
     let path = machine.join("machine-id");
     if !path.exists() {

@@ -1,4 +1,4 @@
-//! Owns virtual machines that were saved while they ran: a disk, and the memory that belongs to it.
+//! Saved virtual machines: a disk, and the memory image that belongs to it.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -13,9 +13,9 @@ use super::ssh::quote;
 use super::{disk_path, introduction, runtime_directory};
 use crate::machine::machine::Machine;
 
-/// How long QEMU may take to write the memory.
-const PATIENCE: Duration = Duration::from_secs(300);
-const PAUSE: Duration = Duration::from_millis(100);
+/// Timeout for preparing the machine, and for QEMU to write the memory.
+const SAVE_TIMEOUT: Duration = Duration::from_secs(300);
+const SAVE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A machine that can't be saved.
 #[derive(Debug, thiserror::Error)]
@@ -33,45 +33,45 @@ pub enum SaveError {
 pub struct SavedMachine(pub PathBuf);
 
 impl SavedMachine {
-    /// What a machine consists of that goes on from there.
+    /// The hardware of a machine that resumes from this saved state.
     pub fn hardware(&self) -> io::Result<Hardware> {
         let saved = Hardware::load(&self.0)?;
         Ok(Hardware { disk: disk_path(&self.0), resumes: Some(self.0.join("memory")), ..saved })
     }
 }
 
-/// The command that gives QEMU a saved memory.
+/// The shell command that feeds a saved memory image to QEMU.
 pub fn reading(memory: &Path) -> String {
     format!("cat {}", quote(&memory.display().to_string()))
 }
 
-/// Writes the memory and the disk of a machine into a directory that exists, and ends the machine.
+/// Writes the memory and the disk of a machine into an existing directory, and stops the machine.
 pub fn save(machine: &Machine, target: &Path) -> Result<SavedMachine, SaveError> {
     let port = Port::of(&runtime_directory(&machine.identity().group()));
-    port.run(introduction::FORGET, PATIENCE, || machine.is_running().unwrap_or(true))?;
+    port.run(introduction::FORGET, SAVE_TIMEOUT, || machine.is_running().unwrap_or(true))?;
     let socket = monitor::path(machine.identity());
     let failed = |source| SaveError::Io { path: socket.clone(), source };
     let mut monitor = Monitor::connect(&socket).map_err(failed)?;
     let mut ask = |command: &str, arguments: Value| monitor.ask(command, &arguments).map_err(failed);
     let memory = target.join("memory");
-    // As fast as the disk takes it: nobody else needs the line.
+    // Lift QEMU's bandwidth limit, which is meant for migration over a network.
     ask("migrate-set-parameters", json!({"max-bandwidth": 1_u64 << 40}))?;
     let writing = format!("exec:cat >{}", quote(&memory.display().to_string()));
     let answer = ask("migrate", json!({ "uri": writing }))?;
     if answer.get("error").is_some() {
         return Err(SaveError::Refused { answer: answer.to_string() });
     }
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + SAVE_TIMEOUT;
     loop {
         let answer = ask("query-migrate", json!({}))?;
         match answer.pointer("/return/status").and_then(Value::as_str) {
             Some("completed") => break,
             Some("failed" | "cancelled") => return Err(SaveError::Refused { answer: answer.to_string() }),
             _ if Instant::now() > deadline => return Err(SaveError::Refused { answer: answer.to_string() }),
-            _ => std::thread::sleep(PAUSE),
+            _ => std::thread::sleep(SAVE_POLL_INTERVAL),
         }
     }
-    // Only QEMU's end is certain to have everything on the disk.
+    // Only QEMU's exit guarantees that everything has been written to the disk.
     ask("quit", json!({}))?;
     machine.kill().map_err(|error| failed(io::Error::other(error)))?;
     let directory = machine.directory();

@@ -1,4 +1,4 @@
-//! Owns how a command gets into a virtual machine: by SSH, over one connection for all.
+//! Runs commands in a virtual machine over SSH, with one shared connection.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use super::runtime_directory;
 use crate::machine::host_command::{HostCommandError, run};
 use crate::machine::identity::Identity;
 
-/// The key that lets this host log in, beside the machines of the cluster.
+/// The path of the cluster's SSH key, with which this host logs in to the machines.
 fn key_path(machine: &Path) -> PathBuf {
     // The machine's directory is CLUSTER/machines/NAME.
     machine.ancestors().nth(2).unwrap_or(machine).join("ssh-key")
@@ -24,7 +24,7 @@ pub fn ensure_key(lock: &File, machine: &Path) -> Result<String, HostCommandErro
     Ok(run(lock, "ssh-keygen", ["-y".as_ref(), "-f".as_ref(), path.as_os_str()])?.trim_end().to_owned())
 }
 
-/// The command of this host that runs one in the machine.
+/// The `ssh` command line that runs a command in the machine.
 pub fn arguments(
     identity: &Identity,
     machine: &Path,
@@ -41,11 +41,11 @@ pub fn arguments(
         "ControlMaster=auto",
         "ControlPersist=yes",
         "ConnectTimeout=30",
-        // The machines have the host key of the disk that they began with, and their addresses are used again.
+        // All machines have the host key of their base disk, and their addresses are reused.
         "StrictHostKeyChecking=no",
         "UserKnownHostsFile=/dev/null",
         "LogLevel=ERROR",
-        // An emulated processor that is busy answers late.
+        // A busy emulated processor responds slowly.
         "ServerAliveInterval=20",
         "ServerAliveCountMax=15",
     ] {
@@ -60,8 +60,8 @@ pub fn arguments(
     words
 }
 
-/// What the shell inside is given. It stays while the command runs, so that its status tells a signal as well; what it says of that
-/// itself is not the command's.
+/// The command line for the remote shell. The shell stays while the command runs, so that the exit status
+/// also shows a signal. The shell's own message about the signal is kept out of the output.
 fn remote(command: &[String], environment: &[(String, String)], timeout: Option<Duration>) -> String {
     let variables = environment.iter().map(|(name, value)| quote(&format!("{name}={value}")));
     let limit = timeout.map(|limit| format!("timeout --signal=KILL {}", limit.as_secs_f64()));
@@ -71,7 +71,7 @@ fn remote(command: &[String], environment: &[(String, String)], timeout: Option<
     format!("exec 3>&2 2>/dev/null; (exec {} 2>&3 3>&-); exit $?", all.join(" "))
 }
 
-/// Writes a word so that a shell reads it as one.
+/// Quotes a word for a shell.
 pub(super) fn quote(word: &str) -> String {
     format!("'{}'", word.replace('\'', r"'\''"))
 }
