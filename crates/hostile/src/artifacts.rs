@@ -1,4 +1,5 @@
-//! What `init` makes of a configuration: the values in it go on into documents, names and addresses.
+//! Builds the artifacts that `init` derives from a configuration, because its values end up in documents,
+//! names and addresses.
 
 use std::error::Error;
 use std::time::Duration;
@@ -19,7 +20,7 @@ use cluster::artifacts::{bootstrap_token, images, upload};
 use crate::documents::assert_reads_back;
 use crate::shown;
 
-/// Makes everything; returns what is said where that is impossible.
+/// Builds all artifacts, and returns the messages of any errors.
 pub fn make_all(config: &InitConfiguration) -> Option<String> {
     let makers = [in_cluster, on_host, identities];
     let said: String =

@@ -1,4 +1,4 @@
-//! Configuration files, as a release reads them, and what clusters store of them.
+//! Configuration files as a release reads them, and the configuration that clusters store.
 
 use cluster::api::{
     ConfigError, CriSockets, Deprecated, Documents, Experimental, InitDraft, Old, Policy, ResolveFacts,
@@ -14,7 +14,7 @@ use crate::shown;
 
 const SOURCE: &str = "config.yaml";
 
-/// Reads a file, converts it to the newest version, and makes of it what `init` would make.
+/// Loads a file, migrates it to the newest version, and builds what `init` would build from it.
 pub fn check(input: &[u8]) {
     let documents = match Documents::from_bytes(SOURCE, input) {
         Ok(documents) => documents,
@@ -39,7 +39,7 @@ pub fn check(input: &[u8]) {
     said.iter().flatten().for_each(|said| assert_hidden(said));
 }
 
-/// To read every input in every way takes eight times as long, and then there are fewer inputs.
+/// Chooses one release and strictness per input. Trying all would take eight times as long, and so test fewer inputs.
 fn choose(number: usize) -> (&'static Release, Strictness) {
     let releases = Release::all();
     let release = releases.get(number % releases.len()).unwrap_or_default();
@@ -47,7 +47,7 @@ fn choose(number: usize) -> (&'static Release, Strictness) {
     (release, if is_strict { Strictness::Refuse } else { Strictness::Warn })
 }
 
-/// All versions are read that there are.
+/// A policy that accepts every API version.
 fn policy(release: &'static Release, strictness: Strictness) -> Policy {
     Policy {
         strictness,
@@ -58,7 +58,7 @@ fn policy(release: &'static Release, strictness: Strictness) -> Policy {
     }
 }
 
-/// What was converted is valid, and converting it changes nothing any more.
+/// Asserts that a migrated file is valid, and that migrating it again changes nothing.
 fn assert_settled(migrated: &str, release: &'static Release) {
     let again = Documents::parse(SOURCE, migrated)
         .and_then(|documents| {
@@ -68,7 +68,7 @@ fn assert_settled(migrated: &str, release: &'static Release) {
     assert_eq!(again, migrated, "converted once more as {release:?}");
 }
 
-/// Makes everything that `init` makes; returns what is said where it cannot.
+/// Builds everything that `init` builds, and returns the messages of any errors.
 fn use_as_init(documents: &Documents, release: &'static Release) -> Option<String> {
     let mut warnings = Vec::new();
     let config = InitDraft::load(documents, policy(release, Strictness::Warn), &mut warnings)
@@ -92,13 +92,13 @@ fn use_as_stored(text: &str, release: &'static Release) -> Option<String> {
     config.err().map(|error| everything_said(&error))
 }
 
-/// Every way in which an error is told.
+/// All the forms in which an error can be shown.
 fn everything_said(error: &ConfigError) -> String {
     let details = error.details();
     format!("{}{:?}{:?}{:?}{details:?}", shown(error), error.help(), error.place(), error.faults())
 }
 
-/// A host like any other.
+/// The facts of an ordinary host.
 fn facts() -> ResolveFacts {
     let addresses = vec![([10, 0, 0, 5].into(), 24), ([0xfd00, 0, 0, 0, 0, 0, 0, 5].into(), 64)];
     let interface = |name: &str, loopback, addresses| Interface {

@@ -1,11 +1,11 @@
-//! Corefiles: the configuration of a CoreDNS that runs already.
+//! Corefiles: the configuration of an installed CoreDNS.
 
 use cluster::artifacts::addons::corefile::{ExistingCoreDns, plan_corefile};
 
 /// A version of each kind: none, one whose Corefile needs no change, one whose Corefile would.
 const VERSIONS: [&str; 3] = ["", "v1.14.6", "1.6.5"];
 
-/// Decides about a Corefile; a further comment changes no decision.
+/// Plans the migration of a Corefile, and checks that an added comment does not change the plan.
 pub fn check(input: &[u8]) {
     let corefile = String::from_utf8_lossy(input);
     let commented = format!("{corefile}\n# by hand\n");

@@ -1,4 +1,4 @@
-//! What PEM wraps: a change of one byte of it is hard to come by through base64.
+//! Raw DER, because mutating PEM rarely changes just one byte of its content.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

@@ -1,4 +1,4 @@
-//! `cluster-info`, which anyone can answer who is asked before the cluster is known.
+//! `cluster-info`, which a joining node reads from a server that it does not trust yet.
 
 use std::sync::LazyLock;
 
@@ -39,7 +39,7 @@ pub fn check(input: &[u8]) {
     }
 }
 
-/// Whoever pins every certificate trusts them, and nobody else does.
+/// Checks that the certificates are trusted if all of them are pinned, and not without pins.
 fn trust(kubeconfig: &Kubeconfig) {
     let Some((_, cluster)) = kubeconfig.current_cluster() else { return };
     let voices = [CalledAs::Kubeadm, CalledAs::Kubewright];
@@ -57,7 +57,8 @@ fn trust(kubeconfig: &Kubeconfig) {
     ));
 }
 
-/// Makes a client, which opens no connection. Without an authority of its own it would read those of the host.
+/// Creates a client without opening a connection. Skipped if there is no embedded CA, because the host's CAs
+/// would be read.
 pub(crate) fn connect(kubeconfig: &Kubeconfig) {
     if kubeconfig.current_cluster().is_some_and(|(_, cluster)| !cluster.ca_data().is_empty()) {
         let client = RUNTIME.block_on(Client::from_kubeconfig(&kubeconfig.render(), &Connection::default()));

@@ -1,8 +1,8 @@
-//! YAML, as every other text of Kubernetes comes in it.
+//! YAML, the format of all other Kubernetes documents.
 
 use serde_json::Value;
 
-/// Reads a text as one document and as a file of several, and what is written of them again.
+/// Parses a text as one document and as a multi-document file, and checks that the results survive a round trip.
 pub fn check(input: &[u8]) {
     let Ok(text) = std::str::from_utf8(input) else { return };
     let lines = text.split(['\n', '\r']).count();
@@ -23,7 +23,7 @@ pub fn check(input: &[u8]) {
     }
 }
 
-/// Panics if a value is another after it was written and read.
+/// Panics if a value changes when it is written and read back.
 pub(crate) fn assert_reads_back(value: &Value) {
     let text = yaml::to_string(value);
     if !is_written_to_be_read(value) {
@@ -35,10 +35,11 @@ pub(crate) fn assert_reads_back(value: &Value) {
     }
 }
 
-/// Line breaks of older times, and a byte order mark.
+/// The line breaks of YAML 1.1 other than CR and LF, and the byte order mark.
 pub const READ_OTHERWISE: [char; 4] = ['\u{85}', '\u{2028}', '\u{2029}', '\u{feff}'];
 
-/// Some texts are written byte for byte as the reference writes them, and then read as something else by it too.
+/// Whether a value can survive a round trip. Some strings are written byte for byte as kubeadm writes them,
+/// and kubeadm reads them back differently too.
 fn is_written_to_be_read(value: &Value) -> bool {
     let is_plain = |text: &str| text != "<<" && !text.contains(READ_OTHERWISE);
     match value {

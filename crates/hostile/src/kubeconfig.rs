@@ -8,7 +8,8 @@ use crate::documents::READ_OTHERWISE;
 use crate::secrets::Secrets;
 use crate::shown;
 
-/// What makes a client run programs or read files. Inputs with any of it are not used to connect.
+/// The fields that make a client run programs, read files or use a proxy. No client is created from an input
+/// that has one.
 const REACHING_OUT: [&str; 7] = [
     "exec",
     "auth-provider",

@@ -1,9 +1,9 @@
-//! What must hold for any input: every reader of the program answers with a value or an error, shows no secret, and
-//! reads back what was written of the value.
+//! Invariants for any input: every parser in the program returns a value or an error, shows no secret, and
+//! reads back what was written from the value.
 //!
-//! One module per kind of input. Its `check` hands the input to everything that reads such input in the program, and
-//! panics where something does not hold. Two callers bring the inputs: the tests of this crate change valid ones in
-//! ways that are the same in every run, and `fuzz/` looks for new ones as long as one lets it.
+//! There is one module per kind of input. Its `check` passes the input to everything in the program that
+//! reads such input, and panics if an invariant is violated. Two callers provide inputs: this crate's tests
+//! mutate valid ones deterministically, and `fuzz/` searches for new ones for as long as it runs.
 #![allow(clippy::expect_used, clippy::panic, reason = "a panic is how a check tells what it has found")]
 
 mod artifacts;
@@ -45,7 +45,7 @@ pub const READERS: [Reader; 10] = [
     Reader { name: "token", check: token::check },
 ];
 
-/// An error with its causes, as somebody sees it who looks at everything.
+/// An error with its `Debug` form and all its causes: everything that a user could see of it.
 fn shown(error: &dyn Error) -> String {
     let mut text = format!("{error}\n{error:?}\n");
     let mut cause = error.source();

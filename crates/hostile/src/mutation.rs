@@ -1,6 +1,6 @@
-//! Changes to a valid input, each of a kind that files suffer: cut off, damaged, edited in haste, or made to hurt.
+//! Mutations of a valid input, modelled on what happens to files: truncation, corruption, careless edits and attacks.
 
-/// Numbers that look random and are the same in every run.
+/// A deterministic pseudo-random generator.
 #[derive(Clone, Debug)]
 pub struct Dice(u64);
 
@@ -10,7 +10,7 @@ impl Dice {
         Self(seed)
     }
 
-    /// A number below `limit`, or 0 where there is none. Answers to SplitMix64.
+    /// A number below `limit`, or 0 if `limit` is 0. The algorithm is SplitMix64.
     pub fn below(&mut self, limit: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -85,11 +85,11 @@ const NUMBERS: [&str; 14] = [
     ".nan",
 ];
 
-/// Texts that are something else to YAML, or to whoever expects a name.
+/// Words that have a special meaning in YAML, or in code that expects a name.
 const WORDS: [&str; 12] =
     ["", "null", "yes", "~", "*a", "&a", "!!int", "<<", "- ", "{}", "[", "../../../../etc/shadow"];
 
-/// Characters that are wide, invisible, joined, reversed or no text at all.
+/// Characters that are wide, invisible, combining, direction-changing or not text at all.
 const CHARACTERS: [&str; 12] = [
     "\0",
     "\t",
@@ -120,7 +120,7 @@ fn edit_lines(input: &[u8], edit: impl FnOnce(&mut Vec<&[u8]>)) -> Vec<u8> {
     lines.concat()
 }
 
-/// Replaces a run of characters of a kind, the first after a random place.
+/// Replaces the first run of matching characters after a random position.
 fn replace_word(dice: &mut Dice, input: &[u8], is_part: fn(&u8) -> bool, words: &[&str]) -> Vec<u8> {
     let from = dice.below(input.len());
     let rest = input.get(from..).unwrap_or_default();
@@ -129,7 +129,7 @@ fn replace_word(dice: &mut Dice, input: &[u8], is_part: fn(&u8) -> bool, words: 
     splice(input, from + start, length, dice.pick(words).unwrap_or_default().as_bytes())
 }
 
-/// Opens something many times over, and perhaps never closes it.
+/// Inserts deeply nested structures, which are sometimes left unclosed.
 fn nest(dice: &mut Dice, input: &[u8]) -> Vec<u8> {
     const PAIRS: [(&str, &str); 5] = [("[", "]"), ("{a: ", "}"), ("- ", ""), ("a {\n", "}\n"), ("? ", "")];
     let (open, close) = dice.pick(&PAIRS).unwrap_or_default();

@@ -1,7 +1,7 @@
-//! Patch files: their names, and what is in them.
+//! Patch files: their names and their content.
 //!
-//! An input is the name of a file on the first line, then what is in it, then perhaps a line `===` and the document
-//! that it changes.
+//! An input is a file name on the first line, then the file's content, then optionally a line `===` and the
+//! document to patch.
 
 use cluster::artifacts::api_types::complete;
 use cluster::artifacts::patches::{PatchFile, PatchTarget, Patches};
@@ -12,7 +12,7 @@ use crate::documents::assert_reads_back;
 use crate::shown;
 
 const SEPARATOR: &str = "\n===\n";
-/// What is changed where an input brings nothing.
+/// The document to patch if the input has none.
 const POD: &str = include_str!("patches/pod.yaml");
 
 /// Reads a directory with one file, and applies the patches in it.

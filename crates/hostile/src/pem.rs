@@ -5,7 +5,7 @@ use pki::{Certificate, CertificateRequest, ExtendedUsage, PrivateKey, PublicKey,
 
 use crate::shown;
 
-/// A line of base64 that is at least so long is part of a key, and no word.
+/// A line of base64 of at least this length is part of a key, and not a word.
 const LINE: usize = 24;
 
 /// Reads a file as each of the things that such files hold.
@@ -43,7 +43,7 @@ pub fn check(input: &[u8]) {
     }
 }
 
-/// Looks at everything that a certificate tells.
+/// Calls the accessors of a certificate.
 pub(crate) fn look_at(certificate: &Certificate) {
     let _ = (certificate.identity(), certificate.validity(), certificate.serial_number().to_string());
     let _ = (format!("{certificate:?}"), certificate.subject().to_string(), certificate.issuer().to_string());
@@ -55,7 +55,7 @@ pub(crate) fn look_at(certificate: &Certificate) {
     }
 }
 
-/// Tries every certificate as the root of the first, with the help of the others.
+/// Verifies the first certificate against each of the first few as the root, with the others as intermediates.
 fn verify(certificates: &[Certificate]) {
     let Some((leaf, others)) = certificates.split_first() else { return };
     for root in certificates.iter().take(4) {
@@ -66,7 +66,8 @@ fn verify(certificates: &[Certificate]) {
     }
 }
 
-/// No line of what could be a key is repeated. Names of blocks are, which have no small letters.
+/// Asserts that no line that could be part of a key is shown. Block labels may be shown; they have no
+/// lower-case letters.
 fn assert_hidden(input: &[u8], shown: &str) {
     let text = String::from_utf8_lossy(input);
     let is_key = |line: &&str| {

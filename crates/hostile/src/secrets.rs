@@ -1,4 +1,4 @@
-//! Secrets of an input, and whether something shows one.
+//! Finds the secrets in an input, and checks that no output shows them.
 
 use yaml::{Node, Value};
 
@@ -13,14 +13,15 @@ const FIELDS: [&str; 8] = [
     "id-token",
     "refresh-token",
 ];
-/// A shorter text, or one without a digit, could stand in a message by chance.
+/// The minimum length of a secret. A shorter text, or one without a digit, could appear in a message by chance.
 const SHORTEST: usize = 12;
 
 /// The secrets in a document.
 pub struct Secrets(Vec<String>);
 
 impl Secrets {
-    /// Finds them. A text that the input also has in another place is no secret there.
+    /// Finds the secrets in a document. A text that also occurs elsewhere in the input does not count,
+    /// because it is not secret there.
     pub fn of(root: &Node, input: &str) -> Self {
         let mut found = Vec::new();
         collect(root, &mut found);
@@ -33,7 +34,7 @@ impl Secrets {
         Self(found)
     }
 
-    /// Panics if a text shows one.
+    /// Panics if a text contains one of the secrets.
     pub fn assert_hidden(&self, shown: &str) {
         for secret in &self.0 {
             assert!(!shown.contains(secret.as_str()), "the secret {secret} is shown: {shown}");

@@ -20,7 +20,7 @@ pub fn check(input: &[u8]) {
             assert!(jws::is_valid(&jws::detached_signature(text, &token), text, &token));
         }
         Err(error) => {
-            // What every refusal says is no secret, whoever types it.
+            // Text that occurs in every error message is not a leak, even if the input happens to equal it.
             let usual = "".parse::<BootstrapToken>().map_or_else(|error| shown(&error), |_| String::new());
             assert!(text.len() < 20 || usual.contains(text) || !shown(&error).contains(text));
         }
@@ -39,7 +39,7 @@ fn whole_token(text: &str) -> Option<String> {
     text.parse::<BootstrapToken>().ok().map(|token| token.expose().to_string())
 }
 
-/// A token that was read from a Secret makes the same Secret again.
+/// Checks that a token that was read from a Secret produces the same Secret again.
 fn check_secret(text: &str) {
     let Ok(document) = yaml::parse(text) else { return };
     match parse_secret(&document.root.to_json()) {

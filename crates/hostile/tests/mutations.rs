@@ -1,4 +1,4 @@
-//! Every input of the corpora as it is, and changed in every way that there is: some kilobytes never take long.
+//! Runs every corpus input unchanged and with every kind of mutation. A few kilobytes must never take long.
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "the corpora are test data")]
 
 use std::fs;
@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 use hostile::READERS;
 use hostile::mutation::{Dice, MUTATIONS};
 
-/// Far more than any of them takes, even without optimizations on a machine that does other things too.
-const LIMIT: Duration = Duration::from_secs(10);
-/// What the main thread of the program has.
+/// The time allowed per input. It is far more than any needs, even unoptimized on a busy machine.
+const MAX_TIME_PER_INPUT: Duration = Duration::from_secs(10);
+/// The stack size of the program's main thread.
 const STACK: usize = 8 << 20;
 
 fn corpus(name: &str) -> Vec<PathBuf> {
@@ -23,7 +23,7 @@ fn corpus(name: &str) -> Vec<PathBuf> {
     files
 }
 
-/// Reads every input of a corpus, and as many changed ones for each kind of change.
+/// Reads every input of a corpus, and `changes` mutated ones for each kind of mutation.
 fn survive(name: &str, changes: usize) {
     let reader = READERS.iter().find(|reader| reader.name == name).unwrap();
     let attempt = |input: &[u8], origin: &str| {
@@ -31,7 +31,12 @@ fn survive(name: &str, changes: usize) {
         let outcome = catch_unwind(AssertUnwindSafe(|| (reader.check)(input)));
         let shown = || String::from_utf8_lossy(input);
         assert!(outcome.is_ok(), "{name}: {origin}:\n{}", shown());
-        assert!(start.elapsed() < LIMIT, "{name}: {origin} takes {:?}:\n{}", start.elapsed(), shown());
+        assert!(
+            start.elapsed() < MAX_TIME_PER_INPUT,
+            "{name}: {origin} takes {:?}:\n{}",
+            start.elapsed(),
+            shown()
+        );
     };
     let files = corpus(name);
     for file in &files {

@@ -1,4 +1,4 @@
-//! Inputs as large as files may be, made to hurt: the time for them grows as they do, and nothing overflows.
+//! Large adversarial inputs: the time must grow only in proportion to the size, and nothing may overflow.
 #![allow(clippy::expect_used, reason = "whatever fails here is the finding")]
 
 use std::thread;
@@ -8,17 +8,16 @@ use hostile::{configuration, corefile, discovery, documents, kubeconfig, patches
 
 /// An eighth of what a ConfigMap can hold.
 const SIZE: usize = 128 << 10;
-/// Enough without optimizations on a busy machine, and far from enough for what takes the square of the size.
-const LIMIT: Duration = Duration::from_secs(30);
-/// What the main thread of the program has.
+/// Enough for an unoptimized build on a busy machine, and far too little for a quadratic algorithm.
+const MAX_TIME_PER_INPUT: Duration = Duration::from_secs(30);
+/// The stack size of the program's main thread.
 const STACK: usize = 8 << 20;
 
 const CLUSTER: &str =
     "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.37.0\n";
 const INIT: &str = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n";
 
-/// Reads what begins in one way, goes on in another up to the size, and ends in a third; `#` stands for a number that
-/// counts up.
+/// Reads an input made of `beginning`, then `repeated` until [`SIZE`] is reached, then `end`. `#` stands for a counter.
 #[track_caller]
 fn check(reader: fn(&[u8]), beginning: &str, repeated: &str, end: &str) {
     let mut input = beginning.to_owned();
@@ -31,7 +30,7 @@ fn check(reader: fn(&[u8]), beginning: &str, repeated: &str, end: &str) {
     let start = Instant::now();
     let reading = thread::Builder::new().stack_size(STACK);
     reading.spawn(move || reader(input.as_bytes())).expect("a thread").join().expect("it is survived");
-    assert!(start.elapsed() < LIMIT, "{:?} for {count} times {repeated:?}", start.elapsed());
+    assert!(start.elapsed() < MAX_TIME_PER_INPUT, "{:?} for {count} times {repeated:?}", start.elapsed());
 }
 
 #[test]
