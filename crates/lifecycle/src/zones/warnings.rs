@@ -7,7 +7,7 @@ use cluster::artifacts::node_labels::{REGION, ZONE};
 use super::{Capacity, Node, Zones};
 
 /// A zone is small if its capacity is below this percentage of the largest zone's.
-const SMALL: u64 = 80;
+const SMALL: u128 = 80;
 const LABELS: [&str; 2] = [ZONE, REGION];
 
 /// A problem with the zones of a cluster.
@@ -100,7 +100,7 @@ impl Zones {
         let largest =
             |part: fn(&Capacity) -> u64| all.iter().map(|(_, it)| part(it)).max().unwrap_or_default();
         let (cpu, memory) = (largest(|it| it.cpu), largest(|it| it.memory));
-        let share = |part: u64, whole: u64| (part * 100).checked_div(whole).unwrap_or(100);
+        let share = |part: u64, whole: u64| (u128::from(part) * 100).checked_div(whole.into()).unwrap_or(100);
         let share = |it: &Capacity| share(it.cpu, cpu).min(share(it.memory, memory));
         let small = all.iter().map(|(zone, it)| (zone, share(it))).filter(|(_, share)| *share < SMALL);
         small
