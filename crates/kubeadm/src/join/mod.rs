@@ -204,6 +204,7 @@ impl<'a> Join<'a> {
         match &config.control_plane {
             Some(node) => {
                 if selection.includes("preflight") {
+                    readiness::check_no_rotation(&discovered.bootstrap)?;
                     self.check_control_plane(node, &discovered.cluster, position).await?;
                 }
                 self.prepare_control_plane(node, &discovered, hardening.as_ref())

@@ -5,12 +5,15 @@
 use std::path::Path;
 
 use cluster::api::internal::{Etcd, InitConfiguration};
+use cluster::artifacts::kubeconfig::Kubeconfig;
 use host::diagnostic::one_line;
 use host::{Code, Explain};
+use pki::Certificate;
 use thiserror::Error;
 
 use crate::Context;
 use crate::observed::certificates::authority::{StackedEtcd, missing_of_shared};
+use crate::observed::certificates::rotation;
 use crate::preflight::checks::SharedCertificates;
 
 /// Why this host cannot join as a control-plane node.
@@ -25,6 +28,9 @@ pub enum NotReady {
     /// Shared certificates were neither uploaded nor copied.
     #[error("{}", if let [one] = .0.as_slice() { one.clone() } else { format!("[{}]", .0.join(", ")) })]
     Certificates(Vec<String>),
+    /// DIFFERS: kubeadm joins, and the controller manager of the new node cannot start with the CA file of a rotation.
+    #[error("no control-plane node can join while the CA of the cluster is being replaced")]
+    Rotating,
 }
 
 impl Explain for NotReady {
@@ -32,6 +38,7 @@ impl Explain for NotReady {
         Code(match self {
             Self::NoEndpoint => "join.no-endpoint",
             Self::Certificates(_) => "join.no-certificates",
+            Self::Rotating => "join.rotating",
         })
     }
 
@@ -40,6 +47,7 @@ impl Explain for NotReady {
             Self::NoEndpoint => {
                 "add one by running this on the existing control-plane nodes: kubewright endpoint set HOST:PORT"
             }
+            Self::Rotating => "finish or abort the rotation first; see on a control-plane node: kubewright certs rotate-ca status",
             Self::Certificates(_) => {
                 "on a control-plane node: kubeadm init phase upload-certs --upload-certs; then join with \
                  --certificate-key and the key it prints"
@@ -47,6 +55,13 @@ impl Explain for NotReady {
         }
         .into())
     }
+}
+
+/// Refuses a cluster that publishes the bridge of a rotation among its CAs.
+pub fn check_no_rotation(bootstrap: &Kubeconfig) -> Result<(), NotReady> {
+    let published = bootstrap.current_cluster().map(|(_, cluster)| cluster.ca_data()).unwrap_or_default();
+    let cas = Certificate::parse_all_pem(&published).unwrap_or_default();
+    rotation::bridge(&cas).map_or(Ok(()), |_| Err(NotReady::Rotating))
 }
 
 /// Checks the cluster's configuration and the certificates on this host.
