@@ -170,7 +170,9 @@ impl Client {
 
     /// Gets a response that is not JSON, such as a container log.
     pub async fn text(&self, path: &str) -> Result<String, ApiError> {
-        let answer = self.exchange(&self.build(Method::GET, path, None, None)?).await?;
+        let mut request = self.build(Method::GET, path, None, None)?;
+        request.headers_mut().insert(http::header::ACCEPT, http::HeaderValue::from_static("*/*"));
+        let answer = self.exchange(&request).await?;
         if answer.status.is_success() {
             Ok(String::from_utf8_lossy(&answer.body).into_owned())
         } else {

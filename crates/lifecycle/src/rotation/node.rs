@@ -18,6 +18,7 @@ use kubeadm::actions::etcd::pause::require_spare;
 use kubeadm::actions::host::etcd_user;
 use kubeadm::actions::kubelet::service::restart_kubelet;
 use kubeadm::certs::copies;
+use kubeadm::context::WithoutProgress;
 use kubeadm::context::event::Item;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::this_node;
@@ -124,6 +125,8 @@ impl<'a> ControlPlaneNode<'a> {
     pub async fn enter(&self, state: &mut NodeState, phase: Phase) -> Result<(), RotationError> {
         let Changes { files, restarts, .. } = self.changes(state, phase)?;
         if state.phase == phase && files.is_empty() && state.restarts.is_empty() {
+            // A killed run may have left the copies of a hardened etcd behind.
+            etcd_user::follow(self.context.host, &self.directory.join("etcd"))?;
             return proof::wait_for_api_server(self, &state.keys, phase).await;
         }
         mutation::enter(&format!("rotate/{phase}"));
@@ -177,15 +180,16 @@ impl<'a> ControlPlaneNode<'a> {
         }
         let names: Vec<&str> = state.restarts.iter().map(|process| process.name()).collect();
         context.say(format!("{}: restarting {}", self.name, names.join(", ")));
+        let quiet = Context { reporter: &WithoutProgress(context.reporter), ..context };
         let components = state.restarts.iter().filter_map(|process| process.component());
         let components: Vec<&str> = components.map(Component::name).collect();
         if components.is_empty() {
-            restart_kubelet(context, RESTART_TIMEOUT).await?;
+            restart_kubelet(quiet, RESTART_TIMEOUT).await?;
         } else {
             let api = ApiAccess::new(ADMIN_KUBECONFIG.into(), None, RESTART_TIMEOUT);
             let mut pods = StaticPodHost::observe(context.host, RESTART_TIMEOUT);
             pods.api_server_address.clone_from(&self.api_server.advertise_address);
-            pods.restart_pods(context, &api, &components).await?;
+            pods.restart_pods(quiet, &api, &components).await?;
             proof::wait_until_serving(self).await?;
         }
         state.restarts.clear();

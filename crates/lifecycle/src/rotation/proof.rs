@@ -41,11 +41,12 @@ pub(super) async fn wait_for_api_server(
         let shown = handshake(address, u16::try_from(port).unwrap_or_default(), HANDSHAKE_TIMEOUT).await;
         check_handshake(&shown.map_err(|e| e.to_string())?, keys, phase)?;
         let Some(tokens) = &keys.tokens else { return Ok(()) };
-        let published = match client.get_raw("/openid/v1/jwks").await {
+        let published = match client.text("/openid/v1/jwks").await {
             // An API server whose issuer is no https URL does not publish its keys.
             Err(e) if e.is_not_found() => return Ok(()),
             other => other.map_err(|e| Diagnostic::of(&e).one_line())?,
         };
+        let published: serde_json::Value = serde_json::from_str(&published).map_err(|e| e.to_string())?;
         let has = |key: &pki::PrivateKey| {
             let id = key_id(key.public_key());
             published["keys"].as_array().into_iter().flatten().any(|key| key["kid"] == id)

@@ -8,6 +8,7 @@ mod stage;
 mod traces;
 
 use std::process::ExitCode;
+use std::sync::{Mutex, PoisonError};
 
 use dev::cluster::{Cluster, ClusterSpec, Kubeadm};
 
@@ -48,7 +49,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         workers: if is_selected("rotation") { 2 } else { 1 },
         ..ClusterSpec::new(format!("rotate-ca-{control_planes}").parse()?, Kubeadm::Program(program.clone()))
     };
-    let stage = Stage { cluster: Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?, is_hardened };
+    let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
+    let stage = Stage { cluster, is_hardened, missed: Mutex::default() };
     stage.make_nodes(&program)?;
     let mut story = Story::begin(&progress);
     let selected: Vec<_> = SCENARIOS.into_iter().filter(|(name, _)| is_selected(name)).collect();
@@ -56,7 +58,10 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         progress.tell(name);
         scenario(&stage, &mut story)?;
     }
-    drop(stage);
+    let Stage { cluster, missed, .. } = stage;
+    let missed = missed.into_inner().unwrap_or_else(PoisonError::into_inner);
+    missed.iter().for_each(|aim| story.tell("missed", aim));
+    drop(cluster);
     lab.down(&spec.name)?;
     let names = selected.iter().map(|(name, _)| *name).collect::<Vec<_>>().join("-");
     let kind = if is_hardened { "hardened" } else { "plain" };
@@ -71,5 +76,5 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         body: &body,
     };
     publish(&arguments, &section)?;
-    Ok(ExitCode::SUCCESS)
+    Ok(if missed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

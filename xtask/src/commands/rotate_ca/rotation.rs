@@ -111,9 +111,15 @@ fn judge(stage: &Stage<'_>, who: &str, clients: [Client; 2], story: &mut Story<'
     let seen = format!("{} of {total} requests failed; longest outage {}", failed.len(), seconds(outage));
     story.tell(&format!("clients {who}"), &seen);
     let is_alone = stage.control_planes().len() == 1;
+    failed.sort();
     failed.dedup();
     let is_good = failed.is_empty() || (is_alone && outage <= LONGEST_RESTART);
-    expect("no request fails but while the only API server restarts", is_good, &failed.join(" "))
+    stage.aim(
+        "no request fails but for 15 s while the only API server restarts",
+        is_good,
+        &format!("statuses {}", failed.join(", ")),
+    );
+    Ok(())
 }
 
 /// A Deployment on the first worker, and a Secret with a token. Both may read Namespaces.
@@ -193,7 +199,8 @@ fn forget_a_client(stage: &Stage<'_>, old: &Identity, story: &mut Story<'_>) -> 
         "`finish` with a forgotten client",
         &format!("{how}; its longest outage was {}", seconds(outage)),
     );
-    expect("the old CA is back in time", outage <= LONGEST_REFUSAL, &seconds(outage))
+    stage.aim("the old CA is back within 70 s", outage <= LONGEST_REFUSAL, &seconds(outage));
+    Ok(())
 }
 
 pub fn seconds(duration: Duration) -> String {

@@ -2,6 +2,7 @@
 
 use std::panic::resume_unwind;
 use std::path::Path;
+use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -26,9 +27,17 @@ pub type Runner<'a> = &'a (dyn Fn(&Machine, &[&str]) -> Result<Value, Error> + S
 pub struct Stage<'a> {
     pub cluster: Cluster<'a>,
     pub is_hardened: bool,
+    /// The aims that were missed. They depend on how busy the machine is, so the campaign goes on, and fails at its end.
+    pub missed: Mutex<Vec<String>>,
 }
 
 impl Stage<'_> {
+    /// Notes an aim that is missed.
+    pub fn aim(&self, aim: &str, is_met: bool, seen: &str) {
+        let mut missed = self.missed.lock().unwrap_or_else(PoisonError::into_inner);
+        missed.extend((!is_met).then(|| format!("{aim}: {seen}")));
+    }
+
     /// Makes nodes of all machines but the latecomer. Several control-plane nodes are reached through the proxy.
     pub fn make_nodes(&self, program: &Path) -> Result<(), Error> {
         let cluster = &self.cluster;
