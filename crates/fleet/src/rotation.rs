@@ -1,10 +1,11 @@
 //! A rotation of CAs on all hosts. Each command of `certs rotate-ca` reports which one has to run next and where; that is done here.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use host::Diagnostic;
 use lifecycle::rotation::Step;
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::FleetError;
 use crate::connection::Connection;
@@ -37,7 +38,7 @@ pub enum RotationEnd {
     Ended,
     /// All nodes are ready for `finish`.
     Ready,
-    /// These worker nodes have to follow, and were not reached.
+    /// These worker nodes have to follow, and were not reached or have failed.
     WorkersLeft(Vec<String>),
 }
 
@@ -97,31 +98,48 @@ impl<'a> Rotation<'a> {
             RotationOrder::Finish(_) => run(self.leader, &["continue"], "")?,
         };
         let key = report["certificateKey"].as_str().map(str::to_owned);
+        let mut failed_workers = BTreeSet::new();
         for _ in 0..MOST_ROUNDS {
             let Ok(Next { step, nodes }) = serde_json::from_value(report["next"].take()) else {
                 return Ok(RotationEnd::Ended);
             };
-            let reached: Vec<&Connection> =
-                nodes.iter().filter_map(|name| self.fleet.connections.get(name)).collect();
+            let named = |role| -> Vec<&Connection> {
+                let is_named =
+                    |host: &&Connection| nodes.contains(&host.name) && !failed_workers.contains(&host.name);
+                self.hosts(role).into_iter().filter(is_named).collect()
+            };
+            let (workers, control_planes) = (named(Role::Worker), named(Role::ControlPlane));
             let (hosts, words, input) = match (step, order, &key) {
-                (Step::Workers, ..) if !reached.is_empty() => (reached, vec!["continue"], ""),
-                // `finish` decides whether it goes on without them.
-                (Step::Workers, RotationOrder::Finish(flags), _) => {
-                    (self.control_planes(), words("finish", flags), "")
+                (Step::Workers, ..) if !workers.is_empty() => {
+                    let errors =
+                        together(&workers, WORKERS_AT_ONCE, |host| run(host, &["continue"], "").err());
+                    for (host, error) in
+                        workers.iter().zip(errors).filter_map(|(host, error)| Some((host, error?)))
+                    {
+                        on_event(
+                            &host.name,
+                            &json!({ "event": "warning", "message": Diagnostic::of(&error).one_line() }),
+                        );
+                        failed_workers.insert(host.name.clone());
+                    }
+                    (Vec::new(), Vec::new(), "")
                 }
-                (Step::Workers, ..) => return Ok(RotationEnd::WorkersLeft(nodes)),
-                _ if reached.len() < nodes.len() => return Err(self.not_in_the_file(&nodes)),
-                (Step::Finish, RotationOrder::Finish(flags), _) => {
-                    (self.control_planes(), words("finish", flags), "")
+                (Step::Workers, RotationOrder::Start(_) | RotationOrder::Abort, _) => {
+                    return Ok(RotationEnd::WorkersLeft(nodes));
+                }
+                _ if step != Step::Workers && control_planes.len() < nodes.len() => {
+                    return Err(self.not_in_the_file(&nodes));
+                }
+                // `finish` decides whether it goes on without workers.
+                (Step::Workers | Step::Finish, RotationOrder::Finish(flags), _) => {
+                    (self.hosts(Role::ControlPlane), words("finish", flags), "")
                 }
                 (Step::Finish, ..) => return Ok(RotationEnd::Ready),
-                (_, _, Some(key)) => (reached, vec!["continue", "--certificate-key=-"], key.as_str()),
-                (_, _, None) => (reached, vec!["continue"], ""),
+                (_, _, Some(key)) => (control_planes, vec!["continue", "--certificate-key=-"], key.as_str()),
+                (_, _, None) => (control_planes, vec!["continue"], ""),
             };
             // Control-plane nodes take turns by themselves, and have to hold their trials together.
-            let at_once =
-                if step == Step::Workers && words == ["continue"] { WORKERS_AT_ONCE } else { hosts.len() };
-            let failures = together(&hosts, at_once, |host| run(host, &words, input).err());
+            let failures = together(&hosts, hosts.len(), |host| run(host, &words, input).err());
             if let Some(error) = FleetError::join(failures.into_iter().flatten().collect()) {
                 return Err(error);
             }
@@ -131,15 +149,16 @@ impl<'a> Rotation<'a> {
         Err(FleetError::unfit(&self.leader.name, "the rotation makes no progress", Some(help.into())))
     }
 
-    fn control_planes(&self) -> Vec<&'a Connection> {
-        let hosts = self.fleet.file.present(Role::ControlPlane);
+    fn hosts(&self, role: Role) -> Vec<&'a Connection> {
+        let hosts = self.fleet.file.present(role);
         hosts.filter_map(|host| self.fleet.connections.get(&host.name)).collect()
     }
 
     fn not_in_the_file(&self, nodes: &[String]) -> FleetError {
-        let missing = nodes.iter().find(|name| !self.fleet.connections.contains_key(*name));
+        let known = self.hosts(Role::ControlPlane);
+        let missing = nodes.iter().find(|name| known.iter().all(|host| host.name != **name));
         let reason = format!(
-            "the cluster has the control-plane node {:?}, which the file does not name",
+            "the cluster has the control-plane node {:?}, which the file does not name as one",
             missing.map_or("", String::as_str)
         );
         let help = "add it to the file, or, if it is gone, run here: kubewright node remove NAME";

@@ -20,6 +20,7 @@ use cluster::artifacts::kubeconfig_files::KUBECONFIG_FILES;
 use cluster::artifacts::layout::{KUBELET_KUBECONFIG, KUBERNETES_DIR};
 use cluster::artifacts::static_pod::Component;
 use host::{Observe, Secret};
+use jiff::{SignedDuration, Timestamp};
 use kubeadm::observed::certificates::files::{PairPaths, load_certificates, load_key};
 use kubeadm::observed::manifest::Manifest;
 use pki::{Certificate, PrivateKey, PublicKey};
@@ -30,6 +31,9 @@ use super::new_file::NewFile;
 use super::root::SIGNER_ARGUMENTS;
 use super::state::Process;
 use super::{Phase, Root, RotationError};
+
+/// If the etcd CA expires sooner than this, etcd loads the new one at once.
+const LONGEST_ROTATION: SignedDuration = SignedDuration::from_hours(90 * 24);
 
 /// What a node lacks to be in a phase.
 #[derive(Default)]
@@ -48,8 +52,14 @@ pub(super) fn changes(
     keys: &Keys,
     phase: Phase,
 ) -> Result<Changes, RotationError> {
-    let mut files =
-        Files { host, directory, phase, is_aborted: keys.is_aborted, changes: Changes::default() };
+    let mut files = Files {
+        host,
+        directory,
+        phase,
+        began: keys.began,
+        is_aborted: keys.is_aborted,
+        changes: Changes::default(),
+    };
     if phase == Phase::Received {
         return Ok(files.changes);
     }
@@ -75,8 +85,16 @@ pub(super) fn changes(
     Ok(files.changes)
 }
 
+/// The CAs that servers trust in a phase, also the kubelets of nodes that join. In `refuse` the bridge stays, so that a certificate that is
+/// renewed meanwhile gets it: other nodes may not have restarted yet.
+pub(super) fn trusted_by_servers(succession: &Succession, phase: Phase) -> Trusted<'_> {
+    let mut trusted = trusted_by_clients(succession, phase);
+    trusted.cas.retain(|ca| phase < Phase::Refuse || **ca != succession.from);
+    trusted
+}
+
 /// The CAs that clients trust in a phase.
-pub(super) fn trusted_by_clients(succession: &Succession, phase: Phase) -> Trusted<'_> {
+fn trusted_by_clients(succession: &Succession, phase: Phase) -> Trusted<'_> {
     let Succession { from, to, bridge } = succession;
     Trusted { succession, cas: if phase == Phase::Done { vec![to] } else { vec![to, bridge, from] } }
 }
@@ -100,6 +118,7 @@ struct Files<'a> {
     host: &'a dyn Observe,
     directory: &'a Path,
     phase: Phase,
+    began: Timestamp,
     is_aborted: bool,
     changes: Changes,
 }
@@ -114,11 +133,7 @@ impl Files<'_> {
     fn ca(&mut self, ca: &CaChange) -> Result<(), RotationError> {
         let Some((spec, _)) = ca.root.ca() else { return Ok(()) };
         let paths = PairPaths::of(self.directory, spec.base_name);
-        let mut trusted = trusted_by_clients(&ca.certificates, self.phase);
-        if self.phase == Phase::Refuse {
-            // The bridge stays, so that a certificate that is renewed meanwhile gets it: other nodes may not have restarted yet.
-            trusted.cas.retain(|certificate| **certificate != ca.certificates.from);
-        }
+        let trusted = trusted_by_servers(&ca.certificates, self.phase);
         let existing = load_certificates(self.host, &paths.certificate)?;
         let bundle = trusted.replacing(&existing);
         if bundle != existing {
@@ -142,8 +157,9 @@ impl Files<'_> {
         };
         let (before, after) = (keys(before), keys(after));
         let original = if self.is_aborted { &ca.certificates.to } else { &ca.certificates.from };
-        // A process that has loaded the original CA accepts the new one's certificates by the bridge.
-        let is_bridged = before.contains(original.public_key()) && after.is_superset(&before);
+        // A process that has loaded the original CA accepts the new one's certificates by the bridge, until that CA expires.
+        let lasts = original.not_after().duration_since(self.began) > LONGEST_ROTATION;
+        let is_bridged = lasts && before.contains(original.public_key()) && after.is_superset(&before);
         let verifies_kubelets = || -> Result<bool, RotationError> {
             let manifest = Manifest::read(self.host, Component::KubeApiServer)?;
             let named = manifest.as_ref().and_then(|it| it.argument("kubelet-certificate-authority"));

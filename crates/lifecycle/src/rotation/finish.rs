@@ -83,6 +83,7 @@ async fn clear_the_way(
     let restarted = dependents.take_workloads(request.restarts_workloads);
     check(dependents.blocking())?;
     if record.cas.contains_key(&Root::Etcd) {
+        node.check_etcd_members(&record.roots, &members).await?;
         require_spare(context).await?;
     }
     for line in dependents.blocking().into_iter().chain(dependents.possible()) {
@@ -152,13 +153,15 @@ async fn withdraw(run: &mut Run<'_>, cause: RotationError) -> RotationError {
         if is_recorded.is_err() {
             record.update(client, Record::withdraw).await?;
         }
-        record.update(client, |record| record.note(&node.name, Phase::Sign)).await
+        Ok(())
     };
-    if let Err(e) = back.await {
+    let back: Result<(), RotationError> = back.await;
+    let back = if back.is_ok() { run.move_to(Phase::Sign).await } else { back };
+    if let Err(e) = back {
         let reason = Diagnostic::of(&e).one_line();
         let warning =
             format!("the way back is not complete: {reason}; run: kubewright certs rotate-ca continue");
-        node.context.tell(Event::warning(warning));
+        run.node.context.tell(Event::warning(warning));
     }
     cause
 }

@@ -1,13 +1,15 @@
 //! The nodes that take part in a rotation.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::artifacts::node::CONTROL_PLANE_LABEL;
 use cluster::kube::{ApiError, Client, ObjectPath};
+use jiff::Timestamp;
 use kubeadm::observed::control_plane_nodes;
 
 use super::record::{Record, patiently};
 use super::{Phase, Root};
+use crate::endpoint::api_servers;
 
 /// The nodes of a cluster, by name.
 #[derive(Debug, Default)]
@@ -17,6 +19,8 @@ pub(super) struct Members {
     pub workers: usize,
     /// The worker nodes that still have to follow.
     pub workers_behind: Vec<String>,
+    /// A node has joined since the rotation began.
+    pub has_newcomer: bool,
 }
 
 impl Members {
@@ -26,26 +30,31 @@ impl Members {
     }
 
     async fn list(client: &Client, record: &Record) -> Result<Self, ApiError> {
-        let serving: BTreeSet<String> =
-            control_plane_nodes::list(client).await?.into_iter().map(|it| it.name).collect();
-        let visits_workers = record.cas.contains_key(&Root::Cluster) && !record.is_aborted_early();
-        let mut members = Self::default();
+        let (mut control_planes, mut workers, mut has_newcomer) = (BTreeSet::new(), BTreeMap::new(), false);
         let visit = |node: serde_json::Value| {
-            let name = node["metadata"]["name"].as_str().unwrap_or_default().to_owned();
-            let has_begun = record.nodes.contains_key(&name);
-            // A control-plane node that is overlooked would be cut off. Its label may be missing, and its Pod is while it restarts.
-            if has_begun
-                || serving.contains(&name)
-                || node["metadata"]["labels"].get(CONTROL_PLANE_LABEL).is_some()
-            {
-                members.control_planes.extend((has_begun || !record.is_aborted_early()).then_some(name));
+            let metadata = &node["metadata"];
+            let name = metadata["name"].as_str().unwrap_or_default().to_owned();
+            let created =
+                metadata["creationTimestamp"].as_str().and_then(|text| text.parse::<Timestamp>().ok());
+            has_newcomer |= created > Some(record.began);
+            if record.nodes.contains_key(&name) || metadata["labels"].get(CONTROL_PLANE_LABEL).is_some() {
+                control_planes.insert(name);
             } else {
-                members.workers += 1;
-                members.workers_behind.extend((visits_workers && !record.has_marked(&node)).then_some(name));
+                workers.insert(name, record.has_marked(&node));
             }
         };
         client.for_each(&ObjectPath::collection("v1", "Node", "")?, visit).await?;
-        Ok(members)
+        // A control-plane node without its label must not be cut off. But any kubelet can publish a Pod that looks like an API server, so
+        // Pods count only if the cluster has more API servers than are known.
+        if api_servers(client).await?.len() > control_planes.len() {
+            let claimed = control_plane_nodes::list(client).await?.into_iter().map(|node| node.name);
+            control_planes.extend(claimed.filter(|name| workers.remove(name).is_some()));
+        }
+        control_planes.retain(|name| !record.is_aborted_early() || record.nodes.contains_key(name));
+        let visits_workers = record.cas.contains_key(&Root::Cluster) && !record.is_aborted_early();
+        let behind = workers.iter().filter(|(_, has_followed)| visits_workers && !**has_followed);
+        let workers_behind = behind.map(|(name, _)| name.clone()).collect();
+        Ok(Self { control_planes, workers: workers.len(), workers_behind, has_newcomer })
     }
 
     /// The control-plane nodes that have not completed a phase.

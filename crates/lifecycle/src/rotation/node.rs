@@ -20,11 +20,13 @@ use kubeadm::actions::kubelet::service::restart_kubelet;
 use kubeadm::certs::copies;
 use kubeadm::context::WithoutProgress;
 use kubeadm::context::event::Item;
+use kubeadm::observed::etcd::access;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::this_node;
 use kubeadm::{Context, Event};
 
 use super::files::{self, Changes};
+use super::members::Members;
 use super::state::{NodeState, Process};
 use super::{Phase, Root, RotationError, drift, new_file, proof};
 
@@ -92,6 +94,22 @@ impl<'a> ControlPlaneNode<'a> {
         self.check_arguments(&state.keys.roots())?;
         state.keys.check_same_cluster(self.context.host, &self.directory)?;
         self.changes(state, Phase::Sign).map(drop)
+    }
+
+    /// Checks that no etcd member runs on a machine that takes no part in the rotation. It would be cut off at the end.
+    pub async fn check_etcd_members(&self, roots: &[Root], members: &Members) -> Result<(), RotationError> {
+        if !roots.contains(&Root::Etcd) {
+            return Ok(());
+        }
+        let refuse = |reason| RotationError::Unsupported { root: Root::Etcd, reason };
+        let etcd = access::connect(self.context).await.map_err(|e| refuse(Diagnostic::of(&e).one_line()))?;
+        let found = etcd.known_members().await.map_err(|e| refuse(e.to_string()))?.len();
+        match members.control_planes.len() {
+            nodes if found > nodes => Err(refuse(format!(
+                "etcd has {found} members, but only {nodes} are on control-plane nodes; see: kubewright etcd status"
+            ))),
+            _ => Ok(()),
+        }
     }
 
     /// Whether an etcd member runs here.
@@ -201,12 +219,18 @@ impl<'a> ControlPlaneNode<'a> {
     }
 
     /// Takes the turn that etcd members take to pause. It is renewed through the control-plane endpoint, since this node's API server
-    /// is about to stop. `None`: no API server responds.
+    /// is about to stop. `None`: this API server is down already, and no other one responds.
     async fn take_turn(&self) -> Result<Option<MembershipLock>, RotationError> {
         let member = EtcdMemberHost::observe(self.context.host)?;
         let own = member.map_or_else(|| local_url(&self.api_server), |member| member.peer_url);
         let waits =
             |other: &str| self.context.say(format!("{}: waiting until {other} has restarted", self.name));
-        Ok(MembershipLock::take_to_pause(&self.client_of(None).await?, &own, waits).await?)
+        let (endpoint, is_up) =
+            (self.client_of(None).await?, self.client().await?.health("/livez").await.is_ok());
+        // The endpoint may fail because the node that it leads to is having its turn.
+        if is_up {
+            return Ok(MembershipLock::take(&endpoint, &own, waits).await?);
+        }
+        Ok(MembershipLock::take_to_pause(&endpoint, &own, waits).await?)
     }
 }

@@ -7,6 +7,7 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use cluster::artifacts::cluster_info::{CLUSTER_INFO, KUBECONFIG_KEY};
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::object::{KUBE_PUBLIC, KUBE_SYSTEM};
+use cluster::artifacts::upload_certs::KUBEADM_CERTS;
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
 use host::Observe;
 use kubeadm::observed::certificates::rotation::{bridge, cluster_cas};
@@ -15,7 +16,7 @@ use serde_json::{Value, json};
 
 use super::Root;
 use super::credential::{Trusted, trust};
-use super::record::{API_TIMEOUT, Record, patiently};
+use super::record::{API_TIMEOUT, Record, accepted_key_ids, patiently};
 
 /// Aggregated API servers read their CAs there. API servers only ever add to it (kubernetes/kubernetes#82429).
 const AUTHENTICATION: &str = "extension-apiserver-authentication";
@@ -32,12 +33,8 @@ pub(super) async fn cluster_info(client: &Client, trusted: &Trusted<'_>) -> Resu
     edit_config_map(client, KUBE_PUBLIC, CLUSTER_INFO, KUBECONFIG_KEY, edit).await
 }
 
-/// Publishes the current cluster CA in the place of replaced ones, which come back when an older snapshot is restored.
-pub(super) async fn repair_cluster_info(
-    client: &Client,
-    host: &dyn Observe,
-    directory: &Path,
-) -> Result<(), ApiError> {
+/// Removes what a restored snapshot has brought back from before a rotation, if `cluster-info` has a replaced CA.
+pub(super) async fn repair(client: &Client, host: &dyn Observe, directory: &Path) -> Result<(), ApiError> {
     let cas = cluster_cas(host, directory);
     let Some((current, former)) = cas.split_first().filter(|_| bridge(&cas).is_none()) else { return Ok(()) };
     let edit = |text: &str| {
@@ -48,16 +45,31 @@ pub(super) async fn repair_cluster_info(
         cluster.embed_ca(current.to_pem().as_bytes());
         Some(kubeconfig.render())
     };
+    let found =
+        client.find(&ObjectPath::collection("v1", "ConfigMap", KUBE_PUBLIC)?.named(CLUSTER_INFO)).await?;
+    if found.and_then(|object| edit(object["data"][KUBECONFIG_KEY].as_str()?)).is_none() {
+        return Ok(());
+    }
+    // API servers create it again at once, with the CAs that they have loaded.
+    client.delete(&ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM)?.named(AUTHENTICATION)).await?;
+    renew_tokens(client, &accepted_key_ids(host, directory)).await?;
     edit_config_map(client, KUBE_PUBLIC, CLUSTER_INFO, KUBECONFIG_KEY, edit).await
+}
+
+/// Deletes what `upload-certs` has stored. A control-plane node that joined with it would get the keys of an earlier phase.
+pub(super) async fn remove_uploaded_certificates(client: &Client) -> Result<(), ApiError> {
+    let path = ObjectPath::collection("v1", "Secret", KUBE_SYSTEM)?.named(KUBEADM_CERTS);
+    patiently(async || client.delete(&path).await).await.map(drop)
 }
 
 /// Removes the replaced CAs, the bridges and the tokens of the replaced key from the cluster. No API server may accept them any more.
 pub(super) async fn remove_replaced(client: &Client, record: &Record) -> Result<(), ApiError> {
+    remove_uploaded_certificates(client).await?;
     if let Some(ca) = record.cas.get(&Root::Cluster) {
         cluster_info(client, &Trusted { succession: ca, cas: vec![&ca.to] }).await?;
     }
     if let Some(ids) = &record.token_keys {
-        renew_tokens(client, &ids.to).await?;
+        renew_tokens(client, std::slice::from_ref(&ids.to)).await?;
     }
     for (root, key) in AUTHENTICATION_KEYS {
         let Some(ca) = record.cas.get(&root) else { continue };
@@ -74,11 +86,11 @@ pub(super) async fn remove_replaced(client: &Client, record: &Record) -> Result<
 
 /// Lets the controller manager put new tokens into the Secrets whose tokens the replaced key has signed. That invalidates the old
 /// token at once, so it is done only when API servers refuse it anyway.
-async fn renew_tokens(client: &Client, key_id: &str) -> Result<(), ApiError> {
+async fn renew_tokens(client: &Client, key_ids: &[String]) -> Result<(), ApiError> {
     let secrets = ObjectPath::collection("v1", "Secret", "")?;
     let selector = format!("fieldSelector=type={TOKEN_TYPE}");
     for secret in patiently(async || client.list(&secrets, Some(&selector)).await).await? {
-        if has_token_of_another_key(&secret, key_id) {
+        if !key_ids.is_empty() && key_ids.iter().all(|id| has_token_of_another_key(&secret, id)) {
             let text = |field: &str| secret["metadata"][field].as_str().unwrap_or_default();
             let path = ObjectPath::collection("v1", "Secret", text("namespace"))?.named(text("name"));
             let patch = json!({ "data": { "token": null } });

@@ -4,6 +4,7 @@
 //! ConfigMap's version, so that of `abort` and the point of no return only one can happen.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::swap;
 use std::path::Path;
 use std::time::Duration;
 
@@ -135,31 +136,63 @@ impl Record {
         Ok(())
     }
 
-    /// Turns the record round, by keys that have been turned round. All nodes begin again.
-    pub fn abort(&mut self, keys: &Keys) -> Result<(), RotationError> {
+    /// Turns the record round. All nodes begin again. Only an early abort does without the keys, which have been turned round.
+    pub fn abort(&mut self, keys: Option<&Keys>) -> Result<(), RotationError> {
         if self.is_final {
             return Err(RotationError::Final);
         }
         let nodes = self.nodes.keys().map(|name| (name.clone(), Phase::Received)).collect();
-        *self = Self { furthest: self.furthest, nodes, ..Self::of_keys(keys) };
+        match keys {
+            Some(keys) => *self = Self { furthest: self.furthest, nodes, ..Self::of_keys(keys) },
+            None if self.furthest < Phase::Sign => {
+                // No bridge is needed on this way back.
+                self.cas.values_mut().for_each(|ca| swap(&mut ca.from, &mut ca.to));
+                self.token_keys.iter_mut().for_each(|ids| swap(&mut ids.from, &mut ids.to));
+                (self.is_aborted, self.nodes) = (true, nodes);
+            }
+            None => return Err(RotationError::NeedsKey),
+        }
         self.is_final = self.is_aborted_early();
+        Ok(())
+    }
+
+    /// Catches up with a node that knows more than this record, which a restored snapshot has brought back.
+    pub fn catch_up(&mut self, state: &NodeState) -> Result<(), RotationError> {
+        match (self.is_aborted, state.keys.is_aborted) {
+            (false, false) => self.furthest = self.furthest.max(state.phase),
+            (false, true) => {
+                self.furthest = Phase::Refuse;
+                self.abort(Some(&state.keys))?;
+            }
+            (true, _) => {}
+        }
         Ok(())
     }
 
     /// Whether the files of a node have the keys that stay, and none that go.
     pub fn is_complete_on(&self, host: &dyn Observe, directory: &Path) -> bool {
-        let has_ca = |(root, ca): (&Root, &Succession)| {
+        self.presence(host, directory).all(|found| found == (false, true))
+    }
+
+    /// Whether this is the record of a rotation that has ended otherwise than it says, and that a restored snapshot has brought back: a node
+    /// without state that had accepted the keys that stay does not have them.
+    pub fn is_outdated_on(&self, node: &str, host: &dyn Observe, directory: &Path) -> bool {
+        self.nodes.get(node) >= Some(&Phase::Trust)
+            && self.presence(host, directory).any(|(_, has_to)| !has_to)
+    }
+
+    /// For each root, whether the files of a node have the key that goes or a bridge, and whether they have the key that stays.
+    fn presence(&self, host: &dyn Observe, directory: &Path) -> impl Iterator<Item = (bool, bool)> {
+        let of_ca = move |(root, ca): (&Root, &Succession)| {
             let path = root.ca().map(|(spec, _)| PairPaths::of(directory, spec.base_name).certificate);
             let found = path.and_then(|path| load_certificates(host, &path).ok()).unwrap_or_default();
-            found.iter().filter(|found| ca.includes(found)).eq([&ca.to])
+            (found.iter().any(|found| ca.includes(found) && *found != ca.to), found.contains(&ca.to))
         };
-        let has_token_key = |ids: &TokenKeyIds| {
-            let content = host.read(&directory.join(TOKEN_PUBLIC_KEYS)).ok().flatten().unwrap_or_default();
-            let found: Vec<String> =
-                PublicKey::parse_all_pem(&content).unwrap_or_default().iter().map(key_id).collect();
-            found.contains(&ids.to) && !found.contains(&ids.from)
+        let of_tokens = move |ids: &TokenKeyIds| {
+            let found = accepted_key_ids(host, directory);
+            (found.contains(&ids.from), found.contains(&ids.to))
         };
-        self.cas.iter().all(has_ca) && self.token_keys.as_ref().is_none_or(has_token_key)
+        self.cas.iter().map(of_ca).chain(self.token_keys.iter().map(of_tokens))
     }
 
     /// Whether the rotation was aborted before a new key signed anything for a worker or a Pod. Then everybody accepts the old keys,
@@ -267,4 +300,10 @@ pub(super) async fn patiently<T>(request: impl AsyncFnMut() -> Result<T, ApiErro
 /// The ID by which tokens name the key that has signed them.
 pub(super) fn key_id(key: &PublicKey) -> String {
     URL_SAFE_NO_PAD.encode(key.pin().digest())
+}
+
+/// The IDs of the keys whose tokens a node accepts.
+pub(super) fn accepted_key_ids(host: &dyn Observe, directory: &Path) -> Vec<String> {
+    let content = host.read(&directory.join(TOKEN_PUBLIC_KEYS)).ok().flatten().unwrap_or_default();
+    PublicKey::parse_all_pem(&content).unwrap_or_default().iter().map(key_id).collect()
 }

@@ -59,7 +59,7 @@ impl Root {
     /// Component, argument, and the file in the directory of certificates that the argument has to name. A rotation changes only these
     /// files, so it would not reach a component that reads others.
     pub(super) fn readers(self) -> &'static [(Component, &'static str, &'static str)] {
-        use Component::{KubeApiServer, KubeControllerManager};
+        use Component::{Etcd, KubeApiServer, KubeControllerManager};
         match self {
             Self::Cluster => &[
                 (KubeApiServer, "client-ca-file", "ca.crt"),
@@ -72,6 +72,10 @@ impl Root {
                 (KubeApiServer, "proxy-client-cert-file", "front-proxy-client.crt"),
             ],
             Self::Etcd => &[
+                (Etcd, "trusted-ca-file", "etcd/ca.crt"),
+                (Etcd, "peer-trusted-ca-file", "etcd/ca.crt"),
+                (Etcd, "cert-file", "etcd/server.crt"),
+                (Etcd, "peer-cert-file", "etcd/peer.crt"),
                 (KubeApiServer, "etcd-cafile", "etcd/ca.crt"),
                 (KubeApiServer, "etcd-certfile", "apiserver-etcd-client.crt"),
             ],

@@ -11,7 +11,7 @@ use kubeadm::observed::self_hosted;
 use kubeadm::{Context, Event};
 use pki::CertificateKey;
 
-use super::files::trusted_by_clients;
+use super::files::trusted_by_servers;
 use super::members::Members;
 use super::node::ControlPlaneNode;
 use super::record::Record;
@@ -38,7 +38,7 @@ pub async fn abort(
 ) -> Result<Outcome, RotationError> {
     let _lock = begin(context)?;
     let node = ControlPlaneNode::observe(context)?.ok_or(RotationError::NoControlPlane)?;
-    let mut run = Run::open(node, None).await?.ok_or(RotationError::NotUnderWay)?;
+    let mut run = Run::find(node).await?.ok_or(RotationError::NotUnderWay)?;
     if !run.record.is_aborted {
         if run.record.is_final {
             return Err(RotationError::Final);
@@ -48,6 +48,7 @@ pub async fn abort(
         confirm(context, &question, is_agreed, answers)?;
         run.turn_round().await?;
     }
+    run.take_part(None).await?;
     run.advance().await
 }
 
@@ -75,22 +76,35 @@ pub(super) struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    /// Makes the state of this node and the record of the cluster agree. `None`: no rotation is under way.
+    /// Lets this node take part in the rotation. `None`: no rotation is under way.
     pub async fn open(
         node: ControlPlaneNode<'a>,
         key: Option<&CertificateKey>,
     ) -> Result<Option<Self>, RotationError> {
-        let client = node.client().await?;
-        let mut state = node.state()?;
-        let record = match (Record::read(&client).await?, &state) {
+        let Some(mut run) = Self::find(node).await? else { return Ok(None) };
+        run.take_part(key).await?;
+        Ok(Some(run))
+    }
+
+    /// Makes the state of this node and the record of the cluster agree. They differ after a kill, and after a snapshot was restored.
+    async fn find(node: ControlPlaneNode<'a>) -> Result<Option<Self>, RotationError> {
+        let (client, host) = (node.client().await?, node.context.host);
+        let (mut record, mut state) = (Record::read(&client).await?, node.state()?);
+        let is_outdated = |record: &mut Record| match &state {
+            Some(state) => state.phase != Phase::Received && state.keys.began > record.began,
+            None => record.is_outdated_on(&node.name, host, &node.directory),
+        };
+        if record.take_if(is_outdated).is_some() {
+            Record::delete(&client).await?;
+        }
+        let mut record = match (record, &state) {
             (Some(record), _) => record,
-            // `start` was interrupted, or a snapshot from before it was restored.
             (None, Some(state)) if state.phase != Phase::Done => {
                 Record::of(state, &node.name).create(&client).await?
             }
             (None, _) => {
                 node.forget()?;
-                published::repair_cluster_info(&client, node.context.host, &node.directory).await?;
+                published::repair(&client, host, &node.directory).await?;
                 return Ok(None);
             }
         };
@@ -100,18 +114,24 @@ impl<'a> Run<'a> {
             }
             node.forget()?;
         }
-        let mut run = Self { node, record, state, client };
-        if run.state.is_none() && !run.record.is_complete_on(run.node.context.host, &run.node.directory) {
-            run.receive(key.ok_or(RotationError::NeedsKey)?).await?;
+        if let Some(state) = &state {
+            record.update(&client, |record| record.catch_up(state)).await?;
         }
-        if let Some(state) = &mut run.state
-            && run.record.is_aborted
-            && !state.keys.is_aborted
-        {
-            state.abort()?;
-            run.node.save(state)?;
+        Ok(Some(Self { node, record, state, client }))
+    }
+
+    /// Fetches the keys if this node needs them, and turns them round if another node has aborted the rotation.
+    async fn take_part(&mut self, key: Option<&CertificateKey>) -> Result<(), RotationError> {
+        if self.state.is_none() && !self.record.is_complete_on(self.node.context.host, &self.node.directory) {
+            self.receive(key.ok_or(RotationError::NeedsKey)?).await?;
         }
-        Ok(Some(run))
+        match &mut self.state {
+            Some(state) if self.record.is_aborted && !state.keys.is_aborted => {
+                state.abort()?;
+                self.node.save(state)
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Fetches the keys, and checks that this node can use them.
@@ -131,10 +151,18 @@ impl<'a> Run<'a> {
 
     /// Aborts the rotation in the record, and then on this node.
     async fn turn_round(&mut self) -> Result<(), RotationError> {
-        let state = self.state.as_mut().ok_or(RotationError::Final)?;
-        state.abort()?;
-        self.record.update(&self.client, |record| record.abort(&state.keys)).await?;
-        self.node.save(state)
+        let has_newcomer = Members::observe(&self.client, &self.record).await?.has_newcomer;
+        self.state.as_mut().map(NodeState::abort).transpose()?;
+        let keys = self.state.as_ref().map(|state| &state.keys);
+        let abort = |record: &mut Record| {
+            // A node that has joined meanwhile may know the new keys alone, and needs the long way back.
+            if has_newcomer && keys.is_some() {
+                record.furthest = record.furthest.max(Phase::Sign);
+            }
+            record.abort(keys)
+        };
+        self.record.update(&self.client, abort).await?;
+        self.state.as_ref().map_or(Ok(()), |state| self.node.save(state))
     }
 
     /// Takes every step that needs no `finish`.
@@ -143,16 +171,15 @@ impl<'a> Run<'a> {
         loop {
             let phase = self.next_phase(&members);
             self.move_to(phase).await?;
+            if phase == Phase::Done {
+                return self.end().await;
+            }
             members = self.note_what_all_have_reached().await?;
             if self.next_phase(&members) == phase {
-                break;
+                self.warn_of_other_files()?;
+                return Ok(Outcome::UnderWay(Progress::of(&self.record, &members)));
             }
         }
-        if self.phase() == Phase::Done {
-            return self.end(&members).await;
-        }
-        self.warn_of_other_files()?;
-        Ok(Outcome::UnderWay(Progress::of(&self.record, &members)))
     }
 
     /// The phase of this node.
@@ -172,8 +199,13 @@ impl<'a> Run<'a> {
             node.enter(state, phase).await?;
             *client = node.client().await?;
             if let Some(ca) = record.cas.get(&Root::Cluster) {
-                published::cluster_info(client, &trusted_by_clients(ca, phase)).await?;
+                published::cluster_info(client, &trusted_by_servers(ca, phase)).await?;
             }
+        }
+        // The keys go before the record says so: the last node reports that they are deleted everywhere.
+        if phase == Phase::Done {
+            node.forget()?;
+            *state = None;
         }
         record.update(client, |record| record.note(&node.name, phase)).await
     }
@@ -196,13 +228,12 @@ impl<'a> Run<'a> {
         Ok(members)
     }
 
-    /// Deletes the keys that go. The last node also removes them from the objects of the cluster.
-    async fn end(&mut self, members: &Members) -> Result<Outcome, RotationError> {
-        self.node.forget()?;
-        self.state = None;
+    /// The last node to be done removes the replaced keys from the objects of the cluster.
+    async fn end(&mut self) -> Result<Outcome, RotationError> {
         let Self { record, client, .. } = self;
+        let members = Members::observe(client, record).await?;
         if !members.before(Phase::Done, record).is_empty() {
-            return Ok(Outcome::UnderWay(Progress::of(record, members)));
+            return Ok(Outcome::UnderWay(Progress::of(record, &members)));
         }
         published::remove_replaced(client, record).await?;
         Record::delete(client).await?;

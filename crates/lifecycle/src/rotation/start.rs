@@ -16,7 +16,7 @@ use super::node::ControlPlaneNode;
 use super::record::Record;
 use super::run::{Run, begin};
 use super::state::NodeState;
-use super::{Outcome, Phase, Root, RotationError, transfer};
+use super::{Outcome, Phase, Root, RotationError, published, transfer};
 
 /// What to rotate.
 pub struct StartRequest {
@@ -42,8 +42,10 @@ pub async fn start(
     if is_new && Record::read(&client).await?.is_none() {
         let state = prepare(&node, &client, &request.roots).await?;
         let members = Members::observe(&client, &Record::of(&state, &node.name)).await?;
+        node.check_etcd_members(&state.keys.roots(), &members).await?;
         context.say(announcement(&state.keys.roots(), &members));
         confirm(context, &Question::new("Start the rotation?"), request.is_agreed, answers)?;
+        published::remove_uploaded_certificates(&client).await?;
         node.save(&state)?;
     }
     let mut run = Run::open(node, None).await?.ok_or(RotationError::Overtaken)?;
@@ -105,6 +107,7 @@ fn announcement(roots: &[Root], members: &Members) -> String {
         Some(format!("Control-plane nodes: {control_planes}. Worker nodes to visit: {}.", members.workers_behind.len())),
         api_restarts.map(str::to_owned),
         api_restarts.filter(|_| control_planes == 1).map(|_| "Requests fail while the only API server restarts.".into()),
+        has(Root::ServiceAccounts).then(|| "Programs outside the cluster that verify tokens need the new key at once.".into()),
         has(Root::Cluster).then(|| {
             "Until the rotation has ended, no control-plane node can join, and only Kubewright may upgrade nodes or renew \
              certificates, not kubeadm."

@@ -8,12 +8,14 @@ use cluster::artifacts::ca_rotation::ANNOTATION;
 use cluster::artifacts::layout::{KUBELET_CONFIG, KUBELET_KUBECONFIG};
 use cluster::kube::{ApiError, Client, Connection, Deadline, ObjectPath};
 use host::{Observe, Secret, mutation};
+use jiff::Timestamp;
 use kubeadm::Context;
 use kubeadm::actions::certificates::signing_request::{self, SigningRequest};
 use kubeadm::actions::error::ChangeError;
 use kubeadm::actions::kubelet::service::restart_kubelet;
 use kubeadm::certs::stored::load_kubeconfig;
 use kubeadm::observed::certificates::files::load_certificates;
+use kubeadm::observed::certificates::rotation;
 use kubeadm::observed::this_node;
 use pki::{Certificate, CertificateRequest, ExtendedUsage, PrivateKey};
 use serde_json::json;
@@ -42,21 +44,16 @@ pub(super) async fn follow(context: Context<'_>) -> Result<Outcome, RotationErro
         Err(RotationError::Api(e)) if e.is_forbidden() => None,
         other => other?,
     };
-    let Some(record) = record else { return Ok(Outcome::NotUnderWay) };
+    let Some(record) = record else { return catch_up(context, &client).await };
     let Some(ca) = record.cas.get(&Root::Cluster).filter(|_| !record.is_aborted_early()) else {
         return Ok(Outcome::WorkerFollows);
     };
-    if record.signed_at.is_none() {
-        return Ok(Outcome::WorkerWaits);
-    }
+    let Some(signed_at) = record.signed_at else { return Ok(Outcome::WorkerWaits) };
     mutation::enter("rotate/worker");
-    let files = changes(context, &client, &record, ca).await?;
+    let files = changes(context, &client, ca, signed_at).await?;
     let node = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from)?.named(&name);
     if !files.is_empty() || !record.has_marked(&patiently(async || client.get(&node).await).await?) {
-        let edits_of_others = drift::begin(context).await;
-        new_file::write(host, &files)?;
-        restart_kubelet(context, RESTART_TIMEOUT).await?;
-        drift::end(context, edits_of_others).await;
+        install(context, &files).await?;
         // Written with the new credentials, the annotation also shows that they work.
         let client = kubelet_client(host, None).await?;
         let patch = json!({ "metadata": { "annotations": { ANNOTATION: record.mark() } } });
@@ -66,12 +63,41 @@ pub(super) async fn follow(context: Context<'_>) -> Result<Outcome, RotationErro
     Ok(Outcome::WorkerFollows)
 }
 
-/// Checks the new CA, obtains certificates from it, and returns the files to write.
+/// A node that has joined during a rotation, and has missed its end, still trusts both CAs. It keeps the one that the API server uses.
+async fn catch_up(context: Context<'_>, client: &Client) -> Result<Outcome, RotationError> {
+    let bundle = load_certificates(context.host, &client_ca_file(context.host))?;
+    let succession = || {
+        let bridge = rotation::bridge(&bundle)?;
+        let from = bundle.iter().find(|ca| bridge.is_signed_by(ca))?;
+        Some(Succession { from: from.clone(), to: bundle.first()?.clone(), bridge: bridge.clone() })
+    };
+    let Some(finished) = succession() else { return Ok(Outcome::NotUnderWay) };
+    let now = context.clock.now();
+    let files = match changes(context, client, &finished, now).await {
+        Err(RotationError::Unverified { .. }) => {
+            let aborted = Succession { from: finished.to, to: finished.from, ..finished };
+            changes(context, client, &aborted, now).await?
+        }
+        files => files?,
+    };
+    install(context, &files).await?;
+    Ok(Outcome::WorkerFollows)
+}
+
+async fn install(context: Context<'_>, files: &[NewFile]) -> Result<(), RotationError> {
+    let edits_of_others = drift::begin(context).await;
+    new_file::write(context.host, files)?;
+    restart_kubelet(context, RESTART_TIMEOUT).await?;
+    drift::end(context, edits_of_others).await;
+    Ok(())
+}
+
+/// Checks the CA that stays, obtains certificates from it, and returns the files to write. `signed_at` is when it began to sign.
 async fn changes(
     context: Context<'_>,
     client: &Client,
-    record: &Record,
     ca: &Succession,
+    signed_at: Timestamp,
 ) -> Result<Vec<NewFile>, RotationError> {
     let host: &dyn Observe = context.host;
     let ca_file = client_ca_file(host);
@@ -93,7 +119,7 @@ async fn changes(
     for credential in Credential::of_kubelet(host)? {
         let chain = match credential.chain.first() {
             Some(leaf) if leaf.is_signed_by(&ca.from) => {
-                vec![request(context, client, record, ca, leaf, &credential.key(host)?).await?]
+                vec![request(context, client, ca, signed_at, leaf, &credential.key(host)?).await?]
             }
             _ => credential.chain.clone(),
         };
@@ -116,8 +142,8 @@ pub(super) fn is_vouched_for(ca: &Succession, trusted: &[Certificate]) -> bool {
 async fn request(
     context: Context<'_>,
     client: &Client,
-    record: &Record,
     ca: &Succession,
+    signed_at: Timestamp,
     leaf: &Certificate,
     key: &PrivateKey,
 ) -> Result<Certificate, RotationError> {
@@ -131,7 +157,7 @@ async fn request(
     for attempt in 0..SIGNING_ATTEMPTS {
         // The same name finds the request of an interrupted run, which somebody may have approved since.
         let pin = key.public_key().pin().to_string().replace(':', "-");
-        let name = format!("rotation-{}-{pin}-{attempt}", record.signed_at.unwrap_or_default().as_second());
+        let name = format!("rotation-{}-{pin}-{attempt}", signed_at.as_second());
         let usages = vec!["digital signature", usage];
         let asked = SigningRequest { name, signer, usages, request: &request, context: FAILURE };
         let deadline = Deadline::after(SIGNING_TIMEOUT).told_to(&context.reporter);

@@ -139,9 +139,10 @@ pub fn succeeded(machine: &Machine, words: &[&str], output: &Output) -> Result<V
     Ok(report(output))
 }
 
-/// The last event of a run.
+/// The report in the last event of a run.
 pub fn report(output: &Output) -> Value {
-    output.text().lines().last().and_then(|line| serde_json::from_str(line).ok()).unwrap_or_default()
+    let last: Option<Value> = output.text().lines().last().and_then(|line| serde_json::from_str(line).ok());
+    last.unwrap_or_default()["report"].take()
 }
 
 /// Runs a script, which has to succeed, and returns what it prints.

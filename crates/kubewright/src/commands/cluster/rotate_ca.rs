@@ -129,7 +129,7 @@ fn report(command: &Command<'_>, again: &str, end: RotationEnd) -> Result<(), Fa
         ),
         RotationEnd::WorkersLeft(nodes) => {
             let message = format!(
-                "worker nodes were not reached, or are not in the file: {}",
+                "worker nodes have failed, were not reached, or are not in the file: {}",
                 table::cell(&nodes.join(", "))
             );
             let help =

@@ -241,3 +241,11 @@ fn a_node_is_known_by_the_replaced_ca_too() {
     machine.file(&format!("{PKI}/ca.crt"), ca.to.to_pem() + &issue_ca("neighbour", 10).0.to_pem());
     assert_eq!(cluster_pins(&machine, Path::new(PKI)), [new, old]);
 }
+
+#[test]
+fn etcd_does_not_rely_on_a_ca_that_expires_soon() {
+    let mut machine = machine();
+    put_pair(&mut machine, "etcd/ca", &issue_ca("etcd-ca", 30 * 24));
+    let keys = keys_for(&machine, &[Root::Etcd]).unwrap();
+    assert_eq!(enter(&mut machine, &keys, Phase::Trust), ["kube-apiserver", "etcd"]);
+}

@@ -70,7 +70,7 @@ fn there_is_no_way_back_from_a_final_rotation() {
     let (mut state, mut record) = rotation(&Root::ALL, &[Phase::Refuse; 3]);
     record.is_final = true;
     state.abort().unwrap();
-    assert!(matches!(record.abort(&state.keys), Err(RotationError::Final)));
+    assert!(matches!(record.abort(Some(&state.keys)), Err(RotationError::Final)));
     assert!(matches!(record.withdraw(), Err(RotationError::Final)));
 }
 
@@ -79,7 +79,7 @@ fn an_abort_is_one_step_until_a_node_has_begun_to_sign() {
     let first_step = |phases: &[Phase]| {
         let (mut state, mut record) = rotation(&Root::ALL, phases);
         state.abort().unwrap();
-        record.abort(&state.keys).unwrap();
+        record.abort(Some(&state.keys)).unwrap();
         next_phase("cp1", Phase::Trust, &record, &members())
     };
     assert_eq!(first_step(&[Phase::Trust, Phase::Trust]), Phase::Done);
@@ -135,4 +135,41 @@ fn copies_of_the_old_ca_are_found_in_every_form() {
     for text in [both.clone(), kubeconfig(&both), issue_ca("ca", 10_000).0.to_pem(), String::new()] {
         assert!(!has_only_replaced_ca(&text, false, &record), "{text}");
     }
+}
+
+#[test]
+fn a_restored_record_does_not_make_a_late_abort_an_early_one() {
+    let (mut state, restored) = rotation(&Root::ALL, &[Phase::Trust]);
+    state.phase = Phase::Sign;
+    let mut record = restored.clone();
+    record.catch_up(&state).unwrap();
+    state.abort().unwrap();
+    record.abort(Some(&state.keys)).unwrap();
+    assert!(!record.is_final);
+    // The node was on its way back already.
+    let mut record = restored;
+    record.catch_up(&state).unwrap();
+    assert!(
+        record.is_aborted && !record.is_final && record.cas[&Root::Cluster] == state.keys.cas[0].certificates
+    );
+}
+
+#[test]
+fn a_node_without_the_keys_can_abort_until_they_have_signed() {
+    let mut machine = machine();
+    let state = NodeState::new(keys_for(&machine, &Root::ALL).unwrap());
+    let mut record = Record::of(&state, "cp1");
+    record.note("cp1", Phase::Trust).unwrap();
+    // The node that the record names as trusting has only the old keys: the rotation was undone before a snapshot was restored.
+    assert!(
+        record.is_outdated_on("cp1", &machine, Path::new(PKI))
+            && !record.is_outdated_on("cp2", &machine, Path::new(PKI))
+    );
+    let mut late = record.clone();
+    late.furthest = Phase::Sign;
+    assert!(matches!(late.abort(None), Err(RotationError::NeedsKey)));
+    record.abort(None).unwrap();
+    assert!(record.is_final && record.is_complete_on(&machine, Path::new(PKI)));
+    enter(&mut machine, &state.keys, Phase::Trust);
+    assert!(!late.is_outdated_on("cp1", &machine, Path::new(PKI)));
 }
