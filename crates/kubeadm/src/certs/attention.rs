@@ -1,11 +1,11 @@
-//! What of a calendar of certificates somebody has to attend to, and how. Pure.
+//! Turns expiration dates into warnings that say what to do. Does no I/O.
 
 use cluster::api::schema::GoDuration;
 use jiff::{SignedDuration, Timestamp};
 
 use super::expiration::{Expiration, Expirations, KUBELET_CLIENT, KUBELET_SERVING, State};
 
-/// What is to be done, which is the same for several certificates.
+/// An action for the administrator. Certificates with the same remedy share a warning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Remedy {
     Renew,
@@ -26,7 +26,7 @@ const REMEDIES: [Remedy; 6] = [
 ];
 
 impl Remedy {
-    /// How long before its end a certificate is warned of, and how that is said. Replacing a CA takes planning.
+    /// How long before expiry the warning starts, and its wording. Replacing a CA takes planning.
     fn ahead(self) -> (SignedDuration, &'static str) {
         match self {
             Self::ReplaceAuthority => (SignedDuration::from_hours(365 * 24), "expire within a year"),
@@ -35,7 +35,7 @@ impl Remedy {
     }
 }
 
-/// A sentence for each thing that is to be done.
+/// Returns the warnings for certificates that have expired, expire soon, or are not valid yet.
 pub(super) fn of(found: &Expirations, now: Timestamp) -> Vec<String> {
     let mut sentences = Vec::new();
     for remedy in REMEDIES {
@@ -97,7 +97,7 @@ fn advice(remedy: Remedy) -> &'static str {
     }
 }
 
-/// A certificate whose time has not begun tells of a clock that is wrong.
+/// The warning for a certificate that is not valid yet, which points to a wrong clock.
 fn early(one: &Expiration, now: Timestamp) -> Option<String> {
     let State::Present { begin, .. } = one.state else { return None };
     let ahead = begin.duration_since(now);

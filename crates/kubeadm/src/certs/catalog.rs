@@ -1,6 +1,6 @@
-//! What can be renewed, as data: where each certificate is and which authority signs it.
+//! The table of renewable certificates: where each is stored, and which CA signs it.
 //!
-//! Answers to `renewal.NewManager` upstream.
+//! Corresponds to upstream's `renewal.NewManager`.
 
 use cluster::api::internal::ClusterConfiguration;
 use cluster::artifacts::certificates::{CA, CERTIFICATES, CertificateSpec};
@@ -12,30 +12,30 @@ use pki::ExtendedUsage;
 /// A certificate that can be renewed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Renewable {
-    /// The name under which it is renewed.
+    /// The name that `certs renew` takes.
     pub name: &'static str,
-    /// What it is, in words.
+    /// The description that messages use.
     pub purpose: &'static str,
-    /// The name of the authority that signs it.
+    /// The name of the CA that signs the certificate.
     pub authority: &'static str,
-    /// The authority's files without their extension.
+    /// The name of the CA's files, without extension.
     pub authority_base_name: &'static str,
     pub usages: &'static [ExtendedUsage],
-    /// Which component has it loaded.
+    /// The component that uses the certificate.
     pub component: Option<Component>,
     pub place: Place,
 }
 
-/// Where a certificate is.
+/// Where a certificate is stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Place {
-    /// In the directory of certificates, under this name without extension.
+    /// In the certificates directory, under this name without extension.
     Pki(&'static str),
     /// Embedded in a kubeconfig file.
     Kubeconfig(String),
 }
 
-/// What certificates in kubeconfigs are for.
+/// The extended key usage of certificates in kubeconfigs.
 pub(super) const CLIENT: &[ExtendedUsage] = &[ExtendedUsage::ClientAuth];
 
 /// Every certificate that can be renewed, sorted by name.
@@ -68,14 +68,14 @@ pub(super) fn renewables(cluster: &ClusterConfiguration) -> Vec<Renewable> {
     all
 }
 
-/// Every authority, sorted by name.
+/// Every CA, sorted by name.
 pub(super) fn authorities(cluster: &ClusterConfiguration) -> Vec<&'static CertificateSpec> {
     let mut all: Vec<_> = specs(cluster).filter(|spec| spec.is_authority()).collect();
     all.sort_by_key(|spec| spec.name);
     all
 }
 
-/// What a certificate is, whether or not it belongs to this cluster.
+/// The description of a certificate, even if this cluster does not have it.
 pub(super) fn purpose(name: &str) -> &'static str {
     let pki = CERTIFICATES.iter().map(|spec| (spec.name, spec.purpose));
     let kubeconfigs = KUBECONFIG_FILES.iter().filter_map(|spec| Some((spec.file, spec.purpose?)));

@@ -1,10 +1,10 @@
-//! The configuration that counts: a file's, the cluster's, or the default one.
+//! Loads the configuration for `certs` commands: from a file, from the cluster, or from defaults.
 //!
-//! Certificates are renewed above all where the API server does not answer any more, so that nobody who asks it may
-//! wait for long or fail. Answers to `getInternalCfg` upstream.
+//! Certificates are often renewed because the API server is already down, so asking it must neither take long nor fail the
+//! command. Corresponds to upstream's `getInternalCfg`.
 //!
-//! DIFFERS: of what the cluster knows only the ConfigMap `kubeadm-config` is read, for nothing else is needed. The
-//! reference falls back to defaults as well when the Node or the configuration of a component cannot be read.
+//! DIFFERS: only the ConfigMap `kubeadm-config` is read from the cluster, because nothing else is needed. kubeadm also falls
+//! back to defaults if the Node or a component's configuration cannot be read.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -24,43 +24,42 @@ use crate::config::settings::{Flags, Labels, Runtimes, load_or_default};
 use crate::context::event::Notice;
 use crate::{Context, Difference, Event};
 
-/// So long the ConfigMap is asked for again.
+/// The timeout for retries of reading the ConfigMap.
 const FETCH_LIMIT: Duration = Duration::from_millis(350);
 
-/// Which certificates are meant.
+/// The options that tell `certs` commands where to find the configuration and the certificates.
 #[derive(Clone, Debug)]
 pub struct CertsRequest {
     pub config: Option<PathBuf>,
-    /// The directory of certificates; of no effect beside a file, and before what the cluster says.
+    /// The certificates directory. A configuration file overrides it; it overrides the cluster's configuration.
     pub certificates: String,
-    /// The kubeconfig with which the cluster is asked.
+    /// The kubeconfig for reading the cluster's configuration.
     pub kubeconfig: PathBuf,
 }
 
-/// Whether it is told where the configuration comes from.
+/// Whether to report where the configuration comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Story {
     Told,
-    /// It is not: what is printed is for machines.
+    /// Report nothing, because the output is machine-readable.
     Untold,
 }
 
-/// A configuration, and whether it is that of the cluster.
+/// A configuration and its origin.
 pub(super) struct Found {
     pub config: InitConfiguration,
     pub origin: Origin,
 }
 
-/// What a configuration is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
-    /// What somebody has written or the cluster remembers.
+    /// A file, or the configuration that the cluster stores.
     Known,
-    /// Defaults, for want of anything else.
+    /// Defaults, because neither a file nor the cluster was available.
     Default,
 }
 
-/// Finds the configuration. `command` is how the story calls the command.
+/// Finds the configuration. `command` is the prefix of the progress lines.
 pub(super) async fn load(
     context: Context<'_>,
     request: &CertsRequest,
@@ -99,7 +98,7 @@ pub(super) async fn load(
     if request.config.is_some() {
         return Ok(Found { config, origin: Origin::Known });
     }
-    // DIFFERS: the reference makes keys of the default kind where the cluster can't be asked which it has.
+    // DIFFERS: if the cluster's configuration is unavailable, kubeadm generates keys with the default algorithm.
     if context.does(Difference::KeepsKeyAlgorithm)
         && let Some(algorithm) = existing_algorithm(context.host, &config.cluster.certificates_dir)
     {
@@ -108,13 +107,13 @@ pub(super) async fn load(
     Ok(Found { config, origin: Origin::Default })
 }
 
-/// The kind of key that the API server has.
+/// The key algorithm of the API server's current certificate.
 fn existing_algorithm(host: &dyn Observe, certificates_dir: &str) -> Option<KeyAlgorithm> {
     let existing = stored::load_existing(host, Path::new(certificates_dir), "apiserver").ok()?;
     existing.public_key().key_type().to_string().parse().ok()
 }
 
-/// A client, if the kubeconfig allows for one.
+/// Returns `None` if the kubeconfig is missing or unusable.
 async fn client(context: Context<'_>, request: &CertsRequest) -> Option<Client> {
     let bytes = context.host.read_text(&request.kubeconfig).ok()??;
     let text = String::from_utf8(bytes).ok()?;
@@ -145,7 +144,7 @@ async fn fetch(context: Context<'_>, client: &Client) -> Result<InitConfiguratio
         .map_err(FetchFault::from)
         .and_then(|draft| {
             let mut facts = load::resolve_facts(context.host, CriSockets::NotLookedFor)?;
-            // No address is advertised here, so that hosts without a default route need none.
+            // No address is advertised here, so a host without a default route must work too.
             facts.network = None;
             facts.kubernetes_version = Some(context.release.tag());
             facts.new_tokens = load::new_tokens(&draft)?;

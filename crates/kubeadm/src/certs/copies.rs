@@ -1,4 +1,4 @@
-//! The copies of `admin.conf` that people are told to make for themselves.
+//! The copies of `admin.conf` that users keep in `~/.kube/config`.
 
 use std::path::{Path, PathBuf};
 
@@ -11,13 +11,12 @@ use pki::Certificate;
 use crate::Context;
 use crate::actions::host::replacement::replace as replace_file;
 
-/// Where people have their home directories.
 const HOMES: &str = "/home";
 const HOME_OF_ROOT: &str = "/root";
 const COPY: &str = ".kube/config";
 
-/// What a person should know if the copy of whoever runs the program has a former certificate. Administrators of other clusters have the same
-/// name, so it has to be one of the authority that has signed the present one.
+/// Returns a warning if the current user's copy has an outdated certificate. Administrators of other clusters have the same
+/// subject, so the copy counts only if the same CA signed both certificates.
 pub(super) fn outdated(context: Context<'_>) -> Option<String> {
     let copy = context.environment.home.as_ref()?.join(COPY);
     let (_, current) = read(context.host, Path::new(ADMIN_KUBECONFIG))?;
@@ -35,7 +34,7 @@ pub(super) fn outdated(context: Context<'_>) -> Option<String> {
     })
 }
 
-/// The copies of a kubeconfig in home directories that are the same to the last byte.
+/// Finds the byte-for-byte copies of a kubeconfig in home directories.
 pub fn exact(context: Context<'_>, path: &Path) -> Vec<PathBuf> {
     let host = context.host;
     let Ok(Some(content)) = host.read(path) else { return Vec::new() };
@@ -46,7 +45,7 @@ pub fn exact(context: Context<'_>, path: &Path) -> Vec<PathBuf> {
         homes.chain([HOME_OF_ROOT.into()]).chain(own).map(|home| home.join(COPY)).collect();
     copies.sort();
     copies.dedup();
-    // Users can put anything there, also a pipe that nobody writes to.
+    // Check type and size before reading: a user can put anything there, such as a pipe that blocks forever.
     let is_like_it = |path: &Path| {
         let info = host.info(path).ok().flatten();
         info.is_some_and(|info| info.kind == FileKind::File && info.size == content.len() as u64)
@@ -55,7 +54,7 @@ pub fn exact(context: Context<'_>, path: &Path) -> Vec<PathBuf> {
     copies
 }
 
-/// Makes copies what the kubeconfig is now. Their owners and modes stay.
+/// Overwrites the copies with the kubeconfig's current content. Their owners and modes are kept.
 pub fn replace(host: &dyn Host, path: &Path, copies: &[PathBuf]) -> Result<(), HostError> {
     let content = host.read(path)?.unwrap_or_default();
     copies.iter().try_for_each(|copy| replace_file(host, FileSpec::new(copy, 0o600, &content)))

@@ -1,7 +1,7 @@
-//! The certificates and keys that control-plane nodes share, for a host that is to become one.
+//! Copies the shared control-plane certificates and keys to hosts that are about to join the control plane.
 //!
-//! `init --upload-certs` leaves them in the cluster, encrypted, for two hours. Who does not want that copies them by hand, says the
-//! documentation of kubeadm; this does so, and checks what people forget.
+//! `init --upload-certs` stores them in the cluster, encrypted, for two hours. The alternative in kubeadm's documentation is to
+//! copy them by hand. This module does that, and adds the checks that are easy to forget.
 
 use std::path::Path;
 
@@ -16,7 +16,7 @@ use crate::Context;
 use crate::actions::remote::{self, Former, RemoteFile};
 use crate::context::event::Item;
 
-/// Copies them to hosts, as `ssh` names them.
+/// Copies the shared files to `hosts`, which are `ssh` destinations.
 pub async fn copy_to(
     context: Context<'_>,
     request: &CertsRequest,
@@ -36,7 +36,7 @@ pub async fn copy_to(
     Ok(())
 }
 
-/// What is not there is somebody else's: the key of an authority that signs elsewhere.
+/// Reads the shared files. Missing ones are skipped: the key of an external CA is not on this node.
 fn shared_files(context: Context<'_>, config: &InitConfiguration) -> Result<Vec<RemoteFile>, HostError> {
     let mut files = Vec::new();
     for transfer in upload_certs::transfers(&config.cluster) {

@@ -1,21 +1,20 @@
-//! Whether a certificate that somebody else has signed is the one that is needed. Pure.
+//! Checks that an externally signed certificate is the one that is needed. Does no I/O.
 
 use jiff::Timestamp;
 use pki::{Certificate, CertificateRequest, ExtendedUsage, PrivateKey};
 
-/// What a certificate must fit.
+/// What a certificate must match.
 pub(super) struct Expected<'a> {
-    /// The key that it is for.
     pub key: &'a PrivateKey,
-    /// The authority that must have signed it, perhaps through others.
+    /// The CA that must have signed the certificate, directly or through intermediates.
     pub authority: &'a Certificate,
-    /// Each of these uses must be allowed.
+    /// The certificate must allow each of these usages.
     pub usages: &'a [ExtendedUsage],
-    /// What was asked for, if that is known.
+    /// The CSR, if it is available.
     pub request: Option<&'a CertificateRequest>,
 }
 
-/// Everything that is wrong with a certificate, which comes before those that vouch for it.
+/// Lists everything that is wrong with a certificate. `delivered` is the certificate, followed by its intermediates.
 pub(super) fn faults(delivered: &[Certificate], expected: &Expected<'_>, now: Timestamp) -> Vec<String> {
     let Some((certificate, intermediates)) = delivered.split_first() else {
         return vec!["the file contains no certificate".into()];
@@ -28,7 +27,7 @@ pub(super) fn faults(delivered: &[Certificate], expected: &Expected<'_>, now: Ti
     if let Err(error) = chain {
         faults.push(error.to_string());
     }
-    // Requests say nothing of usages: granting them is the signer's part.
+    // The CSRs contain no usages: the signer has to add them.
     let allowed = certificate.extended_usages();
     let refused = expected.usages.iter().filter(|usage| !allowed.contains(usage));
     faults.extend(refused.map(|usage| format!("it lacks the extended key usage {usage}")));
@@ -38,7 +37,7 @@ pub(super) fn faults(delivered: &[Certificate], expected: &Expected<'_>, now: Ti
     faults
 }
 
-/// What was asked for and not granted. Names that were added do no harm.
+/// Reports the names in the CSR that the certificate lacks. Additional names do no harm.
 fn lost(certificate: &Certificate, request: &CertificateRequest) -> Option<String> {
     let (wanted, granted) = (request.identity(), certificate.identity());
     let mut lost = Vec::new();

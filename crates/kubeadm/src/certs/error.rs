@@ -1,4 +1,4 @@
-//! Why certificates could not be looked at or renewed.
+//! Errors of the `certs` commands.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -17,30 +17,30 @@ use crate::observed::certificates::authority::{AuthorityError, PairError};
 use crate::observed::certificates::files::FileFault;
 use crate::observed::self_hosted::SelfHosted;
 
-/// Why certificates could not be looked at or renewed.
+/// Why certificates could not be inspected or renewed.
 #[derive(Debug, Error)]
 pub enum CertsError {
-    /// There is no configuration that says where they are.
+    /// The configuration could not be loaded.
     #[error(transparent)]
     Load(#[from] LoadError),
     #[error(transparent)]
     Host(#[from] HostError),
     #[error(transparent)]
     SelfHosted(#[from] SelfHosted),
-    /// A key could not be made, or a file not be written.
+    /// A key could not be generated, or a file could not be written.
     #[error(transparent)]
     Change(#[from] ChangeError),
-    /// An authority, or something it signed, is not as it should be.
+    /// A CA, or a certificate that it signed, is unusable.
     #[error("Error checking external CA condition for {base_name} certificate authority")]
     Authority {
-        /// The authority's files without their extension.
+        /// The name of the CA's files, without extension.
         base_name: &'static str,
         source: AuthorityError,
     },
     /// A certificate cannot be read.
     #[error("failed to load existing certificate {base_name}")]
     Existing {
-        /// Its file without extension.
+        /// The name of the certificate's file, without extension.
         base_name: String,
         source: FileFault,
     },
@@ -50,62 +50,52 @@ pub enum CertsError {
     /// A kubeconfig holds no certificate that could be renewed.
     #[error(transparent)]
     Kubeconfig(#[from] KubeconfigFault),
-    /// The pair of an authority cannot be read.
+    /// The certificate or the key of a CA cannot be read.
     #[error("failure loading {base_name} certificate authority")]
     Pair {
-        /// The authority's files without their extension.
+        /// The name of the CA's files, without extension.
         base_name: &'static str,
         source: PairError,
     },
-    /// Others could exchange what is in a directory.
+    /// Other users could replace the files in a directory.
     #[error("{directory} is not a safe place for keys: other users can change its contents")]
     SharedDirectory { directory: PathBuf },
-    /// An authority's time is over.
     #[error("the CA certificate {path} expired at {end}")]
     ExpiredAuthority { path: PathBuf, end: Timestamp },
-    /// An authority's time has not begun: one of two clocks is wrong.
+    /// A CA is not valid yet: the clock of this host or of the host that created the CA is wrong.
     #[error("the CA certificate {path} is not valid yet: it is valid from {begin}, {} from now by the clock of this host", GoDuration::from(*ahead))]
     EarlyUse {
         path: PathBuf,
-        /// When it begins.
         begin: Timestamp,
-        /// How long that is from now.
+        /// The time from now until `begin`.
         ahead: Duration,
     },
-    /// No signer of Kubernetes issues such a certificate.
     #[error("Kubernetes' built-in signers do not issue the certificate {name}: {reason}")]
     NoSigner { name: &'static str, reason: &'static str },
-    /// A certificate could not be asked for.
     #[error("cannot create the certificate signing request for {name}")]
     Request { name: &'static str, source: Box<dyn std::error::Error + Send + Sync> },
-    /// What was issued is of no use.
     #[error("the issued certificate {name} cannot be used: {reason}")]
     Unusable { name: &'static str, reason: String },
-    /// A component could not be ended, to be started anew.
+    /// A component could not be stopped for its restart.
     #[error("{component} could not be restarted")]
     Restart { component: &'static str, source: cri::Error },
-    /// All certificates here are new, but not yet those of enough other nodes.
+    /// This node's certificates are renewed, but etcd lacks quorum until other nodes have renewed theirs.
     #[error("etcd has no quorum yet, so these components of this node do not work yet: {}", .waiting.join(", "))]
     NoQuorum { waiting: Vec<&'static str> },
-    /// A certificate says of itself that it is for nothing, so that its successor would be refused.
+    /// A certificate has no extended key usage, so no replacement can be issued from it.
     #[error("failed to renew certificate {name}")]
-    NoUsage {
-        name: &'static str,
-        /// The reason, in the words of who would make it.
-        source: IssueError,
-    },
-    /// The authority did not sign.
+    NoUsage { name: &'static str, source: IssueError },
     #[error("failed to renew certificate {name}: unable to sign certificate")]
     Issue { name: &'static str, source: IssueError },
 }
 
 impl CertsError {
-    /// Whether it is a single certificate that is to blame, so that others can be renewed all the same.
+    /// Whether the error concerns a single certificate, so that the others can still be renewed.
     pub(super) fn is_of_one_certificate(&self) -> bool {
         matches!(self, Self::Existing { .. } | Self::Kubeconfig(_) | Self::Authority { .. })
     }
 
-    /// A certificate that was not made.
+    /// Wraps a failure to issue the certificate `name`.
     pub(super) fn issue(name: &'static str, source: IssueError) -> Self {
         match source {
             IssueError::NoUsage => Self::NoUsage { name, source },

@@ -1,4 +1,4 @@
-//! When certificates expire.
+//! `certs check-expiration`: when certificates expire.
 
 use std::path::Path;
 
@@ -16,53 +16,51 @@ use crate::observed::certificates::period::PeriodWatch;
 use crate::observed::certificates::rotation::cluster_cas;
 use crate::{Context, Difference, Event};
 
-/// The certificate with which the kubelet calls the API server.
+/// The kubelet's client certificate for the API server.
 pub(super) const KUBELET_CLIENT: &str = "kubelet.conf";
-/// The certificate with which the kubelet serves logs and metrics.
+/// The kubelet's serving certificate, for logs and metrics.
 pub(super) const KUBELET_SERVING: &str = "kubelet-server";
 
 /// When each certificate expires, sorted by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Expirations {
-    /// Those that can be renewed.
+    /// The renewable certificates.
     pub certificates: Vec<Expiration>,
-    /// Those of authorities.
+    /// The CA certificates.
     pub authorities: Vec<Expiration>,
-    /// The kubelet's own: with which it calls, and with which it serves. The reference leaves them out.
+    /// The kubelet's client and serving certificates. kubeadm does not list them.
     pub kubelet: Vec<Expiration>,
 }
 
-/// One certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expiration {
     pub name: &'static str,
-    /// When it expires, if it is there.
     pub state: State,
 }
 
-/// When a certificate expires, if it is there.
+/// Whether a certificate exists, and when it expires.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum State {
     Missing,
-    /// Something is there that cannot be read. The reference then tells of none.
+    /// The file exists but cannot be read. kubeadm lists no certificate at all in this case.
     Unreadable {
         reason: String,
     },
     Present {
-        /// The first moment of its validity.
+        /// `NotBefore`.
         begin: Timestamp,
-        /// The last moment of its validity.
+        /// `NotAfter`.
         end: Timestamp,
-        /// How long that is from now; negative once it has expired.
+        /// The time until `end`; negative if the certificate has expired.
         left: SignedDuration,
-        /// The authority that signs it; `None`: it is one itself.
+        /// The signing CA. `None` for a CA, and for a kubelet certificate that the cluster CA did not sign.
         authority: Option<&'static str>,
-        /// The authority's key is not on this node, so that somebody else has to renew it.
+        /// The CA key is not on this node, so the CA's owner has to renew the certificate.
         external: bool,
     },
 }
 
-/// Looks at every certificate of this node.
+/// Reads the validity of every certificate of this node.
 pub async fn check_expiration(
     context: Context<'_>,
     request: &CertsRequest,
@@ -119,10 +117,10 @@ pub async fn check_expiration(
     Ok(found)
 }
 
-/// With which certificates the kubelet calls and serves; on a machine that is no node yet, with none.
+/// The kubelet's client and serving certificates. Empty on a machine that is not a node yet.
 fn kubelet_expirations(context: Context<'_>, directory: &Path, now: Timestamp) -> Vec<Expiration> {
     let cas = cluster_cas(context.host, directory);
-    // A kubelet whose files are broken is no reason to say nothing of the others.
+    // A broken kubelet file is only a warning, so that the other certificates are still listed.
     let readable = |found: Result<Option<Certificate>, CertsError>| {
         found.unwrap_or_else(|error| {
             context.tell(Event::warning(Diagnostic::of(&error).one_line()));
@@ -153,12 +151,11 @@ impl State {
 }
 
 impl Expirations {
-    /// All of them.
     pub fn all(&self) -> impl Iterator<Item = &Expiration> {
         self.certificates.iter().chain(&self.authorities).chain(&self.kubelet)
     }
 
-    /// Those that cannot be read, and why not.
+    /// The name of each unreadable certificate, with the reason.
     pub fn unreadable(&self) -> impl Iterator<Item = (&'static str, &str)> {
         self.all().filter_map(|one| match &one.state {
             State::Unreadable { reason } => Some((one.name, reason.as_str())),
@@ -166,7 +163,7 @@ impl Expirations {
         })
     }
 
-    /// The names of those that have expired.
+    /// The names of the expired certificates.
     pub fn expired(&self) -> Vec<&'static str> {
         let expired =
             self.all().filter(|one| matches!(one.state, State::Present { left, .. } if left.is_negative()));

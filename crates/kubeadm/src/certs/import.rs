@@ -1,7 +1,7 @@
-//! Putting certificates to use that an authority elsewhere has signed.
+//! `certs import`: installs certificates that an external CA has signed.
 //!
-//! They come as `certs generate-csr` leaves room for them: `apiserver.crt` beside `apiserver.key`, `admin.conf.crt` beside
-//! `admin.conf`. The reference leaves checking and copying to people.
+//! The files follow the layout of `certs generate-csr`: `apiserver.crt` beside `apiserver.key`, `admin.conf.crt` beside
+//! `admin.conf`. kubeadm leaves checking and copying them to the administrator.
 
 use std::path::{Path, PathBuf};
 
@@ -33,41 +33,36 @@ use crate::observed::certificates::files::{PairPaths, load_certificates, load_ke
 
 const PRIVATE_MODE: u32 = 0o600;
 const PUBLIC_MODE: u32 = 0o644;
-/// Requests for everything are usually made with the directory of certificates below that of kubeconfigs.
+/// The subdirectory that is searched too: `generate-csr` is usually run with the certificates directory inside the kubeconfig
+/// directory.
 const BELOW: &str = "pki";
 
-/// What is imported, and where to.
+/// The options of `certs import`.
 #[derive(Clone, Debug)]
 pub struct ImportRequest {
-    /// Where signed certificates are.
+    /// The directory with the signed certificates.
     pub from: PathBuf,
-    /// Where certificates of the cluster are.
     pub certificates: CertsRequest,
-    /// What becomes of the components that use them.
+    /// Whether to restart the components that use the certificates.
     pub components: Components,
 }
 
 /// Why nothing was imported.
 #[derive(Debug, Error)]
 pub enum ImportError {
-    /// The configuration, an authority or a component.
+    /// A problem with the configuration, a CA or a component.
     #[error(transparent)]
     Certs(#[from] CertsError),
-    /// There is nothing.
     #[error("there is no signed certificate in {directory}")]
-    Nothing {
-        /// Where it was looked for.
-        directory: PathBuf,
-    },
-    /// Nobody can tell whether the right CA has signed them.
+    Nothing { directory: PathBuf },
+    /// Without the CA certificate, the signatures cannot be verified.
     #[error("the certificate of the CA is missing: there is neither {installed} nor {delivered}")]
     NoAuthority {
-        /// Where the cluster has it.
+        /// The path in the cluster's certificates directory.
         installed: PathBuf,
-        /// Where it may come from.
+        /// The path in the import directory.
         delivered: PathBuf,
     },
-    /// Some certificates are not what is needed.
     #[error("{} of the signed certificates cannot be used", .0.len())]
     Unfit(Vec<Fault>),
 }
@@ -121,10 +116,10 @@ impl Explain for ImportError {
     }
 }
 
-/// A certificate that the cluster has use for.
+/// A certificate that the cluster needs.
 struct Wanted {
     name: &'static str,
-    /// Its file without extension, in the directory of certificates or in that of kubeconfigs.
+    /// The file name without extension, in the certificates directory or the kubeconfig directory.
     stem: &'static str,
     authority: &'static str,
     usages: &'static [ExtendedUsage],
@@ -137,31 +132,31 @@ enum Kind {
     Kubeconfig,
 }
 
-/// A signed certificate with what belongs to it.
+/// A signed certificate with its chain and key.
 struct Signed {
     wanted: Wanted,
     path: PathBuf,
     certificates: Vec<Certificate>,
     key: PrivateKey,
-    /// What it becomes a part of.
+    /// The kubeconfig to embed the certificate in, if it belongs in one.
     kubeconfig: Option<Kubeconfig>,
 }
 
-/// The certificate of a CA whose key is elsewhere.
+/// The certificate of an external CA.
 struct Authority {
     base_name: &'static str,
     certificate: Certificate,
-    /// The file that came with what it has signed, if the cluster has none yet.
+    /// The content of the CA's file in the import directory, if the node does not have that file yet.
     delivered: Option<Vec<u8>>,
 }
 
-/// Everything that was found in a directory.
+/// Everything that was found in the import directory.
 struct Delivery {
     signed: Vec<Signed>,
     authorities: Vec<Authority>,
 }
 
-/// Checks every certificate in a directory, and puts them to use if all are right.
+/// Checks every certificate in a directory, and installs them only if all pass.
 pub async fn import(context: Context<'_>, request: &ImportRequest) -> Result<Aftermath, ImportError> {
     let loaded = configuration::load(context, &request.certificates, "import", Story::Told).await;
     let Found { config, .. } = loaded.map_err(CertsError::from)?;
@@ -192,7 +187,7 @@ fn find(context: Context<'_>, config: &InitConfiguration, from: &Path) -> Result
     let (mut found, mut unfit, mut authorities) = (Vec::new(), Vec::new(), Vec::new());
     for wanted in wanted(config) {
         let Some(path) = delivered_file(context.host, from, &wanted)? else { continue };
-        // Its key and its request are beside it.
+        // The directory must be private, because the key and the CSR are in it too.
         private_place::require_around(context, &path)?;
         let (name, base_name) = (path.display().to_string(), wanted.authority);
         let signed = read(context.host, directory, wanted, path);
@@ -217,7 +212,7 @@ fn find(context: Context<'_>, config: &InitConfiguration, from: &Path) -> Result
     }
 }
 
-/// The certificate of a CA: that of the cluster, or on a new machine the one that was delivered.
+/// Loads a CA certificate: the installed one or, on a new machine, the one in the import directory.
 fn authority(
     context: Context<'_>,
     directory: &Path,
@@ -233,7 +228,7 @@ fn authority(
     for place in [from, &from.join(BELOW)] {
         let path = PairPaths::of(place, base_name).certificate;
         if host.info(&path)?.is_some() {
-            // Whoever could exchange it would decide whom the cluster trusts.
+            // A user who could replace this file would decide whom the cluster trusts.
             private_place::require_around(context, &path)?;
             let certificate = stored::load_existing(host, place, base_name)?;
             return Ok(Authority { base_name, certificate, delivered: host.read(&path)? });
@@ -243,7 +238,7 @@ fn authority(
     Err(ImportError::NoAuthority { installed, delivered })
 }
 
-/// Everything that can be signed elsewhere.
+/// Every certificate that an external CA can sign for this node.
 fn wanted(config: &InitConfiguration) -> Vec<Wanted> {
     let pairs = CERTIFICATES.iter().filter(|spec| spec.belongs_to(&config.cluster)).filter_map(|spec| {
         let authority = CERTIFICATES.iter().find(|other| Some(other.name) == spec.authority)?;
@@ -263,7 +258,7 @@ fn wanted(config: &InitConfiguration) -> Vec<Wanted> {
 fn delivered_file(host: &dyn Observe, from: &Path, wanted: &Wanted) -> Result<Option<PathBuf>, HostError> {
     for directory in [from, &from.join(BELOW)] {
         let path = directory.join(format!("{}.crt", wanted.stem));
-        // What etcd reads as its own user are copies of what it has had so far.
+        // Skip the copies that etcd reads when it runs as its own user: they are the old certificates.
         if !path.starts_with(ETCD_CERTIFICATES) && host.info(&path)?.is_some() {
             return Ok(Some(path));
         }
@@ -271,7 +266,7 @@ fn delivered_file(host: &dyn Observe, from: &Path, wanted: &Wanted) -> Result<Op
     Ok(None)
 }
 
-/// Reads what was signed, and the key: that beside it, or else the one in use.
+/// Reads a signed certificate and its key: the key beside it, or else the key in use.
 fn read(host: &dyn Observe, directory: &Path, wanted: Wanted, path: PathBuf) -> Result<Signed, CertsError> {
     let certificates = load_certificates(host, &path)
         .map_err(|source| CertsError::Existing { base_name: wanted.stem.into(), source })?;
@@ -312,7 +307,7 @@ fn install(host: &dyn Host, config: &InitConfiguration, signed: &Signed) -> Resu
     };
     let authority = stored::load_existing(host, directory, signed.wanted.authority)?;
     let path = layout::join(KUBERNETES_DIR, signed.wanted.stem);
-    // What came with the request holds a key, and nothing that people have added to their file.
+    // Prefer the installed kubeconfig: the one from the CSR has a key, but none of the user's additions.
     if let Ok(present) = load_kubeconfig(host, Path::new(&path))
         && present.current_user().is_some()
     {

@@ -1,9 +1,9 @@
 //! The kubelet's own certificates.
 //!
-//! It renews them itself as long as the API server answers and the old client certificate is valid. When both have come
-//! to an end, as on a node that was off for long, nobody but the cluster's authority can help; and a kubelet that is
-//! started then ends at once. The reference leaves that to people, as
-//! <https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/troubleshooting-kubeadm> tells.
+//! The kubelet renews them itself while the API server is reachable and the old client certificate is valid. After that, for
+//! example on a node that was powered off for long, only the cluster CA can help, and a kubelet that is started exits at once.
+//! kubeadm leaves this to the administrator: see
+//! <https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/troubleshooting-kubeadm>.
 
 use std::path::{Path, PathBuf};
 
@@ -20,10 +20,10 @@ use crate::observed::certificates::files::load_certificates;
 use crate::observed::kubelet_settings::KubeletSettings;
 
 const PRIVATE_MODE: u32 = 0o600;
-/// Where a kubelet keeps the certificate with which it serves: one that it was issued, or one it has signed itself.
+/// Where the kubelet stores its serving certificate: an issued one, or a self-signed one.
 const SERVING: [&str; 2] = ["pki/kubelet-server-current.pem", "pki/kubelet.crt"];
 
-/// The certificate with which the kubelet calls the API server, with what is needed to replace it.
+/// The kubelet's client certificate, with what is needed to replace it.
 pub(super) struct KubeletClient {
     pub certificate: Certificate,
     kubeconfig: Kubeconfig,
@@ -37,8 +37,7 @@ enum Place {
     Files { certificate: PathBuf, key: PathBuf },
 }
 
-/// Reads the certificate with which the kubelet calls the API server; `None`: it has no kubeconfig, or none with a
-/// certificate.
+/// Reads the kubelet's client certificate. Returns `None` if it has no kubeconfig, or one without a certificate.
 pub(super) fn load_client(host: &dyn Observe) -> Result<Option<KubeletClient>, CertsError> {
     let path = Path::new(KUBELET_KUBECONFIG);
     if host.info(path)?.is_none() {
@@ -60,7 +59,7 @@ pub(super) fn load_client(host: &dyn Observe) -> Result<Option<KubeletClient>, C
     Ok(Some(KubeletClient { certificate, kubeconfig, place }))
 }
 
-/// Reads the certificate with which the kubelet serves; `None`: it has none, for it has never run.
+/// Reads the kubelet's serving certificate. Returns `None` if there is none, as before the kubelet's first start.
 pub(super) fn load_serving(host: &dyn Observe) -> Result<Option<Certificate>, CertsError> {
     let chosen = KubeletSettings::observe(host).serving_certificate.map(PathBuf::from);
     let usual = SERVING.iter().map(|name| Path::new(KUBELET_DIR).join(name));
@@ -80,7 +79,7 @@ fn first_of(host: &dyn Observe, path: &Path) -> Result<Certificate, CertsError> 
 }
 
 impl KubeletClient {
-    /// Puts a new certificate and its key where the kubelet looks for them when it starts.
+    /// Writes a new certificate and key to where the kubelet reads them at startup.
     pub fn replace(
         mut self,
         host: &dyn Host,

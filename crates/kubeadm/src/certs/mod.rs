@@ -1,8 +1,7 @@
-//! Certificates of a node that exist already: when they expire, whether they are right, renewing them, and requests for an
-//! outside authority.
+//! The existing certificates of a node: expiration, verification, renewal, and CSRs for an external CA.
 //!
-//! Nothing here needs a working API server. Answers to upstream `cmd/kubeadm/app/cmd/certs.go` and
-//! `phases/certs/renewal`.
+//! Only renewal through the certificates API needs a working API server. Corresponds to upstream's
+//! `cmd/kubeadm/app/cmd/certs.go` and `phases/certs/renewal`.
 
 mod attention;
 mod catalog;

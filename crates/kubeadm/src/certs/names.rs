@@ -1,7 +1,6 @@
 //! Names that the configuration asks for and that a serving certificate lacks.
 //!
-//! Renewing keeps names as they are, so a name that was added to the configuration later never comes into a certificate
-//! by that.
+//! Renewal keeps a certificate's names, so it never adds a name that was configured later.
 
 use std::path::Path;
 
@@ -17,11 +16,11 @@ use crate::observed::this_node::ThisNode;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Lacking {
     pub certificate: &'static CertificateSpec,
-    /// Names and addresses.
+    /// DNS names and IP addresses.
     pub names: Vec<String>,
 }
 
-/// Every certificate that lacks a name. What cannot be read, or asked for, lacks none.
+/// Every certificate that lacks a name. A certificate is skipped if it cannot be read or its names cannot be derived.
 pub(super) fn lacking(host: &dyn Observe, config: &InitConfiguration) -> Vec<Lacking> {
     let directory = Path::new(&config.cluster.certificates_dir);
     let node = ThisNode::observe(host, config);
@@ -41,7 +40,7 @@ fn difference(wanted: &Identity, existing: &Certificate) -> Vec<String> {
 }
 
 impl Lacking {
-    /// What a person should know.
+    /// The warning for the user.
     pub fn sentence(&self, certificates_dir: &str) -> String {
         let CertificateSpec { name, base_name, .. } = self.certificate;
         format!(

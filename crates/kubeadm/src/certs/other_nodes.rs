@@ -1,6 +1,6 @@
-//! The other nodes of the control plane, each of which has certificates of its own to be renewed.
+//! Finds control-plane nodes whose certificates were not renewed. Each node has its own.
 //!
-//! What their API servers show tells whether that was done, without anybody logging in there.
+//! The serving certificate of a node's API server shows this, without a login on that node.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,20 +12,19 @@ use pki::Certificate;
 use crate::Context;
 use crate::observed::control_plane_nodes::{self, ControlPlaneNode};
 
-/// How long the cluster, and each API server, may take to answer.
-const LIMIT: Duration = Duration::from_secs(2);
-/// Nodes that are renewed one after the other differ by less.
+/// The timeout for requests to the cluster, and for the TLS handshake with each API server.
+const API_SERVER_TIMEOUT: Duration = Duration::from_secs(2);
+/// Nodes whose certificates expire within this span count as renewed together.
 const TOGETHER: SignedDuration = SignedDuration::from_hours(7 * 24);
 
-/// An API server, and when the certificate ends with which it serves.
+/// A node, and when the serving certificate of its API server expires.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Serving {
     node: String,
     end: Timestamp,
 }
 
-/// What a person should know of every control-plane node that was left out of the last renewal. Where the cluster can't
-/// be asked, nothing.
+/// Returns a warning for each control-plane node that the last renewal left out. Returns none if the cluster is unreachable.
 pub(super) async fn left_out(context: Context<'_>, kubeconfig: &Path) -> Vec<String> {
     let serving = observe(context, kubeconfig).await.unwrap_or_default();
     behind(&serving).into_iter().map(sentence).collect()
@@ -33,12 +32,12 @@ pub(super) async fn left_out(context: Context<'_>, kubeconfig: &Path) -> Vec<Str
 
 async fn observe(context: Context<'_>, kubeconfig: &Path) -> Option<Vec<Serving>> {
     let text = context.host.read_text(kubeconfig).ok()??;
-    let connection = Connection { request_timeout: LIMIT, ..Connection::default() };
+    let connection = Connection { request_timeout: API_SERVER_TIMEOUT, ..Connection::default() };
     let client = Client::from_kubeconfig(&String::from_utf8_lossy(&text), &connection).await.ok()?;
     let mut serving = Vec::new();
     for ControlPlaneNode { name: node, server } in control_plane_nodes::list(&client).await.ok()? {
         let port = server.bind_port.try_into().ok()?;
-        let shown = served_certificate(&server.advertise_address, port, LIMIT).await.ok();
+        let shown = served_certificate(&server.advertise_address, port, API_SERVER_TIMEOUT).await.ok();
         let end = shown.and_then(|der| Certificate::from_der(&der).ok()).map(|shown| shown.not_after());
         serving.extend(end.map(|end| Serving { node, end }));
     }

@@ -9,8 +9,7 @@ use host::Observe;
 use super::stored;
 use crate::observed::certificates::files::{PairPaths, load_key};
 
-/// What a person should know of every certificate whose key is another one's. A file that is missing or broken is told
-/// of elsewhere.
+/// Returns a warning for each certificate that does not match its key. Missing and broken files are reported elsewhere.
 pub(super) fn unpaired(host: &dyn Observe, cluster: &ClusterConfiguration) -> Vec<String> {
     let directory = Path::new(&cluster.certificates_dir);
     let is_unpaired = |spec: &&CertificateSpec| {

@@ -1,4 +1,5 @@
-//! What a configuration needs, before or after it was made: the list of `cluster`, for this node.
+//! `pki plan`: the certificates and keys that this node needs, whether or not they exist yet. The `cluster` crate computes the
+//! list.
 
 use cluster::api::internal::InitConfiguration;
 use cluster::artifacts::pki_plan::{PkiEntry, PkiPlanError, pki_plan};
@@ -11,13 +12,12 @@ use crate::Context;
 use crate::config::load::LoadError;
 use crate::observed::this_node::ThisNode;
 
-/// Why there is no list.
+/// Why the plan could not be computed.
 #[derive(Debug, Error)]
 pub enum PlanError {
-    /// There is no configuration to make it of.
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// The configuration does not say who a certificate is for.
+    /// A certificate's subject cannot be derived from the configuration.
     #[error(transparent)]
     Plan(#[from] PkiPlanError),
 }
@@ -39,25 +39,24 @@ impl Explain for PlanError {
     }
 }
 
-/// Everything that proves an identity on this node.
+/// Lists every certificate, key and kubeconfig of this node.
 pub async fn plan(context: Context<'_>, request: &CertsRequest) -> Result<Vec<PkiEntry>, PlanError> {
     let config = load(context, request, "pki plan").await?;
     Ok(of(&config)?)
 }
 
-/// The list of a configuration.
 pub(super) fn of(config: &InitConfiguration) -> Result<Vec<PkiEntry>, PkiPlanError> {
     pki_plan(&config.cluster, &config.node_registration.name, &config.local_api_endpoint)
 }
 
-/// The configuration of a file, or of the cluster that this node belongs to, or the default one.
+/// Loads the configuration from a file, from this node's cluster, or from defaults.
 pub(super) async fn load(
     context: Context<'_>,
     request: &CertsRequest,
     command: &'static str,
 ) -> Result<InitConfiguration, LoadError> {
     let Found { mut config, .. } = configuration::load(context, request, command, Story::Untold).await?;
-    // Who writes a file says in it which node is meant. The cluster knows nothing of single nodes.
+    // A file names the node. The cluster's configuration does not, so read name and endpoint from this host.
     if request.config.is_none() {
         let node = ThisNode::observe(context.host, &config);
         config.node_registration.name = node.name;

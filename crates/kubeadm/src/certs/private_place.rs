@@ -1,5 +1,5 @@
-//! Keys and requests are made only in private places: others could exchange a request before it is signed, and the key that is put to use
-//! with the certificate.
+//! Keys and CSRs are written only to private directories. Otherwise another user could replace a CSR before it is signed, and
+//! the key that is installed with the certificate.
 
 use std::path::Path;
 
@@ -7,8 +7,8 @@ use super::error::CertsError;
 use crate::observed::private_place::exposed;
 use crate::{Context, Difference};
 
-/// Refuses a file whose directory belongs to somebody else, is in one, or can be written by others. As `kubeadm` any will do, as in the
-/// reference.
+/// Refuses a file if its directory, or one above it, belongs to another user or is writable by others. Under the name `kubeadm`
+/// any directory is accepted, as in kubeadm.
 pub(super) fn require_around(context: Context<'_>, file: &Path) -> Result<(), CertsError> {
     if !context.does(Difference::RefusesSharedDirectories) {
         return Ok(());

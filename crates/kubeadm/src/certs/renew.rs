@@ -1,4 +1,4 @@
-//! `certs renew`: which certificates get successors, who signs them, and what becomes of those who use them.
+//! `certs renew`: selects certificates, has new ones signed, and restarts the components that use them.
 
 use std::path::Path;
 
@@ -22,33 +22,29 @@ const KUBELET_PURPOSE: &str = "certificate for the kubelet to call the API serve
 /// Which certificates are renewed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Selection {
-    /// Every one.
     All,
-    /// The one of this name.
+    /// The certificate with this name.
     One(&'static str),
 }
 
-/// What is to be renewed.
+/// The options of `certs renew`.
 #[derive(Clone, Debug)]
 pub struct RenewRequest {
-    /// Where certificates are.
     pub certificates: CertsRequest,
-    /// Which ones are renewed.
     pub selection: Selection,
-    /// Who signs.
     pub issuer: Issuer,
-    /// What becomes of those who use them.
+    /// Whether to restart the components that use the certificates.
     pub components: Components,
 }
 
 /// Who signs new certificates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Issuer {
-    /// The authorities of this node.
+    /// The CAs on this node.
     Authorities,
-    /// Whoever signs for the cluster, asked through its API.
+    /// A signer of the cluster, through the certificates API.
     Cluster {
-        /// The signer, if none of those that come with Kubernetes.
+        /// The signer's name; `None` for the built-in signer.
         signer: Option<String>,
     },
 }
@@ -69,7 +65,7 @@ pub async fn renew(context: Context<'_>, request: &RenewRequest) -> Result<After
     if let Selection::One(name) = selection {
         renewables.retain(|renewable| renewable.name == name);
         if renewables.is_empty() && name != KUBELET_CLIENT {
-            // A certificate that this cluster does not have: that of an etcd which is elsewhere.
+            // This cluster does not have the certificate: it is one of etcd's, and etcd is external.
             tell(Renewal { name, purpose: purpose(name), outcome: Outcome::Missing });
         }
     }
@@ -111,7 +107,7 @@ pub async fn renew(context: Context<'_>, request: &RenewRequest) -> Result<After
     Ok(Aftermath { renewals, ..aftermath? })
 }
 
-/// Of many certificates, those that the cluster does not issue are left as they are.
+/// Renews one certificate through the certificates API. `renew all` skips those that no built-in signer issues.
 async fn renew_through_api(
     context: Context<'_>,
     config: &InitConfiguration,
@@ -133,7 +129,7 @@ async fn renew_through_api(
     }
 }
 
-/// Of every certificate that was renewed, what its successor lacks as well.
+/// Warns about configured names that the renewed certificates still lack.
 fn warn_of_names(context: Context<'_>, config: &InitConfiguration, renewed: &[Renewable]) {
     for lacking in names::lacking(context.host, config) {
         if renewed.iter().any(|renewable| renewable.name == lacking.certificate.name) {
@@ -142,8 +138,8 @@ fn warn_of_names(context: Context<'_>, config: &InitConfiguration, renewed: &[Re
     }
 }
 
-/// Renews the kubelet's client certificate if that is asked for, or if the kubelet cannot do so any more: the API
-/// server refuses an expired one. `None`: the kubelet does so itself, or is no business of this cluster.
+/// Renews the kubelet's client certificate if the user named it, or if it has expired: the API server then rejects the kubelet,
+/// so it cannot renew it itself. Returns `None` if the certificate is left to the kubelet, or there is none to renew.
 pub(super) fn renew_kubelet(
     context: Context<'_>,
     successors: &mut Successors<'_>,

@@ -1,7 +1,7 @@
-//! Requests for successors of certificates that exist, for an authority that is kept elsewhere.
+//! Creates CSRs from existing certificates, for renewal by an external CA.
 //!
-//! Names come from the existing certificate, as in a renewal. Answers to `certs renew --csr-only` of upstream's earlier
-//! releases, which wrote new keys over those in use when it was given no directory.
+//! The names come from the existing certificate, as in a renewal. Corresponds to `certs renew --csr-only` of earlier kubeadm
+//! releases, which overwrote the keys in use if no directory was given.
 
 use std::path::{Path, PathBuf};
 
@@ -17,18 +17,16 @@ use crate::actions::certificates::key_forge::KeyForge;
 use crate::context::lock;
 use crate::observed::certificates::files::{PairPaths, load_key};
 
-/// What is asked for, and where.
+/// Which CSRs to create, and where.
 #[derive(Clone, Debug)]
 pub struct RenewalCsrRequest {
-    /// Where certificates are.
     pub certificates: CertsRequest,
-    /// Which ones are asked for.
     pub selection: Selection,
-    /// Where new keys and their requests go; `None`: requests are made for the keys in use, and stand beside them.
+    /// The directory for new keys and their CSRs. With `None`, the CSRs are for the keys in use and are written beside them.
     pub directory: Option<PathBuf>,
 }
 
-/// Makes requests for certificates that exist. The certificates stay as they are.
+/// Creates CSRs for existing certificates. The certificates are not changed.
 pub async fn request_renewal(context: Context<'_>, request: &RenewalCsrRequest) -> Result<(), RequestsError> {
     let loaded = configuration::load(context, &request.certificates, "renew", Story::Told).await;
     let Found { config, .. } = loaded?;

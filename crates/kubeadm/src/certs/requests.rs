@@ -1,9 +1,9 @@
-//! Keys and certificate signing requests, for an authority that is kept elsewhere.
+//! `certs generate-csr`: keys and certificate signing requests for an external CA.
 //!
-//! Answers to `CreateDefaultKeysAndCSRFiles` and `CreateDefaultKubeConfigsAndCSRFiles` upstream.
+//! Corresponds to upstream's `CreateDefaultKeysAndCSRFiles` and `CreateDefaultKubeConfigsAndCSRFiles`.
 //!
-//! DIFFERS: files that exist already are found before the first one is written, so that a refusal leaves nothing
-//! behind; and files are made in a fixed order, where the reference has a different one every time.
+//! DIFFERS: existing files are detected before the first write, so a refusal leaves nothing behind. Files are created in a fixed
+//! order; kubeadm's order changes from run to run.
 
 use std::path::{Path, PathBuf};
 
@@ -32,57 +32,53 @@ use crate::context::lock;
 const PRIVATE_MODE: u32 = 0o600;
 const DIRECTORY_MODE: u32 = 0o755;
 
-/// What is made, and where.
+/// The options of `certs generate-csr`.
 #[derive(Clone, Debug)]
 pub struct CsrRequest {
-    /// A configuration file, which names and addresses come from.
+    /// The configuration file that provides names and addresses.
     pub config: Option<PathBuf>,
-    /// What is not in a file.
+    /// The settings from command-line flags.
     pub flags: Flags,
     pub requested: Requested,
-    /// Where keys and requests go, if not to the configured directory of certificates.
+    /// The directory for keys and CSRs; `None` for the configured certificates directory.
     pub certificates: Option<String>,
-    /// Where kubeconfig files and their requests go.
+    /// The directory for kubeconfig files and their CSRs.
     pub kubeconfigs: PathBuf,
 }
 
-/// What is asked for.
+/// Which CSRs to create.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Requested {
     /// Every certificate and every kubeconfig.
     Everything,
-    /// Every certificate in the directory of certificates.
+    /// Every certificate in the certificates directory.
     Certificates,
     /// The certificate of this name.
     Certificate(&'static str),
 }
 
-/// Why requests could not be made.
+/// Why CSRs could not be created.
 #[derive(Debug, Error)]
 pub enum RequestsError {
-    /// There is no configuration that says what to ask for.
     #[error(transparent)]
     Load(#[from] LoadError),
     #[error(transparent)]
     Host(#[from] HostError),
-    /// A key could not be made or written.
+    /// A key could not be generated or written.
     #[error(transparent)]
     Change(#[from] ChangeError),
-    /// A certificate whose successor is asked for cannot be read.
+    /// The existing certificate that a CSR is based on cannot be read.
     #[error(transparent)]
     Certificate(#[from] CertsError),
-    /// Nothing says where kubeconfig files go.
     #[error("invalid argument: kubeConfigDir was empty")]
     NoDirectory,
-    /// A file exists that would be made.
     #[error("file already exists: {what} {path}")]
     Exists {
-        /// What it is, as the reference words it.
+        /// The kind of file, in kubeadm's wording.
         what: &'static str,
-        /// Its path, which may lack an extension.
+        /// The path, which may lack its extension.
         path: PathBuf,
     },
-    /// An authority vouches for itself.
     #[error("{name} is a CA certificate; a CA signs itself, so there is nobody to request it from")]
     Authority { name: &'static str },
     /// The configuration gives no names for a certificate.
@@ -91,7 +87,6 @@ pub enum RequestsError {
     /// The configuration gives no server for a kubeconfig.
     #[error(transparent)]
     Endpoint(#[from] EndpointError),
-    /// A request could not be made.
     #[error("unable to generate CSR: failed to create a CSR")]
     Request(#[from] RequestError),
 }
@@ -149,29 +144,27 @@ impl Explain for RequestsError {
     }
 }
 
-/// One request to be made.
+/// One CSR to create.
 pub(super) struct Wanted {
-    /// Without extension.
+    /// The path without extension.
     pub path: PathBuf,
-    /// As the story calls it.
+    /// The name in progress output.
     pub name: &'static str,
-    /// Who the certificate is for.
     pub identity: Identity,
-    /// Where its key is kept.
     pub holder: Holder,
 }
 
-/// Where the key of a request is kept.
+/// Where the key of a CSR is stored.
 pub(super) enum Holder {
-    /// In a file beside it.
+    /// In a new file beside the CSR.
     KeyFile,
-    /// In a kubeconfig for this server.
+    /// In a new kubeconfig for this server.
     Kubeconfig { server: String },
-    /// Where it is already: it is in use.
+    /// The key is already in use, and stays where it is.
     InUse(PrivateKey),
 }
 
-/// Makes keys and requests for every certificate of the control plane.
+/// Creates keys and CSRs for the requested control-plane certificates.
 pub async fn generate_requests(context: Context<'_>, request: CsrRequest) -> Result<(), RequestsError> {
     let (labels, runtimes) = (Labels::OfNoConsequence, Runtimes::OfNoConsequence);
     let file = request.config.as_deref();
@@ -250,7 +243,7 @@ fn plan_kubeconfigs(
     Ok(wanted)
 }
 
-/// Makes sure that nothing would be written over.
+/// Fails if a file would be overwritten.
 pub(super) fn check_absent<'a>(
     host: &dyn Observe,
     mut all: impl Iterator<Item = &'a Wanted>,
@@ -269,12 +262,12 @@ pub(super) fn check_absent<'a>(
     })
 }
 
-/// Says where the requests go that follow.
+/// Prints the directory that the following CSRs are written to.
 pub(super) fn say_directory(context: Context<'_>, directory: &Path) {
     context.say(format!("generating keys and CSRs in {}", directory.display()));
 }
 
-/// Writes a request, and the key that it is for unless that is in use.
+/// Writes a CSR, and its key unless the key is already in use.
 pub(super) fn make(
     context: Context<'_>,
     cluster_name: &str,
@@ -314,7 +307,7 @@ fn write(host: &dyn Host, path: &Path, content: &[u8]) -> Result<(), RequestsErr
     Ok(host.write_file(&FileSpec::new(path, PRIVATE_MODE, content))?)
 }
 
-/// Appends an extension, also to a name with a dot in it.
+/// Appends an extension, even if the name already contains a dot.
 fn with_extension(path: &Path, extension: &str) -> PathBuf {
     let mut path = path.as_os_str().to_owned();
     path.push(format!(".{extension}"));

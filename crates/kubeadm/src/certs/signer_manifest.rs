@@ -1,4 +1,4 @@
-//! The manifest of a signer, for clusters that keep the key of their CA elsewhere.
+//! Renders the manifest of a certificate signer, for clusters whose CA key is external.
 
 use cluster::artifacts::static_pod::certificate_signer;
 
@@ -7,17 +7,16 @@ use super::error::CertsError;
 use crate::Context;
 use crate::actions::error::ChangeError;
 
-/// With what the signer signs.
+/// The CA certificate and key that the signer uses.
 #[derive(Clone, Debug)]
 pub struct SignerRequest {
-    /// Where the cluster's configuration is.
     pub certificates: CertsRequest,
-    /// The certificate of the CA; `None`: that of the control plane.
+    /// The path of the CA certificate; `None` for the control plane's `ca.crt`.
     pub certificate: Option<String>,
     pub key: String,
 }
 
-/// Renders the manifest. Nothing is written anywhere.
+/// Renders the manifest. Writes no file.
 pub async fn signer_manifest(context: Context<'_>, request: &SignerRequest) -> Result<String, CertsError> {
     let Found { config, .. } =
         configuration::load(context, &request.certificates, "signer-manifest", Story::Untold).await?;

@@ -1,6 +1,6 @@
-//! A certificate where it is stored: reading it, and putting its successor in its place.
+//! Reads and replaces a certificate, in the certificates directory or in a kubeconfig.
 //!
-//! Answers to upstream `phases/certs/renewal/readwriter.go`.
+//! Corresponds to upstream's `phases/certs/renewal/readwriter.go`.
 
 use std::path::{Path, PathBuf};
 
@@ -24,13 +24,13 @@ const KUBECONFIG_MODE: u32 = 0o600;
 /// A kubeconfig whose certificate cannot be renewed.
 #[derive(Debug, Error)]
 pub enum KubeconfigFault {
-    /// It cannot be read.
+    /// The file is missing or cannot be parsed.
     #[error("failed to load kubeConfig file {path}: {reason}")]
     Unreadable { path: PathBuf, reason: String },
-    /// The host refused to read it.
+    /// Reading the file failed.
     #[error("failed to load kubeConfig file {path}")]
     Refused { path: PathBuf, source: HostError },
-    /// Its current context leads nowhere.
+    /// The current context, or its cluster or user, does not exist.
     #[error("invalid kubeConfig file {path}: missing {what} {name}")]
     Dangling {
         path: PathBuf,
@@ -38,17 +38,14 @@ pub enum KubeconfigFault {
         what: &'static str,
         name: String,
     },
-    /// A certificate is not in it.
     #[error("kubeConfig file {path} does not have an embedded {role} certificate")]
     NotEmbedded {
         path: PathBuf,
         /// `server` or `client`.
         role: &'static str,
     },
-    /// What is in it for a client certificate is none.
     #[error("kubeConfig file {path} does not contain a valid client certificate: {problem}")]
     NoCertificate { path: PathBuf, problem: CertificateError },
-    /// What is in it for a key is none.
     #[error("kubeConfig file {path} does not contain a valid client key: {problem}")]
     NoKey { path: PathBuf, problem: PrivateKeyError },
 }
@@ -60,7 +57,7 @@ pub(super) struct Stored {
 }
 
 impl Stored {
-    /// The API server of a kubeconfig; empty for a certificate that is in none.
+    /// The kubeconfig's API server URL; empty if the certificate is not in a kubeconfig.
     pub fn server(&self) -> &str {
         let cluster = self.kubeconfig.as_ref().and_then(|(kubeconfig, _)| kubeconfig.current_cluster());
         cluster.map_or("", |(_, cluster)| cluster.server())
@@ -73,14 +70,13 @@ impl Stored {
     }
 }
 
-/// The key of a kubeconfig's user; the path is for the message.
+/// The key of a kubeconfig's current user. `path` is only for the error message.
 pub fn embedded_key(kubeconfig: &Kubeconfig, path: &Path) -> Result<PrivateKey, KubeconfigFault> {
     let data = kubeconfig.current_user().map(|user| user.key_data());
     let key = PrivateKey::from_pem(data.as_ref().map_or(&[], |data| data.expose()));
     key.map_err(|problem| KubeconfigFault::NoKey { path: path.into(), problem })
 }
 
-/// Whether the file of a certificate is there.
 pub(super) fn exists(host: &dyn Observe, directory: &Path, place: &Place) -> bool {
     let path = match place {
         Place::Pki(base_name) => PairPaths::of(directory, base_name).certificate,
@@ -89,7 +85,7 @@ pub(super) fn exists(host: &dyn Observe, directory: &Path, place: &Place) -> boo
     is_file(host, &path)
 }
 
-/// Whether a path leads to something that is no directory.
+/// Whether a path exists and is not a directory. Follows links.
 pub(super) fn is_file(host: &dyn Observe, path: &Path) -> bool {
     let kind = |path: &Path| host.info(path).ok().flatten().map(|info| info.kind);
     let kind = match kind(path) {
@@ -99,7 +95,7 @@ pub(super) fn is_file(host: &dyn Observe, path: &Path) -> bool {
     kind.is_some_and(|kind| kind != FileKind::Directory)
 }
 
-/// Reads a certificate. As `kubewright` a kubeconfig may name the file of its authority instead of holding it.
+/// Reads a certificate. Under the name `kubewright`, a kubeconfig may refer to its CA file instead of embedding it.
 pub(super) fn load(
     context: Context<'_>,
     directory: &Path,
@@ -113,7 +109,7 @@ pub(super) fn load(
         }
         Place::Kubeconfig(path) => {
             let kubeconfig = load_kubeconfig(host, Path::new(path))?;
-            // The new file trusts the authority that signs the new certificate.
+            // The renewed kubeconfig must trust the CA that signs the new certificate.
             let authority = load_existing(host, directory, renewable.authority_base_name)?;
             let certificate = client_certificate(context.called_as, &kubeconfig, Path::new(path))?;
             Ok(Stored { certificate, kubeconfig: Some((kubeconfig, authority)) })
@@ -121,7 +117,7 @@ pub(super) fn load(
     }
 }
 
-/// A certificate of the directory.
+/// Reads a certificate from the certificates directory.
 pub(super) fn load_existing(
     host: &dyn Observe,
     directory: &Path,
@@ -133,7 +129,6 @@ pub(super) fn load_existing(
         .map_err(|source| CertsError::Existing { base_name: base_name.to_owned(), source })
 }
 
-/// Reads a kubeconfig.
 pub fn load_kubeconfig(host: &dyn Observe, path: &Path) -> Result<Kubeconfig, KubeconfigFault> {
     let unreadable = |reason: String| KubeconfigFault::Unreadable { path: path.into(), reason };
     let bytes =
@@ -169,7 +164,7 @@ fn client_certificate(
         .map_err(|problem| KubeconfigFault::NoCertificate { path: path.into(), problem })
 }
 
-/// Puts a new certificate, with those that vouch for it, and its key in the place of the old ones.
+/// Replaces a certificate and its key. `chain` is the new certificate, followed by its intermediates.
 pub(super) fn replace(
     host: &dyn Host,
     directory: &Path,
@@ -191,7 +186,8 @@ pub(super) fn replace(
     }
 }
 
-/// Gives a kubeconfig CA certificates, unless it names a file for them, and a client certificate with its key.
+/// Embeds a client certificate and its key in a kubeconfig. Also embeds the CA certificates, unless the kubeconfig refers to a
+/// CA file.
 pub(super) fn embed(
     kubeconfig: &mut Kubeconfig,
     trusted: &[Certificate],
@@ -210,8 +206,9 @@ pub(super) fn embed(
     }
 }
 
-/// Both files or none: if the certificate cannot take its place, the old key comes back. A run that is killed in between
-/// is made good by the next one, which needs only the old certificate. An etcd with copies of its own gets new ones.
+/// Replaces both files or neither: if the certificate cannot be written, the old key is restored. If a run is killed between the
+/// two writes, the next run repairs the pair, because it needs only the old certificate. If etcd has its own copies, they are
+/// updated too.
 pub(super) fn replace_pair(
     host: &dyn Host,
     paths: &PairPaths,
@@ -228,7 +225,7 @@ pub(super) fn replace_pair(
     Ok(paths.key.parent().map_or(Ok(()), |directory| etcd_user::follow(host, directory))?)
 }
 
-/// That this fails as well, on a disk that refuses writes, matters less than the first error.
+/// Restores a file, and ignores a failure: on a disk that refuses writes, the first error matters more.
 fn restore(host: &dyn Host, path: &Path, former: &FileInfo, content: &[u8]) {
     let file = FileSpec::new(path, former.mode, content).owned_by(former.uid, former.gid);
     let _: Result<(), HostError> = host.write_file(&file);

@@ -1,6 +1,6 @@
-//! Certificates in the place of others, signed by the authorities of this node.
+//! Issues replacement certificates, signed by the CAs on this node.
 //!
-//! `certs renew`, `upgrade`, `endpoint set`, `cluster apply` and `etcd create` get theirs here.
+//! `certs renew`, `upgrade`, `endpoint set`, `cluster apply` and `etcd create` use this module.
 
 use std::path::Path;
 
@@ -21,39 +21,37 @@ use crate::observed::certificates::files::PairPaths;
 use crate::observed::certificates::period::PeriodWatch;
 use crate::{Context, Difference, Event};
 
-/// Certificates begin to be valid so long before they are made, for hosts whose clocks are behind.
+/// Certificates are backdated by this much, for hosts whose clocks are behind.
 pub(super) const BACKDATE: SignedDuration = SignedDuration::from_mins(5);
 
-/// What became of one certificate.
+/// The result of renewing one certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Renewal {
     pub name: &'static str,
-    /// What it is, in words.
+    /// The description that messages use.
     pub purpose: &'static str,
-    /// What became of it.
     pub outcome: Outcome,
 }
 
-/// What became of a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// There is a new one.
     Renewed,
-    /// There is none to be renewed.
     Missing,
-    /// What is there cannot be read, and was left as it is.
+    /// The certificate cannot be read, and was left unchanged.
     Unreadable,
-    /// No signer of Kubernetes issues it.
-    NoSigner { reason: &'static str },
-    /// Its authority's key is not on this node, so its owner has to renew it.
+    /// No built-in signer of Kubernetes issues the certificate.
+    NoSigner {
+        reason: &'static str,
+    },
+    /// The CA key is not on this node, so the CA's owner has to renew the certificate.
     External {
-        /// The authority's files without their extension.
+        /// The name of the CA's files, without extension.
         authority: &'static str,
     },
 }
 
 impl Renewal {
-    /// How it is told.
+    /// The progress event for this result.
     pub(super) fn item(&self) -> Item {
         let Self { name, purpose, outcome } = *self;
         let (word, message) = match outcome {
@@ -71,7 +69,8 @@ impl Renewal {
     }
 }
 
-/// Renews what one component has loaded, or what none has, for an upgrade, which knows the configuration and has the lock.
+/// Renews the certificates of one component or, with `None`, those of no component. The caller is an upgrade, which already has
+/// the configuration and holds the lock.
 pub(crate) fn renew_of(
     context: Context<'_>,
     cluster: &ClusterConfiguration,
@@ -91,7 +90,7 @@ pub(crate) fn renew_of(
     Ok(())
 }
 
-/// Gives the API server of this node a certificate for other names; `None`: it has these.
+/// Reissues this node's API server certificate with changed names. Returns `None` if there is nothing to change.
 pub fn rename_api_server(
     context: Context<'_>,
     cluster: &ClusterConfiguration,
@@ -120,7 +119,7 @@ pub fn rename_api_server(
     Ok(Some(Outcome::Renewed))
 }
 
-/// Makes certificates for another host, signed by an authority of this one.
+/// Issues certificates for another host, signed by a CA on this host.
 pub fn issue_elsewhere(
     context: Context<'_>,
     cluster: &ClusterConfiguration,
@@ -136,7 +135,7 @@ pub fn issue_elsewhere(
     wanted.into_iter().map(issue).collect()
 }
 
-/// Makes successors of certificates, and certificates like them.
+/// Issues certificates with this node's CAs, mostly to replace existing ones.
 pub(super) struct Successors<'a> {
     context: Context<'a>,
     cluster: &'a ClusterConfiguration,
@@ -146,7 +145,7 @@ pub(super) struct Successors<'a> {
 }
 
 impl<'a> Successors<'a> {
-    /// Starts to make as many keys as will be needed at most.
+    /// Starts generating keys in the background, one for each certificate that exists.
     pub fn prepare(
         context: Context<'a>,
         cluster: &'a ClusterConfiguration,
@@ -158,7 +157,8 @@ impl<'a> Successors<'a> {
         Self { context, cluster, directory, keys, watch: PeriodWatch::default() }
     }
 
-    /// Replaces a certificate among others, which one that somebody has made by hand does not stop.
+    /// Like `replace`, but an unreadable certificate, such as a hand-made one, can be skipped with a warning so that it does not
+    /// stop the others.
     pub fn replace_one_of_many(&mut self, renewable: &Renewable) -> Result<Outcome, CertsError> {
         match self.replace(renewable) {
             Err(error) if self.context.does(Difference::SkipsUnreadable) && error.is_of_one_certificate() => {
@@ -170,7 +170,7 @@ impl<'a> Successors<'a> {
         }
     }
 
-    /// Puts a successor in the place of a certificate.
+    /// Issues a new certificate and key, and stores them in place of the old ones.
     pub fn replace(&mut self, renewable: &Renewable) -> Result<Outcome, CertsError> {
         let (context, directory) = (self.context, self.directory);
         if !stored::exists(context.host, directory, &renewable.place) {
@@ -187,14 +187,14 @@ impl<'a> Successors<'a> {
         Ok(Outcome::Renewed)
     }
 
-    /// Whether somebody else has the key of an authority.
+    /// Whether a CA is external: its key is not on this node.
     pub fn authority_is_elsewhere(&mut self, base_name: &'static str) -> Result<bool, CertsError> {
         let place = key_place_of_expired(self.context, &mut self.watch, self.directory, base_name);
         let place = place.map_err(|source| CertsError::Authority { base_name, source })?;
         Ok(place == KeyPlace::Elsewhere)
     }
 
-    /// Makes sure that every authority can sign before the first certificate is replaced.
+    /// Checks that every CA can sign, before the first certificate is replaced.
     pub fn check_authorities(&mut self, renewables: &[Renewable]) -> Result<(), CertsError> {
         let (host, directory) = (self.context.host, self.directory);
         let mut seen = Vec::new();
@@ -213,7 +213,7 @@ impl<'a> Successors<'a> {
         Ok(())
     }
 
-    /// Makes a successor, with a key of its own.
+    /// Issues a certificate with the identity of `former` and a new key.
     pub fn succeed(
         &mut self,
         name: &'static str,
@@ -224,8 +224,8 @@ impl<'a> Successors<'a> {
         self.issue(name, base_name, self.usages(former, usual), former.identity())
     }
 
-    /// What the successor of a certificate is for. As `kubewright` one that says nothing of that, as `openssl x509 -req` makes
-    /// them, is for what such certificates are always for; the reference refuses to renew it.
+    /// The extended key usages for the replacement of `former`. `openssl x509 -req` creates certificates without any. Under the
+    /// name `kubewright` these get the `usual` ones; kubeadm refuses to renew them.
     fn usages(&self, former: &Certificate, usual: &[ExtendedUsage]) -> Vec<ExtendedUsage> {
         match former.extended_usages() {
             [] if self.context.does(Difference::AddsKeyUsages) => usual.to_vec(),
@@ -233,7 +233,7 @@ impl<'a> Successors<'a> {
         }
     }
 
-    /// Makes a certificate and its key.
+    /// Issues a certificate with a new key.
     fn issue(
         &mut self,
         name: &'static str,
@@ -256,8 +256,7 @@ impl<'a> Successors<'a> {
         if !self.context.does(Difference::RefusesInvalidCas) {
             return Ok((certificate, key));
         }
-        // DIFFERS: the reference signs with an authority whose time is over or has not begun, and nobody trusts the
-        // result.
+        // DIFFERS: kubeadm signs with a CA that has expired or is not valid yet, although no client trusts the result.
         let (now, path) = (self.context.clock.now(), paths.certificate);
         match certificate.validity().check(now) {
             Ok(()) => Ok((certificate, key)),

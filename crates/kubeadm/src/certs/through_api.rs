@@ -1,6 +1,6 @@
-//! Renewing through the certificates API: the cluster signs, or whoever signs for it.
+//! Renewal through the certificates API: the cluster, or a custom signer, signs the new certificate.
 //!
-//! Answers to `certs renew --use-api` of upstream's earlier releases.
+//! Corresponds to `certs renew --use-api` of earlier kubeadm releases.
 
 use std::path::Path;
 use std::time::Duration;
@@ -18,12 +18,12 @@ use crate::actions::certificates::signing_request::{SigningRequest, obtain};
 use crate::actions::error::ChangeError;
 use crate::context::event::Notice;
 
-/// The signer of Kubernetes for clients of the API server that are no nodes.
+/// The built-in signer for API server clients other than nodes.
 const CLIENTS: &str = "kubernetes.io/kube-apiserver-client";
-/// The group that the API server lets nobody ask for.
+/// The API server rejects CSRs for this group.
 const MASTERS: &str = "system:masters";
 
-/// Why no signer of Kubernetes issues a certificate.
+/// The reason why no built-in signer issues a certificate, if there is one.
 fn obstacle(renewable: &Renewable, certificate: &Certificate) -> Option<&'static str> {
     if renewable.authority != "ca" {
         return Some("they sign only with the cluster CA, and this certificate is signed by another CA");
@@ -37,7 +37,7 @@ fn obstacle(renewable: &Renewable, certificate: &Certificate) -> Option<&'static
         .then_some("the API server rejects certificate signing requests for the group system:masters")
 }
 
-/// Asks for a successor and puts it in the place of a certificate.
+/// Requests a new certificate, checks it, and stores it in place of the old one.
 pub(super) async fn renew(
     context: Context<'_>,
     cluster: &ClusterConfiguration,
@@ -77,14 +77,14 @@ pub(super) async fn renew(
     }
 }
 
-/// A name that tells people what is asked for, and that no other request has.
+/// The name of the CSR object. It shows which certificate is requested; the key's hash makes it unique.
 fn object_name(name: &str, key: &PrivateKey) -> String {
     let pin = key.public_key().pin().to_string();
     let digest = pin.rsplit(':').next().unwrap_or_default();
     format!("kubewright-{}-{}", name.trim_end_matches(".conf"), digest.get(..10).unwrap_or(digest))
 }
 
-/// Usages as the API spells them. Keys of servers and clients sign; RSA keys also took part in key exchanges.
+/// The usages as the API spells them. Server and client keys sign; older TLS also used RSA keys for key exchange.
 fn names(extended: &[ExtendedUsage]) -> Vec<&'static str> {
     let extended = extended.iter().filter_map(|usage| match usage {
         ExtendedUsage::ServerAuth => Some("server auth"),

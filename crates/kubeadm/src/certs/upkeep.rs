@@ -1,7 +1,7 @@
-//! `certs renew due`: successors for certificates that have less than a third of their life left.
+//! `certs renew due`: renews certificates that have less than a third of their lifetime left.
 //!
-//! A timer runs it, and nobody watches. So no API server and no etcd member restarts, because both read new certificates from their
-//! files; what another CA has signed stays; and a certificate that cannot be renewed does not keep the others from it.
+//! A timer runs this unattended. Therefore the API server and etcd are not restarted (both reload certificates from their
+//! files), certificates of another CA are left alone, and one failed renewal does not stop the others.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -27,40 +27,40 @@ use crate::{Context, Event};
 
 const COMMAND: &str = "certs renew due";
 
-/// The certificates of this node, as a timer looks after them.
+/// The automatic renewal of this node's certificates.
 pub struct Upkeep<'a> {
     context: Context<'a>,
     config: InitConfiguration,
 }
 
-/// What became of certificates that had little of their life left.
+/// The result of renewing the certificates that were due.
 #[derive(Debug, Default)]
 pub struct Renewed {
-    /// The names of those that have successors.
+    /// The names of the renewed certificates.
     pub certificates: Vec<&'static str>,
     /// Copies of renewed kubeconfigs in home directories, which were replaced too.
     pub copies: Vec<PathBuf>,
-    /// Why others were not renewed, by name.
+    /// The certificates that could not be renewed, each with its error.
     pub failures: Vec<(&'static str, CertsError)>,
 }
 
-/// Certificates with little of their life left.
+/// The certificates that are due for renewal.
 #[derive(Default)]
 struct Due {
     own: Vec<Renewable>,
-    /// Those that another CA has signed, or one whose key is elsewhere, and when they end.
+    /// Certificates signed by another CA, or by a CA whose key is external, with their expiry.
     of_others: Vec<(&'static str, Timestamp)>,
     unreadable: Vec<(&'static str, CertsError)>,
 }
 
 impl<'a> Upkeep<'a> {
-    /// Reads the configuration, from the cluster if it answers.
+    /// Reads the configuration, from the cluster if it is reachable.
     pub async fn open(context: Context<'a>, request: &CertsRequest) -> Result<Self, CertsError> {
         self_hosted::refuse::<CertsError>(context, COMMAND)?;
         let Found { mut config, origin } =
             configuration::load(context, request, "renew", Story::Untold).await?;
         let directory = Path::new(&config.cluster.certificates_dir);
-        // Without the cluster, its certificates tell how long they are to be valid.
+        // If the cluster is unreachable, infer its validity period from the API server's certificate.
         if origin == Origin::Default
             && let Ok(existing) = stored::load_existing(context.host, directory, "apiserver")
             && let Ok(lifetime) = Duration::try_from(span(&existing) - BACKDATE)
@@ -72,17 +72,16 @@ impl<'a> Upkeep<'a> {
         Ok(Self { context, config })
     }
 
-    /// The directory of certificates.
     pub fn certificates_dir(&self) -> &str {
         &self.config.cluster.certificates_dir
     }
 
-    /// Whether something is to be renewed here.
+    /// Whether this node has a certificate that is due and that it can renew.
     pub fn is_due(&self) -> bool {
         !self.look().own.is_empty() || self.kubelet_is_locked_out()
     }
 
-    /// Tells of what only people can renew: certificates that others have signed or that cannot be read, and CAs.
+    /// Warns about what only an administrator can renew: CAs, and certificates that are unreadable or externally signed.
     pub fn warn(&self) {
         let Self { context, config } = self;
         let Due { of_others, unreadable, .. } = self.look();
@@ -111,7 +110,8 @@ impl<'a> Upkeep<'a> {
         attention::of(&found, now).into_iter().for_each(|sentence| context.tell(Event::warning(sentence)));
     }
 
-    /// Renews what has little of its life left. Needs nobody else, so that it also helps a control plane whose certificates have expired.
+    /// Renews the certificates that are due. Needs no other node and no API server, so it also repairs a control plane whose
+    /// certificates have expired.
     pub async fn renew(&self) -> Result<Renewed, CertsError> {
         let Self { context, config } = self;
         let _lock = lock::host_wide(*context, COMMAND)?;
@@ -142,7 +142,7 @@ impl<'a> Upkeep<'a> {
         Ok(renewed)
     }
 
-    /// Puts a successor in the place of a certificate, and into copies of its kubeconfig, which it returns.
+    /// Renews one certificate. For a kubeconfig, also updates its copies and returns their paths.
     fn succeed(
         &self,
         successors: &mut Successors<'_>,
@@ -157,13 +157,13 @@ impl<'a> Upkeep<'a> {
         Ok(copies)
     }
 
-    /// The components that still use the certificate of a former kubeconfig. They read it only when they start.
+    /// The components that still use an old certificate. They read their kubeconfig only at startup.
     pub async fn outdated(&self) -> Vec<&'static str> {
         let outdated = components::started_before(self.context, &self.kubeconfigs()).await;
         outdated.iter().filter_map(|renewable| Some(renewable.component?.name())).collect()
     }
 
-    /// Restarts such a component, and waits until it is healthy. Returns whether this node could do so.
+    /// Restarts a component, and waits until it is healthy. Returns whether this node was able to restart it.
     pub async fn restart(&self, component: &str) -> Result<bool, CertsError> {
         let _lock = lock::host_wide(self.context, COMMAND)?;
         let mut used = renewables(&self.config.cluster);
@@ -174,13 +174,13 @@ impl<'a> Upkeep<'a> {
         Ok(components::restart_users(self.context, &self.config, &used).await?.is_empty())
     }
 
-    /// Waits until the API server of this node is healthy, and tells whether it is.
+    /// Waits until this node's API server is healthy. Returns `false` on timeout.
     pub async fn wait_for_api_server(&self, limit: Duration) -> bool {
         let component = Component::KubeApiServer;
         components::wait_until_healthy(self.context, &self.config, component, limit).await.is_ok()
     }
 
-    /// The kubeconfigs of components, and when their certificates were made.
+    /// The kubeconfigs of components, each with the time when its certificate was issued.
     fn kubeconfigs(&self) -> Vec<(Renewable, Timestamp)> {
         let directory = Path::new(&self.config.cluster.certificates_dir);
         let made = |renewable: Renewable| {
@@ -214,12 +214,13 @@ impl<'a> Upkeep<'a> {
     fn has_little_left(&self, certificate: &Certificate) -> bool {
         let now = self.context.clock.now();
         let period = SignedDuration::try_from(self.config.cluster.certificate_validity_period);
-        // Those in kubeconfigs begin with their CA, perhaps years before they were made.
+        // A certificate in a kubeconfig has its CA's `NotBefore`, which may be years before it was issued.
         let life = span(certificate).min(period.unwrap_or(SignedDuration::MAX));
         certificate.validity().check(now).is_err() || certificate.not_after().duration_since(now) < life / 3
     }
 
-    /// Whether the key is here of the CA that has signed a certificate. While a CA is replaced, its file has several.
+    /// Whether this node has the key of the CA that signed a certificate. During a rotation, the CA's file has several
+    /// certificates.
     fn can_sign(&self, base_name: &str, certificate: &Certificate) -> bool {
         let host = self.context.host;
         let paths = PairPaths::of(Path::new(&self.config.cluster.certificates_dir), base_name);
@@ -232,7 +233,7 @@ impl<'a> Upkeep<'a> {
             && load_certificates(host, &paths.certificate).is_ok_and(|all| all.iter().any(has_signed))
     }
 
-    /// Whether the API server refuses the kubelet, which otherwise renews its certificate itself, and this node can help.
+    /// Whether the kubelet's client certificate has expired, so that the kubelet cannot renew it, and this node has the CA key.
     fn kubelet_is_locked_out(&self) -> bool {
         let client = kubelet::load_client(self.context.host).ok().flatten();
         client.is_some_and(|client| {
@@ -242,7 +243,7 @@ impl<'a> Upkeep<'a> {
     }
 }
 
-/// From the first to the last moment of validity.
+/// The length of a certificate's validity period.
 fn span(certificate: &Certificate) -> SignedDuration {
     certificate.not_after().duration_since(certificate.not_before())
 }

@@ -1,4 +1,4 @@
-//! Shared certificates on other hosts.
+//! Tests of copying the shared certificates to other hosts.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Requests that are signed elsewhere, and what comes back.
+//! Tests of importing certificates that an external CA has signed.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use crate::observed::certificates::files::PairPaths;
 
 const OUT: &str = "/out";
 
-/// A node without keys of authorities, its requests with what their owner has made of them.
+/// A node without CA keys, with its CSRs and the certificates signed from them.
 fn signed(change: impl Fn(&mut LeafSpec)) -> Testbed {
     let mut node = Testbed::new(machine());
     let request = CsrRequest {

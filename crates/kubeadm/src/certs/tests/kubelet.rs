@@ -1,4 +1,4 @@
-//! The kubelet's client certificate, which the kubelet renews itself as long as it can.
+//! Tests of renewing the kubelet's client certificate, which the kubelet normally does itself.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use crate::CalledAs;
 const KUBECONFIG: &str = "/etc/kubernetes/kubelet.conf";
 const CURRENT: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
 
-/// A node whose kubelet has a certificate for so many hours more.
+/// A node whose kubelet certificate is valid for `left` more hours.
 fn node(left: i64, kubeconfig: impl Fn(&[u8], &[u8]) -> Kubeconfig) -> Testbed {
     let mut machine = machine();
     let read = |name: &str| machine.read(Path::new(&format!("{PKI}/{name}"))).unwrap().unwrap();

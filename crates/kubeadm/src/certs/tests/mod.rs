@@ -1,4 +1,4 @@
-//! A control-plane node in memory, with everything in place.
+//! An in-memory control-plane node with all its certificates.
 
 mod copy;
 mod import;
@@ -41,7 +41,7 @@ fn request() -> CertsRequest {
     }
 }
 
-/// Renews; what has become of each certificate, and the node as it would be.
+/// Runs a renewal. Returns the result for each certificate, and the changed node.
 fn run(testbed: &Testbed, selection: Selection) -> (Result<Vec<Renewal>, CertsError>, Overlay<'_>) {
     let request = RenewRequest {
         certificates: request(),
@@ -57,7 +57,7 @@ fn names(items: Vec<(String, &str)>) -> Vec<String> {
     items.into_iter().map(|(name, _)| name).collect()
 }
 
-/// When a certificate is valid, around now.
+/// A validity from `before` hours ago until `after` hours from now.
 fn period(before: i64, after: i64) -> Validity {
     let hours = SignedDuration::from_hours;
     Validity { not_before: now() - hours(before), not_after: now() + hours(after) }
@@ -73,7 +73,7 @@ fn issue_authority(spec: &CertificateSpec, validity: Validity) -> (Certificate, 
     (certificate, key)
 }
 
-/// A node whose authorities are valid for long.
+/// A node whose CAs are far from expiry.
 fn machine() -> FakeHost {
     machine_with_authorities(period(100, 10_000))
 }

@@ -1,4 +1,4 @@
-//! Looking at certificates, and renewing them.
+//! Tests of `certs check-expiration` and `certs renew`.
 
 use std::path::Path;
 
@@ -75,8 +75,8 @@ fn programs_hear_of_each_certificate() {
     assert_eq!(told[6], ("etcd-peer".to_owned(), "missing"));
 }
 
-/// A node on which three things were made by hand: a certificate that does not say what it is for, a kubeconfig that names the file of
-/// its authority, and a file that is no certificate.
+/// A node with three hand-made files: a certificate without extended key usage, a kubeconfig that refers to its CA file, and a
+/// file that is not a certificate.
 fn machine_with_hand_made_files() -> FakeHost {
     let mut machine = machine();
     let path = format!("{PKI}/apiserver");
@@ -140,7 +140,7 @@ fn renewal_keeps_who_it_is_for_and_takes_a_new_key() {
     let files = host.files();
     let key = &files[Path::new("/etc/kubernetes/pki/apiserver.key")];
     assert!(new.matches_key(&PrivateKey::from_pem(&key.content).unwrap()));
-    // Both were open to everybody, and stay as people have them.
+    // Both files were world-readable, and keep their mode.
     assert_eq!((key.mode, files[Path::new("/etc/kubernetes/pki/apiserver.crt")].mode), (0o644, 0o644));
     assert_eq!(files.len(), 2);
 }
@@ -197,7 +197,7 @@ fn what_has_expired_does_not_hide_others_that_the_same_authority_signed() {
     assert_eq!((found.expired(), found.unreadable().count()), (vec!["etcd-server"], 0));
 }
 
-/// The expected texts are those of the reference.
+/// The expected texts are kubeadm's.
 #[test]
 fn what_is_wrong_is_said_as_the_reference_says_it() {
     #[track_caller]
@@ -374,7 +374,7 @@ fn a_cluster_with_etcd_elsewhere_has_none_of_its_certificates() {
     assert!(host.files().is_empty());
 }
 
-/// A link is what the host refuses to replace.
+/// The write fails because the host refuses to replace a link.
 #[test]
 fn a_certificate_that_cannot_be_written_leaves_the_old_key() {
     let directory = std::env::temp_dir().join(format!("kubewright-renew-{}", std::process::id()));

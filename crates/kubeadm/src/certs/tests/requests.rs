@@ -1,4 +1,4 @@
-//! Keys and requests for an authority that is kept elsewhere.
+//! Tests of keys and CSRs for an external CA.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use host::Observe;
 use super::*;
 use crate::config::settings::Flags;
 
-/// Makes requests; their names, and the node as it would be.
+/// Runs `generate-csr`. Returns the names of the CSRs, and the changed node.
 fn run(testbed: &Testbed) -> (Result<Vec<String>, RequestsError>, Overlay<'_>) {
     let request = CsrRequest {
         config: Some("/config.yaml".into()),
@@ -70,7 +70,7 @@ fn one_file_that_exists_prevents_all_requests() {
     check("/out/scheduler.conf.csr", "file already exists: csr: /out/scheduler.conf");
 }
 
-/// Makes requests for successors; their names, and the node as it would be.
+/// Creates CSRs from existing certificates. Returns their names, and the changed node.
 fn run_renewal<'a>(
     testbed: &'a Testbed,
     selection: Selection,
@@ -125,7 +125,7 @@ fn nobody_can_be_asked_for_an_authority() {
     assert!(matches!(refused, Err(RequestsError::Authority { name: "etcd-ca" })));
 }
 
-/// Who has the key of the CA elsewhere asks for what `init phase certs apiserver` would make.
+/// With an external CA, the user requests the certificate that `init phase certs apiserver` would create.
 #[test]
 fn a_single_certificate_is_asked_for_that_does_not_exist_yet() {
     let mut machine = FakeHost::ready();

@@ -1,4 +1,4 @@
-//! What a timer does with certificates.
+//! Tests of `certs renew due`, which a timer runs.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use crate::observed::certificates::authority::load_authority;
 
 const ADMIN: &str = "/etc/kubernetes/admin.conf";
 
-/// Puts a certificate in the place of another one that is valid for so many hours more, of 100.
+/// Replaces a certificate by one with a lifetime of 100 hours, of which `left` remain.
 fn with_hours_left(machine: &mut FakeHost, base_name: &str, authority: &str, left: i64) {
     let (root, root_key) = load_authority(machine, Path::new(PKI), authority).unwrap();
     let key = generate();
@@ -30,7 +30,7 @@ fn testbed(machine: FakeHost) -> Testbed {
     testbed
 }
 
-/// What was renewed, and the node as it would be.
+/// Returns what was renewed, and the changed node.
 fn upkeep<'a>(testbed: &'a Testbed, request: &CertsRequest) -> (Renewed, Overlay<'a>) {
     testbed.run(async |context| {
         let upkeep = Upkeep::open(context, request).await.unwrap();
@@ -91,7 +91,7 @@ fn a_ca_that_has_expired_keeps_no_other_from_signing() {
     assert!(testbed.warnings().iter().any(|told| told.starts_with("expired: front-proxy-ca.")));
 }
 
-/// Without an answer of the cluster nobody knows how long its certificates are to be valid.
+/// If the cluster is unreachable, its configured validity period is unknown.
 #[test]
 fn without_the_cluster_successors_live_as_long_as_their_predecessors() {
     let mut machine = machine();

@@ -1,4 +1,4 @@
-//! A directory that `openssl` and `kubectl` have made, and every single thing that can be wrong with one.
+//! Tests of `pki verify`: a directory created with `openssl` and `kubectl`, and each defect that it can have.
 
 use std::path::Path;
 
@@ -43,14 +43,14 @@ fn compare(machine: FakeHost) -> Verified {
     Testbed::new(machine).run(async |context| verify(context, &request).await).0.unwrap()
 }
 
-/// What is at least so bad, as `file: field`.
+/// The differences of at least this severity, as `file: field`.
 fn found(verified: &Verified, at_least: Verdict) -> Vec<String> {
     let shown =
         |it: &Difference| format!("{}: {}", it.file.strip_prefix("/root/made").unwrap().display(), it.field);
     verified.differences.iter().filter(|it| it.verdict >= at_least).map(shown).collect()
 }
 
-/// Gives a certificate another one for the same key, by the same CA.
+/// Reissues a certificate for the same key and with the same CA, after applying `change`.
 fn reissue(machine: &mut FakeHost, base_name: &str, authority: &str, change: fn(&mut LeafSpec)) {
     let directory = Path::new("/root/made/pki");
     let (root, root_key) = load_authority(machine, directory, authority).unwrap();

@@ -1,7 +1,7 @@
-//! One certificate beside what was planned. Pure.
+//! Compares one certificate with the plan. Does no I/O.
 //!
-//! What matters of a subject depends on who looks at it: the API server takes users and groups from client certificates,
-//! and asks servers for nothing but their names and addresses.
+//! Which part of a subject matters depends on who reads it. The API server takes user and groups from a client certificate. Of a
+//! serving certificate, only the DNS names and IP addresses are checked.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -13,9 +13,9 @@ use pki::{Certificate, ExtendedUsage, Identity};
 
 use super::{Difference, Verdict};
 
-/// The group that may do everything, whatever the rules say.
+/// The group that bypasses authorization.
 const MASTERS: &str = "system:masters";
-/// What keys of servers and clients are for.
+/// The key usage that server and client keys need.
 const SIGNING: &str = "digitalSignature";
 
 const ALTERNATIVE_NAMES: &str = "alternative names";
@@ -23,13 +23,13 @@ const ALTERNATIVE_NAMES: &str = "alternative names";
 /// What a certificate is compared with.
 pub(super) struct Expected<'a> {
     pub wanted: &'a PlannedCertificate,
-    /// The CA that should have signed it, with its file, if that can be read.
+    /// The CA that should have signed the certificate, with its path; `None` if it cannot be read.
     pub authority: Option<(&'a Path, &'a Certificate)>,
     pub key_type: &'a str,
     pub now: Timestamp,
 }
 
-/// A difference, before it is known in which file.
+/// A [`Difference`] without its file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Remark {
     pub field: &'static str,
@@ -45,7 +45,7 @@ impl Remark {
     }
 }
 
-/// Everything that differs. The certificate comes before those that vouch for it.
+/// Lists all differences. `found` is the certificate, followed by its intermediates.
 pub(super) fn compare(found: &[Certificate], expected: &Expected<'_>) -> Vec<Remark> {
     let Some((certificate, intermediates)) = found.split_first() else { return Vec::new() };
     let wanted = expected.wanted;
@@ -88,7 +88,8 @@ fn authority(certificate: &Certificate) -> Option<Remark> {
     }
 }
 
-/// Whether the CA has signed it. An expired certificate is judged as of its last day, so that only one thing is said of it.
+/// Checks that the CA signed the certificate. An expired certificate is checked as of its last valid moment, so that its expiry
+/// is reported only once.
 fn issuer(
     certificate: &Certificate,
     intermediates: &[Certificate],
@@ -105,7 +106,7 @@ fn issuer(
 /// Which part of a subject decides what its holder may do.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum KnownBy {
-    /// None: it is a server, or a client of etcd.
+    /// No part: the holder is a server, or a client of etcd.
     Nothing,
     Name,
     Group,
@@ -145,7 +146,7 @@ fn subject(found: &Identity, wanted: &PlannedCertificate) -> Vec<Remark> {
     remarks
 }
 
-/// A server is refused under a name that its certificate lacks. Further names do no harm.
+/// Compares the alternative names. Clients reject a server under a name that its certificate lacks; additional names do no harm.
 fn names(found: &Identity, wanted: &Identity) -> Vec<Remark> {
     let (found, planned) = (all_names(found), all_names(wanted));
     let without = |these: &[String], those: &[String]| {
@@ -175,7 +176,7 @@ fn all_names(identity: &Identity) -> Vec<String> {
     identity.dns_names.iter().cloned().chain(addresses).collect()
 }
 
-/// The loopback address at which nobody looks for a server: that of a family in which the node has no other address.
+/// The loopback address that no client uses: that of an IP family in which the node has no other address.
 fn unused_loopback(wanted: &[IpAddr]) -> Option<&IpAddr> {
     let is_used = |family: &IpAddr| {
         wanted.iter().any(|other| !other.is_loopback() && other.is_ipv4() == family.is_ipv4())
@@ -198,7 +199,7 @@ fn usages(certificate: &Certificate, wanted: &[ExtendedUsage]) -> Vec<Remark> {
     }
     let signs = |usage: pki::KeyUsage| usage.names().any(|name| name == SIGNING);
     if !certificate.key_usage().is_none_or(signs) {
-        // Clients in Go do not look at it.
+        // This is harmless, because Go clients do not check the key usage.
         remarks.push(remark("key usage", &key_usage(certificate), SIGNING, Verdict::Harmless));
     }
     remarks

@@ -1,4 +1,4 @@
-//! Kubeconfigs beside what was planned: the server, whom it is believed by, and as whom one comes to it.
+//! Compares kubeconfigs with the plan: the server, the trusted CA, and the client credentials.
 
 use std::path::{Path, PathBuf};
 
@@ -11,7 +11,7 @@ use super::{Checker, Verdict};
 use crate::certs::stored::load_kubeconfig;
 
 impl Checker<'_> {
-    /// A kubeconfig, which is in `directory`.
+    /// Checks the kubeconfig of `entry` in `directory`.
     pub(super) fn kubeconfig(
         &mut self,
         entry: &PkiEntry,
@@ -62,7 +62,7 @@ impl Checker<'_> {
         let user = kubeconfig.current_user();
         let pem = user.map(|user| content(self.host, path, user.certificate_data(), user.certificate_file()));
         let Ok(certificates) = Certificate::parse_all_pem(&pem.unwrap_or_default()) else {
-            // Tokens and programs prove an identity as well, but nobody can see which.
+            // Tokens and exec plugins also authenticate, but their identity cannot be checked here.
             let (found, verdict) = if user.is_some_and(|user| user.has_credentials()) {
                 ("other credentials", Verdict::Harmless)
             } else {
@@ -82,7 +82,7 @@ impl Checker<'_> {
     }
 }
 
-/// What is embedded, or else in the file that is named there, whose path begins where the kubeconfig is.
+/// The embedded data, or else the content of `file`. A relative path starts at the kubeconfig's directory.
 fn content(host: &dyn Observe, kubeconfig: &Path, embedded: Vec<u8>, file: &str) -> Vec<u8> {
     if !embedded.is_empty() || file.is_empty() {
         return embedded;

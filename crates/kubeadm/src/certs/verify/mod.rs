@@ -1,6 +1,6 @@
-//! Comparing a directory of certificates, however it was made, with what a configuration needs.
+//! `pki verify`: compares a certificates directory, however it was created, with what a configuration needs.
 //!
-//! Nothing is changed, and of keys only what is public is ever shown.
+//! Changes nothing, and never shows private key material.
 
 mod certificate;
 mod kubeconfig;
@@ -22,27 +22,26 @@ use crate::Context;
 use crate::observed::certificates::files::{FileFault, PairPaths, load_certificates, load_key};
 use crate::preflight::extra::certificates_of_signer;
 
-/// What is compared.
+/// The options of `pki verify`.
 #[derive(Clone, Debug)]
 pub struct VerifyRequest {
-    /// The configuration.
     pub certificates: CertsRequest,
-    /// The directory, with kubeconfigs in the one above it; `None`: those of this node.
+    /// The certificates directory, whose parent holds the kubeconfigs; `None` for this node's own files.
     pub directory: Option<PathBuf>,
 }
 
-/// What a difference means.
+/// The severity of a difference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
-    /// The cluster works with it.
+    /// The cluster works despite the difference.
     Harmless,
-    /// `init` makes what is missing.
+    /// A file is missing, and `init` will create it.
     Missing,
-    /// Something will refuse it, or it is not safe.
+    /// A component will reject the file, or it is unsafe.
     Wrong,
 }
 
-/// One thing that is not as `init` would make it.
+/// One difference from what `init` would create.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Difference {
     pub file: PathBuf,
@@ -52,7 +51,7 @@ pub struct Difference {
     pub verdict: Verdict,
 }
 
-/// What came out.
+/// The result of a comparison.
 #[derive(Clone, Debug)]
 pub struct Verified {
     pub directory: PathBuf,
@@ -62,7 +61,7 @@ pub struct Verified {
 }
 
 impl Verified {
-    /// What the worst difference means; `None`: there is none.
+    /// The worst severity; `None` if there are no differences.
     pub fn verdict(&self) -> Option<Verdict> {
         self.differences.iter().map(|difference| difference.verdict).max()
     }
@@ -154,9 +153,9 @@ struct Authority {
     name: &'static str,
     file: PathBuf,
     certificate: Option<Certificate>,
-    /// Whether its key is there, so that it can sign what is missing.
+    /// Whether the CA key exists, so that missing certificates can be signed.
     signs: bool,
-    /// Whether something is there that it has signed.
+    /// Whether any file exists of a pair that this CA is to sign.
     has_signed: bool,
 }
 
@@ -188,14 +187,14 @@ fn authorities(host: &dyn Observe, plan: &[PkiEntry]) -> Vec<Authority> {
 struct Checker<'a> {
     host: &'a dyn Observe,
     now: Timestamp,
-    /// The kind of key that the configuration asks for.
+    /// The key algorithm that the configuration asks for.
     key_type: String,
     authorities: Vec<Authority>,
     differences: Vec<Difference>,
 }
 
 impl Checker<'_> {
-    /// A certificate and its key.
+    /// Checks a certificate and its key.
     fn pair(&mut self, entry: &PkiEntry, wanted: &PlannedCertificate) {
         let [certificate_file, key_file] = entry.files.as_slice() else { return };
         let certificate_path = Path::new(&certificate_file.path);
@@ -210,7 +209,7 @@ impl Checker<'_> {
         if let Err(fault) = &key {
             let is_elsewhere = wanted.authority.is_none() && certificates.is_ok();
             let verdict = match (is_elsewhere, &certificates) {
-                // Whoever has the CA elsewhere signs there.
+                // The key of an external CA is not expected here.
                 (true, _) => Verdict::Harmless,
                 (_, Ok(_)) => Verdict::Wrong,
                 (_, Err(_)) => absent,
@@ -228,13 +227,13 @@ impl Checker<'_> {
         }
     }
 
-    /// What it means if a certificate is not there.
+    /// The severity of a missing certificate, which depends on whether `init` can create it.
     fn absent(&self, entry: &PkiEntry, wanted: &PlannedCertificate) -> Verdict {
         let signer = wanted.authority.unwrap_or(entry.name);
         let signer = self.authorities.iter().find(|authority| authority.name == signer);
         let can_be_made = signer.is_some_and(|signer| match wanted.authority {
             Some(_) => signer.signs || signer.certificate.is_none(),
-            // A new CA would not have signed what is there.
+            // A new CA would not match the existing certificates.
             None => !signer.has_signed,
         });
         if can_be_made { Verdict::Missing } else { Verdict::Wrong }
@@ -248,7 +247,7 @@ impl Checker<'_> {
         self.differences.extend(remarks.into_iter().map(|remark| remark.of(file)));
     }
 
-    /// The key of service accounts, with its public half beside it.
+    /// Checks the service account key and its public key.
     fn key_pair(&mut self, entry: &PkiEntry) {
         let [private, public] = entry.files.as_slice() else { return };
         self.mode(private);
@@ -274,14 +273,14 @@ impl Checker<'_> {
         }
     }
 
-    /// Whether others can read a secret.
+    /// Reports a secret file that other users can access.
     fn mode(&mut self, file: &PkiFile) {
         if let Some(mode) = self.open_to_others(Path::new(&file.path)) {
             self.wrong(Path::new(&file.path), "permissions", &mode, &format!("{:04o}", file.mode));
         }
     }
 
-    /// A private key can stand in any file, also behind the certificate that the file is named after.
+    /// Reports a private key that other users can read. Any file can contain one, for example after a certificate.
     fn hidden_key(&mut self, path: &Path) {
         let text = self.host.read(path).ok().flatten().unwrap_or_default();
         if PrivateKey::is_in(&text)
@@ -299,7 +298,7 @@ impl Checker<'_> {
         (info.kind == FileKind::File && info.mode & OTHERS != 0).then(|| format!("{:04o}", info.mode))
     }
 
-    /// What nothing reads.
+    /// Reports files that are not in the plan.
     fn surplus(&mut self, directory: &Path, plan: &[PkiEntry]) -> Result<(), HostError> {
         let planned: BTreeSet<&Path> =
             plan.iter().flat_map(|entry| &entry.files).map(|file| Path::new(&file.path)).collect();
@@ -316,7 +315,7 @@ impl Checker<'_> {
         Ok(())
     }
 
-    /// A file that is missing, or is not what it should be.
+    /// Reports a file that is missing or unusable. `absent` is the severity if it is missing.
     fn unusable(&mut self, path: &Path, fault: &FileFault, wanted: &str, absent: Verdict) {
         match fault {
             FileFault::Missing { .. } => self.add(path, "file", "missing", wanted, absent),
