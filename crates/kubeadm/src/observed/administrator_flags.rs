@@ -1,6 +1,6 @@
-//! Flags that this host's administrator gives the kubelet, besides those that it is given here.
+//! Kubelet flags that the host's administrator sets, in addition to those that Kubewright writes.
 //!
-//! The packages' unit puts them last, so they count before everything else.
+//! The packaged kubelet unit passes them last, so they take precedence.
 
 use std::path::{Path, PathBuf};
 
@@ -8,13 +8,13 @@ use cluster::api::internal::NodeRegistration;
 use cluster::artifacts::kubelet;
 use host::{HostError, Observe};
 
-/// Where drop-ins of the kubelet's unit are, the later ones counting more.
+/// The drop-in directories of the kubelet's unit. The later one takes precedence.
 const DROP_INS: [&str; 2] =
     ["/usr/lib/systemd/system/kubelet.service.d", "/etc/systemd/system/kubelet.service.d"];
-/// What the packages' unit reads, those of Debian and of Red Hat.
+/// The environment files that the Debian and Red Hat packages read.
 const FILES: [&str; 2] = ["/etc/default/kubelet", "/etc/sysconfig/kubelet"];
 
-/// A flag, and where it is given.
+/// The value of a flag, and the file that sets it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Given {
     pub path: PathBuf,
@@ -22,13 +22,13 @@ pub struct Given {
 }
 
 impl Given {
-    /// Whether it can be a name. What systemd or a shell has yet to fill in is not known here.
+    /// Whether the value can be a node name. A value that systemd or a shell still has to expand cannot.
     pub fn is_name(&self) -> bool {
         self.value.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '.'))
     }
 }
 
-/// The value of a flag, if the administrator gives one.
+/// The value of a flag, if the administrator sets it.
 pub fn given(host: &dyn Observe, flag: &str) -> Result<Option<Given>, HostError> {
     let mut paths = Vec::new();
     for directory in DROP_INS.map(Path::new) {
@@ -45,7 +45,7 @@ pub fn given(host: &dyn Observe, flag: &str) -> Result<Option<Given>, HostError>
     Ok(None)
 }
 
-/// The lines of files for the packages' unit that give the kubelet any flags, each with its file.
+/// The lines in the packages' environment files that set kubelet flags, each with its file.
 pub fn lines(host: &dyn Observe) -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
     for path in FILES.map(PathBuf::from) {
@@ -57,18 +57,18 @@ pub fn lines(host: &dyn Observe) -> Vec<(PathBuf, String)> {
     found
 }
 
-/// The last value of a flag in a file of units or of their environment.
+/// The last value of a flag in a unit file or an environment file.
 fn value(text: &str, flag: &str) -> Option<String> {
     let lines = text.lines().filter(|line| !line.trim_start().starts_with(['#', ';']));
     let words = lines.flat_map(|line| line.split(|c: char| c.is_whitespace() || matches!(c, '"' | '\'')));
     let mut words = words.filter(|word| !word.is_empty());
     let mut last = None;
     while let Some(word) = words.next() {
-        // The first word of a variable comes right after its name.
+        // The first flag follows the variable's name without a space: `ARGS=--flag`.
         let Some((_, argument)) = word.split_once("--") else { continue };
         let (name, value) =
             argument.split_once('=').map_or((argument, None), |(name, value)| (name, Some(value)));
-        // The kubelet takes both spellings.
+        // The kubelet accepts `_` for `-` in flag names.
         if name.replace('_', "-") == flag {
             last = value.or_else(|| words.next()).map(str::to_owned).or(last);
         }
@@ -76,7 +76,7 @@ fn value(text: &str, flag: &str) -> Option<String> {
     last
 }
 
-/// The name under which this host's kubelet registers: its certificate must be for no other.
+/// The name under which this host's kubelet registers. Its certificate must be for exactly this name.
 pub(crate) fn node_name(
     host: &dyn Observe,
     registration: &NodeRegistration,

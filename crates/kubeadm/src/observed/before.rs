@@ -1,4 +1,4 @@
-//! What a host is like before `init` or `join` changes it, noted so that `reset` can bring it back.
+//! Records the state of a host before `init` or `join` changes it, so that `reset` can restore it.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,7 +8,7 @@ use host::{FileKind, HostError, Observe, is_temporary, service};
 
 use crate::plan::{Before, Touch};
 
-/// The kubelet's unit, and what is added to it. Packages leave them readable for all.
+/// The kubelet's unit and its drop-in. Packages install them world-readable.
 pub(crate) const KUBELET_UNITS: [&str; 4] = [
     "/usr/lib/systemd/system/kubelet.service",
     "/usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf",
@@ -16,9 +16,9 @@ pub(crate) const KUBELET_UNITS: [&str; 4] = [
     "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf",
 ];
 
-/// What `init`, `join` and the components that they start write to, and how deep each place is looked into.
+/// The paths that `init`, `join` and the components write to, each with the depth to which it is recorded.
 ///
-/// The last ones are made because static Pods or those of kube-proxy mount them from the host.
+/// The paths under `/usr` other than the units are created because static Pods or kube-proxy mount them from the host.
 const PLACES: [(&str, usize); 10] = [
     (KUBERNETES_DIR, 3),
     (KUBELET_DIR, 2),
@@ -26,30 +26,30 @@ const PLACES: [(&str, usize); 10] = [
     (CNI_STATE, 1),
     ("/usr/libexec/kubernetes", 3),
     ("/usr/lib/modules", 0),
-    // `--hardened` closes them.
+    // `--hardened` restricts the permissions of these files.
     (KUBELET_UNITS[0], 0),
     (KUBELET_UNITS[1], 0),
     (KUBELET_UNITS[2], 0),
     (KUBELET_UNITS[3], 0),
 ];
 
-/// How deep places are looked into that somebody chose, for certificates or data.
+/// The depth to which user-chosen directories for certificates or data are recorded.
 const CHOSEN: usize = 2;
 
-/// What plugins for networks note of each Pod.
+/// Where CNI plugins keep their state for each Pod.
 pub(crate) const CNI_STATE: &str = "/var/lib/cni";
 
 /// Services whose state changes.
 const SERVICES: [&str; 1] = ["kubelet"];
 
-/// Looks at the host; certificates and data may be somewhere else than usual.
+/// Records the host's state. `chosen` lists the configured directories for certificates and data.
 pub(crate) fn observe(host: &dyn Observe, chosen: &[&Path]) -> Result<Before, HostError> {
     let mut before = Before::default();
     let places = PLACES.iter().map(|(place, depth)| (Path::new(*place), *depth));
     for (place, depth) in places.chain(chosen.iter().map(|place| (*place, CHOSEN))) {
         before.places.insert(place.display().to_string());
         note(host, place, depth, &mut before)?;
-        // Where somebody has put a link, what it leads to is filled instead.
+        // If the path is a link, files are written to its target, so record the target too.
         if host.info(place)?.is_some_and(|info| info.kind == FileKind::Link)
             && let Some(target) = host.canonical(place)?
         {
@@ -65,7 +65,7 @@ pub(crate) fn observe(host: &dyn Observe, chosen: &[&Path]) -> Result<Before, Ho
     Ok(before)
 }
 
-/// Whether all that was in a directory is noted. What lies deeper was not looked at.
+/// Whether all entries of a directory were recorded. Those below the recorded depth were not.
 pub(crate) fn is_noted_inside(before: &Before, directory: &Path) -> bool {
     let depth =
         |place: &str| PLACES.iter().find(|(known, _)| *known == place).map_or(CHOSEN, |(_, depth)| *depth);
@@ -74,11 +74,12 @@ pub(crate) fn is_noted_inside(before: &Before, directory: &Path) -> bool {
     })
 }
 
-/// Whether most of what an operation has written is gone: somebody has reset the host since, and what is there is theirs.
+/// Whether most files that an operation wrote are gone. If so, the host was reset since, and the files on it now belong to the
+/// user.
 pub(crate) fn is_cleaned(host: &dyn Observe, touched: &[Touch]) -> Result<bool, HostError> {
     let is_file =
         |touch: &&Touch| touch.target.starts_with('/') && ["write", "issue"].contains(&&*touch.verb);
-    // The last change may have been announced, and not made.
+    // The last change may have been recorded but not made.
     let announced = touched.split_last().map_or(touched, |(_, made)| made);
     let written: BTreeSet<&str> = announced.iter().filter(is_file).map(|touch| &*touch.target).collect();
     let mut gone = 0;
@@ -92,8 +93,8 @@ pub(crate) fn is_cleaned(host: &dyn Observe, touched: &[Touch]) -> Result<bool, 
     Ok(gone * 2 > written.len())
 }
 
-/// What an operation had found, with the certificates and kubeconfigs that others have brought since: what is there `now` and what no
-/// change has `touched`. Components write to the other places as well.
+/// Extends `earlier` by the certificates and kubeconfigs that users have added since: those that exist `now` and that no change
+/// has `touched`. Other paths are not added, because components write there too.
 pub(crate) fn with_new(
     host: &dyn Observe,
     earlier: &Before,

@@ -1,4 +1,4 @@
-//! The nodes of a control plane, by the Pods of their API servers: one that is down for a while is among them.
+//! Lists control-plane nodes by their API server Pods, which includes nodes that are temporarily down.
 
 use cluster::api::endpoint::parse_host_port;
 use cluster::api::internal::ApiEndpoint;
@@ -9,7 +9,7 @@ use serde_json::Value;
 
 const PODS: &str = "labelSelector=component=kube-apiserver,tier=control-plane";
 
-/// A node, and where its API server is.
+/// A node, and the address of its API server.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ControlPlaneNode {
     pub name: String,
@@ -27,7 +27,7 @@ fn parse(pod: &Value) -> Option<ControlPlaneNode> {
     Some(ControlPlaneNode { name, server: server(pod)? })
 }
 
-/// Where the API server of a Pod, or of its manifest, is.
+/// The API server's address, from the annotation on its Pod or manifest.
 pub fn server(pod: &Value) -> Option<ApiEndpoint> {
     let annotation = pod.pointer("/metadata/annotations")?.get(API_SERVER_ENDPOINT)?.as_str()?;
     let (advertise_address, port) = parse_host_port(annotation).ok()?;

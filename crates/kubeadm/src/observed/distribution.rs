@@ -1,24 +1,24 @@
-//! Which distribution a machine runs, as its `os-release` tells.
+//! Detects a machine's Linux distribution from `os-release`.
 
 use std::path::Path;
 
 use host::{HostError, Observe};
 
-/// The administrator's file, and that of the distribution: os-release(5).
+/// The administrator's file, then the distribution's: see os-release(5).
 const FILES: [&str; 2] = ["/etc/os-release", "/usr/lib/os-release"];
 
-/// Distributions that keep things in the same places.
+/// A group of distributions with the same file layout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Family {
     Debian,
     RedHat,
     Suse,
-    /// It comes whole, as an image that nobody installs packages into.
+    /// An image-based distribution, on which no packages are installed.
     Image,
     Unknown,
 }
 
-/// By the `ID` of `os-release`. Others name in `ID_LIKE` what they are made of.
+/// The family for each `ID` in `os-release`. Derived distributions name one of these in `ID_LIKE`.
 const KNOWN: [(&str, Family); 20] = [
     ("debian", Family::Debian),
     ("ubuntu", Family::Debian),
@@ -42,21 +42,20 @@ const KNOWN: [(&str, Family); 20] = [
     ("talos", Family::Image),
 ];
 
-/// Packages with containerd: of distributions, and of Docker's repository.
+/// The names of the containerd package: in distributions, and in Docker's repository.
 pub const RUNTIME_PACKAGES: [&str; 2] = ["containerd", "containerd.io"];
 
-/// A distribution.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Distribution {
-    /// For people: `Debian GNU/Linux 12 (bookworm)`.
+    /// The display name, such as `Debian GNU/Linux 12 (bookworm)`.
     pub name: String,
-    /// For programs: `debian`.
+    /// The identifier, such as `debian`.
     pub id: String,
     pub family: Family,
 }
 
 impl Family {
-    /// The name that scripts know it by.
+    /// The name in machine-readable output.
     pub fn name(self) -> &'static str {
         match self {
             Self::Debian => "debian",
@@ -69,7 +68,6 @@ impl Family {
 }
 
 impl Distribution {
-    /// Looks which one it is.
     pub fn observe(host: &dyn Observe) -> Result<Self, HostError> {
         for file in FILES.map(Path::new) {
             if let Some(text) = host.read(file)? {
@@ -93,7 +91,7 @@ impl Distribution {
         Self { name, id, family: family.unwrap_or(Family::Unknown) }
     }
 
-    /// The one of [`RUNTIME_PACKAGES`] that is to be had here. RHEL and what is made of it have none: Docker's repository does.
+    /// Which of [`RUNTIME_PACKAGES`] to install. RHEL and its derivatives have no containerd package, so they need Docker's.
     pub fn runtime_package(&self) -> &'static str {
         match self.family {
             Family::RedHat if !["fedora", "amzn"].contains(&self.id.as_str()) => RUNTIME_PACKAGES[1],
@@ -102,7 +100,7 @@ impl Distribution {
     }
 }
 
-/// The value of an assignment, written as for a shell: plain, or in quotes of either kind.
+/// Unquotes the value of a shell-style assignment: bare, or in single or double quotes.
 fn unquote(value: &str) -> String {
     let value = value.trim();
     let inner = ['"', '\''].iter().find_map(|quote| value.strip_prefix(*quote)?.strip_suffix(*quote));

@@ -1,4 +1,4 @@
-//! What components say when something was awaited in vain: a limit that has passed is no cause.
+//! Finds the cause of a timeout in the logs of components and the kubelet. A timeout alone explains nothing.
 
 use std::path::Path;
 
@@ -10,22 +10,22 @@ use crate::secrets;
 
 /// Components did not become healthy.
 pub(crate) const COMPONENTS_UNHEALTHY: Code = Code("change.components-unhealthy");
-/// Failures behind which a component may stand.
+/// The error codes that a failing component can cause.
 const AWAITED: [&str; 7] = [
     COMPONENTS_UNHEALTHY.0,
     "change.deadline",
     "change.kubelet-unhealthy",
     "etcd.deadline",
-    // A member that does not start is never in sync.
+    // etcd refuses to promote a member that does not start, because it is never in sync.
     "etcd.refused",
     "etcd.unreachable",
     "kube.unreachable",
 ];
-/// Where the kubelet keeps what containers write.
+/// Where the kubelet keeps container logs.
 const LOGS: &str = "/var/log/pods";
-/// The static Pods of a control plane, in the order in which they need each other.
+/// The static Pods of a control plane, in dependency order.
 const COMPONENTS: [&str; 4] = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
-/// What lines have that tell why a program ended.
+/// Markers of log lines that say why a program exited.
 const FATAL: [&str; 8] = [
     "Error: ",
     "panic: ",
@@ -36,44 +36,44 @@ const FATAL: [&str; 8] = [
     "flag provided but not defined",
     "invalid value",
 ];
-/// So much of a line is shown.
+/// At most this many characters of a line are shown.
 const LONGEST: usize = 400;
-/// Of a log only its end is read.
+/// At most this many bytes are read from the end of a log.
 const TAIL: usize = 64 * 1024;
 
-/// Whether a failure of this code says only that something was awaited in vain.
+/// Whether an error with this code says only that a wait failed, and not why.
 pub fn is_awaited(code: Code) -> bool {
     AWAITED.contains(&code.0)
 }
 
-/// What there is to know besides the error of this code; a sentence each.
+/// Returns sentences, based on the logs, that may explain the error with this code.
 pub fn gather(host: &dyn Observe, code: Code) -> Vec<String> {
     if !is_awaited(code) {
         return Vec::new();
     }
     let ended = COMPONENTS.iter().filter_map(|component| of_component(host, component));
     let ended: Vec<String> = ended.collect();
-    // Who cannot reach another host learns nothing from the kubelet of this one.
+    // The local kubelet's log does not explain a failure to reach another host.
     let of_this_host = code.0.starts_with("change.");
     if ended.is_empty() && of_this_host { of_kubelet(host).into_iter().collect() } else { ended }
 }
 
-/// What a component has said at last.
+/// The end of a component's log, in short.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LastWords {
-    /// How often it was started.
+    /// How often the component was started.
     pub starts: usize,
-    /// The line that tells most.
+    /// The most informative line.
     pub line: String,
 }
 
-/// A component that was started more than once has ended; what it said at last.
+/// Reports the last log line of a component that was started more than once, and so must have exited.
 fn of_component(host: &dyn Observe, component: &str) -> Option<String> {
     let LastWords { starts, line } = last_words(host, component)?;
     (starts > 1).then(|| format!("{component} was started {starts} times; its last log line: {line}"))
 }
 
-/// What the latest container of a static Pod has said.
+/// Summarizes the log of a static Pod's latest container.
 pub fn last_words(host: &dyn Observe, component: &str) -> Option<LastWords> {
     let Log { starts, text, .. } = last_log(host, component)?;
     Some(LastWords { starts, line: telling(&said(&text))? })
@@ -86,7 +86,7 @@ pub struct Log {
     time: String,
     /// How often the component was started.
     starts: usize,
-    /// As the runtime keeps it.
+    /// The text in the container runtime's log format.
     pub text: String,
 }
 
@@ -96,7 +96,7 @@ pub fn last_log(host: &dyn Observe, component: &str) -> Option<Log> {
     let prefix = format!("kube-system_{component}-");
     let pods = host.list(logs).ok()??;
     let pods = pods.iter().filter(|pod| pod.to_string_lossy().starts_with(&prefix));
-    // A Pod whose manifest has changed leaves its directory behind; the latest line tells which one counts.
+    // A changed manifest leaves the old Pod's directory behind. Use the log with the latest line.
     pods.filter_map(|pod| log_in(host, &logs.join(pod).join(component))).max()
 }
 
@@ -105,19 +105,18 @@ fn log_in(host: &dyn Observe, directory: &Path) -> Option<Log> {
     let number = |name: &std::ffi::OsString| name.to_str()?.strip_suffix(".log")?.parse::<usize>().ok();
     let last = names.iter().filter_map(number).max()?;
     let text = tail(host, &directory.join(format!("{last}.log")))?;
-    // A new container may not have said anything yet.
+    // A new container may not have logged anything yet.
     let time = text.lines().last()?.split(' ').next()?.to_owned();
     Some(Log { time, starts: last + 1, text })
 }
 
-/// What a container has written, of the log that the runtime keeps: each line begins with its time, its stream, and whether it is
-/// complete.
+/// Extracts the messages from a CRI log, in which each line begins with a time, a stream, and a tag for partial lines.
 pub(crate) fn said(log: &str) -> Vec<&str> {
     log.lines().filter_map(|line| line.splitn(4, ' ').nth(3)).collect()
 }
 
 fn tail(host: &dyn Observe, path: &Path) -> Option<String> {
-    // The runtime writes through a link.
+    // The log file may be a link.
     let size = host.info(&host.canonical(path).ok()??).ok()??.size;
     let bytes = host.read_part(path, size.saturating_sub(TAIL as u64), TAIL).ok()?;
     Some(String::from_utf8_lossy(&bytes).into_owned())
@@ -127,13 +126,13 @@ fn of_kubelet(host: &dyn Observe) -> Option<String> {
     Some(format!("the kubelet logged: {}", last_of_kubelet(host)?))
 }
 
-/// What the kubelet has logged at last.
+/// The most informative of the kubelet's last journal lines.
 pub(crate) fn last_of_kubelet(host: &dyn Observe) -> Option<String> {
     let journal = host.query(Query::Journal("kubelet")).ok()?.stdout;
     telling(&journal.lines().collect::<Vec<_>>())
 }
 
-/// The last line that tells why a program ended, or else the last error, or else the last line.
+/// The last line that says why a program exited, or else the last error, or else the last line.
 pub fn telling(lines: &[&str]) -> Option<String> {
     let last = |wanted: &dyn Fn(&str) -> bool| lines.iter().rfind(|line| wanted(line)).copied();
     let line = last(&|line| FATAL.iter().any(|mark| line.contains(mark)))
@@ -148,7 +147,7 @@ fn is_klog_error(line: &str) -> bool {
     matches!(letters.next(), Some('E' | 'F')) && letters.take(4).all(|letter| letter.is_ascii_digit())
 }
 
-/// What a person wants of a line: of JSON, message and error. Secrets are left out: errors are shown to others, and kept.
+/// Shortens a log line for display; of JSON, keeps message and error. Removes secrets, because errors get shared and stored.
 fn readable(line: &str) -> String {
     let object: Option<Value> = serde_json::from_str(line).ok();
     let field = |name: &str| Some(object.as_ref()?.get(name)?.as_str()?.to_owned());

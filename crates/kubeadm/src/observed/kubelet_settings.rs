@@ -1,6 +1,7 @@
-//! What this host's kubelet was told, as far as others need to know it.
+//! The settings of this host's kubelet that other operations need.
 //!
-//! Flags count before the configuration file, as for the kubelet itself. What can't be read has the kubelet's default.
+//! As in the kubelet, flags take precedence over the configuration file. A setting that cannot be read has the kubelet's
+//! default.
 
 use std::path::Path;
 
@@ -15,23 +16,21 @@ use crate::observed::administrator_flags;
 
 const LOOPBACK: &str = "127.0.0.1";
 
-/// What this host's kubelet was told.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KubeletSettings {
-    /// Where its container runtime listens; `None`: it doesn't say.
+    /// The container runtime's endpoint, if it is set.
     pub runtime: Option<String>,
-    /// The address at which it tells whether it is healthy.
+    /// The address of the health endpoint.
     pub health_address: String,
-    /// The port; 0: it doesn't tell.
+    /// The port of the health endpoint; 0 if it is disabled.
     pub health_port: u16,
-    /// The certificate with which it serves, if somebody chose one.
+    /// The path of the serving certificate, if it is set.
     pub serving_certificate: Option<String>,
-    /// Who makes the cgroups of containers, for runtimes that don't tell; `None`: it doesn't say.
+    /// The cgroup driver, if it is set. It applies if the runtime does not report one.
     pub cgroup_driver: Option<CgroupDriver>,
 }
 
 impl KubeletSettings {
-    /// Reads them.
     pub fn observe(host: &dyn Observe) -> Self {
         let read = |path: &str| host.read(Path::new(path)).ok().flatten().unwrap_or_default();
         let text = |path: &str| String::from_utf8_lossy(&read(path)).into_owned();
@@ -42,7 +41,7 @@ impl KubeletSettings {
         })
     }
 
-    /// The socket of the runtime: as the kubelet was told, or else the one that is found.
+    /// The container runtime's socket: the kubelet's setting, or else the detected one.
     pub fn cri_socket(&self, host: &dyn Observe) -> String {
         let found =
             || cri::endpoint::choose(cri::endpoint::listening(host)).unwrap_or(cri::endpoint::CONTAINERD);

@@ -1,4 +1,4 @@
-//! A static Pod as its manifest on this host says, which somebody may have edited.
+//! Reads a static Pod's manifest on this host, which the administrator may have edited.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,13 +15,13 @@ pub struct Manifest {
 }
 
 impl Manifest {
-    /// Reads it; `None` if there is none that makes sense.
+    /// Returns `None` if the manifest is missing or cannot be parsed.
     pub fn read(host: &dyn Observe, component: Component) -> Result<Option<Self>, HostError> {
         let text = host.read(Path::new(&component.manifest()))?;
         Ok(text.and_then(|text| Self::parse(&String::from_utf8_lossy(&text), component)))
     }
 
-    /// The same for one that is not on disk.
+    /// Parses a manifest from text.
     pub fn parse(text: &str, component: Component) -> Option<Self> {
         Some(Self { component, pod: yaml::parse(text).ok()?.root.to_json() })
     }
@@ -37,12 +37,12 @@ impl Manifest {
         words.filter_map(|word| word.trim_start_matches('-').split_once('=')).collect()
     }
 
-    /// The manifest with other values for arguments, or with further ones, which stand in the order of their names as all others.
+    /// Renders the manifest with these arguments replaced or added. They are inserted in order of name, like the existing ones.
     pub fn with_arguments(self, arguments: &[(&str, &str)]) -> String {
         yaml::to_string(&self.pod_with_arguments(arguments))
     }
 
-    /// The same as a document.
+    /// Like [`Self::with_arguments`], but returns the Pod as JSON.
     pub fn pod_with_arguments(mut self, arguments: &[(&str, &str)]) -> Value {
         let containers = self.pod.pointer_mut("/spec/containers").and_then(Value::as_array_mut);
         let commands =
@@ -65,19 +65,19 @@ impl Manifest {
         containers.iter().find(|container| container["name"] == self.component.name())?.get("image")?.as_str()
     }
 
-    /// How long the kubelet lets the component start, before it ends it.
+    /// How long the startup probe lets the component start before the kubelet kills it.
     pub fn startup_limit(&self) -> Option<Duration> {
         let containers = self.pod.pointer("/spec/containers")?.as_array()?;
         let container = containers.iter().find(|container| container["name"] == self.component.name())?;
         let probe = container.get("startupProbe")?;
-        // What is left out counts as Kubernetes' defaults.
+        // Omitted fields have Kubernetes' defaults.
         let field = |name: &str, default| probe.get(name).map_or(Some(default), Value::as_u64);
         let (delay, period) = (field("initialDelaySeconds", 0)?, field("periodSeconds", 10)?);
         let seconds = field("failureThreshold", 3)?.checked_mul(period)?.checked_add(delay)?;
         Some(Duration::from_secs(seconds))
     }
 
-    /// What the Pod sees of this host.
+    /// The paths of the Pod's `hostPath` volumes.
     pub fn host_paths(&self) -> Vec<&Path> {
         let volumes = self.pod.pointer("/spec/volumes").and_then(Value::as_array);
         let paths =
@@ -96,12 +96,12 @@ impl Manifest {
         let volume = volumes.iter().find(|volume| volume["name"] == mount["name"])?;
         let below = Path::new(path).strip_prefix(mount["mountPath"].as_str()?).ok()?;
         let source = Path::new(volume.pointer("/hostPath/path")?.as_str()?);
-        // A file that is mounted has nothing below it.
+        // Joining an empty path would append a slash, which is wrong for a mounted file.
         Some(if below.as_os_str().is_empty() { source.into() } else { source.join(below) })
     }
 }
 
-/// What the program itself has not.
+/// The name in `--name=value`; `None` for other words, such as the program's name.
 fn argument_name(word: &Value) -> Option<&str> {
     word.as_str()?.strip_prefix("--")?.split('=').next()
 }
@@ -115,7 +115,7 @@ pub(crate) fn command(pod: &Value, component: Component) -> Option<Vec<&str>> {
         .find(|words| words.first() == Some(&component.name()))
 }
 
-/// The value of an argument. The last of several counts, as for the component itself.
+/// The value of an argument. If it is repeated, the last one wins, as in the component.
 pub(crate) fn argument<'p>(command: &[&'p str], name: &str) -> Option<&'p str> {
     command.iter().rev().find_map(|word| word.trim_start_matches('-').strip_prefix(name)?.strip_prefix('='))
 }

@@ -1,4 +1,4 @@
-//! What this node and its cluster are like. Nothing here changes anything.
+//! Reads the state of this node and its cluster. Nothing here makes changes.
 
 pub mod administrator_flags;
 pub(crate) mod before;

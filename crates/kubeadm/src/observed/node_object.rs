@@ -3,34 +3,34 @@
 use cluster::artifacts::node::CONTROL_PLANE_LABEL;
 use serde_json::Value;
 
-/// Whether its kubelet still reports to the cluster that Pods can run.
+/// Whether the Node's `Ready` condition is true.
 pub fn is_ready(node: &Value) -> bool {
     condition(node, "Ready").is_some_and(|ready| ready["status"] == "True")
 }
 
-/// A condition of a node, a Pod or anything else that has some.
+/// A status condition of a Node, a Pod or any other object.
 pub fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
     object["status"]["conditions"].as_array()?.iter().find(|condition| condition["type"] == kind)
 }
 
-/// Whether it runs an API server, or is meant to.
+/// Whether the Node has the control-plane label.
 pub fn is_control_plane(node: &Value) -> bool {
     node.pointer("/metadata/labels").is_some_and(|labels| labels.get(CONTROL_PLANE_LABEL).is_some())
 }
 
-/// Whether a Pod is where parts of a control plane are. Each kubelet can say of Pods of its own that they are such parts, but none that its
-/// node belongs to a control plane.
+/// Whether a Pod runs on a control-plane node. Any kubelet can label its own Pods as control-plane components, but none can give
+/// its Node the control-plane label.
 pub fn is_of_control_plane(pod: &Value, nodes: &[Value]) -> bool {
     let name = &pod["spec"]["nodeName"];
     nodes.iter().any(|node| node["metadata"]["name"] == *name && is_control_plane(node))
 }
 
-/// Whether a kubelet has made a Pod, and nobody else.
+/// Whether a Pod is the mirror of a static Pod.
 pub fn is_mirror(pod: &Value) -> bool {
     pod["metadata"]["annotations"]["kubernetes.io/config.mirror"].is_string()
 }
 
-/// The addresses at which others in the cluster reach it.
+/// The Node's `InternalIP` addresses.
 pub fn internal_addresses(node: &Value) -> Vec<String> {
     let all = node.pointer("/status/addresses").and_then(Value::as_array);
     let internal = all.into_iter().flatten().filter(|it| it["type"] == "InternalIP");

@@ -1,20 +1,20 @@
-//! Whether a directory that a user names is theirs alone.
+//! Checks that a directory that the user names is private.
 //!
-//! Who owns it, or may write there, can exchange what is in it.
+//! Another user who owns it, or can write to it, can replace its contents.
 
 use std::path::{Path, PathBuf};
 
 use host::{FileInfo, HostError, Observe};
 
-/// In directories such as `/tmp` everybody makes files, and nobody removes or renames those of others.
+/// The sticky bit, as on `/tmp`: anyone can create files, but cannot remove or rename those of others.
 const STICKY: u32 = 0o1000;
 
-/// The place, at or above a directory, that belongs to somebody else or can be written by others. `None`: only root and the user can change
-/// what is in the directory, which need not be there yet.
+/// Returns the directory, or its ancestor, that belongs to another user or is writable by others. `None` means that only root
+/// and the user can change its contents. The directory need not exist yet.
 pub fn exposed(host: &dyn Observe, directory: &Path) -> Result<Option<PathBuf>, HostError> {
     let uid = host.facts()?.uid;
     for ancestor in directory.ancestors() {
-        // Relative paths begin where the program does.
+        // A relative path starts at the working directory.
         let existing = if ancestor.as_os_str().is_empty() { Path::new(".") } else { ancestor };
         let Some(found) = host.canonical(existing)? else { continue };
         for place in found.ancestors() {
@@ -28,7 +28,7 @@ pub fn exposed(host: &dyn Observe, directory: &Path) -> Result<Option<PathBuf>, 
     Ok(None)
 }
 
-/// Whether others can change what is in a place. Where only somebody's own group may write, that is nobody else.
+/// Whether other users can change a directory's contents. Write permission for root's or the user's own group does not count.
 fn is_open(info: &FileInfo, uid: u32, is_directory_itself: bool) -> bool {
     let is_foreign = info.uid != 0 && info.uid != uid;
     let others_write = info.mode & 0o002 != 0 || info.mode & 0o020 != 0 && info.gid != 0 && info.gid != uid;

@@ -1,4 +1,4 @@
-//! Whether the control plane of this node runs in DaemonSets, which only `alpha selfhosting` changes.
+//! Detects a self-hosted control plane, which runs in DaemonSets. Only `alpha selfhosting` changes that.
 
 use std::path::{Path, PathBuf};
 
@@ -12,7 +12,7 @@ use thiserror::Error;
 use super::manifest::Manifest;
 use crate::Context;
 
-/// What lets two servers listen on one port.
+/// The argument that lets two servers listen on one port.
 pub const SHARED_PORT: (&str, &str) = ("permit-port-sharing", "true");
 
 /// An operation that needs a control plane of static Pods.
@@ -20,7 +20,7 @@ pub const SHARED_PORT: (&str, &str) = ("permit-port-sharing", "true");
 #[error("the control plane of this node is self-hosted, and `{operation}` needs static Pods")]
 pub struct SelfHosted {
     pub operation: &'static str,
-    /// The command that brings static Pods back.
+    /// The subcommand that restores the static Pods.
     back: &'static str,
 }
 
@@ -43,17 +43,17 @@ pub fn directory(context: Context<'_>) -> PathBuf {
     context.state_directory.join("self-hosted")
 }
 
-/// The manifest of a component there.
+/// The path of a component's saved manifest.
 pub fn kept(context: Context<'_>, component: Component) -> PathBuf {
     directory(context).join(format!("{}.yaml", component.name()))
 }
 
-/// Where the CAs are noted by which the cluster is known whose manifests are kept.
+/// The file with the CA hashes of the cluster that the saved manifests belong to.
 pub fn pins(context: Context<'_>) -> PathBuf {
     directory(context).join("ca-cert-hashes")
 }
 
-/// The CAs by which the kept API server knows its clients, as they are on this node.
+/// The current content of the client CA file that the saved API server manifest names.
 fn authorities(context: Context<'_>) -> Result<Vec<Certificate>, HostError> {
     let component = Component::KubeApiServer;
     let Some(kept) = context.host.read(&kept(context, component))? else { return Ok(Vec::new()) };
@@ -65,7 +65,7 @@ fn authorities(context: Context<'_>) -> Result<Vec<Certificate>, HostError> {
     Ok(Certificate::parse_all_pem(&pem).unwrap_or_default())
 }
 
-/// Notes to which cluster the kept manifests belong.
+/// Records which cluster the saved manifests belong to.
 pub fn note_cluster(context: Context<'_>) -> Result<(), HostError> {
     let pins =
         authorities(context)?.into_iter().map(|authority| format!("{}\n", authority.public_key().pin()));
@@ -73,8 +73,8 @@ pub fn note_cluster(context: Context<'_>) -> Result<(), HostError> {
     context.host.write_file(&FileSpec::new(&self::pins(context), 0o600, pins.as_bytes()))
 }
 
-/// Whether this node still belongs to the cluster whose manifests are kept. While a CA is replaced, nodes have the former one as well.
-/// Earlier releases noted none.
+/// Whether this node still belongs to the cluster of the saved manifests. One matching CA is enough, because during a rotation
+/// nodes also have the old one. Earlier releases recorded no hashes.
 pub fn is_of_this_cluster(context: Context<'_>) -> Result<bool, HostError> {
     let noted = context.host.read(&pins(context))?.unwrap_or_default();
     let noted: Vec<PublicKeyPin> =
@@ -82,10 +82,10 @@ pub fn is_of_this_cluster(context: Context<'_>) -> Result<bool, HostError> {
     Ok(noted.is_empty() || PublicKeyPin::check_any(&noted, &authorities(context)?).is_ok())
 }
 
-/// The static Pod of a component beside which a second server can listen on the same port.
+/// Renders a component's static Pod so that a second server can listen on the same port.
 ///
-/// The API server listens at its advertised address alone. The kernel gives it every connection to that address, so that nobody meets
-/// the second one, which listens at all addresses, before it is ready.
+/// The API server binds only to its advertised address, so the kernel gives it every connection to that address. No client
+/// reaches the second server, which binds to all addresses, before it is ready.
 pub fn sharing(component: Component, manifest: Manifest) -> String {
     let address = manifest.argument("advertise-address").map(str::to_owned);
     match (component, &address) {
@@ -96,18 +96,18 @@ pub fn sharing(component: Component, manifest: Manifest) -> String {
     }
 }
 
-/// Whether DaemonSets run the control plane of this node, or did so before it was interrupted.
+/// Whether this node's control plane is self-hosted, or a switch to or from self-hosting was interrupted.
 pub(crate) fn is_in_force(context: Context<'_>) -> Result<bool, HostError> {
     let host = context.host;
     let component = Component::KubeApiServer;
     let Some(kept) = host.read(&kept(context, component))? else { return Ok(false) };
     let Some(present) = host.read(Path::new(&component.manifest()))? else { return Ok(true) };
-    // Others may have made this host a node of another cluster since.
+    // Compare the manifests, because the host may have joined another cluster since.
     let kept = Manifest::parse(&String::from_utf8_lossy(&kept), component);
     Ok(kept.is_some_and(|kept| sharing(component, kept).as_bytes() == present))
 }
 
-/// Stops an operation that would take such a node for one without a control plane.
+/// Refuses an operation that would mistake a self-hosted control-plane node for a worker node.
 pub fn refuse<E: From<HostError> + From<SelfHosted>>(
     context: Context<'_>,
     operation: &'static str,
@@ -115,7 +115,7 @@ pub fn refuse<E: From<HostError> + From<SelfHosted>>(
     if is_in_force(context)? { Err(SelfHosted { operation, back: "unpivot" }.into()) } else { Ok(()) }
 }
 
-/// The same for an operation that is there for clusters which do not answer: static Pods that were put back will do.
+/// Like [`refuse`], for operations that repair an unreachable cluster: restored static Pods are enough for them.
 pub fn refuse_without_static<E: From<HostError> + From<SelfHosted>>(
     context: Context<'_>,
     operation: &'static str,

@@ -1,14 +1,14 @@
-//! The words by which a running service was started: flags count before most configuration files.
+//! The command line of a running service. Flags take precedence over most configuration files.
 
 use std::path::Path;
 
 use host::Observe;
 use host::service::Query;
 
-/// The words; none if the service does not run, or nobody can tell.
+/// The command line; empty if the service is not running or its process cannot be read.
 pub(crate) fn of(host: &dyn Observe, service: &str) -> Vec<String> {
     let process = host.query(Query::ServiceProcess(service)).map(|answer| answer.stdout).unwrap_or_default();
-    // There is none with the number 0.
+    // PID 0 means that the service has no process.
     let Some(process) = process.trim().parse::<u32>().ok().filter(|process| *process > 0) else {
         return Vec::new();
     };
@@ -17,7 +17,7 @@ pub(crate) fn of(host: &dyn Observe, service: &str) -> Vec<String> {
     words.map(|word| String::from_utf8_lossy(word).into_owned()).collect()
 }
 
-/// The last value that the words give to a flag, under any of its names.
+/// The last value of a flag in a command line, under any of its names.
 pub(crate) fn value<'a>(words: &'a [String], names: &[&str]) -> Option<&'a str> {
     let value = |(index, word): (usize, &'a String)| match word.split_once('=') {
         Some((name, value)) => names.contains(&name).then_some(value),

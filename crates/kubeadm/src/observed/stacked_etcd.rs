@@ -1,6 +1,6 @@
-//! The way to a stacked etcd: its Pods tell where members are, and a certificate of this host may ask them.
+//! Connects to a stacked etcd. The endpoints come from its Pods, and the client certificate from this host.
 //!
-//! Answers to `NewFromCluster` of upstream `cmd/kubeadm/app/util/etcd`.
+//! Corresponds to `NewFromCluster` in upstream's `cmd/kubeadm/app/util/etcd`.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,34 +14,32 @@ use thiserror::Error;
 
 const PODS: &str = "labelSelector=component=etcd,tier=control-plane";
 
-/// Why nobody can be asked.
+/// Why no etcd client could be created.
 #[derive(Debug, Error)]
 pub enum EtcdAccessError {
-    /// The host cannot be observed.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// This host has nothing to do with etcd.
     #[error("cannot find etcd: this host runs neither an API server nor etcd as a static Pod")]
     NotHere,
-    /// The client's certificate, key or authority is not there.
+    /// The client certificate, its key or the CA certificate is missing.
     #[error("open {path}: no such file or directory")]
     Missing { path: PathBuf },
-    /// Who uses it there proves nothing, and this program cannot ask without a certificate.
+    /// The component uses no client certificate, and this program cannot connect without one.
     #[error("{component} uses etcd at {endpoints} without a client certificate, which this command needs")]
     Anonymous { component: &'static str, endpoints: String },
-    /// The API server doesn't tell where etcd is.
+    /// The etcd Pods cannot be listed.
     #[error("could not retrieve the list of etcd endpoints")]
     Endpoints(#[source] ApiError),
-    /// Not every etcd Pod tells where its member is.
+    /// There is no etcd Pod, or one lacks the annotation with its client URLs.
     #[error("could not retrieve the list of etcd endpoints: context deadline exceeded")]
     NoEndpoints,
-    /// The certificate, key or authority cannot be used.
+    /// The certificate, key or CA is unusable, or a request to etcd failed.
     #[error(transparent)]
     Etcd(#[from] EtcdError),
 }
 
 impl EtcdAccessError {
-    /// Whether etcd was not even asked, for want of what that takes: it may be well.
+    /// Whether etcd was not contacted at all, for lack of permissions, credentials or a usable endpoint. It may be healthy.
     pub fn is_unasked(&self) -> bool {
         match self {
             Self::Host(e) => e.is_denied(),
@@ -80,7 +78,7 @@ impl Explain for EtcdAccessError {
     }
 }
 
-/// Makes a client of the members that the cluster knows, within a limit for the API server.
+/// Creates a client for the members that the cluster lists. `limit` is the timeout for the API server.
 pub(crate) async fn connect(
     host: &dyn Observe,
     certificates: &Path,
@@ -98,7 +96,7 @@ pub(crate) async fn connect(
     Ok(Client::new(endpoints, identity)?)
 }
 
-/// Where members are reached, as their Pods tell.
+/// The members' client URLs, from the annotations of their Pods.
 pub(crate) async fn endpoints(
     cluster: &kube::Client,
     limit: Duration,
@@ -111,7 +109,7 @@ pub(crate) async fn endpoints(
         let failure = match cluster.list(&path, Some(PODS)).await {
             Ok(pods) => match annotated_urls(&pods) {
                 Some(urls) => return Ok(urls),
-                // A static Pod takes a moment to show in the API.
+                // The mirror of a static Pod takes a moment to appear.
                 None => EtcdAccessError::NoEndpoints,
             },
             Err(e) => EtcdAccessError::Endpoints(e),
@@ -122,7 +120,7 @@ pub(crate) async fn endpoints(
     }
 }
 
-/// The members' addresses, if there are Pods and each tells one.
+/// The client URLs, if there is at least one Pod and every Pod has the annotation.
 fn annotated_urls(pods: &[Value]) -> Option<Vec<String>> {
     let url = |pod: &Value| {
         let annotation = pod.pointer("/metadata/annotations")?.get(ETCD_CLIENT_URLS)?;

@@ -1,6 +1,6 @@
-//! Who this node is to its cluster: its name, its runtime, and where its API server listens.
+//! This node's identity in its cluster: its name, its container runtime, and its API server's address.
 //!
-//! Answers to `GetNodeRegistration` and `GetAPIEndpoint` upstream.
+//! Corresponds to upstream's `GetNodeRegistration` and `GetAPIEndpoint`.
 
 use std::path::Path;
 use std::time::Duration;
@@ -22,20 +22,13 @@ use thiserror::Error;
 use super::control_plane_nodes;
 use crate::Context;
 
-/// Why it is unknown where the API server of a node listens.
+/// Why the address of a node's API server is unknown.
 #[derive(Debug, Error)]
 pub enum EndpointError {
-    /// Its Pod cannot be asked for.
     #[error("could not retrieve list of pods to determine api server endpoints")]
     List(#[source] ApiError),
-    /// There is none, or there are several.
     #[error("API server pod for node name {node:?} has {found} entries, only one was expected")]
-    Pods {
-        node: String,
-        /// How many there are.
-        found: usize,
-    },
-    /// Its Pod does not tell.
+    Pods { node: String, found: usize },
     #[error(
         "API server pod for node name {node:?} hasn't got a {API_SERVER_ENDPOINT:?} annotation, cannot retrieve API \
          endpoint"
@@ -48,8 +41,7 @@ pub fn has_control_plane(host: &dyn Observe) -> bool {
     matches!(host.info(Path::new(API_SERVER_MANIFEST)), Ok(Some(_)))
 }
 
-/// Its name: as whom the kubelet's credentials are known to the API server, or else by its certificate; at last, the
-/// host's name.
+/// This node's name: from the kubelet's user name at the API server, else from its certificate, else the host name.
 pub async fn name(context: Context<'_>) -> String {
     let text = context.host.read(Path::new(KUBELET_KUBECONFIG)).ok().flatten();
     let text = text.and_then(|bytes| String::from_utf8(bytes).ok());
@@ -76,7 +68,7 @@ async fn name_by_server(kubeconfig: &str) -> Option<String> {
     user.strip_prefix(NODE_USER_PREFIX).map(str::to_owned)
 }
 
-/// As whom the kubelet's certificate makes it known.
+/// The common name in the kubelet's client certificate.
 fn certificate_name(host: &dyn Observe) -> Option<String> {
     let text = String::from_utf8(host.read(Path::new(KUBELET_KUBECONFIG)).ok()??).ok()?;
     let kubeconfig = Kubeconfig::parse(&text).ok()?;
@@ -88,7 +80,7 @@ fn certificate_name(host: &dyn Observe) -> Option<String> {
     Some(Certificate::from_pem(&pem).ok()?.common_name().to_owned())
 }
 
-/// The socket of its runtime: as its kubelet is told, or else the one that is found. `node` is the Node object.
+/// The container runtime's socket: the configured one, or else the detected one. `node` is the Node object.
 pub(crate) fn cri_socket(context: Context<'_>, name: &str, node: &Value) -> String {
     if let Ok(Some(bytes)) = context.host.read(Path::new(KUBELET_INSTANCE_CONFIG)) {
         let document = yaml::parse(&String::from_utf8_lossy(&bytes)).ok();
@@ -119,7 +111,7 @@ pub(crate) fn cri_socket(context: Context<'_>, name: &str, node: &Value) -> Stri
     socket.to_owned()
 }
 
-/// Where the API server of a node is known to others, as its Pod tells.
+/// The advertised endpoint of a node's API server, from the annotation on its Pod.
 pub(crate) async fn api_endpoint(
     client: &Client,
     node: &str,
@@ -141,7 +133,7 @@ async fn annotated_endpoint(client: &Client, node: &str) -> Result<ApiEndpoint, 
     control_plane_nodes::server(pod).ok_or_else(|| EndpointError::Annotation { node: node.to_owned() })
 }
 
-/// As whom the kubelet is known, by its certificate.
+/// The node name in the kubelet's client certificate.
 pub fn name_on_disk(host: &dyn Observe) -> Option<String> {
     Some(certificate_name(host)?.strip_prefix(NODE_USER_PREFIX)?.to_owned())
 }
@@ -149,14 +141,13 @@ pub fn name_on_disk(host: &dyn Observe) -> Option<String> {
 /// The name and the endpoint of a control-plane node.
 #[derive(Clone, Debug)]
 pub struct ThisNode {
-    /// As whom the kubelet is known; otherwise what the configuration says.
+    /// From the kubelet's certificate, or else from the configuration.
     pub name: String,
-    /// Where the API server's manifest says that it is; otherwise what the configuration says.
+    /// From the API server's manifest, or else from the configuration.
     pub endpoint: ApiEndpoint,
 }
 
 impl ThisNode {
-    /// Reads them.
     pub fn observe(host: &dyn Observe, config: &InitConfiguration) -> Self {
         Self {
             name: name_on_disk(host).unwrap_or_else(|| config.node_registration.name.clone()),
@@ -165,7 +156,7 @@ impl ThisNode {
     }
 }
 
-/// Where the API server of this node is, as its manifest says.
+/// The advertised endpoint in the manifest of this node's API server.
 pub fn api_server_endpoint(host: &dyn Observe) -> Option<ApiEndpoint> {
     let manifest = host.read(Path::new(&Component::KubeApiServer.manifest())).ok().flatten()?;
     annotated(&String::from_utf8_lossy(&manifest))

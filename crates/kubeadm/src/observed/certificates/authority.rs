@@ -1,7 +1,7 @@
-//! The authorities: whether their keys are here, and loading them.
+//! Loads CAs, and finds out whether they are external.
 //!
-//! An authority whose certificate is here and whose key is not belongs to somebody else; then what it signs must be
-//! here and right. Answers to `UsingExternal...CA` and `LoadCertificateAuthority` upstream.
+//! A CA is external if its certificate is on this node and its key is not. The certificates that it signs must then exist and be
+//! valid. Corresponds to upstream's `UsingExternal...CA` and `LoadCertificateAuthority`.
 
 use std::path::{Path, PathBuf};
 
@@ -18,28 +18,21 @@ use super::period::PeriodWatch;
 use crate::observed::certificates::files::PairPaths;
 use crate::{Context, Difference};
 
-/// An authority that cannot be used, or something it signed.
+/// A CA, or a certificate that it signed, is unusable.
 #[derive(Debug, Error)]
 pub enum AuthorityError {
-    /// Its certificate cannot be read, or that of something it signed.
+    /// The CA certificate, or a certificate that the CA signed, cannot be read.
     #[error("failure loading certificate for {name}: couldn't load the certificate file {path}")]
     Certificate { name: &'static str, path: PathBuf, source: FileFault },
-    /// It is no authority.
     #[error("certificate {name} is not a CA")]
     NotAuthority { name: &'static str },
-    /// The key of something it signed cannot be read.
     #[error("failure loading key for {base_name}: couldn't load the private key file {path}")]
     Key { base_name: &'static str, path: PathBuf, source: FileFault },
-    /// It did not sign what it should have signed.
     #[error("certificate {name} is not signed by corresponding CA")]
-    NotSigned {
-        /// Which certificate.
-        name: &'static str,
-        source: VerifyError,
-    },
+    NotSigned { name: &'static str, source: VerifyError },
 }
 
-/// Why the pair of an authority cannot be loaded.
+/// Why the certificate or the key of a CA cannot be loaded.
 #[derive(Debug, Error)]
 pub enum PairError {
     #[error("failed to load certificate: couldn't load the certificate file {path}")]
@@ -49,7 +42,7 @@ pub enum PairError {
 }
 
 impl AuthorityError {
-    /// More than the reference says, if more is known.
+    /// Details beyond kubeadm's message, if any are known.
     pub fn detail(&self) -> Option<String> {
         match self {
             Self::Certificate { source, .. } | Self::Key { source, .. } => source.detail(),
@@ -59,14 +52,14 @@ impl AuthorityError {
 }
 
 impl PairError {
-    /// More than the reference says, if more is known.
+    /// Details beyond kubeadm's message, if any are known.
     pub fn detail(&self) -> Option<String> {
         let (Self::Certificate { source, .. } | Self::Key { source, .. }) = self;
         source.detail()
     }
 }
 
-/// What an authority signs. The reference begins with what the API server uses.
+/// The certificates that a CA signs. As in kubeadm, the API server's come first.
 fn signed_by(authority: &CertificateSpec) -> Vec<&'static CertificateSpec> {
     let mut signed: Vec<_> =
         CERTIFICATES.iter().filter(|spec| spec.authority == Some(authority.name)).collect();
@@ -74,25 +67,24 @@ fn signed_by(authority: &CertificateSpec) -> Vec<&'static CertificateSpec> {
     signed
 }
 
-/// Whether etcd runs on control-plane nodes, which then share its authority.
+/// Whether etcd runs on the control-plane nodes, which then share the etcd CA.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StackedEtcd {
-    /// It does.
     Yes,
-    /// It is elsewhere.
+    /// etcd is external.
     No,
 }
 
-/// Where an authority's key is.
+/// Where a CA's key is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KeyPlace {
     /// On this node.
     Here,
-    /// With its owner.
+    /// With the owner of an external CA.
     Elsewhere,
 }
 
-/// Finds out where the key of an authority is; an error if that is elsewhere and something it signs is missing.
+/// Finds out where a CA's key is. Fails if the CA is external and a certificate that it signs is missing or invalid.
 pub(crate) fn key_place(
     context: Context<'_>,
     watch: &mut PeriodWatch,
@@ -105,7 +97,7 @@ pub(crate) fn key_place(
     };
     let root = load_root(context, watch, directory, authority)?;
     let key = PairPaths::of(directory, base_name).key;
-    // What cannot be looked at is there, as for the reference.
+    // As in kubeadm, a key that cannot be inspected counts as present.
     if !context.host.info(&key).is_ok_and(|info| info.is_none()) {
         return Ok(KeyPlace::Here);
     }
@@ -115,8 +107,8 @@ pub(crate) fn key_place(
     Ok(KeyPlace::Elsewhere)
 }
 
-/// The same where what it signed may have expired, which does not change who has the key. As `kubeadm` that is an error, as in the
-/// reference.
+/// Like [`key_place`], but accepts expired certificates, because expiry does not change who has the key. Under the name
+/// `kubeadm` they are an error, as in kubeadm.
 pub(crate) fn key_place_of_expired(
     context: Context<'_>,
     watch: &mut PeriodWatch,
@@ -172,9 +164,9 @@ fn check_signed(
         .map_err(|source| AuthorityError::NotSigned { name, source })
 }
 
-/// What is missing or wrong of the files that control-plane nodes share, should they have been copied here.
+/// Lists what is missing or wrong among the shared control-plane files, which should have been copied to this node.
 ///
-/// Answers to `SharedCertificateExists` upstream.
+/// Corresponds to upstream's `SharedCertificateExists`.
 pub(crate) fn missing_of_shared(
     context: Context<'_>,
     directory: &Path,
@@ -206,7 +198,7 @@ fn check_key(
     }
 }
 
-/// An authority's certificate and key, as they are.
+/// Loads a CA's certificate and key, without validating them.
 pub fn load_authority(
     host: &dyn Observe,
     directory: &Path,

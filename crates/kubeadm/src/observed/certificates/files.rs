@@ -1,6 +1,6 @@
-//! Reading certificates and keys, with errors worded as the reference words them.
+//! Reads certificates and keys. Errors use kubeadm's wording.
 //!
-//! Answers to `TryLoad...FromDisk` of upstream's `pkiutil`.
+//! Corresponds to `TryLoad...FromDisk` in upstream's `pkiutil`.
 
 use std::error::Error;
 use std::io;
@@ -14,46 +14,37 @@ use pki::{Certificate, CertificateError, MalformedPrivateKey, PrivateKey, Privat
 /// The files of one certificate and its key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PairPaths {
-    /// `ca.crt`.
     pub certificate: PathBuf,
-    /// `ca.key`.
     pub key: PathBuf,
 }
 
 impl PairPaths {
-    /// The pair `etcd/ca` in a PKI directory.
+    /// The paths for a base name such as `etcd/ca` in a PKI directory.
     pub fn of(directory: &Path, base_name: &str) -> Self {
         let file = |extension: &str| directory.join(format!("{base_name}.{extension}"));
         Self { certificate: file("crt"), key: file("key") }
     }
 }
 
-/// A file that is not what it should be.
+/// Why a certificate file or key file is unusable.
 #[derive(Debug, thiserror::Error)]
 pub enum FileFault {
-    /// It does not exist.
     #[error("open {path}: no such file or directory")]
     Missing { path: PathBuf },
-    /// It cannot be opened.
     #[error("open {path}: {}", os_text(.problem))]
-    Unreadable {
-        path: PathBuf,
-        /// The operating system's answer.
-        problem: io::Error,
-    },
-    /// It cannot be looked at.
+    Unreadable { path: PathBuf, problem: io::Error },
     #[error(transparent)]
     Host(HostError),
-    /// It holds no certificate. The problem is part of the text, its cause is not: the reference does not know it.
+    /// The file holds no certificate. The message includes `problem` but not its cause, which kubeadm does not print.
     #[error("error reading {path}: {problem}")]
     NoCertificate { path: PathBuf, problem: CertificateError },
-    /// It holds no key that can be used.
+    /// The file holds no usable key.
     #[error("error reading private key file {path}: {problem}")]
     NoKey { path: PathBuf, problem: PrivateKeyError },
 }
 
 impl FileFault {
-    /// More than the reference says, if more is known.
+    /// Details beyond kubeadm's message, if any are known.
     pub fn detail(&self) -> Option<String> {
         match self {
             Self::NoCertificate { problem, .. } => problem.source().map(ToString::to_string),
@@ -77,7 +68,7 @@ impl FileFault {
     }
 }
 
-/// All certificates of a file, at least one; that of the subject comes first.
+/// Loads all certificates in a file: at least one, with the subject's own first.
 pub fn load_certificates(host: &dyn Observe, path: &Path) -> Result<Vec<Certificate>, FileFault> {
     let bytes = read(host, path)?;
     Certificate::parse_all_pem(&bytes)
@@ -91,7 +82,6 @@ pub fn load_chain(host: &dyn Observe, path: &Path) -> Result<(Certificate, Vec<C
     Ok((all.swap_remove(0), rest))
 }
 
-/// A private key.
 pub fn load_key(host: &dyn Observe, path: &Path) -> Result<PrivateKey, FileFault> {
     let bytes = read(host, path)?;
     PrivateKey::from_pem(&bytes).map_err(|problem| FileFault::NoKey { path: path.into(), problem })

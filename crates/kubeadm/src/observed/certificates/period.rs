@@ -1,6 +1,6 @@
-//! Warnings of certificates that are used before or after their time.
+//! Warnings about certificates that have expired or are not valid yet.
 //!
-//! Answers to `CheckCertificatePeriodValidity` upstream.
+//! Corresponds to upstream's `CheckCertificatePeriodValidity`.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! What the files of a CA show of a rotation, for the commands that run during one or after one.
 //!
-//! During a rotation the CA's file has the new CA, a bridge to it that the old CA has signed, and the old CA.
+//! During a rotation, the CA's file holds the new CA, a bridge (the new CA cross-signed by the old one), and the old CA.
 
 use std::path::Path;
 

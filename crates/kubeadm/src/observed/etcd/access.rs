@@ -1,6 +1,6 @@
-//! The way to the etcd of this node's cluster, whether it is stacked or external.
+//! Connects to the etcd of this node's cluster, stacked or external.
 //!
-//! The API server's arguments tell it, and are there when the API server is not.
+//! Endpoints and credentials come from the API server's manifest, which is readable even if the API server is down.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,10 +15,10 @@ use crate::Context;
 use crate::observed::manifest::Manifest;
 use crate::observed::stacked_etcd::{self, EtcdAccessError};
 
-/// How long the API server may take to tell of other members.
+/// The timeout for looking up other members through the API server.
 const API_LIMIT: Duration = Duration::from_secs(3);
 
-/// Which arguments of a component tell where etcd is, and what its clients need.
+/// The names of a component's arguments that hold the etcd endpoints and client credentials.
 struct Source {
     component: Component,
     endpoints: &'static str,
@@ -35,7 +35,7 @@ const SOURCES: [Source; 2] = [
         certificate: "etcd-certfile",
         key: "etcd-keyfile",
     },
-    // A host that runs nothing but a member.
+    // For a host that runs only an etcd member.
     Source {
         component: Component::Etcd,
         endpoints: "advertise-client-urls",
@@ -45,7 +45,7 @@ const SOURCES: [Source; 2] = [
     },
 ];
 
-/// A client of the etcd that this node uses. If its own member is down, others are asked.
+/// A client for the etcd that this node uses. If the local member is down, the client uses the other members.
 pub async fn connect(context: Context<'_>) -> Result<Client, EtcdAccessError> {
     let client = client(context.host)?;
     let Err(silent) = client.known_members().await else { return Ok(client) };
@@ -55,14 +55,14 @@ pub async fn connect(context: Context<'_>) -> Result<Client, EtcdAccessError> {
     }
 }
 
-/// A client of the endpoints that this node's API server has.
+/// A client for the endpoints in this node's manifests.
 pub fn client(host: &dyn Observe) -> Result<Client, EtcdAccessError> {
     for source in SOURCES {
         let Some(manifest) = Manifest::read(host, source.component)? else { continue };
         let Some(endpoints) = manifest.argument(source.endpoints) else { continue };
         let read = |argument: &str| {
             let path = PathBuf::from(manifest.argument(argument).unwrap_or_default());
-            // An etcd without TLS needs none, and one that asks nobody who it is.
+            // The argument is absent if etcd runs without TLS or without client authentication.
             if path.as_os_str().is_empty() {
                 let (component, endpoints) = (source.component.name(), endpoints.to_owned());
                 return Err(EtcdAccessError::Anonymous { component, endpoints });
@@ -77,7 +77,7 @@ pub fn client(host: &dyn Observe) -> Result<Client, EtcdAccessError> {
     Err(EtcdAccessError::NotHere)
 }
 
-/// Where other members are, if there is an API server that tells.
+/// The endpoints of the members, if an API server is available to list them.
 async fn others(host: &dyn Observe) -> Option<Vec<String>> {
     let text = host.read(Path::new(ADMIN_KUBECONFIG)).ok()??;
     let text = String::from_utf8_lossy(&text).into_owned();

@@ -1,7 +1,7 @@
-//! The gate before every change of etcd: all members must take the same ones for members.
+//! The check before every change to etcd: all members must agree on the member list.
 //!
-//! A cluster whose members disagree on that may lose what it stores with the next change of its membership (etcd 3.5.0 to 3.5.4
-//! could come to that after a restart, <https://github.com/etcd-io/etcd/issues/13196>).
+//! If they disagree, the next membership change may lose data. etcd 3.5.0 to 3.5.4 could get into that state after a restart:
+//! <https://github.com/etcd-io/etcd/issues/13196>.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,22 +14,20 @@ use thiserror::Error;
 
 use super::status::{ClusterStatus, MemberStatus, survey};
 
-/// Members learn of a change one after the other.
+/// How long a failing check is retried, because members learn of a change one after the other.
 const SETTLE_LIMIT: Duration = Duration::from_secs(5);
 
 /// Why etcd must not be changed now.
 #[derive(Debug, Error)]
 pub enum GateError {
-    /// Nobody answers.
+    /// etcd is unreachable.
     #[error(transparent)]
     Etcd(#[from] EtcdError),
-    /// Members disagree.
     #[error("the etcd members disagree on the member list: {}", .views.join("; "))]
     Disagreement {
-        /// Who takes whom for the members.
+        /// Each version of the member list, with the members that report it.
         views: Vec<String>,
     },
-    /// Members are down.
     #[error("these etcd members do not respond or have no leader: {}", .members.join(", "))]
     Unserving { members: Vec<String> },
 }
@@ -67,12 +65,12 @@ impl Explain for GateError {
     }
 }
 
-/// Looks at all members now. Passes if all that vote answer and follow a leader, and all take the same ones for members.
+/// Passes if all voting members respond and follow a leader, and all members agree on the member list.
 pub async fn pass(client: &Client) -> Result<ClusterStatus, GateError> {
     pass_without(client, "").await
 }
 
-/// The same, whatever the member at this address does: it is about to be replaced.
+/// Like [`pass`], but ignores the member at `peer_url`, which is about to be replaced.
 pub async fn pass_without(client: &Client, peer_url: &str) -> Result<ClusterStatus, GateError> {
     let deadline = Deadline::after(SETTLE_LIMIT);
     let mut poll = Poll::shared();
@@ -87,7 +85,7 @@ pub async fn pass_without(client: &Client, peer_url: &str) -> Result<ClusterStat
     }
 }
 
-/// Passes unless there is a majority only with the member at this address.
+/// Fails if other members are down and pausing the member at `peer_url` would lose quorum.
 pub(crate) async fn pass_to_pause(client: &Client, peer_url: &str) -> Result<(), GateError> {
     let look = async || match survey(client).await {
         Ok(status) => require_spare(&status, peer_url),
@@ -116,7 +114,7 @@ fn require_health(status: &ClusterStatus) -> Result<(), GateError> {
     }
 }
 
-/// Whether all members that answer take the same ones for members; otherwise who takes whom for them.
+/// Checks that all responding members report the same member list. The error has each version and who reports it.
 pub fn agreement(status: &ClusterStatus) -> Result<(), Vec<String>> {
     let mut views: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (member, view) in
@@ -133,7 +131,7 @@ pub fn agreement(status: &ClusterStatus) -> Result<(), Vec<String>> {
         .collect())
 }
 
-/// Members by identity and address. Names follow a moment after a member has started.
+/// Renders members by ID and peer URL. Names are left out, because a member gets its name only after it has started.
 fn render(members: &[Member]) -> String {
     let mut members: Vec<String> = members
         .iter()
@@ -189,7 +187,7 @@ mod tests {
         assert!(pauses(&[1], &[]) && pauses(&[1, 2], &[]) && pauses(&[1, 2, 3], &[]));
         assert!(!pauses(&[1, 2], &[3]) && !pauses(&[1, 2, 3], &[4, 5]));
         assert!(pauses(&[1, 2, 3, 4], &[5]));
-        // One that is down itself takes nothing away.
+        // Pausing a member that is already down does not affect quorum.
         assert!(pauses(&[2, 3], &[1]));
     }
 

@@ -1,4 +1,4 @@
-//! How etcd is: what each member tells of itself.
+//! The status of etcd, as each member reports it.
 
 use std::fmt;
 use std::time::Duration;
@@ -14,53 +14,48 @@ use crate::observed::stacked_etcd::EtcdAccessError;
 /// All members of a cluster.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClusterStatus {
-    /// Its members, by name.
+    /// The members, sorted by name.
     pub members: Vec<MemberStatus>,
-    /// Its alarms, also those of members that are gone: nothing ends them but somebody who looks after them.
+    /// The active alarms, including those of removed members: an alarm stays until it is disarmed.
     pub alarms: Vec<Raised>,
 }
 
-/// An alarm, and who has raised it.
+/// An alarm, and the member that raised it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Raised {
-    /// The identity of the member.
+    /// The member's ID.
     pub id: u64,
-    /// Its name; `None`: it is no member any more.
+    /// The member's name; `None` if it is no longer a member.
     pub name: Option<String>,
-    /// What about.
     pub kind: AlarmKind,
 }
 
-/// A member.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MemberStatus {
-    /// As the cluster lists it.
+    /// The entry in the cluster's member list.
     pub member: Member,
-    /// What it tells of itself, or why it tells nothing.
+    /// The member's response, or the error.
     pub answer: Result<Answer, String>,
 }
 
-/// What a member tells of itself.
+/// What a member reports about itself.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Answer {
-    /// Version, sizes, and how far it is.
+    /// Version, database sizes and Raft progress.
     pub status: Status,
-    /// Whom it takes for the members; `None`: a learner does not say.
+    /// The member list as this member sees it; `None` for a learner, which does not serve it.
     pub view: Option<Vec<Member>>,
-    /// The bytes that its database may take.
+    /// The database quota in bytes.
     pub quota: Option<i64>,
-    /// How long 99 of 100 writes to its log take at most.
+    /// The 99th percentile of the WAL fsync duration.
     pub fsync: Option<Duration>,
 }
 
-/// What a member does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// It leads.
     Leader,
-    /// It votes.
+    /// A voting member other than the leader.
     Voter,
-    /// It has no vote yet.
     Learner,
 }
 
@@ -69,15 +64,15 @@ pub async fn status(context: Context<'_>) -> Result<ClusterStatus, EtcdAccessErr
     Ok(survey(&access::connect(context).await?).await?)
 }
 
-/// Asks every member at once, because each that is gone takes its time.
+/// Queries all members concurrently, because each unreachable one costs a timeout.
 pub async fn survey(client: &Client) -> Result<ClusterStatus, EtcdError> {
     let listed = client.known_members().await?;
-    // Asking for alarms takes a majority.
+    // Listing alarms needs quorum, so a failure is ignored.
     let alarms = raised(&client.alarms().await.unwrap_or_default(), &listed);
     Ok(ClusterStatus { members: ask_each(client, listed).await, alarms })
 }
 
-/// What each of these members tells, whoever has listed them.
+/// Queries the status of each member in `listed`.
 pub async fn ask_each(client: &Client, listed: Vec<Member>) -> Vec<MemberStatus> {
     let mut asked = JoinSet::new();
     for member in listed {
@@ -89,7 +84,7 @@ pub async fn ask_each(client: &Client, listed: Vec<Member>) -> Vec<MemberStatus>
     }
     let mut members = Vec::new();
     while let Some(told) = asked.join_next().await {
-        // A task fails only if it panics, and then nothing was told.
+        // A task fails only if it panics, and then there is no result.
         let Ok((answer, member)) = told else { continue };
         members.push(MemberStatus { member, answer });
     }
@@ -97,8 +92,8 @@ pub async fn ask_each(client: &Client, listed: Vec<Member>) -> Vec<MemberStatus>
     members
 }
 
-/// Looks until there is a majority, for so long at most. A leader may be in the middle of being chosen, and members of a busy
-/// host do not always answer.
+/// Polls until etcd has quorum or `limit` has passed, and returns the last result. An election may be under way, and members on
+/// a busy host do not always respond.
 pub async fn await_quorum(client: &Client, limit: Duration) -> Result<ClusterStatus, EtcdError> {
     let deadline = Deadline::after(limit);
     let mut poll = Poll::shared();
@@ -110,7 +105,7 @@ pub async fn await_quorum(client: &Client, limit: Duration) -> Result<ClusterSta
     }
 }
 
-/// Looks for a majority for so long at most. `None`: nobody knows of one.
+/// Polls `look` until etcd has quorum. Returns `None` if it has none within `limit`.
 pub async fn find_quorum<E>(
     look: impl AsyncFn() -> Result<ClusterStatus, E>,
     limit: Duration,
@@ -128,13 +123,13 @@ pub async fn find_quorum<E>(
 async fn ask(client: &Client) -> Result<Answer, EtcdError> {
     let status = client.status().await?;
     let view = if status.is_learner { None } else { Some(client.known_members().await?) };
-    // Metrics may be closed to clients; everything else counts without them.
+    // Metrics may be unavailable to clients. The rest of the status is valid without them.
     let metrics = client.metrics().await.unwrap_or_default();
     let quota = Some(status.db_size_quota).filter(|quota| *quota > 0).or_else(|| metrics::quota(&metrics));
     Ok(Answer { status, view, quota, fsync: metrics::fsync_p99(&metrics) })
 }
 
-/// Where a member was, one of another cluster may be by now.
+/// Rejects a response from the wrong member: a member of another cluster may have taken over the address.
 fn of_member(answer: Answer, member: &Member) -> Result<Answer, String> {
     match answer.status.header {
         Some(header) if !answer.status.is_of(member) => Err(format!(
@@ -145,7 +140,7 @@ fn of_member(answer: Answer, member: &Member) -> Result<Answer, String> {
     }
 }
 
-/// Whose alarms they are.
+/// Adds the members' names to alarms.
 pub(crate) fn raised(alarms: &[Alarm], members: &[Member]) -> Vec<Raised> {
     let title = |id: u64| members.iter().find(|member| member.id == id).map(Member::title);
     alarms
@@ -155,7 +150,7 @@ pub(crate) fn raised(alarms: &[Alarm], members: &[Member]) -> Vec<Raised> {
 }
 
 impl Raised {
-    /// The member's name or, if it is gone, its identity.
+    /// The member's name, or its ID if it was removed.
     pub fn member(&self) -> String {
         self.name.clone().unwrap_or_else(|| format!("{:x}", self.id))
     }
@@ -169,18 +164,17 @@ impl fmt::Display for Raised {
 }
 
 impl ClusterStatus {
-    /// The alarms of a member.
     pub fn alarms_of(&self, member: &Member) -> impl Iterator<Item = AlarmKind> {
         self.alarms.iter().filter(|raised| raised.id == member.id).map(|raised| raised.kind)
     }
 
-    /// How far a member is behind the one that is furthest.
+    /// How many Raft entries a member is behind the most advanced one.
     pub fn lag(&self, answer: &Answer) -> u64 {
         let furthest = self.answers().map(|(_, answer)| answer.status.raft_index).max();
         furthest.unwrap_or_default().saturating_sub(answer.status.raft_applied_index)
     }
 
-    /// The members that answer, each with what it tells.
+    /// The members that respond, each with its response.
     pub fn answers(&self) -> impl Iterator<Item = (&Member, &Answer)> {
         self.members.iter().filter_map(|found| Some((&found.member, found.answer.as_ref().ok()?)))
     }
@@ -193,14 +187,14 @@ impl ClusterStatus {
             .unwrap_or_default()
     }
 
-    /// Members with a vote that do not answer, or follow nobody, by name. Nothing depends on a learner, which a `join` that was killed
-    /// may have left.
+    /// The names of voting members that do not respond or have no leader. Learners are ignored: nothing depends on them, and a
+    /// killed `join` may leave one behind.
     pub fn unserving(&self) -> Vec<String> {
         let voters = self.members.iter().filter(|found| !found.member.is_learner);
         voters.filter(|found| !found.is_serving()).map(|found| found.member.title()).collect()
     }
 
-    /// Members that do not answer, by name.
+    /// The names of members that do not respond.
     pub fn unanswering(&self) -> Vec<String> {
         self.members.iter().filter(|found| found.answer.is_err()).map(|it| it.member.title()).collect()
     }
@@ -210,20 +204,19 @@ impl ClusterStatus {
         self.members.iter().filter(|found| !found.member.is_learner).count()
     }
 
-    /// Whether the cluster takes writes. A member follows a leader only as long as that one has a majority, so one that does
-    /// is enough, however many are too slow to answer.
+    /// Whether the cluster accepts writes. A leader stays leader only while it has quorum, so one member that follows a leader
+    /// is proof enough, even if others are too slow to respond.
     pub fn has_quorum(&self) -> bool {
         self.answers().any(|(_, answer)| answer.status.follows_a_leader())
     }
 }
 
 impl MemberStatus {
-    /// Whether it answers and follows a leader. Alarms don't count: they are there to be looked into.
+    /// Whether the member responds and follows a leader. Alarms do not count here: they are reported separately.
     pub fn is_serving(&self) -> bool {
         self.answer.as_ref().is_ok_and(|answer| answer.status.follows_a_leader())
     }
 
-    /// What it does.
     pub fn role(&self) -> Role {
         match &self.answer {
             Ok(answer) if answer.status.leader == self.member.id => Role::Leader,
