@@ -1,7 +1,7 @@
-//! What systemd does again and again on control-plane nodes, so that certificates need nobody.
+//! The systemd timers on control-plane nodes that maintain certificates unattended.
 //!
-//! No controller of Kubernetes renews the certificates of a control plane, and none approves those with which kubelets serve, since none
-//! knows which names a node may have.
+//! No Kubernetes controller renews control-plane certificates. None approves the kubelets' serving certificates either, because
+//! none knows which names a node may have.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -22,10 +22,10 @@ use crate::plan::{Plan, RecordError, RunError, Step};
 
 const APPROVER: &str = "kubewright-approver";
 const RENEWAL: &str = "kubewright-certs-renewal";
-/// Between two looks at certificates that live for a year.
+/// The interval between renewal checks, suited to certificates that are valid for a year.
 pub const EVERY: Duration = Duration::from_secs(12 * 3600);
 
-/// Lets this program approve what kubelets request for the names of their nodes.
+/// The timer that approves the kubelets' serving CSRs for the names of their nodes.
 pub(super) fn approver() -> Timer {
     Timer {
         name: APPROVER,
@@ -38,10 +38,10 @@ pub(super) fn approver() -> Timer {
     }
 }
 
-/// Lets this program renew certificates. Soon after a boot, for they may have expired while the machine was off.
+/// The timer that renews certificates. It first runs soon after boot, because they may have expired while the machine was off.
 fn renewal(every: Duration, certificates: &str) -> Timer {
     let mut words: Vec<OsString> = ["certs", "renew", "due"].map(Into::into).into();
-    // The cluster knows its own directory, but cannot be asked when it matters most.
+    // The cluster's configuration has the directory too, but it is unreachable once certificates have expired.
     if !["", CERTIFICATES_DIR].contains(&certificates) {
         words.extend(["--cert-dir".into(), certificates.into()]);
     }
@@ -52,12 +52,12 @@ fn renewal(every: Duration, certificates: &str) -> Timer {
         first: Duration::from_secs(60).min(every),
         every,
         directory: None,
-        // Certificates are renewed without `admin.conf`, too. On a machine that is no node any more, none are found.
+        // Renewal works without `admin.conf`. On a machine that is no longer a node, it finds no certificates.
         needs: None,
     }
 }
 
-/// Sets both timers up; returns whether anything had to be changed for that.
+/// Sets up both timers. Returns whether anything changed.
 pub fn begin(host: &dyn Host, every: Duration, certificates: &str) -> Result<bool, HostError> {
     let mut is_changed = false;
     for timer in [approver(), renewal(every, certificates)] {
@@ -66,18 +66,18 @@ pub fn begin(host: &dyn Host, every: Duration, certificates: &str) -> Result<boo
             is_changed = true;
         }
     }
-    // The program that they run may have been moved since.
+    // The program that the timers run may have been moved since they were set up.
     unit::renew(host)?;
     Ok(is_changed)
 }
 
-/// Sets up the one that approves, if it is not there.
+/// Sets up the approver timer, unless it is already running.
 pub fn begin_to_approve(host: &dyn Host) -> Result<(), HostError> {
     let approver = approver();
     if approver.is_running(host)? { Ok(()) } else { approver.begin(host) }
 }
 
-/// Lets certificates be renewed no more; returns whether they were. Approving goes on where the kubelet needs it.
+/// Stops automatic renewal, and returns whether it was on. The approver stays if the kubelet has `serverTLSBootstrap`.
 pub fn end(host: &dyn Host) -> Result<bool, HostError> {
     let config = host.read(Path::new(KUBELET_CONFIG))?.unwrap_or_default();
     let requests = [("serverTLSBootstrap", true.into())];
@@ -87,7 +87,7 @@ pub fn end(host: &dyn Host) -> Result<bool, HostError> {
     end_timer(host, RENEWAL)
 }
 
-/// Removes both from a machine that is no node any more.
+/// Removes both timers from a machine that is no longer a node.
 pub fn remove(host: &dyn Host) -> Result<(), HostError> {
     [APPROVER, RENEWAL].into_iter().try_for_each(|name| end_timer(host, name).map(drop))
 }
@@ -97,7 +97,7 @@ pub fn is_renewing(host: &dyn Observe) -> Result<bool, HostError> {
     is_there(host, RENEWAL)
 }
 
-/// What a new control-plane node gets at the end.
+/// Plans the timers, as the last step on a new control-plane node.
 pub(crate) fn plan(operation: &'static str, certificates: &str) -> Plan<Change> {
     let timers = [approver(), renewal(EVERY, certificates)];
     let changes = timers.map(|timer| Change::Host(HostChange::Timer(timer))).into();
@@ -107,7 +107,7 @@ pub(crate) fn plan(operation: &'static str, certificates: &str) -> Plan<Change> 
     }
 }
 
-/// Carries that out. The node works without timers, so nothing fails if they cannot be set up.
+/// Runs the plan for the timers. A failed step is only a warning, because the node works without them.
 pub(crate) async fn set_up(
     context: Context<'_>,
     run: &Run<'_>,
@@ -154,7 +154,7 @@ mod tests {
         let files = host.files();
         assert!(!begin(&host, EVERY, CERTIFICATES_DIR).unwrap());
         assert_eq!(host.files().len(), files.len());
-        // Other settings count.
+        // A changed directory rewrites the unit.
         assert!(begin(&host, EVERY, "/srv/pki").unwrap());
         let unit = String::from_utf8(host.read(Path::new(UNIT)).unwrap().unwrap()).unwrap();
         assert!(unit.ends_with(" kubewright certs renew due --cert-dir /srv/pki\n"), "{unit}");

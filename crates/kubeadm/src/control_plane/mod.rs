@@ -1,4 +1,4 @@
-//! What `init`, `join` and `upgrade` share: the files of a control plane, and the steps that make one.
+//! What `init`, `join` and `upgrade` share: the files of a control plane, and the steps that create one.
 
 pub(crate) mod artifacts;
 pub mod certificate_timers;

@@ -1,4 +1,4 @@
-//! What cannot be rendered, and the phase that says so.
+//! Errors of rendering artifacts.
 
 use cluster::artifacts::addons::AddonError;
 use cluster::artifacts::certificates::SubjectError;
@@ -12,20 +12,19 @@ use thiserror::Error;
 use crate::actions::error::manifest_failure;
 use crate::actions::host::system_users::UsersError;
 
-/// What cannot be rendered, and the first phase that needs it.
+/// A rendering error, and the first phase that needs the artifact.
 #[derive(Debug)]
 pub struct Unrendered {
     pub phase: &'static str,
     pub source: ArtifactError,
 }
 
-/// What cannot be rendered.
+/// Why an artifact cannot be rendered.
 #[derive(Debug, Error)]
 pub enum ArtifactError {
-    /// The host cannot be observed.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// Names of a certificate.
+    /// The names of a certificate cannot be derived.
     #[error(transparent)]
     Subject(#[from] SubjectError),
     #[error(transparent)]
@@ -39,20 +38,19 @@ pub enum ArtifactError {
     NoPatches { directory: String },
     #[error(transparent)]
     StaticPod(#[from] StaticPodError),
-    /// Patches of a static Pod.
+    /// A patch of a static Pod failed.
     #[error("{}failed to patch static Pod manifest file for \"{component}\"", .stage.unwrap_or_default())]
     Patch {
-        /// What the reference puts before that.
+        /// The prefix that kubeadm puts before the message.
         stage: Option<&'static str>,
         component: &'static str,
         source: Box<Self>,
     },
-    /// The users of the control plane.
+    /// The system users of the control plane cannot be created.
     #[error("{}failed to create users and groups", manifest_failure(component))]
     Users {
-        /// The first component that needs them.
+        /// The first component that needs the users.
         component: &'static str,
-        /// Why there are none.
         source: UsersError,
     },
     #[error(transparent)]
@@ -62,7 +60,7 @@ pub enum ArtifactError {
 }
 
 impl ArtifactError {
-    /// The patch that does something else than was meant, if that is what is wrong.
+    /// The patch that does not fit its target, if that is the cause of this error.
     fn misfit(&self) -> Option<&Misfit> {
         let error = match self {
             Self::StaticPod(StaticPodError::Patch(error))

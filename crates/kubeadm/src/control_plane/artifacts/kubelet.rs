@@ -1,4 +1,4 @@
-//! The kubelet's files, of a first node and of one that joins.
+//! Renders the kubelet's files, for the first node and for joining nodes.
 
 use std::path::PathBuf;
 
@@ -14,22 +14,19 @@ use crate::context::event::Notice;
 use crate::preflight::NO_SERVICE_MANAGER;
 use crate::{Context, Event};
 
-/// The kubelet's files and where its health and certificates are.
+/// The kubelet's files, its health endpoint and its certificate directory.
 #[derive(Clone, Debug)]
 pub struct KubeletArtifacts {
     /// `kubeadm-flags.env`.
     pub environment: String,
-    /// `instance-config.yaml`, where nodes have one.
+    /// `instance-config.yaml`, if the node has one.
     pub instance: Option<String>,
     /// `config.yaml`.
     pub config: String,
-    /// Address of its health endpoint.
     pub health_address: String,
-    /// Port of its health endpoint.
     pub health_port: u16,
-    /// Where it keeps its certificates.
     pub certificate_directory: PathBuf,
-    /// What is told before `config.yaml` is written.
+    /// The events to report before `config.yaml` is written.
     pub told: Vec<Event>,
 }
 
@@ -45,7 +42,7 @@ pub(crate) fn kubelet_artifacts(
     kubelet_artifacts_with(context, config, instance, host_name, tainted_by, patches)
 }
 
-/// The kubelet's files of any node, with an instance configuration of its own.
+/// The kubelet's files of any node, with the given instance configuration.
 pub(crate) fn kubelet_artifacts_with(
     context: Context<'_>,
     config: &InitConfiguration,

@@ -42,13 +42,13 @@ use crate::config::selection::Selection;
 use crate::context::event::{Notice, Warning};
 use crate::{Context, Difference};
 
-/// An object that `init` makes.
+/// An object that `init` creates.
 #[derive(Clone, Debug)]
 pub struct MadeObject {
-    /// What is told before it is made.
+    /// The notices to report before the object is created.
     pub told: Vec<Notice>,
     pub object: Object,
-    /// What wraps an error.
+    /// The message that wraps an error.
     pub failure: &'static str,
 }
 
@@ -57,28 +57,26 @@ pub struct MadeObject {
 pub struct Artifacts {
     /// Images of the control plane.
     pub images: Vec<String>,
-    /// Who each certificate is for, by the certificate's name.
+    /// The subject and names of each certificate, by the certificate's name.
     pub identities: BTreeMap<&'static str, Identity>,
-    /// Servers, in the order of the kubeconfigs.
+    /// The server URLs, in the order of the kubeconfigs.
     pub kubeconfig_servers: Vec<String>,
-    /// As whom the control plane runs.
+    /// The users that the control plane runs as.
     pub run_as: RunAs,
     /// The manifest of the local etcd.
     pub etcd: Option<String>,
     /// The manifests of the control plane.
     pub control_plane: Vec<(&'static str, String)>,
     pub kubelet: KubeletArtifacts,
-    /// ConfigMap `kubeadm-config` and its readers.
+    /// The ConfigMap `kubeadm-config`, and the RBAC rules for reading it.
     pub cluster_configuration: Vec<MadeObject>,
-    /// ConfigMap `kubelet-config` and its readers.
+    /// The ConfigMap `kubelet-config`, and the RBAC rules for reading it.
     pub kubelet_configuration: Vec<MadeObject>,
-    /// What bootstrap tokens may do.
+    /// The RBAC rules for bootstrap tokens.
     pub token_grants: Vec<MadeObject>,
-    /// CoreDNS.
     pub coredns: CoreDnsAddon,
-    /// kube-proxy.
     pub kube_proxy: Vec<MadeObject>,
-    /// What is told about all of them.
+    /// The events that rendering produced.
     pub told: Told,
 }
 
@@ -93,7 +91,7 @@ const PATCHED: [&str; 7] = [
     "addon/kube-proxy",
 ];
 
-/// Renders everything. Reads only what the host is and the patch directory. With `etcd_user` etcd does not run as root.
+/// Renders everything. Reads only facts about the host, and the patch directory. With `etcd_user`, etcd does not run as root.
 pub fn render(
     context: Context<'_>,
     config: &InitConfiguration,
@@ -173,7 +171,7 @@ struct Renderer<'a> {
 }
 
 impl Renderer<'_> {
-    /// A dry-run adds no users, and so has no numbers to show in manifests.
+    /// Plans the users of a rootless control plane. A dry run adds no users, so it has no IDs to put in manifests.
     fn plan_users(&mut self) -> Result<(), Unrendered> {
         if self.config.dry_run || !self.config.cluster.has_feature(ROOTLESS_CONTROL_PLANE) {
             return Ok(());
@@ -190,7 +188,7 @@ impl Renderer<'_> {
         Ok(())
     }
 
-    /// The directory is read for the first phase that needs it, and not at all if none does.
+    /// Reads the patch directory on behalf of the first phase that needs it, and not at all if none does.
     fn load_patches(&mut self) -> Result<(), Unrendered> {
         let local_etcd = matches!(self.config.cluster.etcd, Etcd::Local(_));
         let takes_part =
@@ -208,7 +206,7 @@ impl Renderer<'_> {
         Ok(())
     }
 
-    /// Patches of phases that do not take part must not fail those that do.
+    /// The patches for a phase. A skipped phase gets none, so that its patches cannot fail the run.
     fn patches(&self, phase: &str) -> Patches {
         if self.selection.includes(phase) { self.patches.clone() } else { Patches::default() }
     }
@@ -237,7 +235,7 @@ impl Renderer<'_> {
         let [_, api_server, controller_manager, scheduler] = POD_PHASES;
         let (pod, warnings) = static_pod::kube_apiserver(&input).map_err(in_phase(api_server.0))?;
         for (phase, ..) in [api_server, controller_manager, scheduler] {
-            // The reference says it in each of these phases.
+            // kubeadm prints these warnings in each of the three phases.
             self.told.add(phase, warnings.iter().map(api_server_warning));
         }
         let pods = [
@@ -291,7 +289,7 @@ impl Renderer<'_> {
         let kube_proxy = kube_proxy.map_err(in_phase(KUBE_PROXY))?;
         self.told.add(KUBE_PROXY, kube_proxy.warnings);
         let mut kube_proxy_objects = plain(kube_proxy.objects, "error applying the kube-proxy addon");
-        // The reference patches the DaemonSet when the ConfigMap has been made.
+        // kubeadm patches the DaemonSet after it has created the ConfigMap, so report the patches then.
         if let Some(made) = kube_proxy_objects.iter_mut().find(|made| made.object.kind() == "DaemonSet") {
             made.told.extend(kube_proxy.log.into_iter().map(Notice::Patched));
         }
@@ -305,7 +303,7 @@ impl Renderer<'_> {
             let (server, warning) = spec.server(&self.config.cluster, &self.config.local_api_endpoint)?;
             if let Some(warning) = warning {
                 let phases: &[&'static str] = match spec.name {
-                    // Each of these looks at the endpoint, as the reference does, whether its file names it or not.
+                    // As in kubeadm, each of these phases warns about the endpoint, even if its file does not use it.
                     "admin" => &ENDPOINT_PHASES,
                     "kubelet" => &["kubeconfig/kubelet"],
                     _ => &[],
@@ -318,7 +316,7 @@ impl Renderer<'_> {
     }
 }
 
-/// The kubeconfigs whose phases look at the endpoint of the control plane.
+/// The kubeconfig phases that check the control-plane endpoint.
 const ENDPOINT_PHASES: [&str; 4] =
     ["kubeconfig/admin", "kubeconfig/super-admin", "kubeconfig/controller-manager", "kubeconfig/scheduler"];
 
@@ -330,7 +328,7 @@ fn api_server_warning(warning: &KubeApiServerWarning) -> Warning {
     })
 }
 
-/// A phase, the component whose manifest it writes, and what the reference puts before an error of its patches.
+/// A phase, the component whose manifest it writes, and kubeadm's prefix for errors of its patches.
 type PodPhase = (&'static str, &'static str, Option<&'static str>);
 
 const POD_PHASES: [PodPhase; 4] = [

@@ -8,7 +8,7 @@ use super::ArtifactError;
 use crate::context::event::Notice;
 use crate::{Context, Difference, Event};
 
-/// Reads a directory of patches; with what is to be told of it.
+/// Reads a directory of patches, and returns them with the events to report.
 pub(crate) fn load_patches(
     context: Context<'_>,
     directory: Option<&str>,

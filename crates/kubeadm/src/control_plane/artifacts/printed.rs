@@ -1,4 +1,4 @@
-//! Addons as text, for those who apply them by other means.
+//! Prints addon manifests, for users who apply them by other means.
 
 use cluster::api::internal::InitConfiguration;
 use cluster::artifacts::addons::{coredns, kube_proxy};
@@ -20,7 +20,7 @@ pub fn print_addons(
     let first = if selection.includes(COREDNS) { COREDNS } else { KUBE_PROXY };
     let (patches, told) = load_patches(context, directory).map_err(in_phase(first))?;
     told.into_iter().for_each(|event| context.tell(event));
-    // Without a directory of patches the manifests are printed as they are, not written anew.
+    // Without a patch directory, the manifests are printed verbatim instead of being serialized again.
     let patches = directory.filter(|directory| !directory.is_empty()).map(|_| &patches);
     let mut printed = Vec::new();
     if selection.includes(COREDNS) {

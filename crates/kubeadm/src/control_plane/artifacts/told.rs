@@ -1,10 +1,10 @@
-//! What is told about artifacts, by the phase in which it is told.
+//! The events that rendering produces.
 
 use std::collections::BTreeMap;
 
 use crate::Event;
 
-/// What is told about what was rendered, by the phase in which it is told.
+/// Events from rendering, grouped by the phase that reports them.
 #[derive(Clone, Debug, Default)]
 pub struct Told(BTreeMap<&'static str, Vec<Event>>);
 
@@ -13,7 +13,7 @@ impl Told {
         self.0.entry(phase).or_default().extend(events.into_iter().map(Into::into));
     }
 
-    /// What is told in a phase.
+    /// The events to report in a phase.
     pub fn of(&self, phase: &str) -> &[Event] {
         self.0.get(phase).map_or(&[], Vec::as_slice)
     }

@@ -1,7 +1,7 @@
-//! `--hardened`: what the CIS Kubernetes Benchmark (1.12, 2.0) demands, and a cluster does not have by default.
+//! `--hardened`: what the CIS Kubernetes Benchmark (1.12, 2.0) requires beyond a default cluster.
 //!
-//! The settings of components go into the configuration that the cluster keeps, so that nodes which join later, and upgrades, have
-//! them as well. What a user has chosen stays. `docs/guides/hardening.md` lists all of it, and what is left.
+//! Component settings go into the configuration that the cluster stores, so they also apply to later joins and upgrades.
+//! Settings that the user chose are kept. `docs/guides/hardening.md` lists what is covered and what is not.
 
 mod settings;
 
@@ -28,12 +28,12 @@ use crate::observed::self_hosted;
 use crate::plan::Step;
 
 const POLICY: &str = include_str!("audit-policy.yaml");
-/// Only the API server writes there, and only root reads.
+/// Only the API server writes to this directory, and only root can read it.
 const AUDIT_LOGS: &str = "/var/log/kubernetes/audit";
 /// The kubelet's files are for root alone.
 pub(crate) const KUBELET_FILE_MODE: u32 = 0o600;
 
-/// Adds the settings of components to a configuration, but for those that it has.
+/// Adds the hardened component settings to a configuration, except those that it already sets.
 pub fn add_settings(config: &mut InitConfiguration) {
     let cluster = &mut config.cluster;
     let authority = format!("{}/ca.crt", cluster.certificates_dir);
@@ -57,21 +57,21 @@ pub fn add_settings(config: &mut InitConfiguration) {
     add(&mut cluster.scheduler, settings::SCHEDULER);
     let kubelet = &mut cluster.component_configs.kubelet.document;
     for (name, value) in settings::kubelet() {
-        // A span of no time is written where nothing was chosen.
+        // An unset duration is serialized as `0s`.
         if kubelet[name].is_null() || kubelet[name] == "0s" {
             kubelet[name] = value;
         }
     }
 }
 
-/// Whether the configuration of a cluster is one that `--hardened` has settled.
+/// Whether a cluster's configuration was created with `--hardened`.
 pub fn is_in(cluster: &ClusterConfiguration) -> bool {
     let volumes = &cluster.api_server.component.extra_volumes;
     let has = |name, path| volumes.iter().any(|volume| volume.name == name && volume.host_path == path);
     has("audit-policy", AUDIT_POLICY) && has("audit-logs", AUDIT_LOGS)
 }
 
-/// Whether a file is there wherever a control plane is made with `--hardened`.
+/// Whether `--hardened` creates this file on every control-plane node.
 pub fn makes(path: &Path) -> bool {
     path == Path::new(AUDIT_POLICY)
 }
@@ -88,7 +88,7 @@ fn add(component: &mut ControlPlaneComponent, settings: &[(&str, &str)]) {
     }
 }
 
-/// The step that makes a host ready for that, and closes files that all can read.
+/// The step that prepares a host for `--hardened`, and restricts world-readable files.
 pub(crate) fn plan(host: &dyn Observe, has_control_plane: bool) -> Result<Step<Change>, HostError> {
     let mut changes = Vec::new();
     for path in KUBELET_UNITS.map(Path::new) {
@@ -100,7 +100,7 @@ pub(crate) fn plan(host: &dyn Observe, has_control_plane: bool) -> Result<Step<C
     }
     if has_control_plane {
         changes.push(Change::Host(HostChange::Directory { path: AUDIT_LOGS.into(), mode: 0o700 }));
-        // One that is there was chosen, or came back with a snapshot.
+        // Keep an existing policy: the user chose it, or it was restored with a snapshot.
         if host.info(Path::new(AUDIT_POLICY))?.is_none() {
             changes.push(Change::Host(HostChange::File(FileContent {
                 path: AUDIT_POLICY.into(),
@@ -116,7 +116,7 @@ pub(crate) fn plan(host: &dyn Observe, has_control_plane: bool) -> Result<Step<C
     Ok(Step { id: format!("{phase}/hardened"), phase, changes })
 }
 
-/// Whether the control plane of this host was made with `--hardened`, also if it is self-hosted now.
+/// Whether this host's control plane was created with `--hardened`, even if it is self-hosted now.
 pub(crate) fn is_in_force(context: Context<'_>) -> Result<bool, HostError> {
     let component = Component::KubeApiServer;
     let manifest = match Manifest::read(context.host, component)? {
@@ -130,7 +130,7 @@ pub(crate) fn is_in_force(context: Context<'_>) -> Result<bool, HostError> {
     Ok(has(AUDIT_POLICY) && has(AUDIT_LOGS))
 }
 
-/// Removes what `--hardened` and timers have added to a host, each thing whether or not the others can go.
+/// Removes what `--hardened` and the timers added to a host. One failure does not stop the other removals.
 pub(crate) fn remove(host: &dyn Host) -> Result<(), UsersError> {
     let removed = [
         certificate_timers::remove(host).map_err(UsersError::from),

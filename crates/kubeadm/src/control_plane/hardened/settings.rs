@@ -1,8 +1,8 @@
-//! The settings, as data. `xtask/src/commands/hardened/checks.rs` says which demand each of them meets.
+//! The hardened settings, as data. `xtask/src/commands/hardened/checks.rs` says which requirement each one meets.
 
 use serde_json::{Value, json};
 
-/// What the API server writes down.
+/// The path of the API server's audit policy.
 pub const AUDIT_POLICY: &str = "/etc/kubernetes/audit-policy.yaml";
 
 /// Suites with forward secrecy and authenticated encryption. Those of TLS 1.3 are always allowed.
@@ -43,7 +43,7 @@ pub fn kubelet() -> [(&'static str, Value); 6] {
         ("eventRecordQPS", json!(50)),
         ("podPidsLimit", json!(4096)),
         ("seccompDefault", json!(true)),
-        // Its certificate is signed by the cluster's authority, so that the API server can tell who answers.
+        // The cluster CA signs the kubelet's serving certificate, so that the API server can verify it.
         ("serverTLSBootstrap", json!(true)),
         ("streamingConnectionIdleTimeout", json!("5m0s")),
         ("tlsCipherSuites", json!(SUITES.split(',').collect::<Vec<_>>())),

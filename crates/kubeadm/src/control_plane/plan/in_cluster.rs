@@ -1,4 +1,4 @@
-//! The phases that make the control plane a cluster: what is stored in it, and who may join.
+//! The phases that configure the new cluster through its API: stored configuration, bootstrap tokens and addons.
 
 use std::path::PathBuf;
 
@@ -127,7 +127,7 @@ pub(crate) fn runtime_annotation(
         .then(|| Change::Cluster(ClusterChange::MarkNode(MarkNode { node: node.name.clone(), mark: mark() })))
 }
 
-/// Applies objects; notices stand where the reference has them.
+/// The changes that apply objects, with each notice where kubeadm prints it.
 pub(crate) fn apply(objects: &[MadeObject]) -> Vec<Change> {
     let change = |made: &MadeObject| {
         let make = Change::Cluster(ClusterChange::Object {

@@ -1,4 +1,4 @@
-//! What `init` does, in order. Reads like the table of contents of a control-plane node.
+//! The plan of `init`: every step that creates a control-plane node, in order.
 
 pub(crate) mod in_cluster;
 pub mod on_host;
@@ -54,24 +54,21 @@ pub static PHASES: LazyLock<Vec<&str>> = LazyLock::new(|| {
     ["preflight", "certs"].into_iter().chain(certificates).chain(others).collect()
 });
 
-/// Where everything goes.
+/// The directories and files that a run writes to.
 #[derive(Clone, Debug)]
 pub struct Layout {
-    /// Certificates.
     pub certificates: PathBuf,
-    /// Kubeconfigs.
     pub kubeconfigs: PathBuf,
-    /// Static Pod manifests.
     pub manifests: PathBuf,
     pub kubelet: PathBuf,
-    /// Through which the API server is asked.
+    /// The kubeconfig for calls to the API server.
     pub admin_kubeconfig: PathBuf,
     /// Where a dry-run leaves its files, if it leaves any.
     pub dry_run_directory: Option<PathBuf>,
 }
 
 impl Layout {
-    /// Where a node has everything unless it is told otherwise.
+    /// The default paths on a node.
     pub fn of_nodes() -> Self {
         Self {
             certificates: layout::CERTIFICATES_DIR.into(),
@@ -83,7 +80,7 @@ impl Layout {
         }
     }
 
-    /// Where a dry-run has everything that leaves its files in a directory.
+    /// The paths of a dry run that writes all its files to `directory`.
     pub fn of_dry_run(directory: PathBuf) -> Self {
         Self {
             certificates: directory.clone(),
@@ -96,17 +93,17 @@ impl Layout {
     }
 }
 
-/// Whether somebody else holds the keys of the authorities.
+/// Whether the cluster CA is external.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AuthorityKeys {
-    /// They are here, or will be made.
+    /// The CA keys are on this node, or will be generated.
     Here,
-    /// `ca.crt` is here and `ca.key` is not, so all certificates and kubeconfigs are the user's.
+    /// `ca.crt` exists and `ca.key` does not, so the user provides all certificates and kubeconfigs.
     External,
 }
 
 impl AuthorityKeys {
-    /// Whose they are on a node that has the certificates.
+    /// Checks for `ca.key` on a node that already has its certificates.
     pub fn observe(host: &dyn Observe, certificates: &Path) -> Result<Self, HostError> {
         let key = host.info(&PairPaths::of(certificates, "ca").key)?;
         Ok(if key.is_some() { Self::Here } else { Self::External })
@@ -117,33 +114,30 @@ impl AuthorityKeys {
 #[derive(Clone, Debug)]
 pub enum Upload {
     No,
-    /// They are, sealed with this key.
+    /// Certificates are uploaded, encrypted with `key`.
     Yes {
         key: CertificateKey,
-        /// Whether it is printed.
+        /// Whether the key is printed.
         show: bool,
     },
 }
 
 /// What a plan is made from, besides the configuration.
 pub struct InitInputs<'a> {
-    /// Where everything goes.
     pub layout: &'a Layout,
     /// The rendered files and objects.
     pub artifacts: &'a Artifacts,
-    /// Whose the authorities' keys are.
     pub authority_keys: AuthorityKeys,
-    /// Whether certificates are uploaded.
     pub upload: &'a Upload,
-    /// The bootstrap tokens that nobody chose.
+    /// The bootstrap tokens that were generated, not given by the user.
     pub generated_tokens: &'a [BootstrapTokenString],
     /// Whether tokens are printed.
     pub show_tokens: bool,
-    /// Which phases take part.
+    /// The phases to run.
     pub selection: &'a Selection,
-    /// Starts components for a moment that somebody has given arguments.
+    /// The step that briefly starts components to try out the user's arguments.
     pub trial: Option<Step<Change>>,
-    /// What `--hardened` does to the host, whichever phases take part.
+    /// The host changes of `--hardened`, which run whichever phases are selected.
     pub hardened: Option<Step<Change>>,
 }
 
@@ -184,12 +178,11 @@ fn step(phase: &'static str, what: &str, changes: Vec<Change>) -> Step<Change> {
 }
 
 impl<'a> Planner<'a> {
-    /// A planner for one configuration.
     pub(crate) fn new(config: &'a InitConfiguration, inputs: &'a InitInputs<'a>) -> Self {
         Self { config, inputs }
     }
 
-    /// What is told of a phase's artifacts comes after these.
+    /// Appends the events that rendering produced for `phase` to `changes`.
     fn with_told(&self, phase: &str, mut changes: Vec<Change>) -> Vec<Change> {
         changes.extend(self.inputs.artifacts.told.of(phase).iter().cloned().map(Change::Say));
         changes

@@ -36,10 +36,10 @@ use super::{AuthorityKeys, Planner, step};
 const CONTROL_PLANE_PHASES: [&str; 3] =
     ["control-plane/apiserver", "control-plane/controller-manager", "control-plane/scheduler"];
 
-/// After this time all manifests are given to the kubelet, whatever the API server does.
-const PATIENCE_FOR_API_SERVER: Duration = Duration::from_secs(15);
+/// After this time the kubelet gets all manifests, even if the API server does not respond yet.
+const API_SERVER_START_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Makes a certificate of the table, or uses the one that is there.
+/// The change that creates a certificate, or uses the existing one.
 pub fn issue(
     spec: &'static CertificateSpec,
     identity: Identity,
@@ -201,7 +201,7 @@ impl Planner<'_> {
         steps
     }
 
-    /// Users of the control plane's own, and what a component must own to run as one of them.
+    /// The changes that create the control plane's system users, and give a component the files that it needs as such a user.
     pub(crate) fn rootless(&self, component: &'static str) -> Vec<Change> {
         let cluster = &self.config.cluster;
         let users = match (&self.inputs.artifacts.run_as, &cluster.etcd) {
@@ -239,7 +239,7 @@ impl Planner<'_> {
         Change::Host(HostChange::Directory { path: self.inputs.layout.manifests.clone(), mode: 0o700 })
     }
 
-    /// The kubelet reads every file in the manifest directory, so a manifest is completed beside that directory.
+    /// The kubelet reads every file in the manifest directory, so the temporary file is written outside it.
     fn manifest(&self, component: &str, content: &str) -> Change {
         let directory = &self.inputs.layout.manifests;
         Change::Host(HostChange::File(FileContent {
@@ -322,9 +322,9 @@ impl Planner<'_> {
         vec![step("wait-control-plane", "healthy", changes)]
     }
 
-    /// Whether the kubelet gets a component's manifest only once the API server answers. Before, the component can do
-    /// nothing, takes processor time from the API server's start, and is refused its lease, for which it asks again only
-    /// after seconds. In the second after, in which the API server waits before it makes its roles, it can start.
+    /// Whether the kubelet gets a component's manifest only once the API server responds. Started earlier, the component can do
+    /// nothing, takes CPU time from the starting API server, and is denied its Lease, which it retries only after seconds. It
+    /// can start during the second between the API server's first response and the creation of the default roles.
     fn starts_later(&self, component: &str) -> bool {
         let takes_part = |phase| self.inputs.selection.includes(phase);
         !self.config.dry_run
@@ -344,15 +344,15 @@ impl Planner<'_> {
         if late.is_empty() {
             return late;
         }
-        // A kubelet that is not healthy is told of within its own limit.
-        let limit = PATIENCE_FOR_API_SERVER.min(self.config.timeouts.kubelet_health_check);
+        // An unhealthy kubelet must still be reported within its own timeout.
+        let limit = API_SERVER_START_TIMEOUT.min(self.config.timeouts.kubelet_health_check);
         let accounts = controllers::accounts(&self.config.cluster);
         let accounts =
             accounts.map(|names| Change::Cluster(ClusterChange::ControllerAccounts { names, limit }));
         [Change::Cluster(ClusterChange::FirstLeases(limit))].into_iter().chain(late).chain(accounts).collect()
     }
 
-    /// Where a dry-run leaves its files, and what of them may be shown.
+    /// The notices of a dry run: where its files are, and the content of those that may be shown.
     fn dry_run_files(&self) -> Vec<Change> {
         let artifacts = self.inputs.artifacts;
         let directory = self.inputs.layout.dry_run_directory.clone();
