@@ -10,7 +10,7 @@ use crate::actions::act::{Act, DryRun, Executor, Progress};
 use crate::actions::error::ChangeError;
 use crate::plan::Touch;
 
-/// A certificate or what belongs to it: made, or used if it is there.
+/// Creates a certificate, key or kubeconfig, or uses the existing one.
 #[derive(Clone, Debug)]
 pub enum CertificateChange {
     Authority(Authority),
@@ -25,7 +25,7 @@ pub enum CertificateChange {
 }
 
 impl CertificateChange {
-    /// Whether a key will be made for it.
+    /// Whether this change will generate a key.
     pub(crate) fn needs_key(&self, host: &dyn Observe) -> bool {
         let is_absent = |path: &Path| host.info(path).is_ok_and(|info| info.is_none());
         let is_new = |directory: &Path, found_in: &Path, name: &str| {
@@ -40,7 +40,7 @@ impl CertificateChange {
         }
     }
 
-    /// The same in an overlay.
+    /// Makes the change. A dry run calls this too, on an overlay of the host.
     fn ensure(&self, progress: &mut Progress<'_>) -> Result<(), ChangeError> {
         let notices = match self {
             Self::Authority(authority) => progress.issuer().ensure_authority(authority)?,

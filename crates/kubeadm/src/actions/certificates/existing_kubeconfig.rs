@@ -1,6 +1,6 @@
-//! Whether a kubeconfig that is there already can be used: it must trust the cluster's authority.
+//! Checks that an existing kubeconfig can be used: it must trust the cluster CA.
 //!
-//! Whose certificate it has is the user's business. Answers to `validateKubeConfig` upstream.
+//! The client certificate in it is not checked: that is the user's choice. Corresponds to upstream's `validateKubeConfig`.
 
 use std::path::{Path, PathBuf};
 
@@ -12,37 +12,32 @@ use thiserror::Error;
 use crate::Event;
 use crate::context::event::Warning;
 
-/// A kubeconfig that is there and cannot be used.
+/// Why an existing kubeconfig cannot be used.
 #[derive(Debug, Error)]
 pub enum ExistingKubeconfigError {
-    /// It cannot be looked at.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// It is none.
     #[error("failed to load kubeconfig file {path} that already exists on disk")]
     Malformed { path: PathBuf, source: KubeconfigError },
-    /// Its current context does not exist.
     #[error("failed to find CurrentContext in Contexts of the kubeconfig file {path}")]
     NoContext { path: PathBuf },
-    /// The cluster of its current context does not exist.
     #[error("failed to find the given CurrentContext Cluster in Clusters of the kubeconfig file {path}")]
     NoCluster { path: PathBuf },
-    /// The authority in it is no certificate.
     #[error("the kubeconfig file {path:?} contains an invalid CA cert")]
     NoAuthority { path: PathBuf },
-    /// It trusts another authority.
+    /// The kubeconfig trusts a different CA.
     #[error(
         "a kubeconfig file {path:?} exists but does not contain a trusted CA in its current context's cluster. \
          Total CA certificates found: {found}"
     )]
     OtherAuthority {
         path: PathBuf,
-        /// How many authorities it trusts.
+        /// The number of CA certificates in the kubeconfig.
         found: usize,
     },
 }
 
-/// Checks a kubeconfig if it is there; what a person should know of it. `None`: there is none.
+/// Checks an existing kubeconfig, and returns the warnings about it. Returns `None` if the file does not exist.
 pub(crate) fn check(
     host: &dyn Observe,
     path: &Path,
@@ -67,11 +62,11 @@ pub(crate) fn check(
     }
     match Certificate::parse_all_pem(&ca) {
         Err(_) => Err(ExistingKubeconfigError::NoAuthority { path }),
-        // Only the first one counts, as for the reference.
+        // As in kubeadm, only the first CA certificate counts.
         Ok(found) if !found.first().is_some_and(|first| trusted.contains(first)) => {
             Err(ExistingKubeconfigError::OtherAuthority { path, found: found.len() })
         }
-        // Another server is the user's choice, and is said.
+        // A different server is the user's choice, so it is only a warning.
         Ok(_) if cluster.server() != server => {
             let message = format!(
                 "a kubeconfig file {path:?} exists already but has an unexpected API Server URL: expected: {server}, \

@@ -1,8 +1,8 @@
 //! Certificate authorities, certificates and the service account keys.
 //!
-//! What exists is validated and used, never overwritten. A key without its certificate is what a run leaves that
-//! was killed between the two; it is used for the certificate that is still missing. Answers to upstream
-//! `cmd/kubeadm/app/phases/certs` and to the phases that call it.
+//! Existing files are validated and used, never overwritten. A run that was killed between writing a key and its certificate
+//! leaves the key alone; the next run issues the missing certificate for that key. Corresponds to upstream's
+//! `cmd/kubeadm/app/phases/certs` and the phases that call it.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -20,44 +20,41 @@ use crate::observed::certificates::period::PeriodWatch;
 use crate::observed::certificates::rotation::{RotatingCa, bridged};
 use crate::{Context, Difference};
 
-/// Certificates begin to be valid so long before they are made, for hosts whose clocks are behind.
+/// Certificates are backdated by this much, for hosts whose clocks are behind.
 const BACKDATE: SignedDuration = SignedDuration::from_mins(5);
 
-/// A certificate authority to be made.
+/// A CA to create.
 #[derive(Clone, Debug)]
 pub struct Authority {
     pub directory: PathBuf,
-    /// Where one may be already; a dry-run looks elsewhere than it writes.
+    /// Where to look for an existing CA. In a dry run this differs from `directory`.
     pub found_in: PathBuf,
     /// `ca`, `etcd/ca`, `front-proxy-ca`.
     pub base_name: &'static str,
     pub common_name: String,
-    /// How long it is valid.
     pub lifetime: Duration,
 }
 
-/// A certificate to be made.
+/// A certificate to create.
 #[derive(Clone, Debug)]
 pub struct Leaf {
     pub directory: PathBuf,
-    /// Where one may be already; a dry-run looks elsewhere than it writes.
+    /// Where to look for an existing certificate. In a dry run this differs from `directory`.
     pub found_in: PathBuf,
     /// `apiserver`, `etcd/server`, ...
     pub base_name: &'static str,
-    /// Base name of the authority that signs it.
+    /// The base name of the signing CA.
     pub authority: &'static str,
-    /// Who it is for.
     pub identity: Identity,
     pub usages: Vec<ExtendedUsage>,
-    /// How long it is valid.
     pub lifetime: Duration,
-    /// How one that is there is told: the reference has words of its own where one phase makes all.
+    /// The notice for an existing certificate. kubeadm words it differently where one phase creates all certificates.
     pub found_notice: fn(String) -> Notice,
-    /// One that is there needs all names of this node: whoever joins may have copied that of another.
+    /// Whether an existing certificate must have all of this node's names. On `join`, it may be a copy from another node.
     pub has_to_fit: bool,
 }
 
-/// The period of something made now.
+/// The validity period of a certificate that is issued at `now`.
 pub(super) fn validity(now: Timestamp, lifetime: Duration) -> Validity {
     let lifetime = SignedDuration::try_from(lifetime).unwrap_or(SignedDuration::MAX);
     Validity {
@@ -66,7 +63,7 @@ pub(super) fn validity(now: Timestamp, lifetime: Duration) -> Validity {
     }
 }
 
-/// Whether a certificate that is there is for this node.
+/// Checks that an existing certificate has this node's names.
 fn check_names(leaf: &Leaf, found: &PairPaths, certificate: &Certificate) -> Result<(), ChangeError> {
     let Identity { dns_names, ip_addresses, .. } = &leaf.identity;
     let addresses = ip_addresses.iter().map(ToString::to_string);
@@ -87,20 +84,20 @@ fn check_names(leaf: &Leaf, found: &PairPaths, certificate: &Certificate) -> Res
     })
 }
 
-/// Makes what is missing on a host.
+/// Creates the certificates and keys that a host lacks.
 pub(crate) struct Issuer<'a> {
     pub context: Context<'a>,
     pub keys: &'a KeyForge,
     pub watch: &'a mut PeriodWatch,
-    /// When the run began: everything that it makes begins to be valid at the same time.
+    /// When the run began. All certificates of the run are dated from this time.
     pub now: Timestamp,
 }
 
 impl Issuer<'_> {
-    /// Makes an authority unless it exists.
+    /// Creates a CA unless it exists.
     ///
-    /// That one which exists is no authority, or its key another's, shows when something is to be signed: an owner
-    /// who keeps the key elsewhere needs neither.
+    /// That an existing certificate is not a CA, or does not match its key, is detected only when it has to sign. Neither check
+    /// is needed for an external CA.
     pub fn ensure_authority(&mut self, authority: &Authority) -> Result<Vec<Notice>, ChangeError> {
         let name = authority.base_name;
         let found = PairPaths::of(&authority.found_in, name);
@@ -144,14 +141,14 @@ impl Issuer<'_> {
         Ok(vec![Notice::GeneratingCertificate(name.to_owned())])
     }
 
-    /// Makes a certificate unless it exists.
+    /// Creates a certificate unless it exists.
     pub fn ensure_leaf(&mut self, leaf: &Leaf) -> Result<Vec<Notice>, ChangeError> {
         let name = leaf.base_name.to_owned();
         let found = PairPaths::of(&leaf.found_in, leaf.base_name);
         if let Ok((certificate, intermediates)) = pki_files::load_chain(self.context.host, &found.certificate)
         {
             self.check_leaf(leaf, &found, &certificate, &intermediates)?;
-            // Where the key of the authority is kept elsewhere, nobody here can make a better one.
+            // With an external CA the names are not checked, because this node could not issue a better certificate.
             let authority = PairPaths::of(&leaf.found_in, leaf.authority);
             if leaf.has_to_fit && pki_files::load_key(self.context.host, &authority.key).is_ok() {
                 check_names(leaf, &found, &certificate)?;
@@ -196,7 +193,7 @@ impl Issuer<'_> {
         Ok(notices)
     }
 
-    /// Makes `sa.key` and `sa.pub` unless they exist.
+    /// Creates `sa.key` and `sa.pub` unless they exist.
     pub fn ensure_service_account_keys(&mut self, directory: &Path) -> Result<Vec<Notice>, ChangeError> {
         let (private, public) = (directory.join("sa.key"), directory.join("sa.pub"));
         match pki_files::load_key(self.context.host, &private) {
@@ -218,7 +215,7 @@ impl Issuer<'_> {
         Ok(vec![Notice::GeneratingServiceAccountKeys])
     }
 
-    /// An existing certificate must be signed by the authority, and be valid now.
+    /// Checks that an existing certificate is signed by the CA and is valid now.
     fn check_leaf(
         &mut self,
         leaf: &Leaf,
@@ -244,7 +241,7 @@ impl Issuer<'_> {
                 leaf.base_name, leaf.authority
             )),
         )?;
-        // The reference leaves it to the component to find out that the key is another's.
+        // kubeadm does not check that the key matches; the component finds out when it starts.
         match pki_files::load_key(self.context.host, &found.key) {
             Ok(key) if self.context.does(Difference::MatchesKeys) && !certificate.matches_key(&key) => {
                 Err(ChangeError::Content {
@@ -256,7 +253,7 @@ impl Issuer<'_> {
         }
     }
 
-    /// The authority that signs a certificate, and its key.
+    /// Loads the CA certificate and key that sign `leaf`.
     fn signer(&mut self, leaf: &Leaf) -> Result<(Certificate, PrivateKey), ChangeError> {
         let name = leaf.authority;
         let context = format!("couldn't load CA certificate {}", phase_name(name));
@@ -295,8 +292,8 @@ impl Issuer<'_> {
             && pki_files::load_key(self.context.host, &paths.key).is_ok()
     }
 
-    /// The key that an interrupted run has left, if there is one. What is there and damaged is nothing to go on
-    /// with. The context goes on with "certificate" or "key".
+    /// The key that an interrupted run left, if any. A damaged key or certificate is an error, whose message is `context`
+    /// followed by "certificate" or "key".
     fn remaining_key(&self, paths: &PairPaths, context: &str) -> Result<Option<PrivateKey>, ChangeError> {
         let damaged = match pki_files::load_chain(self.context.host, &paths.certificate) {
             Err(FileFault::Missing { .. }) | Ok(_) => None,
@@ -315,7 +312,7 @@ impl Issuer<'_> {
     }
 }
 
-/// The name that a certificate has as a phase.
+/// The name of a certificate's phase.
 fn phase_name(base_name: &str) -> String {
     base_name.replace('/', "-")
 }

@@ -1,7 +1,7 @@
-//! Certificates with their keys as they were before an upgrade renewed them.
+//! Backups of certificates and their keys, taken before an upgrade renews them.
 //!
-//! A certificate and its key are two files. A run that is killed between them leaves a pair that does not fit, and etcd, which reads
-//! its own at every connection, answers nobody any more.
+//! A certificate and its key are two files. A run that is killed between the two writes leaves a mismatched pair. etcd reads its
+//! pair for every connection, and so stops responding.
 
 use std::path::{Path, PathBuf};
 
@@ -12,13 +12,13 @@ use super::pki_files::copy;
 use crate::actions::error::ChangeError;
 use crate::actions::host::etcd_user;
 
-/// Below the directory in which an upgrade keeps what there was.
+/// The subdirectory of the upgrade's backup directory.
 const DIRECTORY: &str = "pki";
-/// Below a directory of certificates, those of etcd have a directory of their own.
+/// The subdirectories to search: etcd's certificates have their own.
 const PARTS: [&str; 2] = ["", "etcd"];
 
-/// Keeps every pair whose certificate is no authority's, but for those that an interrupted run has kept: what it has renewed since
-/// may not fit, and is mended first.
+/// Backs up every pair except CAs. Backups from an interrupted run are kept, and the pairs that it left mismatched are repaired
+/// first.
 pub(crate) fn keep(host: &dyn Host, certificates: &Path, kept: &Path) -> Result<(), ChangeError> {
     mend(host, certificates, kept)?;
     let before = names(host, &kept.join(DIRECTORY))?;
@@ -36,7 +36,7 @@ pub(crate) fn keep(host: &dyn Host, certificates: &Path, kept: &Path) -> Result<
     Ok(())
 }
 
-/// Brings those pairs back that do not fit any more.
+/// Restores the pairs whose certificate and key no longer match.
 pub(crate) fn mend(host: &dyn Host, certificates: &Path, kept: &Path) -> Result<(), ChangeError> {
     let kept = kept.join(DIRECTORY);
     let mut mended = false;
@@ -52,7 +52,7 @@ pub(crate) fn mend(host: &dyn Host, certificates: &Path, kept: &Path) -> Result<
     if mended { Ok(etcd_user::follow(host, &certificates.join("etcd"))?) } else { Ok(()) }
 }
 
-/// Removes what was kept: keys are nothing to leave lying around.
+/// Removes the backups, so that no keys are left lying around.
 pub(crate) fn forget(host: &dyn Host, kept: &Path) -> Result<(), HostError> {
     host.remove_tree(&kept.join(DIRECTORY), KeepTop::Remove)
 }
@@ -63,7 +63,7 @@ fn fits(host: &dyn Observe, certificate: &Path, key: &Path) -> Result<bool, Host
     Ok(certificate.zip(key).is_some_and(|(certificate, key)| certificate.matches_key(&key)))
 }
 
-/// The names of all keys, without their ending.
+/// The names of all key files, without extension.
 fn names(host: &dyn Observe, directory: &Path) -> Result<Vec<PathBuf>, HostError> {
     let mut names = Vec::new();
     for part in PARTS {

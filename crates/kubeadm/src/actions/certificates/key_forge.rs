@@ -1,7 +1,7 @@
-//! Keys made ahead of their use.
+//! Generates keys in the background, before they are needed.
 //!
-//! An RSA key takes a processor 30 to 200 ms, and `init` needs seventeen of them. Threads make them while checks
-//! run and images are looked at, so that hardly any key is waited for.
+//! An RSA key takes 30 to 200 ms of CPU time, and `init` needs seventeen. Threads generate them while the checks run and images
+//! are inspected, so the run rarely waits for a key.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, sync_channel};
@@ -12,40 +12,40 @@ use pki::{KeyAlgorithm, KeyGenerationError, PrivateKey};
 
 use crate::actions::error::ChangeError;
 
-/// Makes keys of one algorithm, ahead when asked to.
+/// Generates keys of one algorithm, on demand or in advance.
 pub struct KeyForge {
     algorithm: KeyAlgorithm,
     ahead: Option<Ahead>,
 }
 
-/// Threads at work, and what they have made.
+/// The background threads, and the keys that they have generated.
 struct Ahead {
     keys: Mutex<Receiver<Result<PrivateKey, KeyGenerationError>>>,
-    /// How many keys somebody makes or has made; nobody begins another one from `count` on.
+    /// How many keys are finished or in progress. No thread starts another once this reaches `count`.
     claimed: Arc<AtomicUsize>,
     count: usize,
     threads: Vec<JoinHandle<()>>,
 }
 
-/// The process may end right after an error. One that did while a thread was still making keys was seen to abort.
+/// Waits for the threads. The process may exit right after an error, and exiting during key generation was seen to abort.
 impl Drop for Ahead {
     fn drop(&mut self) {
         self.claimed.store(self.count, Ordering::Relaxed);
         for thread in self.threads.drain(..) {
-            // A thread that panicked has told so.
+            // A thread that panicked has already printed its message.
             let _: thread::Result<()> = thread.join();
         }
     }
 }
 
 impl KeyForge {
-    /// Makes each key when it is asked for.
+    /// Generates each key when it is requested.
     pub fn on_demand(algorithm: KeyAlgorithm) -> Self {
         Self { algorithm, ahead: None }
     }
 
-    /// Starts to make so many keys on so many threads. They end when all keys are made, or when the forge is dropped, which waits
-    /// for the keys under way.
+    /// Starts generating `count` keys on `threads` threads. They end when all keys are done or the forge is dropped. Dropping
+    /// waits for the keys in progress.
     pub fn ahead(algorithm: KeyAlgorithm, count: usize, threads: usize) -> Self {
         let (sender, receiver) = sync_channel(count.max(1));
         let claimed = Arc::new(AtomicUsize::new(0));

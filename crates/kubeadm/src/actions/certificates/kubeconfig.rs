@@ -18,25 +18,24 @@ use crate::context::event::Notice;
 use crate::observed::certificates::authority::load_authority;
 use crate::observed::certificates::rotation::{RotatingCa, bridged};
 
-/// A kubeconfig to be made.
+/// A kubeconfig to create.
 #[derive(Clone, Debug)]
 pub struct ClientKubeconfig {
     pub path: PathBuf,
-    /// `admin.conf`.
+    /// The file name, such as `admin.conf`.
     pub file: &'static str,
-    /// The PKI directory, whose `ca` signs.
+    /// The PKI directory with the signing `ca`.
     pub certificates: PathBuf,
     /// Server URL.
     pub server: String,
-    /// Name of the cluster in it.
+    /// The cluster's name in the kubeconfig.
     pub cluster: String,
-    /// Who it is for.
     pub identity: Identity,
-    /// How long its certificate is valid.
+    /// How long the client certificate is valid.
     pub lifetime: Duration,
 }
 
-/// Makes a kubeconfig unless a usable one exists.
+/// Creates a kubeconfig unless a usable one exists.
 pub(crate) fn ensure(
     host: &dyn Host,
     keys: &KeyForge,
@@ -51,7 +50,7 @@ pub(crate) fn ensure(
         return Ok(events);
     }
     let key = keys.take()?;
-    // As the reference does, it begins when the authority does.
+    // As in kubeadm, the certificate has the CA's `NotBefore`.
     let validity =
         Validity { not_before: authority.not_before(), ..certificates::validity(now, spec.lifetime) };
     let leaf =
@@ -70,7 +69,7 @@ pub(crate) fn ensure(
     Ok(vec![Notice::WritingKubeconfig(spec.file.to_owned()).into()])
 }
 
-/// Writes a kubeconfig; its directory is made if it is missing.
+/// Writes a kubeconfig, and creates its directory if needed.
 pub(crate) fn write(
     host: &dyn Host,
     path: &std::path::Path,

@@ -1,4 +1,4 @@
-//! Making certificates, keys and kubeconfigs.
+//! Creates certificates, keys and kubeconfigs.
 
 pub mod change;
 pub(crate) mod existing_kubeconfig;

@@ -1,4 +1,4 @@
-//! Certificates and keys on disk, in the places and with the modes the reference gives them.
+//! Writes certificates and keys, with kubeadm's paths and modes.
 
 use std::path::Path;
 
@@ -13,17 +13,16 @@ pub(crate) use crate::observed::certificates::files::{PairPaths, load_chain, loa
 const CERTIFICATE_MODE: u32 = 0o644;
 const KEY_MODE: u32 = 0o600;
 
-/// Writes a key.
 pub fn write_key(host: &dyn Host, path: &Path, key: &PrivateKey) -> Result<(), ChangeError> {
     write(host, path, KEY_MODE, key.to_pem().as_bytes())
 }
 
-/// Writes a certificate, and those that vouch for it.
+/// Writes a certificate, followed by its intermediates.
 pub fn write_certificates(host: &dyn Host, path: &Path, chain: &[Certificate]) -> Result<(), ChangeError> {
     write(host, path, CERTIFICATE_MODE, Certificate::bundle_to_pem(chain).as_bytes())
 }
 
-/// Writes a certificate, with those that vouch for it, and its key: both are complete before the first takes its place.
+/// Writes a certificate chain and its key. Both files are complete before either replaces an old one.
 pub(crate) fn write_pair(
     host: &dyn Host,
     paths: &PairPaths,
@@ -39,12 +38,11 @@ pub(crate) fn write_pair(
     Ok(host.write_files(&files)?)
 }
 
-/// Writes a public key.
 pub fn write_public_key(host: &dyn Host, path: &Path, key: &PrivateKey) -> Result<(), ChangeError> {
     write(host, path, KEY_MODE, key.public_key().to_pem().as_bytes())
 }
 
-/// Copies a file with its mode; of a link that is always 0777.
+/// Copies a file with its mode. A link is resolved first, because its own mode is always 0777.
 pub(crate) fn copy(host: &dyn Host, from: &Path, to: &Path) -> Result<(), ChangeError> {
     let from = host.canonical(from)?.unwrap_or_else(|| from.into());
     let (Some(content), Some(info)) = (host.read(&from)?, host.info(&from)?) else { return Ok(()) };

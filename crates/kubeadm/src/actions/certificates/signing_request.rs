@@ -1,4 +1,4 @@
-//! Asking the cluster for a certificate: making a request, and waiting until somebody has decided on it.
+//! Requests a certificate from the cluster: creates a CSR, and waits until it is issued or denied.
 
 use std::time::Duration;
 
@@ -10,23 +10,24 @@ use serde_json::{Value, json};
 
 use crate::actions::error::ChangeError;
 
-/// API servers learn of a new token a moment after it was made. One that they do not know after so long has ended.
+/// How long "unauthorized" is retried. API servers learn of a new token with a delay; one that is still unknown after this time
+/// has expired.
 const TOKEN_LIMIT: Duration = Duration::from_secs(15);
 
-/// A request for a certificate.
+/// A certificate signing request.
 pub struct SigningRequest<'a> {
-    /// The name of the object. One that exists is taken for the same request, made by an earlier run.
+    /// The object's name. An existing CSR with this name is taken to be the same one, from an earlier run.
     pub name: String,
-    /// Who is to sign.
+    /// The `signerName`.
     pub signer: &'a str,
-    /// What the key is to be for, in the words of the API.
+    /// The key usages, as the API spells them.
     pub usages: Vec<&'a str>,
     pub request: &'a CertificateRequest,
-    /// What is attempted, for errors.
+    /// The message that wraps an error.
     pub context: &'static str,
 }
 
-/// Asks, and waits for the certificate, which comes in PEM.
+/// Creates the CSR, waits for the certificate, and returns it as PEM.
 pub async fn obtain(
     client: &Client,
     wanted: &SigningRequest<'_>,
@@ -94,8 +95,8 @@ pub async fn obtain(
     }
 }
 
-/// Follows a request until something is decided, or the server ends its answer. A watch learns of the certificate
-/// when it is issued, and costs the server one request where asking again and again costs many.
+/// Watches a CSR until it is decided or the watch ends. A watch sees the certificate as soon as it is issued, and costs the
+/// server one request where polling costs many.
 async fn follow(client: &Client, path: &ObjectPath, deadline: Deadline<'_>) -> Result<Verdict, ApiError> {
     let following = async {
         let mut changes = client.follow(path).await?;
