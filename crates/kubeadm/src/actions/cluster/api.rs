@@ -1,4 +1,4 @@
-//! Objects in the cluster.
+//! Access to the API server, for creating objects.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use host::Observe;
 
 use crate::actions::error::ChangeError;
 
-/// A way to the API server: a kubeconfig, and the client made from it once it exists.
+/// A kubeconfig, and the client that is created from it once the file exists.
 pub struct ApiAccess {
     kubeconfig: PathBuf,
     local_server: Option<String>,
@@ -20,14 +20,14 @@ pub struct ApiAccess {
 }
 
 impl ApiAccess {
-    /// Through a kubeconfig that may not exist yet. A local server replaces the one it names, so that bootstrapping
-    /// talks to this host's API server whatever stands behind the endpoint.
+    /// The kubeconfig need not exist yet. `local_server` overrides its server, so that bootstrapping talks to this host's API
+    /// server whatever is behind the control-plane endpoint.
     pub fn new(kubeconfig: PathBuf, local_server: Option<String>, limit: Duration) -> Self {
         Self { kubeconfig, local_server, limit, client: None, bound: false }
     }
 
-    /// The client for changes. The administrator's own kubeconfig is first given its rights, whichever phase asks;
-    /// one that the user names is taken as it is.
+    /// The client for changes. For `admin.conf`, the ClusterRoleBinding is created first, whichever phase asks. A kubeconfig
+    /// that the user names is used as it is.
     pub(crate) async fn administrator(&mut self, host: &dyn Observe) -> Result<Client, ChangeError> {
         if self.local_server.is_some() && !self.bound {
             self.bind_admin(host).await.map_err(|e| ChangeError::AdminBinding(Box::new(e)))?;
@@ -36,7 +36,7 @@ impl ApiAccess {
         self.client(host).await
     }
 
-    /// The client, made at first use.
+    /// The client, which is created on first use.
     pub(crate) async fn client(&mut self, host: &dyn Observe) -> Result<Client, ChangeError> {
         if let Some(client) = &self.client {
             return Ok(client.clone());
@@ -46,23 +46,23 @@ impl ApiAccess {
         Ok(client)
     }
 
-    /// A client of one certain server, whatever the kubeconfig names.
+    /// A client for `server`, instead of the kubeconfig's server.
     pub async fn client_of(&self, host: &dyn Observe, server: &str) -> Result<Client, ChangeError> {
         self.open(host, &self.kubeconfig, Some(server)).await
     }
 
-    /// The client of the administrator whom no role limits, if there is one.
+    /// A client for `super-admin.conf`, which bypasses RBAC.
     pub(super) async fn super_administrator(&self, host: &dyn Observe) -> Result<Client, ChangeError> {
         let path = self.kubeconfig.with_file_name("super-admin.conf");
         self.open(host, &path, self.local_server.as_deref()).await
     }
 
-    /// The time one change may take, from now.
+    /// The deadline for one change that starts now.
     pub(crate) fn deadline(&self) -> Deadline<'static> {
         Deadline::after(self.limit)
     }
 
-    /// A client through another kubeconfig, and of another server if one is given.
+    /// A client for the kubeconfig at `path`, and for `server` if that is given.
     pub(crate) async fn open(
         &self,
         host: &dyn Observe,
@@ -80,8 +80,8 @@ impl ApiAccess {
             .map_err(|source| ChangeError::Connect { kubeconfig: path.into(), source })
     }
 
-    /// Makes the binding that gives `admin.conf` its rights. The administrator may be able to do so (hand-made
-    /// `admin.conf` of an old cluster); otherwise `super-admin.conf` beside it is.
+    /// Creates the ClusterRoleBinding that gives `admin.conf` its permissions. Tries `admin.conf` itself first, which works if
+    /// it is the hand-made one of an old cluster, and then `super-admin.conf` in the same directory.
     async fn bind_admin(&mut self, host: &dyn Observe) -> Result<(), ChangeError> {
         let binding = rbac::cluster_admins();
         let deadline = self.deadline();
@@ -116,7 +116,7 @@ impl ApiAccess {
         self.wait_for_rights(&admin, deadline).await
     }
 
-    /// The API server's authorizer sees a new binding a moment after it was made.
+    /// Waits until the binding takes effect: the API server's authorizer sees it only after a moment.
     async fn wait_for_rights(&self, admin: &Client, deadline: Deadline<'_>) -> Result<(), ChangeError> {
         let probe = ObjectPath::collection("v1", "ConfigMap", "kube-system").map_err(kube::ApiError::from);
         let probe = probe.map_err(ChangeError::api("cannot locate ConfigMaps"))?.named("kubeadm-config");
@@ -125,7 +125,7 @@ impl ApiAccess {
     }
 }
 
-/// Makes an object be there.
+/// Applies an object.
 pub(crate) async fn perform(
     client: &Client,
     object: &Object,

@@ -1,8 +1,7 @@
 //! The bootstrap tokens of a new cluster.
 //!
-//! A token that nobody chose is made anew by each run, and is written nowhere but into the cluster. So a run that goes
-//! on where a killed one ended looks there first: the token that the killed one has made and may have shown is the one,
-//! and no second one appears.
+//! Each run generates new tokens, and stores them only in the cluster. A run that resumes a killed one therefore looks there
+//! first. It reuses the token that the killed run created and may have printed, so no second token appears.
 
 use cluster::api::internal::BootstrapToken;
 use cluster::api::token::BootstrapTokenString;
@@ -13,21 +12,21 @@ use serde_json::Value;
 
 use crate::actions::error::ChangeError;
 
-/// Only tokens, of all Secrets.
+/// Selects the Secrets that are bootstrap tokens.
 const SELECTOR: &str = "fieldSelector=type%3Dbootstrap.kubernetes.io%2Ftoken";
 
-/// Tokens that must be there.
+/// The bootstrap tokens that must exist.
 #[derive(Clone, Debug)]
 pub struct BootstrapTokens {
     pub tokens: Vec<BootstrapToken>,
-    /// Those of them that this run has generated.
+    /// The tokens that this run generated.
     pub generated: Vec<BootstrapTokenString>,
-    /// Whether they are shown.
+    /// Whether the tokens are printed.
     pub show: bool,
 }
 
 impl BootstrapTokens {
-    /// The tokens, those that an earlier run has made in place of those that this one has generated.
+    /// The tokens, with each generated one replaced by its counterpart from an earlier run, if there is one.
     pub(crate) async fn with_earlier(&self, client: &Client) -> Result<Vec<BootstrapToken>, ChangeError> {
         Ok(self.choose(list(client).await?))
     }
@@ -47,7 +46,7 @@ impl BootstrapTokens {
     }
 }
 
-/// The token in the cluster that an earlier run has made in order to have such a one.
+/// Finds the token that an earlier run created for the same purpose as `wanted`.
 pub(crate) async fn find(
     client: &Client,
     wanted: &BootstrapToken,
@@ -56,7 +55,7 @@ pub(crate) async fn find(
     Ok(existing.into_iter().find(|found| serves_as(found, wanted)).map(|found| found.token))
 }
 
-/// What is no token is the business of those who made it.
+/// Lists the bootstrap tokens. Secrets that do not parse as a token are ignored.
 async fn list(client: &Client) -> Result<Vec<BootstrapToken>, ChangeError> {
     let failed = ChangeError::api("cannot list the tokens that an earlier run created");
     let collection = ObjectPath::collection("v1", "Secret", KUBE_SYSTEM).map_err(kube::ApiError::from);
@@ -68,7 +67,7 @@ async fn list(client: &Client) -> Result<Vec<BootstrapToken>, ChangeError> {
     Ok(secrets.iter().filter_map(|secret| bootstrap_token::parse_secret(secret).ok()).collect())
 }
 
-/// Whether one token is like another in everything but its value and its end.
+/// Whether two tokens are equal apart from their value and expiry.
 fn serves_as(found: &BootstrapToken, wanted: &BootstrapToken) -> bool {
     let sorted = |list: &[String]| {
         let mut list = list.to_vec();

@@ -25,27 +25,27 @@ use crate::{Context, Event};
 /// A change in the cluster.
 #[derive(Clone, Debug)]
 pub enum ClusterChange {
-    /// Gives `admin.conf` its rights, with the help of `super-admin.conf`.
+    /// Gives `admin.conf` its permissions, using `super-admin.conf`.
     AdminBinding,
-    /// Waits until the API server answers, for so long at most, and lets the others take their leases.
+    /// Waits at most this long for the API server, then lets controller manager and scheduler acquire their Leases.
     FirstLeases(Duration),
-    /// Makes the service accounts of controllers.
+    /// Creates the service accounts of controllers.
     ControllerAccounts {
         names: &'static [&'static str],
-        /// How long their namespace may take to be there.
+        /// The timeout for the `kube-system` namespace to appear.
         limit: Duration,
     },
-    /// Takes back what [`ClusterChange::FirstLeases`] gave: the API server has made its own roles by now.
+    /// Removes the role that [`ClusterChange::FirstLeases`] created. The API server's default roles exist by now.
     FirstLeasesTaken,
-    /// Makes an object be there.
+    /// Applies an object.
     Object {
         object: Box<Object>,
-        /// Wraps the error, as the reference words it.
+        /// The message that wraps an error, in kubeadm's wording.
         failure: &'static str,
     },
-    /// Makes CoreDNS be there, and keeps what somebody chose for the one that runs.
+    /// Applies CoreDNS, and keeps the user's changes to an existing installation.
     CoreDns(Box<CoreDnsAddon>),
-    /// Makes bootstrap tokens.
+    /// Creates bootstrap tokens.
     BootstrapTokens(BootstrapTokens),
     /// Publishes `cluster-info`, signed for each bootstrap token at once.
     ClusterInfo {
@@ -71,7 +71,7 @@ impl Act for ClusterChange {
                 Touch::new("apply", format!("{} {}", object.kind(), object.name()))
             }
             Self::CoreDns(_) => Touch::new("apply", "CoreDNS"),
-            // Which ones shows only in the cluster.
+            // The token IDs are not known yet: a resumed run reads them from the cluster.
             Self::BootstrapTokens(_) => Touch::new("apply", "Secret bootstrap-token-*"),
             Self::ClusterInfo { .. } => Touch::new("apply", "ConfigMap cluster-info"),
             Self::UploadCerts(_) => Touch::new("apply", "Secret kubeadm-certs"),
@@ -104,7 +104,7 @@ impl Act for ClusterChange {
                 download_certs::perform(context.host, wanted, context.reporter).await?;
                 Vec::new()
             }
-            // The reference does nothing of the kind, or says so in its plan.
+            // kubeadm has no such step, or the plan already prints its notice.
             Self::AdminBinding
             | Self::FirstLeases(_)
             | Self::ControllerAccounts { .. }
@@ -154,13 +154,13 @@ impl Act for ClusterChange {
                 let token = bootstrap_token::secret(&lifetime_token(run).await?, context.clock.now());
                 upload_certs::perform(&client, host, upload, &token, run.deadline()).await
             }
-            // Being an administrator was all that was wanted.
+            // Only `AdminBinding` gets here, and `administrator` above has created the binding.
             _ => Ok(()),
         }
     }
 }
 
-/// What only makes things faster, and fails, is no failure.
+/// Logs the failure of a step that only speeds things up, without failing the run.
 fn leave_to_others(context: Context<'_>, outcome: Result<(), ChangeError>) {
     if let Err(e) = outcome {
         let reason = Diagnostic::of(&e).one_line();
@@ -192,7 +192,7 @@ fn show(progress: &mut Progress<'_>, wanted: &BootstrapTokens, tokens: &[Bootstr
     progress.context.tell(Notice::ConfiguringTokens.into());
 }
 
-/// The token that ends together with uploaded certificates: that of an earlier run, or a new one.
+/// The token whose expiry deletes the uploaded certificates: that of an earlier run, or a new one.
 async fn lifetime_token(run: &mut Executor<'_>) -> Result<BootstrapToken, ChangeError> {
     let wanted = new_lifetime_token()?;
     if run.beginning == Beginning::Anew {

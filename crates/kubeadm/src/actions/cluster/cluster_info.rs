@@ -1,7 +1,7 @@
 //! The public ConfigMap by which joining nodes find and trust the cluster.
 //!
-//! The controller that signs it does so only after it has become leader; the same signature is made here at once, so
-//! that a node may join the moment `init` has ended.
+//! The controller that normally signs it starts only after leader election. The same signature is added here at once, so that a
+//! node can join as soon as `init` has finished.
 
 use std::path::Path;
 
@@ -31,7 +31,7 @@ pub(crate) async fn perform(
     Ok(())
 }
 
-/// What is published.
+/// The objects to publish.
 pub(crate) fn objects(
     host: &dyn Observe,
     path: &Path,

@@ -1,6 +1,6 @@
-//! CoreDNS beside what runs already.
+//! Applies the CoreDNS addon, taking an existing installation into account.
 //!
-//! Answers to `deployedDNSReplicas` and `GetCoreDNSInfo` upstream.
+//! Corresponds to upstream's `deployedDNSReplicas` and `GetCoreDNSInfo`.
 
 use cluster::artifacts::addons::coredns::{COREDNS, COREFILE_KEY, CoreDnsAddon, Installed, LABEL_SELECTOR};
 use cluster::artifacts::object::KUBE_SYSTEM;
@@ -10,10 +10,10 @@ use serde_json::Value;
 use super::api;
 use crate::actions::error::ChangeError;
 
-/// Wraps every error, as the reference words it.
+/// The message that wraps errors, in kubeadm's wording.
 const FAILURE: &str = "error applying the CoreDNS addon";
 
-/// Makes CoreDNS be there, and keeps what somebody chose for the one that runs.
+/// Applies CoreDNS, and keeps the user's changes to an existing installation.
 pub(crate) async fn perform(
     client: &Client,
     addon: &CoreDnsAddon,
@@ -27,7 +27,7 @@ pub(crate) async fn perform(
     Ok(())
 }
 
-/// What runs already.
+/// Reads the existing CoreDNS installation.
 pub(crate) async fn look_up(client: &Client, deadline: Deadline<'_>) -> Result<Installed, ChangeError> {
     let found = client.persist(deadline, Poll::local(), ApiError::is_final, ask).await;
     let (deployments, config_map) =
@@ -49,7 +49,7 @@ fn installed(deployments: &[Value], config_map: Option<&Value>) -> Result<Instal
     let deployment = match deployments {
         [] => None,
         [only] => Some(only),
-        // DIFFERS: the reference shows both objects whole.
+        // DIFFERS: kubeadm prints the whole objects, not only their names.
         several => {
             let name = |one: &Value| {
                 one.pointer("/metadata/name").and_then(Value::as_str).unwrap_or_default().to_owned()

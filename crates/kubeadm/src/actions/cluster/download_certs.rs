@@ -1,6 +1,6 @@
 //! The certificates that control-plane nodes share, fetched from the Secret in which `upload-certs` left them.
 //!
-//! Answers to `DownloadCerts` of upstream `cmd/kubeadm/app/phases/copycerts`.
+//! Corresponds to `DownloadCerts` in upstream's `cmd/kubeadm/app/phases/copycerts`.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -19,22 +19,22 @@ use crate::Reporter;
 use crate::actions::error::ChangeError;
 use crate::context::event::Notice;
 
-/// What is fetched, and how it is opened.
+/// Which files to download, and how to decrypt them.
 #[derive(Clone, Debug)]
 pub struct DownloadCerts {
     /// The files and their entries in the Secret.
     pub files: Vec<Transfer>,
-    /// Opens them.
+    /// The key that decrypts the files.
     pub key: CertificateKey,
-    /// Finds and authenticates.
+    /// The kubeconfig for reading the Secret.
     pub bootstrap: Kubeconfig,
-    /// Where most of them go.
+    /// The certificates directory, which receives most of the files.
     pub directory: PathBuf,
-    /// How long calls may take.
+    /// The timeout for API calls.
     pub limit: Duration,
 }
 
-/// Writes the files. Everything is opened first, so that a wrong key leaves nothing.
+/// Downloads and writes the files. All are decrypted first, so that a wrong key leaves nothing behind.
 pub(crate) async fn perform(
     host: &dyn Host,
     wanted: &DownloadCerts,
@@ -53,7 +53,7 @@ pub(crate) async fn perform(
             ),
         ))?;
         let sealed = STANDARD.decode(entry.as_str().unwrap_or_default()).unwrap_or_default();
-        // What the first node does not have is uploaded empty, such as the key of an external authority.
+        // A file that the first node lacks, such as the key of an external CA, is uploaded empty.
         if !sealed.is_empty() {
             let context = "error downloading certs: error decoding secret data with provided key";
             opened.push((file, wanted.key.open(&sealed).map_err(ChangeError::pki(context))?));
@@ -70,7 +70,7 @@ pub(crate) async fn perform(
     Ok(())
 }
 
-/// Whether everybody may read a file: it has certificates or public keys, and no private key, of whatever type.
+/// Whether a file may be world-readable: it has certificates or public keys, and no private key of any type.
 fn is_public(content: &[u8]) -> bool {
     const PRIVATE: &[u8] = b"PRIVATE KEY-----";
     PublicKey::parse_all_pem(content).is_ok() && !content.windows(PRIVATE.len()).any(|part| part == PRIVATE)
@@ -116,7 +116,7 @@ mod tests {
         let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256).unwrap();
         assert!(is_public(key.public_key().to_pem().as_bytes()));
         assert!(!is_public(key.to_pem().as_bytes()));
-        // This program makes no keys of this type, and an external etcd may have one.
+        // This program generates no Ed25519 keys, but an external etcd may use one.
         assert!(!is_public(
             b"-----BEGIN PRIVATE KEY-----\nMC4CAQAwBQYDK2VwBCIEIA==\n-----END PRIVATE KEY-----\n"
         ));

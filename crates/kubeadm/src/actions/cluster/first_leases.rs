@@ -1,12 +1,12 @@
-//! Controller manager and scheduler as leaders from their first attempt.
+//! Lets controller manager and scheduler win their leader elections at the first attempt.
 //!
-//! An API server that has just been born answers for a good second before it makes the roles that let others do
-//! anything. Who asks for a lease in that second is refused, and asks again after two to four more; kube-controller-manager
-//! then makes some forty service accounts at 20 calls a second, and only then signs the first certificate. So nodes
-//! that join right after `init` would wait for ten seconds.
+//! A new API server responds for a little over a second before it creates the default roles. A component that requests its Lease
+//! in that time is denied, and retries after two to four seconds. kube-controller-manager then creates about forty service
+//! accounts at 20 calls per second, and only then signs the first certificate. Nodes that join right after `init` would wait for
+//! ten seconds.
 //!
-//! DIFFERS: the reference leaves it at that. Here a role of our own lets both take their leases at once, and the service
-//! accounts are made while they start. Whatever fails is left to those who do it anyway.
+//! DIFFERS: kubeadm accepts that delay. Here a temporary role lets both components acquire their Leases at once, and the service
+//! accounts are created while they start. If any of this fails, the components do the work themselves.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::error::ChangeError;
 
-/// Waits until the API server answers, and gives the role.
+/// Waits until the API server responds, and creates the temporary role.
 pub(crate) async fn give(api: &ApiAccess, host: &dyn Observe, limit: Duration) -> Result<(), ChangeError> {
     let client = api.super_administrator(host).await?;
     let deadline = Deadline::after(limit);
@@ -35,7 +35,7 @@ pub(crate) async fn give(api: &ApiAccess, host: &dyn Observe, limit: Duration) -
     Ok(())
 }
 
-/// Takes the role back.
+/// Deletes the temporary role.
 pub(crate) async fn take_back(api: &ApiAccess, host: &dyn Observe) -> Result<(), ChangeError> {
     let client = api.super_administrator(host).await?;
     for object in rbac::first_leases().iter().rev() {
@@ -49,7 +49,7 @@ pub(crate) async fn take_back(api: &ApiAccess, host: &dyn Observe) -> Result<(),
     Ok(())
 }
 
-/// Makes accounts as kube-controller-manager makes them, once their namespace is there.
+/// Creates service accounts as kube-controller-manager would, once their namespace exists.
 pub(crate) async fn make_accounts(
     api: &ApiAccess,
     host: &dyn Observe,
@@ -58,7 +58,7 @@ pub(crate) async fn make_accounts(
 ) -> Result<(), ChangeError> {
     const FAILURE: &str = "error creating service accounts";
     let client = api.super_administrator(host).await?;
-    // Nobody answers, for whom has been waited before.
+    // Fail at once if the API server does not respond: an earlier step has already waited for it.
     client.health("/version").await.map_err(ChangeError::api(FAILURE))?;
     let path = ObjectPath::collection("v1", "Namespace", "").map_err(ApiError::from);
     let path = path.map_err(ChangeError::api(FAILURE))?.named(KUBE_SYSTEM);
