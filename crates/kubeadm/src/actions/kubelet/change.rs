@@ -20,47 +20,46 @@ use crate::plan::{Survey, Touch};
 /// A change of the kubelet.
 #[derive(Clone, Debug)]
 pub enum KubeletChange {
-    /// Starts, stops or restarts it.
+    /// Starts, stops or restarts the kubelet.
     Service(ServiceAction),
-    /// Restarts it with new settings, or with the former ones if it refuses them.
+    /// Restarts the kubelet with new settings, and rolls back to the previous ones if it does not start.
     Prove(NewSettings),
-    /// Waits until it is healthy.
+    /// Waits until the kubelet is healthy.
     Healthy {
-        /// Address it listens on.
+        /// The address of the health endpoint.
         address: String,
-        /// Port; 0 means it does not listen.
+        /// The port of the health endpoint; 0 if it is disabled.
         port: u16,
         limit: Duration,
     },
-    /// Waits until a joining node's kubelet is healthy and has an identity of its own.
+    /// Waits until a joining node's kubelet is healthy and has its own credentials.
     Bootstrapped {
-        /// Address it listens on.
+        /// The address of the health endpoint.
         address: String,
-        /// Port; 0 means it does not listen.
+        /// The port of the health endpoint; 0 if it is disabled.
         port: u16,
-        /// How long it may take to be healthy.
+        /// The timeout for the kubelet to become healthy.
         health_limit: Duration,
         kubeconfig: PathBuf,
-        /// How long its identity may take.
+        /// The timeout for `kubeconfig` to appear.
         limit: Duration,
     },
     /// Obtains a joining node's certificate.
     TlsBootstrap(Box<TlsBootstrap>),
-    /// Wakes a kubelet that has not registered its node when the API server beside it begins to answer.
+    /// Restarts the kubelet if it has not registered its Node by the time the local API server responds.
     RegisterNode {
-        /// The name of the node.
         node: String,
-        /// That API server.
+        /// The URL of the local API server.
         server: String,
-        /// How long it may take to answer.
+        /// The timeout for the API server to respond.
         limit: Duration,
     },
-    /// Points the kubelet of a control-plane node to the API server beside it.
+    /// Points the kubelet of a control-plane node to the local API server.
     LocalServer {
         kubeconfig: PathBuf,
-        /// The server that is replaced; another one stays.
+        /// The server URL to replace. A kubeconfig with any other URL is not changed.
         from: String,
-        /// Where the one beside it listens.
+        /// The endpoint of the local API server.
         local: ApiEndpoint,
     },
     /// Points `kubelet.conf` to the rotating client certificate, if the kubelet rotates it.

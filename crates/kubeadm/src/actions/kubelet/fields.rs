@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-/// A configuration with these fields; `None`: it has them.
+/// Returns the configuration with these fields set, or `None` if it already has these values.
 pub fn with_fields(config: &str, fields: &[(&str, Value)]) -> Result<Option<String>, yaml::ParseError> {
     let mut document = yaml::parse(config)?.root.to_json();
     if fields.iter().all(|(name, value)| document[*name] == *value) {

@@ -10,7 +10,7 @@ use host::Host;
 use crate::actions::certificates::kubeconfig;
 use crate::actions::error::ChangeError;
 
-/// Points a kubeconfig to the certificate that the kubelet renews by itself; tells whether anything was to do.
+/// Points a kubeconfig to the certificate that the kubelet rotates. Returns whether the file changed.
 pub(crate) fn repoint(host: &dyn Host, path: &Path, certificate: &Path) -> Result<bool, ChangeError> {
     let bytes = host.read(path)?.ok_or(ChangeError::Missing {
         path: path.into(),
@@ -29,7 +29,7 @@ pub(crate) fn repoint(host: &dyn Host, path: &Path, certificate: &Path) -> Resul
     Ok(true)
 }
 
-/// Points a kubeconfig from a certain server to the API server of this node; tells whether anything was to do.
+/// Points a kubeconfig to the local API server if its server is `from`. Returns whether the file changed.
 pub(crate) fn use_local_server(
     host: &dyn Host,
     path: &Path,

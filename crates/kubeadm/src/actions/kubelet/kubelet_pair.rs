@@ -1,6 +1,6 @@
-//! The kubelet's client certificate and key as the kubelet itself keeps them.
+//! Stores the kubelet's client certificate and key in the kubelet's own format.
 //!
-//! Answers to the file store of `client-go/util/certificate`.
+//! Corresponds to the file store of `client-go/util/certificate`.
 
 use std::path::{Path, PathBuf};
 
@@ -10,8 +10,8 @@ use pki::{Certificate, PrivateKey};
 
 const CURRENT: &str = "kubelet-client-current.pem";
 
-/// Writes both into one dated file, and links to it; returns the link. `chain` is what was issued, the certificate
-/// first.
+/// Writes certificate and key into one dated file, links to it, and returns the link. `chain` is the issued PEM, with the
+/// certificate first.
 pub(crate) fn store(
     host: &dyn Host,
     directory: &Path,
@@ -20,8 +20,8 @@ pub(crate) fn store(
     key: &PrivateKey,
 ) -> Result<PathBuf, HostError> {
     host.create_directories(directory, 0o755)?;
-    // DIFFERS: the kubelet takes the time at which it writes. The certificate's own is the same in a run that goes on,
-    // which so writes the same file, not a second one.
+    // DIFFERS: the kubelet names the file after the current time. The certificate's `NotBefore` is the same in a resumed run,
+    // which therefore writes the same file and not a second one.
     let date = certificate.not_before().strftime("%Y-%m-%d-%H-%M-%S");
     let dated = directory.join(format!("kubelet-client-{date}.pem"));
     let mut pair = chain.to_vec();

@@ -1,4 +1,4 @@
-//! A kubelet with new settings, which gets the former ones back if it does not start with them.
+//! Restarts the kubelet with new settings, and restores the previous ones if it does not start.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -14,29 +14,30 @@ use crate::actions::components::health::{kubelet_health, wait_for_kubelet};
 use crate::actions::error::ChangeError;
 use crate::observed::evidence::last_of_kubelet;
 
-/// Between two looks at a kubelet that does not answer.
-const PAUSE: Duration = Duration::from_secs(6);
-/// The service manager starts it again after ten seconds. So often in a row it waits for that only if the kubelet ends each time.
+/// How long each health check waits before the service's state is checked.
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(6);
+/// After this many consecutive checks that find the service exited, the kubelet is crash-looping: the service manager restarts
+/// it after ten seconds.
 const STRIKES: usize = 3;
-/// So long it may take to come back with its former settings.
+/// The timeout for the kubelet to become healthy again with its previous settings.
 const RETURN: Duration = Duration::from_secs(30);
-/// What systemd calls a service that is to be started again, or not any more.
+/// The systemd states of a service that has exited: waiting for a restart, or given up.
 const ENDED: [&str; 2] = ["activating", "failed"];
 
 /// Settings that a kubelet has to start with.
 #[derive(Clone, Debug)]
 pub struct NewSettings {
-    /// Address it listens on.
+    /// The address of the health endpoint.
     pub address: String,
-    /// Port; 0 means it does not listen.
+    /// The port of the health endpoint; 0 if it is disabled.
     pub port: u16,
     pub limit: Duration,
-    /// Where the former settings are.
+    /// The backup of the previous configuration.
     pub former: PathBuf,
 }
 
 impl NewSettings {
-    /// Where the former flags are, if one of them has become a setting.
+    /// The backup of the previous flags, which exists if a flag was moved into the configuration.
     pub fn flags_beside(former: &Path) -> PathBuf {
         former.with_file_name("kubeadm-flags.env")
     }
@@ -49,7 +50,7 @@ pub(super) async fn prove(context: Context<'_>, settings: &NewSettings) -> Resul
     restart()?.into_iter().for_each(|event| context.tell(event));
     let mut strikes = 0;
     let begin = Instant::now();
-    while *port != 0 && kubelet_health(address, *port, PAUSE.min(*limit)).await.is_err() {
+    while *port != 0 && kubelet_health(address, *port, HEALTH_CHECK_INTERVAL.min(*limit)).await.is_err() {
         strikes = if has_ended(context.host) { strikes + 1 } else { 0 };
         if strikes < STRIKES && begin.elapsed() < *limit {
             continue;
@@ -57,7 +58,7 @@ pub(super) async fn prove(context: Context<'_>, settings: &NewSettings) -> Resul
         let reason = last_of_kubelet(context.host).unwrap_or_else(|| "it does not respond".into());
         bring_back(context.host, former)?;
         restart()?;
-        // What is wrong with the former ones is not what is to be told.
+        // Ignore the result: the error to report is the one with the new settings.
         let _ = kubelet_health(address, *port, RETURN.min(*limit)).await;
         return Err(ChangeError::KubeletSettings { reason });
     }
@@ -69,7 +70,7 @@ fn has_ended(host: &dyn Observe) -> bool {
     answer.is_ok_and(|answer| ENDED.contains(&answer.stdout.trim()))
 }
 
-/// Gives the kubelet its former settings, which it reads when it starts.
+/// Restores the kubelet's previous settings. They take effect at its next start.
 pub(crate) fn bring_back(host: &dyn Host, former: &Path) -> Result<(), ChangeError> {
     let flags = NewSettings::flags_beside(former);
     for (former, current) in [(former, KUBELET_CONFIG), (&flags, KUBELET_FLAGS_ENV)] {

@@ -1,22 +1,22 @@
-//! The registration of a further control-plane node, whose kubelet talks to the API server beside it.
+//! The registration of a joining control-plane node, whose kubelet uses the local API server.
 //!
-//! That API server needs the new member of etcd and comes up long after the kubelet, which by then tries to register
-//! every seven seconds only. Started anew it tries at once.
+//! That API server needs the new etcd member, so it starts long after the kubelet. By then the kubelet retries its registration
+//! only every seven seconds. After a restart it tries at once.
 
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
 
 use crate::actions::error::ChangeError;
 
-/// How far a kubelet was when its API server began to answer.
+/// Whether the kubelet had registered when its API server began to respond.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Registration {
-    /// Its node is there.
+    /// The Node exists, or the API server did not respond in time.
     Done,
-    /// It will try again, some time.
+    /// The Node does not exist yet, and the kubelet is waiting to retry.
     Awaited,
 }
 
-/// Waits until the API server beside the kubelet answers, and tells how far the kubelet is.
+/// Waits until the local API server responds, and checks whether the Node exists.
 pub(crate) async fn observe(
     local: &Client,
     node: &str,
@@ -27,7 +27,7 @@ pub(crate) async fn observe(
     let find = async |local: &Client| local.find(&path).await;
     Ok(match local.persist(deadline, Poll::local(), |_| false, find).await {
         Ok(None) => Registration::Awaited,
-        // Whoever marks the node has a limit of its own, and says what is wrong.
+        // Ignore a failure: the step that marks the Node has its own timeout, and reports the cause.
         Ok(Some(_)) | Err(_) => Registration::Done,
     })
 }

@@ -1,7 +1,7 @@
 //! The kubelet as a service.
 //!
-//! As with the reference, a host without a known service manager, or without a kubelet service, is the
-//! administrator's business: it is said, and the operation goes on.
+//! As in kubeadm, a host without a known service manager or without a kubelet service is left to the administrator: the
+//! operation reports that and continues.
 
 use std::time::Duration;
 
@@ -15,41 +15,41 @@ use crate::observed::kubelet_settings::KubeletSettings;
 use crate::{CalledAs, Context, Difference, Event};
 
 const KUBELET: &str = "kubelet";
-/// A kubelet that has been configured takes seconds to start.
+/// The timeout for a restarted kubelet to become healthy. With a configuration in place, it needs only seconds.
 const PROOF_LIMIT: Duration = Duration::from_secs(120);
 
-/// Starts or stops the kubelet; what is to be told if that cannot be done.
+/// Starts, stops or restarts the kubelet. Returns the events to report if that was not possible.
 pub fn perform(
     host: &dyn Host,
     action: ServiceAction,
     called_as: CalledAs,
 ) -> Result<Vec<Event>, ChangeError> {
-    // A restart is told as a moment without it.
+    // A restart uses the notices of a stop.
     let starting = action == ServiceAction::Start;
     let Some(manager) = host.service_manager() else {
         let notice = if starting { Notice::NoServiceManagerToStart } else { Notice::NoServiceManagerToStop };
         return Ok(vec![notice.into()]);
     };
     let Err(error) = host.service(action, KUBELET) else { return Ok(Vec::new()) };
-    // Asked only when it matters: a service that does what it is told is there.
+    // Check for the service only after a failure: if the action succeeded, the service exists.
     let missing = (!service::exists(host, KUBELET).unwrap_or(true)).then_some(if starting {
         Notice::NoKubeletServiceToStart
     } else {
         Notice::NoKubeletServiceToStop
     });
     match (called_as.does(Difference::FailsWithKubeletService), missing) {
-        // The reference does not see that systemd has no such service.
+        // kubeadm does not detect a missing service under systemd.
         (false, missing) => {
             let missing = missing.filter(|_| manager == ServiceManager::OpenRc);
             Ok(missing.map(Event::from).into_iter().chain(failed(action, &error)).collect())
         }
         (true, Some(missing)) => Ok(vec![missing.into()]),
-        // DIFFERS: under our own name this is an error here and now, not a timeout minutes later.
+        // DIFFERS: under the name `kubewright` this fails at once, not with a timeout minutes later.
         (true, None) => Err(error.into()),
     }
 }
 
-/// Restarts the kubelet, which reads its kubeconfig and client certificate when it starts. Containers go on meanwhile.
+/// Restarts the kubelet, which reads its kubeconfig and client certificate at startup. Containers keep running.
 pub async fn restart_kubelet(context: Context<'_>, limit: Duration) -> Result<(), ChangeError> {
     context.tell(Notice::RestartingKubelet.into());
     let told = perform(context.host, ServiceAction::Restart, context.called_as)?;
@@ -58,11 +58,11 @@ pub async fn restart_kubelet(context: Context<'_>, limit: Duration) -> Result<()
     health::wait_for_kubelet(&health_address, health_port, limit, context.reporter).await
 }
 
-/// Makes sure that the kubelet starts with the program and the settings that are there now: it may run since before they were changed.
+/// Checks that the kubelet starts with its current binary and settings. The running process may predate changes to them.
 ///
-/// Without it nothing that is ended comes back.
+/// Without a working kubelet, no stopped component would come back.
 pub(crate) async fn prove_kubelet(context: Context<'_>) -> Result<(), ChangeError> {
-    // What there is to tell of a service that is not there is told when it is restarted for the new components.
+    // Drop the notices about a missing service: the later restart for the new components reports them.
     perform(context.host, ServiceAction::Restart, context.called_as)?;
     match KubeletSettings::observe(context.host) {
         KubeletSettings { health_port: 0, .. } => Ok(()),
@@ -70,7 +70,7 @@ pub(crate) async fn prove_kubelet(context: Context<'_>) -> Result<(), ChangeErro
     }
 }
 
-/// Why a service does not do what it is told, as the reference says it: how the command ended, and not what it said.
+/// Why a service action failed, in kubeadm's wording: the command's exit status, not its output.
 pub(crate) fn reason(error: &HostError) -> String {
     match error {
         HostError::Failed { command, status, .. } if command.contains("daemon-reload") => {
@@ -81,7 +81,7 @@ pub(crate) fn reason(error: &HostError) -> String {
     }
 }
 
-/// What the reference says of a service that does not do what it is told.
+/// The events that kubeadm prints when a service action fails.
 fn failed(action: ServiceAction, error: &HostError) -> Vec<Event> {
     let reason = reason(error);
     let (source, what) = match action {
@@ -111,7 +111,7 @@ mod tests {
 
     use super::*;
 
-    /// What a service manager that answers like this makes of starting the kubelet, and what it was told.
+    /// Starts the kubelet with `script` as the service manager. Returns the result, and the calls that the script received.
     fn start(program: &str, script: &str, called_as: CalledAs) -> (Result<Vec<Event>, String>, String) {
         let directory = tempfile::tempdir().unwrap();
         let log = directory.path().join("log");
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn a_kubelet_is_started_whatever_its_log_says() {
-        // The last lines of its log are a part of the status, and each worker's kubelet says this once.
+        // The status includes the last log lines, and every worker's kubelet logs this one once.
         let script = "case \"$1\" in
             status) echo 'Loaded: loaded'; echo '\"Unable to read config path\" err=\"path does not exist, ignoring\"';;
             show) printf 'LoadState=loaded\\nNeedDaemonReload=no\\n';;

@@ -1,9 +1,9 @@
 //! A joining node's first certificate.
 //!
-//! The reference writes the bootstrap credential to disk and lets the kubelet ask for its certificate; killed in
-//! between, it leaves the token there. Here the program asks, so the credential never touches the disk, and the
-//! kubelet starts with an identity and registers at its first attempt. What is left on disk is what the kubelet
-//! itself would have written. Answers to upstream `pkg/kubelet/certificate/bootstrap`.
+//! kubeadm writes the bootstrap credential to disk and lets the kubelet request its certificate; if it is killed in between, the
+//! token stays on disk. Here this program makes the request. The credential never touches the disk, and the kubelet starts with
+//! an identity and registers at its first attempt. The resulting files are those that the kubelet would have written.
+//! Corresponds to upstream's `pkg/kubelet/certificate/bootstrap`.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -38,7 +38,7 @@ pub struct TlsBootstrap {
     pub bootstrap: Kubeconfig,
     /// The kubelet's certificate directory, `/var/lib/kubelet/pki`.
     pub directory: PathBuf,
-    /// The API server that the kubelet will talk to, should it be another: on a control-plane node its own.
+    /// Overrides the kubelet's API server. A control-plane node uses its local one.
     pub server: Option<String>,
     /// `/etc/kubernetes/kubelet.conf`.
     pub kubeconfig: PathBuf,
@@ -54,7 +54,7 @@ impl fmt::Debug for TlsBootstrap {
     }
 }
 
-/// Whether everything is there, and nothing that is of use only on the way.
+/// Whether the kubeconfig exists and the temporary key is gone.
 pub(crate) fn is_complete(host: &dyn Observe, wanted: &TlsBootstrap) -> Result<bool, ChangeError> {
     let pending = host.info(&wanted.directory.join(PENDING_KEY))?;
     Ok(pending.is_none() && host.info(&wanted.kubeconfig)?.is_some())
@@ -72,14 +72,14 @@ pub(crate) async fn perform(
         .map_err(|source| ChangeError::Connect { kubeconfig: wanted.kubeconfig.clone(), source })?;
     let pending = wanted.directory.join(PENDING_KEY);
     if host.info(&wanted.kubeconfig)?.is_some() {
-        // It is written last, so only the key that has done its service is in the way.
+        // The kubeconfig is written last, so only the temporary key is left to remove.
         host.remove_file(&pending)?;
         return Ok(());
     }
-    // A key kept from a run that was killed leads to the same request, not to a further one.
+    // Reuse the key of a killed run: it leads to the same CSR, not to a second one.
     let key = match pki_files::load_key(host, &pending) {
         Ok(key) => key,
-        // What such a run left half-written is of no use either.
+        // The key is missing, or a killed run left it incomplete.
         Err(_) => {
             let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256).map_err(ChangeError::pki(context))?;
             pki_files::write_key(host, &pending, &key)?;
@@ -102,7 +102,7 @@ pub(crate) async fn perform(
     let deadline = Deadline::after(wanted.limit).told_to(&reporter);
     let obtained = signing_request::obtain(&client, &asked, deadline).await;
     if let Err(ChangeError::Refused { .. }) = obtained {
-        // With the same key the next run would find the same answer.
+        // Remove the key, or the next run would find the same denied CSR.
         host.remove_file(&pending)?;
     }
     let certificate = obtained.map_err(|e| match e {
@@ -116,8 +116,8 @@ pub(crate) async fn perform(
     Ok(())
 }
 
-/// Waits until the kubelet has an identity: at once, if [`perform`] came before, but a credential that somebody else
-/// left for the kubelet must not be taken away while it is used.
+/// Waits until the kubelet has its kubeconfig. After [`perform`] that is immediate. But a bootstrap credential that another tool
+/// left for the kubelet must not be removed while the kubelet still uses it.
 pub(crate) async fn wait_for_identity(
     host: &dyn Host,
     kubeconfig: &Path,
@@ -136,7 +136,7 @@ pub(crate) async fn wait_for_identity(
     Ok(())
 }
 
-/// The name follows from key and subject, so that asking again finds the request that was made before.
+/// Derives the CSR's name from key and subject, so that a repeated request finds the earlier CSR.
 fn request_name(key: &PrivateKey, identity: &Identity) -> String {
     let mut digest = Digest::new(&SHA512_256);
     let mut write = |data: &[u8]| {
@@ -150,7 +150,7 @@ fn request_name(key: &PrivateKey, identity: &Identity) -> String {
     format!("node-csr-{}", URL_SAFE_NO_PAD.encode(digest.finish()))
 }
 
-/// Certificate and key in one dated file, a link to it, and a kubeconfig that names the link.
+/// Writes certificate and key into one dated file, a link to it, and a kubeconfig that refers to the link.
 fn store(
     host: &dyn Host,
     wanted: &TlsBootstrap,
@@ -174,7 +174,7 @@ fn store(
     Ok(())
 }
 
-/// As the kubelet writes it, names included.
+/// Renders the kubeconfig as the kubelet would, with the same entry names.
 fn kubelet_kubeconfig(wanted: &TlsBootstrap, pair: &Path) -> Option<String> {
     let (_, cluster) = wanted.bootstrap.current_cluster()?;
     let pair = pair.display().to_string();
