@@ -1,6 +1,6 @@
-//! A kubeconfig for a further user: with a new certificate, or with one that is there.
+//! Creates a kubeconfig for an additional user, with a new or an existing certificate.
 //!
-//! Answers to upstream `cmd/kubeadm/app/cmd/kubeconfig.go`.
+//! Corresponds to upstream's `cmd/kubeadm/app/cmd/kubeconfig.go`.
 
 mod from_files;
 
@@ -26,48 +26,43 @@ use crate::observed::certificates::period::PeriodWatch;
 
 pub use from_files::{MakeError, MakeRequest, make_kubeconfig};
 
-/// A certificate that lives longer is warned of.
+/// A longer validity period causes a warning.
 const USUAL_LIFETIME: SignedDuration = SignedDuration::from_hours(24 * 365);
 
-/// A user, and how it proves to be that.
+/// The options of `kubeconfig user`.
 #[derive(Clone, Debug)]
 pub struct UserRequest {
     pub config: Option<PathBuf>,
     pub name: String,
-    /// With what it authenticates.
     pub authentication: Authentication,
     /// How long a certificate is valid.
     pub lifetime: SignedDuration,
 }
 
-/// With what a user authenticates.
+/// How a user authenticates.
 #[derive(Clone, Debug)]
 pub enum Authentication {
     /// A new client certificate.
     Certificate {
-        /// The groups in it.
+        /// The user's groups.
         organizations: Vec<String>,
     },
-    /// A token it has already.
+    /// An existing token.
     Token(Secret<String>),
 }
 
 /// Why there is no kubeconfig.
 #[derive(Debug, Error)]
 pub enum UserError {
-    /// There is no configuration that says where the cluster is.
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// The authority cannot be read.
     #[error("couldn't create a kubeconfig; the CA files couldn't be loaded")]
     Authority(#[from] PairError),
-    /// The configured endpoint is none.
+    /// The configured endpoint is invalid.
     #[error(transparent)]
     Endpoint(#[from] EndpointError),
-    /// No key could be made.
     #[error("failure while creating {name} client certificate: unable to create private key")]
     Key { name: String, source: KeyGenerationError },
-    /// The authority did not sign.
     #[error("failure while creating {name} client certificate: unable to sign certificate")]
     Issue { name: String, source: IssueError },
 }
@@ -104,7 +99,7 @@ impl Explain for UserError {
     }
 }
 
-/// Makes a kubeconfig; nothing is written anywhere.
+/// Creates a kubeconfig. Writes no file.
 pub async fn user_kubeconfig(context: Context<'_>, request: &UserRequest) -> Result<Kubeconfig, UserError> {
     let (labels, runtimes) = (Labels::OfNoConsequence, Runtimes::OfNoConsequence);
     let config =
@@ -143,7 +138,7 @@ pub async fn user_kubeconfig(context: Context<'_>, request: &UserRequest) -> Res
     Ok(Kubeconfig::new(&server, &config.cluster.cluster_name, &request.name, ca.as_bytes(), &credentials))
 }
 
-/// As with the reference, it begins when the authority does.
+/// As in kubeadm, the certificate has the CA's `NotBefore`.
 fn validity(authority: &Certificate, now: Timestamp, lifetime: SignedDuration) -> Validity {
     let limit = if lifetime.is_negative() { Timestamp::MIN } else { Timestamp::MAX };
     Validity { not_before: authority.not_before(), not_after: now.saturating_add(lifetime).unwrap_or(limit) }

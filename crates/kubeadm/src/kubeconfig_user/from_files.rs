@@ -1,4 +1,4 @@
-//! A kubeconfig of a certificate and a key that are there already: what `kubectl config` does in four steps.
+//! Builds a kubeconfig from an existing certificate and key. With `kubectl config` this takes four commands.
 
 use std::path::{Path, PathBuf};
 
@@ -15,28 +15,28 @@ use crate::certs::KubeconfigFault;
 use crate::certs::stored::load_kubeconfig;
 use crate::observed::certificates::files::{FileFault, load_certificates, load_key};
 
-/// Holds a key.
+/// The file contains a private key.
 const MODE: u32 = 0o600;
 
-/// What the file is made of.
+/// The inputs of the kubeconfig.
 #[derive(Clone, Debug)]
 pub struct MakeRequest {
-    /// Where it goes. Other entries of a kubeconfig that is there stay.
+    /// The kubeconfig to write. If it exists, its other entries are kept.
     pub file: PathBuf,
     /// The URL of the API server.
     pub server: String,
-    /// The certificate of the CA by which the server is known.
+    /// The CA certificate that verifies the server.
     pub authority: PathBuf,
-    /// The client certificate, perhaps with intermediate ones.
+    /// The client certificate, optionally followed by intermediates.
     pub certificate: PathBuf,
     pub key: PathBuf,
-    /// What the cluster is called.
+    /// The name of the cluster entry.
     pub cluster: String,
-    /// Whether somebody has chosen that name. An entry is replaced by a different one only if its name was chosen.
+    /// Whether the user chose the cluster's name. An existing, different entry is replaced only if its name was chosen.
     pub cluster_is_named: bool,
-    /// What the user is called; `None`: as its certificate says.
+    /// The name of the user entry; `None` for the certificate's common name.
     pub user: Option<String>,
-    /// What the context of both is called; `None`: `USER@CLUSTER`.
+    /// The name of the context; `None` for `USER@CLUSTER`.
     pub context: Option<String>,
 }
 
@@ -48,7 +48,6 @@ pub enum MakeError {
     /// A certificate or the key cannot be read.
     #[error("the files for the kubeconfig cannot be used")]
     File(#[from] FileFault),
-    /// What is there already is no kubeconfig.
     #[error("{file} exists and is not a kubeconfig file")]
     Existing { file: PathBuf, source: KubeconfigFault },
     /// An entry would be lost.
@@ -116,7 +115,7 @@ pub fn make_kubeconfig(context: Context<'_>, request: &MakeRequest) -> Result<()
     Ok(replace(context.host, FileSpec::new(&request.file, MODE, content.as_bytes()))?)
 }
 
-/// The first entry that would be replaced by a different one although nobody has chosen its name.
+/// The first existing entry that a different one would replace, although the user did not choose its name.
 fn taken(existing: &Kubeconfig, made: &Kubeconfig, request: &MakeRequest) -> Option<(&'static str, String)> {
     let is_other_cluster = |name: &String, new: &Cluster| {
         let old = existing.clusters.get(name);
@@ -145,7 +144,8 @@ fn taken(existing: &Kubeconfig, made: &Kubeconfig, request: &MakeRequest) -> Opt
     names.into_iter().find_map(|(kind, name)| Some((kind, name?.clone())))
 }
 
-/// Whose credentials they are: a renewed certificate has the same subject, and the same CA has signed it. `None`: nobody knows.
+/// Identifies the owner of credentials by subject and signing CA, which a renewal does not change. `None` if there is no
+/// embedded certificate.
 fn owner(user: &User) -> Option<(String, Vec<u8>)> {
     let certificate = Certificate::from_pem(&user.certificate_data()).ok()?;
     Some((certificate.subject().to_string(), certificate.authority_key_id().to_vec()))
@@ -164,7 +164,7 @@ fn render(host: &dyn Observe, request: &MakeRequest) -> Result<Kubeconfig, MakeE
         return Err(MakeError::OtherKey { key, certificate });
     };
     let user = request.user.as_deref().unwrap_or(certificate.common_name());
-    // As they are: other programs may know what else is in the files.
+    // Embed the files verbatim: other programs may use what else is in them.
     let content = |path: &Path| Ok::<_, HostError>(host.read(path)?.unwrap_or_default());
     let credentials = Credentials::Certificate {
         certificate: content(&request.certificate)?,

@@ -1,4 +1,4 @@
-//! Kubeconfigs for users, made on a machine in memory.
+//! Tests of creating kubeconfigs for users, on an in-memory machine.
 
 use host::Observe;
 use pki::{CaSpec, KeyAlgorithm};
