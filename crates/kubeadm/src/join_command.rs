@@ -1,6 +1,6 @@
 //! The command that joins a node, made from a kubeconfig.
 //!
-//! Answers to upstream `cmd/kubeadm/app/cmd/util/join.go`.
+//! Corresponds to upstream's `cmd/kubeadm/app/cmd/util/join.go`.
 
 use std::path::{Path, PathBuf};
 
@@ -16,26 +16,21 @@ use crate::observed::certificates::rotation;
 pub struct ClusterAddress {
     /// `host:port`.
     pub endpoint: String,
-    /// Pins of the cluster's authorities, `sha256:<hex>`.
+    /// The hashes of the cluster's CAs, as `sha256:<hex>`.
     pub pins: Vec<String>,
 }
 
 /// Why a kubeconfig gives no join command.
 #[derive(Debug, Error)]
 pub enum JoinCommandError {
-    /// It cannot be read.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// It does not exist.
     #[error("failed to load kubeconfig: open {path}: no such file or directory")]
     Missing { path: PathBuf },
-    /// It is malformed.
     #[error("malformed kubeconfig file: {path}: {reason}")]
     Malformed { path: PathBuf, reason: String },
-    /// It has no authority.
     #[error("no CA certificates found in kubeconfig")]
     NoAuthority,
-    /// Its authority is no certificate.
     #[error("failed to parse CA certificate from kubeconfig")]
     Authority(#[source] pki::CertificateError),
 }
@@ -50,7 +45,7 @@ impl Explain for JoinCommandError {
     }
 }
 
-/// Reads address and authority from a kubeconfig.
+/// Reads the endpoint and the CA hashes from a kubeconfig.
 pub fn cluster_address(host: &dyn Observe, path: &Path) -> Result<ClusterAddress, JoinCommandError> {
     let bytes = host.read_text(path)?.ok_or_else(|| JoinCommandError::Missing { path: path.into() })?;
     let malformed = |reason: String| JoinCommandError::Malformed { path: path.into(), reason };
@@ -66,7 +61,7 @@ pub fn cluster_address(host: &dyn Observe, path: &Path) -> Result<ClusterAddress
         return Err(JoinCommandError::NoAuthority);
     }
     let certificates = Certificate::parse_all_pem(&ca).map_err(JoinCommandError::Authority)?;
-    // The bridge of a rotation has the key of the new CA.
+    // Skip the bridge of a rotation: it has the same key as the new CA.
     let cas = certificates.iter().filter(|ca| Some(*ca) != rotation::bridge(&certificates));
     Ok(ClusterAddress {
         endpoint: cluster.server().replace("https://", ""),

@@ -1,4 +1,4 @@
-//! How far an earlier `join` came, told by its record, or else by what it left on the host.
+//! Finds out how far an earlier `join` got, from its record or else from the files that it left.
 
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -20,23 +20,23 @@ use crate::plan::{Fold, RunState};
 use crate::preflight::Exemptions;
 use crate::{Context, Difference};
 
-/// Those of a control plane, taken once the kubelet has started it; the API server's is configured.
+/// The fixed ports that a control plane occupies once the kubelet has started it. The API server's port is configurable.
 const CONTROL_PLANE_PORTS: [u16; 4] =
     [CONTROLLER_MANAGER_PORT, SCHEDULER_PORT, ETCD_CLIENT_PORT, ETCD_PEER_PORT];
 
-/// How far an earlier run came.
+/// How far an earlier run got.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Position {
-    /// There is nothing, or nothing of ours: preflight decides.
+    /// No earlier run of this `join` was found, so the preflight checks decide.
     Fresh,
-    /// An unfinished run of the same intent left exactly these.
+    /// An unfinished run with the same intent left exactly these files and ports.
     Unfinished(Exemptions),
     /// The node has joined.
     Finished,
 }
 
 impl Position {
-    /// What the checks of a control plane pass over: with the manifest of etcd, its data is an earlier run's too.
+    /// What the control-plane checks ignore. If an earlier run wrote the etcd manifest, etcd's data directory is that run's too.
     pub fn exempt_of_control_plane(&self, etcd: &Etcd) -> Exemptions {
         let mut exempt = self.exempt().clone();
         if let Etcd::Local(etcd) = etcd
@@ -47,7 +47,7 @@ impl Position {
         exempt
     }
 
-    /// What preflight checks pass over.
+    /// What the preflight checks ignore.
     pub fn exempt(&self) -> &Exemptions {
         match self {
             Self::Unfinished(exempt) => exempt,
@@ -56,7 +56,7 @@ impl Position {
     }
 }
 
-/// Looks at the record and at the host. As `kubeadm` a finished run is what the reference's checks say it is.
+/// Inspects the record and the host. Under the name `kubeadm`, a finished run counts as fresh, so kubeadm's checks judge it.
 pub fn observe(
     context: Context<'_>,
     config: &JoinConfiguration,
@@ -93,15 +93,15 @@ pub fn observe(
     }
 }
 
-/// What a run without a record left. A CA on this host that is the one asked for, and an identity that trusts it, are
-/// an earlier run's of the same intent.
+/// Detects an earlier run that has no record. If the host has the requested CA, that file and a `kubelet.conf` that trusts it
+/// are attributed to an earlier run with the same intent.
 ///
-/// DIFFERS: the reference refuses any CA that is there; so did it, a lost record would cost the way on.
+/// DIFFERS: kubeadm refuses any existing CA file. With that rule, a run that lost its record could not be resumed.
 fn left_behind(context: Context<'_>, config: &JoinConfiguration) -> Result<Position, HostError> {
     let path = PathBuf::from(&config.ca_cert_path);
     let Some(authority) = context.host.read(&path)? else { return Ok(Position::Fresh) };
     let Ok(authority) = Certificate::parse_all_pem(&authority) else { return Ok(Position::Fresh) };
-    // As `kubewright`, discovery will compare it with the cluster's.
+    // Under the name `kubewright`, discovery compares the file with the cluster's CA later.
     if !context.does(Difference::RefusesForeignCa) && !is_pinned(config, &authority) {
         return Ok(Position::Fresh);
     }
@@ -109,7 +109,7 @@ fn left_behind(context: Context<'_>, config: &JoinConfiguration) -> Result<Posit
     match context.host.read(&kubelet)? {
         None => Ok(Position::Unfinished(Exemptions { paths: [path].into(), ports: BTreeSet::new() })),
         Some(identity) if !trusts(&identity, &authority) => Ok(Position::Fresh),
-        // Discovery will not compare it any more.
+        // Discovery does not run for a finished join, so the CA must be pinned here.
         Some(_) if kubelet_listens(context.host) => {
             let is_done = config.control_plane.is_none() && is_pinned(config, &authority);
             Ok(if is_done { Position::Finished } else { Position::Fresh })

@@ -1,6 +1,6 @@
-//! What makes a joining node trust `cluster-info`: the token's signature and the pinned keys. Pure.
+//! Verifies `cluster-info` for a joining node, by the token's signature and the CA hashes. Does no I/O.
 //!
-//! Answers to upstream `cmd/kubeadm/app/discovery/token`.
+//! Corresponds to upstream's `cmd/kubeadm/app/discovery/token`.
 
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use host::diagnostic::ExitStatus;
@@ -12,39 +12,37 @@ use thiserror::Error;
 use crate::observed::certificates::rotation;
 use crate::{CalledAs, Difference};
 
-/// Why the information is not trusted.
+/// Why `cluster-info` is not trusted.
 #[derive(Debug, Error)]
 pub enum TrustError {
-    /// There is no kubeconfig in it.
     #[error(
         "there is no kubeconfig key in the cluster-info ConfigMap. This API Server isn't set up for token \
          bootstrapping, can't connect"
     )]
     NoKubeconfig,
-    /// No signature of this token.
+    /// The ConfigMap has no signature for this token.
     #[error(
         "token id {id:?} is invalid for this cluster or it has expired. Use \"kubeadm token create\" on the \
          control-plane node to create a new valid token"
     )]
     NoSignature { id: String },
-    /// The signature is wrong: another secret, or a changed kubeconfig.
+    /// The signature is wrong: the token's secret differs, or the kubeconfig was changed.
     #[error("failed to verify JWS signature of received cluster info object, can't trust this API Server")]
     BadSignature,
     /// The signed kubeconfig cannot be read.
     #[error("couldn't parse the kubeconfig file in the cluster-info ConfigMap: {reason}")]
     Kubeconfig { reason: String },
-    /// The authority cannot be read.
     #[error("failed to parse cluster CA from the cluster-info ConfigMap")]
     Authority(#[source] pki::CertificateError),
     /// No certificate has a pinned key.
     #[error("cluster CA found in cluster-info ConfigMap is invalid")]
     NotPinned(#[source] NotPinned),
-    /// Some certificates have no pinned key, and all of them would be trusted.
+    /// Some certificates match no pin, but the node would trust all of them.
     #[error(
         "the cluster's CA bundle has certificates that match none of the given hashes: {}", joined(.unpinned)
     )]
     PartlyPinned { unpinned: Vec<PublicKeyPin> },
-    /// The verified connection gave other information.
+    /// The second read, over verified TLS, returned a different kubeconfig.
     #[error(
         "the second kubeconfig from the cluster-info ConfigMap (using validated TLS) was different from the first"
     )]
@@ -100,7 +98,7 @@ impl Explain for TrustError {
     }
 }
 
-/// Verifies the token's signature and returns the signed kubeconfig, as text and what counts of it.
+/// Verifies the token's signature. Returns the signed kubeconfig as text, and parsed and reduced to its essentials.
 pub fn verify_signature(
     config_map: &Value,
     token: &BootstrapToken,
@@ -122,9 +120,9 @@ pub fn verify_signature(
 
 /// Checks the CAs in a kubeconfig against the pins, and returns the kubeconfig with the CAs to trust.
 ///
-/// DIFFERS: as `kubewright` every CA must be pinned. kubeadm is content with one of them, and then trusts them all, so somebody with a
-/// stolen token could append a CA of their own. During a rotation one pin is enough: that of the old CA covers the new one, which the
-/// old one has signed, and with that of the new CA the old one is left out.
+/// DIFFERS: under the name `kubewright` every CA must be pinned. kubeadm accepts one match and then trusts all CAs, so an
+/// attacker with a stolen token could append their own. During a rotation one pin is enough: the old CA's pin covers the new CA,
+/// which the old one has signed; with only the new CA's pin, the old CA is dropped.
 pub fn verify_pins(
     mut kubeconfig: Kubeconfig,
     pins: &[PublicKeyPin],

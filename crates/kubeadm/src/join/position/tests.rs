@@ -1,4 +1,4 @@
-//! Records, and what is left on a machine in memory.
+//! Tests of detecting an earlier `join`, from its record and from files on an in-memory machine.
 
 use cluster::api::internal::LocalEtcd;
 use cluster::api::{Documents, Experimental, JoinDraft, Policy, Strictness};
@@ -94,7 +94,7 @@ fn without_a_record_the_asked_for_authority_tells_of_an_earlier_run() {
     machine.listening("0.0.0.0:10250");
     check(&machine, kubeadm, Position::Fresh);
     check(&machine, kubewright, Position::Finished);
-    // It has joined another cluster.
+    // The node has joined another cluster.
     machine.file(CA, other.to_pem()).file(KUBELET_KUBECONFIG, identity(&other));
     check(&machine, kubewright, Position::Fresh);
 }
