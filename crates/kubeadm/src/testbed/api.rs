@@ -1,4 +1,4 @@
-//! An API server that answers as it is told, on this host alone.
+//! A scripted API server on loopback.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -7,7 +7,7 @@ use std::thread;
 
 use serde_json::{Value, json};
 
-/// It notes which requests come.
+/// A fake API server that records its requests.
 pub struct Api {
     pub server: String,
     requests: Arc<Mutex<Vec<String>>>,
@@ -18,7 +18,7 @@ impl Api {
         Self::reading(move |request, _| answer(request))
     }
 
-    /// One that looks at what it is sent as well.
+    /// Like [`Self::start`], but `answer` also receives the request body.
     pub fn reading(mut answer: impl FnMut(&str, &Value) -> (u16, Value) + Send + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let server = format!("http://{}", listener.local_addr().unwrap());
@@ -37,7 +37,7 @@ impl Api {
         Self { server, requests }
     }
 
-    /// A kubeconfig for it, with these fields of its user.
+    /// A kubeconfig for this server. `user` holds the YAML fields of its user entry.
     pub fn kubeconfig(&self, user: &str) -> String {
         format!(
             "apiVersion: v1\nkind: Config\nclusters: [{{name: c, cluster: {{server: \"{}\"}}}}]\n\
@@ -62,7 +62,7 @@ fn response(status: u16, body: &Value) -> String {
     )
 }
 
-/// Method and path, and what was sent.
+/// Returns the method with the path, and the body.
 fn read_request(stream: &mut TcpStream) -> (String, Value) {
     let mut reader = BufReader::new(stream);
     let (mut first, mut length) = (String::new(), 0);
@@ -85,7 +85,7 @@ fn read_request(stream: &mut TcpStream) -> (String, Value) {
     (request, serde_json::from_slice(&sent).unwrap_or_default())
 }
 
-/// An answer that says no.
+/// A failure response with a `Status` object.
 pub fn status(code: u16, reason: &str) -> (u16, Value) {
     (code, json!({"kind": "Status", "status": "Failure", "code": code, "reason": reason, "message": reason}))
 }

@@ -5,7 +5,7 @@ use cluster::api::{CriSockets, Documents, Experimental, InitDraft, Policy, Resol
 use cluster::release::Release;
 use host::facts::NetworkFacts;
 
-/// Enough for `init`.
+/// A minimal configuration for `init`.
 pub const INIT: &str = "
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: InitConfiguration
@@ -17,7 +17,7 @@ kind: ClusterConfiguration
 kubernetesVersion: v1.37.0
 ";
 
-/// Decoding as the reference does it.
+/// The decoding policy of kubeadm.
 pub const POLICY: Policy = Policy::new(Strictness::Warn, Experimental::Refused, Release::newest());
 
 /// What a host adds to a configuration.

@@ -1,4 +1,4 @@
-//! What members of an etcd cluster answer.
+//! Status responses of etcd members, for tests.
 
 use cluster::etcd::{Member, Status};
 
@@ -14,7 +14,7 @@ fn member(id: u64) -> Member {
     }
 }
 
-/// A member that follows the first, and knows these.
+/// A member that follows member 1, and reports `knows` as the member list.
 pub fn answering(id: u64, knows: &[u64]) -> MemberStatus {
     let status = Status { leader: 1, ..Status::default() };
     let view = knows.iter().copied().map(member).collect();
@@ -27,7 +27,7 @@ pub fn silent(id: u64) -> MemberStatus {
     MemberStatus { member: member(id), answer: Err("connection refused".into()) }
 }
 
-/// Members without an alarm.
+/// A cluster of these members, without alarms.
 pub fn cluster(members: Vec<MemberStatus>) -> ClusterStatus {
     ClusterStatus { members, alarms: Vec::new() }
 }

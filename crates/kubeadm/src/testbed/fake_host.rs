@@ -1,4 +1,4 @@
-//! A machine for tests: what is on it is said, not looked for.
+//! An in-memory machine whose state the test sets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -36,17 +36,16 @@ pub struct FakeHost {
     pub programs: BTreeSet<&'static str>,
     pub mounts: Vec<(&'static str, &'static str)>,
     pub taken: BTreeSet<SocketAddr>,
-    /// Unix sockets on which somebody listens.
+    /// Unix sockets that have a listener.
     pub sockets: BTreeSet<&'static str>,
     pub routes: Vec<((IpAddr, u8), &'static str)>,
-    /// What its interface has; empty: everything that anybody wants to listen on.
+    /// The addresses of the machine's interface. If empty, any address can be bound.
     pub addresses: Vec<IpAddr>,
     pub lookup: Result<Vec<IpAddr>, &'static str>,
     pub free_space: u64,
-    /// Directories that nobody can write to.
     pub read_only: Vec<&'static str>,
     nodes: BTreeMap<PathBuf, Node>,
-    /// User, group and permission bits, where they are not root's and 0644.
+    /// User, group and mode of the files that are not root's with mode 0644.
     owners: BTreeMap<PathBuf, (u32, u32, u32)>,
     answers: BTreeMap<String, Output>,
 }
@@ -62,7 +61,7 @@ pub fn exited(code: i32, stdout: &str) -> Output {
     Output { success: code == 0, code: Some(code), status, stdout: stdout.into(), stderr: String::new() }
 }
 
-/// What a runtime says when all is well.
+/// The responses of a healthy container runtime.
 pub fn runtime() -> RuntimeAnswers {
     let ready =
         Condition { name: RUNTIME_READY.into(), holds: true, reason: String::new(), message: String::new() };
@@ -72,13 +71,13 @@ pub fn runtime() -> RuntimeAnswers {
     }))
 }
 
-/// What one check finds, as the lines the reference prints.
+/// The findings of one check, as kubeadm prints them.
 pub fn lines(host: &FakeHost, check: Check) -> Vec<String> {
     let runtime = runtime();
     shown(&run(&[check], &View::new(host, &runtime), &IgnoredChecks::default()))
 }
 
-/// Findings as the lines the reference prints, without indentation.
+/// Findings as kubeadm prints them, without indentation.
 pub fn shown(report: &Report) -> Vec<String> {
     report.findings.iter().map(|finding| finding.reference_line().trim().to_owned()).collect()
 }
@@ -125,7 +124,7 @@ impl FakeHost {
         host
     }
 
-    /// Puts a file somewhere, with the directories above it.
+    /// Adds a file and its parent directories.
     pub fn file(&mut self, path: &str, content: impl AsRef<[u8]>) -> &mut Self {
         self.node(path, Node::File(content.as_ref().to_vec()))
     }
@@ -138,12 +137,12 @@ impl FakeHost {
         self.node(path, Node::Link(target.into()))
     }
 
-    /// Puts something somewhere that cannot be read.
+    /// Adds a file whose reading fails with `error`.
     pub fn unreadable(&mut self, path: &str, error: io::ErrorKind) -> &mut Self {
         self.node(path, Node::Unreadable(error))
     }
 
-    /// Gives something to a user and a group, with permission bits.
+    /// Sets the owner, group and mode of a path.
     pub fn owned(&mut self, path: &str, user: u32, group: u32, mode: u32) -> &mut Self {
         self.owners.insert(path.into(), (user, group, mode));
         self
@@ -154,13 +153,13 @@ impl FakeHost {
         self
     }
 
-    /// Scripts the answer to a query, named as it prints itself.
+    /// Sets the response to a query. `query` is the query's `Debug` output.
     pub fn says(&mut self, query: &str, answer: Output) -> &mut Self {
         self.answers.insert(query.to_owned(), answer);
         self
     }
 
-    /// Lets somebody listen.
+    /// Marks an address as having a listener.
     pub fn listening(&mut self, address: &str) -> &mut Self {
         self.taken.insert(address.parse().unwrap());
         self
@@ -258,7 +257,7 @@ impl Observe for FakeHost {
     }
 
     fn network(&self) -> Result<NetworkFacts, HostError> {
-        // The kernel lists routes of IPv6 to everywhere without a gateway as well, which lead nowhere.
+        // IPv6 default routes need a gateway here: the kernel also lists some without one, which lead nowhere.
         let router = |(address, _): (IpAddr, u8)| {
             (address == Ipv6Addr::UNSPECIFIED).then(|| [0xfe80, 0, 0, 0, 0, 0, 0, 1].into())
         };

@@ -1,4 +1,4 @@
-//! Where operations are tested: a machine in memory, a clock that stands still, and an ear for what is told.
+//! Runs operations in tests, with an in-memory machine, a fixed clock, and a recorder for events.
 
 #![allow(clippy::unwrap_used, reason = "only tests use this, also those of other crates")]
 
@@ -21,7 +21,7 @@ use crate::plan::overlay::Overlay;
 use crate::testbed::fake_host::FakeHost;
 use crate::{CalledAs, Clock, Context, Environment, Event, Reporter};
 
-/// The moment at which everything happens.
+/// The time of the fixed clock.
 pub fn now() -> Timestamp {
     "2026-11-20T12:00:00Z".parse().unwrap()
 }
@@ -67,7 +67,7 @@ impl Testbed {
         }
     }
 
-    /// Runs an operation; what it returned, and the machine as it would be now.
+    /// Runs an operation. Returns its result, and an overlay of the machine with its changes.
     pub fn run<T>(&self, operation: impl AsyncFnOnce(Context<'_>) -> T) -> (T, Overlay<'_>) {
         let host = Overlay::over(&self.machine);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -87,7 +87,7 @@ impl Testbed {
         }
     }
 
-    /// The warnings so far, as the reference prints them.
+    /// The warnings so far, as kubeadm prints them.
     pub fn warnings(&self) -> Vec<String> {
         let told = self.told.0.lock().unwrap();
         let warning = |event: &Event| match event {
@@ -97,7 +97,7 @@ impl Testbed {
         told.iter().filter_map(warning).collect()
     }
 
-    /// The names of things that were told of since the last call, and what has become of them.
+    /// The name and outcome of each item that was reported since the last call.
     pub fn items(&self) -> Vec<(String, &'static str)> {
         let mut told = self.told.0.lock().unwrap();
         let items = told.extract_if(.., |event| matches!(event, Event::Item(_)));
@@ -108,7 +108,7 @@ impl Testbed {
         items.filter_map(pair).collect()
     }
 
-    /// What would have been done so far.
+    /// The "would ..." notices of a dry run so far.
     pub fn would(&self) -> Vec<String> {
         let told = self.told.0.lock().unwrap();
         let sentence = |event: &Event| match event {

@@ -1,6 +1,6 @@
-//! Secrets in every form in which people keep them. Whatever shows something of files, settings or logs is tried with all of them.
+//! Secrets in the forms in which they commonly appear. Code that shows files, settings or logs is tested with all of them.
 
-/// How a secret stands in a text.
+/// Texts in which `§` stands for the secret.
 const FORMS: [&str; 54] = [
     "password: §",
     "'db-password': \"§\"",
@@ -44,7 +44,7 @@ const FORMS: [&str; 54] = [
     "[host.\"https://registry.example.org\".header]\n  authorization = \"Basic §\"",
     "kubectl create secret generic x --from-literal=a=§",
     "docker login --password-stdin <<< §",
-    // Commands that go over several lines.
+    // Commands that span several lines.
     "+ mysql -u ann \\\n  -p§ \\\n  shop",
     "docker login registry.example.org --password \\\n  §",
     "docker login registry.example.org \\\n  --username ann \\\n  --password §",
@@ -58,10 +58,10 @@ const FORMS: [&str; 54] = [
     "\"args\": [\n  \"-u\", \"ann\",\n  \"-p\",\n  \"§\"\n]",
     "kind: Pod\nspec:\n  containers:\n  - name: x\n    command:\n    - sh\n    - -c\n    - |\n      login ann \\\n        §",
 ];
-/// Letters of passwords, and of keys.
+/// The alphabet of generated passwords and keys.
 const LETTERS: &[u8] = b"abcdefghijkmnopqrstuvwxyzABCDEFGHJKLMNPQRSTUVWXYZ23456789+/";
 
-/// Texts with a secret in each, and the secret. Always the same ones.
+/// Pairs of a text and the secret in it. The result is deterministic.
 pub fn planted() -> Vec<(String, String)> {
     let mut state = 0x2545_f491_4f6c_dd1d_u64;
     let mut random = move |below: usize| {
@@ -81,7 +81,7 @@ pub fn planted() -> Vec<(String, String)> {
     all
 }
 
-/// Makes sure that nothing of a secret is shown, not even its first half.
+/// Asserts that `shown` does not contain the secret, or even its first half.
 #[track_caller]
 pub fn assert_hidden(shown: &str, text: &str, secret: &str) {
     assert!(!shown.contains(&secret[..secret.len() / 2]), "{text}\n\nis shown as\n\n{shown}");
