@@ -1,7 +1,8 @@
-//! What kubeadm does, and is judged by: one folder for each operation, with a request, a pure plan and a report.
+//! The operations of kubeadm, which is also the standard that they are tested against. Each has its own folder, with a request,
+//! a pure plan and a report.
 //!
-//! argv -> request -> config -> facts -> plan -> interpreter -> report. Nothing turns back: a planner reads no file,
-//! and the interpreter decides nothing. What else a cluster needs in its life is in `lifecycle`, of which this crate knows nothing.
+//! Data flows one way: argv -> request -> config -> facts -> plan -> interpreter -> report. A planner reads no file, and the
+//! interpreter makes no decisions. The rest of a cluster's life cycle is in `lifecycle`, which this crate does not depend on.
 
 #![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
 
