@@ -1,4 +1,4 @@
-//! From many faults to the few that the others follow from.
+//! Reduces many faults to their few root causes.
 
 use super::fault::{Fault, Weight};
 
@@ -9,12 +9,12 @@ pub struct Cause {
     pub consequences: Vec<Fault>,
 }
 
-/// Puts causes first, in the order of the parts that they are in, and notes last.
+/// Groups faults under their root causes, ordered by part, with notes last.
 pub(super) fn arrange(mut faults: Vec<Fault>) -> Vec<Cause> {
     faults.sort_by_key(|fault| (fault.weight == Weight::Note, fault.part, fault.weight));
     let explained: Vec<Option<usize>> =
         faults.iter().map(|fault| faults.iter().position(|other| other.explains(fault))).collect();
-    // A part never needs itself, so this comes to an end.
+    // This loop ends, because a part never depends on itself.
     let root = |mut index: usize| {
         while let Some(cause) = explained[index] {
             index = cause;
@@ -67,7 +67,7 @@ mod tests {
             vec![effect(Part::Dns, "dns"), effect(Part::ApiServer, "api"), cause(Part::Etcd, "alarm")],
             &[("alarm", &["api", "dns"])],
         );
-        // Without a cause that is known, the first thing that does not work is one.
+        // Without a known cause, the first broken part counts as the cause.
         check(vec![effect(Part::Dns, "dns"), effect(Part::ApiServer, "api")], &[("api", &["dns"])]);
     }
 

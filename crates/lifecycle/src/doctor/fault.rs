@@ -1,18 +1,18 @@
-//! One thing that a rule has found.
+//! The findings of rules.
 
 use host::Code;
 
 use super::fix::Fix;
 use super::part::Part;
 
-/// What a fault is to others.
+/// How a fault relates to other faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Weight {
-    /// It is wrong in itself, and others may follow from it.
+    /// A root cause, from which other faults may follow.
     Cause,
-    /// Something does not work. It is a cause only if there is none that explains it.
+    /// A symptom. It counts as a cause only if no other fault explains it.
     Effect,
-    /// Everything works, but somebody should know.
+    /// Everything works, but the administrator should know about this.
     Note,
 }
 
@@ -22,14 +22,14 @@ pub struct Fault {
     pub code: Code,
     pub part: Part,
     pub weight: Weight,
-    /// The node that has it; `None`: the whole cluster.
+    /// The affected node; `None` for the whole cluster.
     pub node: Option<String>,
     pub message: String,
-    /// What shows it.
+    /// The evidence.
     pub seen: Vec<String>,
-    /// What to do, to copy.
+    /// What to do, preferably as a command that can be copied.
     pub help: Option<String>,
-    /// What mends it, if that needs no judgement.
+    /// The automatic fix, if the repair needs no judgement.
     pub fix: Option<Fix>,
 }
 

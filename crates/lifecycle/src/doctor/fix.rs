@@ -1,4 +1,4 @@
-//! Mending what can be mended without a person's judgement, and taking the last run of that back.
+//! `doctor --fix` and `doctor undo`: applies the fixes that need no judgement, and undoes the last run.
 
 use std::path::{Path, PathBuf};
 
@@ -14,45 +14,45 @@ use kubeadm::observed::certificates::rotation::cluster_pins;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-/// Below the program's own directory: what was done, in a file, and files that were moved away.
+/// The undo log, relative to the state directory. Files that were moved away are kept beside it.
 const NOTES: &str = "fixes/notes.json";
 const PARAMETERS: &str = "/etc/sysctl.d/90-kubewright-doctor.conf";
 
-/// A change that mends a fault.
+/// A change that fixes a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fix {
     /// Starts a service.
     Start(&'static str),
-    /// Lets a service start at boot.
+    /// Enables a service at boot.
     Enable(&'static str),
-    /// Takes a file away from where somebody reads it.
+    /// Moves a file out of the place where it is read.
     MoveAway(PathBuf),
-    /// Puts the administrator's kubeconfig in the place of another one.
+    /// Replaces a kubeconfig by a copy of `admin.conf`.
     ReplaceKubeconfig(PathBuf),
-    /// Sets a parameter of the kernel, also for later boots.
+    /// Sets a kernel parameter, now and for later boots.
     SetParameter(&'static str, &'static str),
-    /// Renews all certificates of this node, and restarts who uses them.
+    /// Renews all certificates of this node, and restarts the components that use them.
     RenewCertificates,
 }
 
 /// What one run has done.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Run {
-    /// The pin of the CA of the cluster that this machine was a node of; `None`: unknown.
+    /// The CA hash of the cluster that this machine belonged to during the run, if known.
     cluster: Option<String>,
     done: Vec<Done>,
 }
 
-/// Notes in the forms that releases have given them.
+/// The formats of the undo log that releases have written.
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum Stored {
     Runs(Vec<Run>),
-    /// Before runs were told apart.
+    /// The older format, which did not separate runs.
     Done(Vec<Done>),
 }
 
-/// What was done, as far as it can be taken back.
+/// A change that can be undone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum Done {
@@ -63,7 +63,7 @@ enum Done {
     Set { name: String, before: String },
 }
 
-/// Why something could not be mended.
+/// Why a fix failed.
 #[derive(Debug, Error)]
 pub enum FixError {
     #[error(transparent)]
@@ -93,7 +93,7 @@ impl Explain for FixError {
 }
 
 impl Fix {
-    /// What it does, without a subject.
+    /// Describes the fix as an imperative phrase.
     pub fn sentence(&self) -> String {
         match self {
             Self::Start(service) => format!("start {service}"),
@@ -108,7 +108,7 @@ impl Fix {
     }
 }
 
-/// Does these things, and notes before each how to take it back.
+/// Applies the fixes, and records before each one how to undo it.
 pub async fn apply(context: Context<'_>, fixes: &[Fix]) -> Result<(), FixError> {
     let _lock = lock::host_wide(context, "doctor --fix")?;
     let mut notes = Notes::load(context)?;
@@ -140,7 +140,7 @@ pub fn to_take_back(context: Context<'_>, node: NodeState) -> Result<Vec<String>
     Ok(last.into_iter().flatten().map(|done| done.way_back(node)).collect())
 }
 
-/// Takes back what the last run has done to this node, the last change first; returns what that was.
+/// Undoes the last run's changes in reverse order, and returns a line for each.
 pub fn take_back(context: Context<'_>, node: NodeState) -> Result<Vec<String>, FixError> {
     let _lock = lock::host_wide(context, "doctor undo")?;
     let mut notes = Notes::load(context)?;
@@ -154,7 +154,7 @@ pub fn take_back(context: Context<'_>, node: NodeState) -> Result<Vec<String>, F
     Ok(told)
 }
 
-/// Whether container runtime and kubelet of this machine work. Then services that were started are not stopped again.
+/// Whether this machine's container runtime and kubelet work. If they do, undo does not stop the services that a fix started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeState {
     Working,
@@ -162,7 +162,7 @@ pub enum NodeState {
 }
 
 struct Notes {
-    /// The last one comes last.
+    /// The runs, oldest first.
     runs: Vec<Run>,
     /// The hashes of the CAs of this machine's cluster: the current one, and then those that it has replaced.
     cluster: Vec<String>,
@@ -181,7 +181,7 @@ impl Notes {
         Ok(Self { runs, cluster })
     }
 
-    /// The last run that counts: what was done to a node of an earlier cluster does not concern this one.
+    /// The index of the last run that can be undone. Runs from when the machine belonged to another cluster are ignored.
     fn last(&self) -> Option<usize> {
         self.runs.iter().rposition(|run| {
             !run.done.is_empty() && run.cluster.as_ref().is_none_or(|ca| self.cluster.contains(ca))
@@ -200,7 +200,7 @@ impl Notes {
         Ok(context.host.write_file(&FileSpec::new(&path, 0o600, &text))?)
     }
 
-    /// Makes a change of the present run, and notes before it how to take it back. There is no way back from what has failed.
+    /// Records how to undo a change, then makes it. If the change fails, the record is removed again.
     fn make<T>(
         &mut self,
         context: Context<'_>,
@@ -235,7 +235,7 @@ impl Notes {
             Fix::ReplaceKubeconfig(path) => {
                 let content = host.read(Path::new(ADMIN_KUBECONFIG))?.unwrap_or_default();
                 self.move_away(context, &directory, path)?;
-                // Whoever had the former file was perhaps no administrator.
+                // The copy belongs to root, because the old file's owner may not be an administrator.
                 host.write_file(&FileSpec::new(path, 0o600, &content).owned_by(0, 0))?;
             }
             Fix::SetParameter(name, value) => {
@@ -248,13 +248,14 @@ impl Notes {
                 let file = FileSpec::new(Path::new(PARAMETERS), 0o644, line.as_bytes());
                 self.make(context, Done::Wrote(PARAMETERS.into()), || host.write_file(&file))?;
             }
-            // There is no way back to certificates that have expired.
+            // A renewal is not recorded: undoing it would only restore expired certificates.
             Fix::RenewCertificates => {}
         }
         Ok(())
     }
 
-    /// Copies it first: the other place may be on another disk. What a link leads to stays, and its content comes back as a file.
+    /// Copies and then removes a file, because the destination may be on another file system. The target of a link is kept; undo
+    /// restores its content as a regular file.
     fn move_away(&mut self, context: Context<'_>, directory: &Path, path: &Path) -> Result<(), FixError> {
         let Some(to) = keep(context, directory, path)? else { return Ok(()) };
         self.make(context, Done::Moved { from: path.into(), to }, || context.host.remove_file(path))
@@ -278,7 +279,7 @@ fn keep(context: Context<'_>, directory: &Path, path: &Path) -> Result<Option<Pa
 }
 
 impl Done {
-    /// How it would be taken back.
+    /// Describes how this change would be undone.
     fn way_back(&self, node: NodeState) -> String {
         match self {
             Self::Started(service) if node == NodeState::Working => stays(service),
@@ -290,7 +291,7 @@ impl Done {
         }
     }
 
-    /// Takes it back, and tells what that was.
+    /// Undoes this change, and describes what was done.
     fn take_back(&self, context: Context<'_>, node: NodeState) -> Result<String, FixError> {
         let host = context.host;
         Ok(match self {
@@ -306,7 +307,7 @@ impl Done {
             Self::Moved { from, to } => {
                 let mut told = format!("restored {}", from.display());
                 if let (Some(content), Some(info)) = (host.read(to)?, host.info(to)?) {
-                    // What took its place is there again; what somebody has written since is not.
+                    // A copy of `admin.conf` can be overwritten. Anything else was written since the fix, so back it up.
                     let present = host.read(from)?.filter(|present| *present != content);
                     if present.is_some() && present != host.read(Path::new(ADMIN_KUBECONFIG))? {
                         let copy = keep(context, &context.state_directory.join("fixes"), from)?;

@@ -1,4 +1,4 @@
-//! What all rules look at, gathered once.
+//! The observations that all rules share, gathered once.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
@@ -26,65 +26,65 @@ use super::objects::Objects;
 use crate::etcd::utility;
 use crate::status::Status;
 
-/// So long a container may take until it answers.
+/// A container younger than this may still be starting.
 const BEGINNING: Duration = Duration::from_secs(60);
 
-/// A node and its cluster as they are.
+/// The observed state of a node and its cluster.
 pub(super) struct Look<'a> {
     pub host: &'a dyn Observe,
     pub now: Timestamp,
     pub status: &'a Status,
-    /// The name by which the cluster knows this machine; `None`: it is no node.
+    /// This machine's node name; `None` if it is not a node.
     pub node: Option<String>,
-    /// The administrator's own kubeconfig.
+    /// The kubeconfig that the user's `kubectl` reads.
     pub kubeconfig: Option<PathBuf>,
     pub kubelet: KubeletView,
     /// Where the kubelet expects the container runtime.
     pub endpoint: String,
     pub runtime: Result<RuntimeView, cri::Error>,
-    /// The static Pods that this node has manifests for, as far as this user may read them.
+    /// The static Pods whose manifests are on this node and readable by this user.
     pub components: Vec<ComponentView>,
     /// What this node lacks to restore a snapshot of etcd without a network, and how to get it.
     pub restore_shortage: Option<String>,
-    /// Where the kubelet calls the API server, and why that does not answer there.
+    /// The kubelet's API server URL and the error, if that server does not respond.
     pub endpoint_complaint: Option<(String, String)>,
-    /// `None`: the API server does not answer.
+    /// `None` if the API server does not respond in time.
     pub objects: Option<Objects>,
 }
 
 /// The kubelet of this machine.
 pub(super) struct KubeletView {
-    /// Its configuration file; null where there is none that can be read.
+    /// The kubelet's configuration; null if the file is missing or unreadable.
     pub config: Value,
-    /// Why it is not healthy.
+    /// Why the kubelet is not healthy.
     pub complaint: Option<String>,
 }
 
 /// The container runtime of this machine.
 pub(super) struct RuntimeView {
-    /// Conditions that do not hold.
+    /// The runtime's conditions that are false.
     pub missing: Vec<Condition>,
-    /// Images of static Pods that it does not have.
+    /// The images of static Pods that the runtime does not have.
     pub missing_images: Vec<String>,
 }
 
 /// A component that runs as a static Pod.
 pub(super) struct ComponentView {
     pub component: Component,
-    /// `None`: its manifest is none.
+    /// `None` if the manifest cannot be parsed.
     pub manifest: Option<Manifest>,
-    /// Why it is not healthy.
+    /// Why the component is not healthy.
     pub complaint: Option<String>,
-    /// Its latest container.
+    /// The latest container.
     pub container: Option<Container>,
-    /// How long the container before that has run.
+    /// How long the previous container ran.
     pub earlier_lifetime: Option<Duration>,
-    /// What it said when it ended, if it did so lately.
+    /// The most informative line of the latest container's log.
     pub last_words: Option<LastWords>,
 }
 
 impl ComponentView {
-    /// It was started a moment ago, for the first time.
+    /// Whether the component was started for the first time, and only a moment ago.
     pub fn is_beginning(&self) -> bool {
         self.container.as_ref().is_some_and(|container| {
             let age = SystemTime::now().duration_since(container.created).unwrap_or_default();
@@ -158,29 +158,28 @@ impl<'a> Look<'a> {
         }
     }
 
-    /// What this machine has of a component.
     pub fn component(&self, component: Component) -> Option<&ComponentView> {
         self.components.iter().find(|view| view.component == component)
     }
 
-    /// An argument of a component, as its manifest has it.
+    /// The value of an argument in a component's manifest.
     pub fn argument(&self, component: Component, name: &str) -> Option<&str> {
         self.component(component)?.manifest.as_ref()?.argument(name)
     }
 
-    /// Whether a service is stopped, and can be started: systemd calls those inactive, too, that do not exist.
+    /// Whether a service exists and is stopped. systemd also reports a service that does not exist as inactive.
     pub fn is_stopped(&self, service: &str) -> bool {
         let says = |query, state| self.host.query(query).is_ok_and(|answer| answer.stdout.trim() == state);
         says(Query::ServiceActive(service), "inactive")
             && says(Query::ServiceExists(service), "LoadState=loaded")
     }
 
-    /// Whether this user may not read a file.
+    /// Whether this user lacks permission to read a file.
     pub fn is_hidden(&self, path: impl AsRef<Path>) -> bool {
         self.host.read(path.as_ref()).is_err_and(|e| e.is_denied())
     }
 
-    /// A file as text, if it is there and this user may read it.
+    /// A file's text, if it exists and this user can read it.
     pub fn text(&self, path: impl AsRef<Path>) -> Option<String> {
         let bytes = self.host.read(path.as_ref()).ok()??;
         Some(String::from_utf8_lossy(&bytes).into_owned())
@@ -229,12 +228,12 @@ fn manifests(host: &dyn Observe) -> Vec<ComponentView> {
     there.filter_map(view).collect()
 }
 
-/// Asks the runtime, and gives components their containers.
+/// Queries the container runtime, and fills in each component's containers.
 async fn runtime(endpoint: &str, components: &mut [ComponentView]) -> Result<RuntimeView, cri::Error> {
     let runtime = Runtime::connect(endpoint, Limits::default()).await?;
     let status = runtime.status(Detail::Conditions).await?;
     let (pods, containers) = (runtime.pod_sandboxes().await?, runtime.containers().await?);
-    // Others may run components of the same names here.
+    // Ignore containers of the same name outside `kube-system`.
     let is_of_cluster = |container: &&Container| {
         pods.iter().any(|pod| pod.id == container.sandbox && pod.namespace == KUBE_SYSTEM)
     };
@@ -245,7 +244,7 @@ async fn runtime(endpoint: &str, components: &mut [ComponentView]) -> Result<Run
         own.sort_by_key(|container| container.created);
         view.container = own.pop().cloned();
         if let Some(earlier) = own.pop() {
-            // One that is removed meanwhile tells nothing.
+            // The container may have been removed in the meantime.
             view.earlier_lifetime = runtime.lifetime(&earlier.id).await.ok().flatten();
         }
         if let Some(image) = view.manifest.as_ref().and_then(Manifest::image)
@@ -258,7 +257,7 @@ async fn runtime(endpoint: &str, components: &mut [ComponentView]) -> Result<Run
     Ok(RuntimeView { missing, missing_images })
 }
 
-/// Why components are not healthy, all asked at once. What is wrong with a manifest is told elsewhere.
+/// Checks the health of all components concurrently, and returns the failures. Broken manifests are reported elsewhere.
 async fn complaints(host: &dyn Observe) -> Vec<(Component, String)> {
     let mut questions = JoinSet::new();
     for component in Component::ALL {

@@ -1,7 +1,7 @@
-//! `doctor`: what is wrong with this node and its cluster, and what everything else follows from. Changes nothing.
+//! `doctor`: finds what is wrong with this node and its cluster, and the root causes. The diagnosis changes nothing.
 //!
-//! Everything is looked at once ([`look`]). Rules find what is wrong in that ([`rules`]), each fault in its [`part`]. As it is known
-//! which parts need which, the few faults remain that no other explains ([`chain`]).
+//! Everything is observed once ([`look`]). Rules find faults in the observations ([`rules`]), and assign each to a [`part`]. The
+//! dependencies between parts then reduce them to the few faults that no other explains ([`chain`]).
 
 mod chain;
 mod fault;
@@ -34,23 +34,23 @@ use fix::NodeState;
 use look::Look;
 use pressure::overload;
 
-/// How much longer servers may take on an overloaded machine.
-const OVERLOADED_PATIENCE: u32 = 4;
+/// Timeouts are multiplied by this factor on an overloaded machine.
+const OVERLOAD_TIMEOUT_FACTOR: u32 = 4;
 
-/// What is wrong.
+/// The result of `doctor`.
 #[derive(Clone, Debug)]
 pub struct Diagnosis {
     pub status: Status,
-    /// The first thing to look into comes first, notes come last.
+    /// The root causes, in the order in which to investigate them. Notes come last.
     pub causes: Vec<Cause>,
-    /// What could not be looked at, and why.
+    /// What could not be inspected, and why.
     pub unseen: Vec<String>,
 }
 
-/// Looks at this node and its cluster.
+/// Diagnoses this node and its cluster.
 pub async fn diagnose(context: Context<'_>, request: &StatusRequest) -> Diagnosis {
-    // Servers that are well answer late there, and that would be all there is to see.
-    let factor = if overload(context.host).is_some() { OVERLOADED_PATIENCE } else { 1 };
+    // On an overloaded machine healthy servers respond late, and their timeouts would hide everything else.
+    let factor = if overload(context.host).is_some() { OVERLOAD_TIMEOUT_FACTOR } else { 1 };
     let request = &StatusRequest { patience: request.patience * factor, ..request.clone() };
     let status = status::status(context, request).await;
     let client = match status.cluster {
@@ -60,7 +60,7 @@ pub async fn diagnose(context: Context<'_>, request: &StatusRequest) -> Diagnosi
     let look = Look::gather(context, &status, client.as_ref(), request.patience).await;
     let mut faults = rules::apply(&look);
     if status.under_way.is_some() {
-        // What a command has stopped it will start again.
+        // A running command restarts what it has stopped, so symptoms are only notes.
         let effects = faults.iter_mut().filter(|fault| fault.weight == Weight::Effect);
         effects.for_each(|fault| fault.weight = Weight::Note);
     }
@@ -68,12 +68,12 @@ pub async fn diagnose(context: Context<'_>, request: &StatusRequest) -> Diagnosi
     Diagnosis { causes: chain::arrange(faults), unseen, status }
 }
 
-/// The first thing that keeps a node or its control plane from starting, for commands that have waited for that in vain.
+/// The first fault that keeps a node or its control plane from starting. Commands call this after their wait has timed out.
 pub async fn obstacle(context: Context<'_>) -> Option<Fault> {
-    const PATIENCE: Duration = Duration::from_secs(3);
-    let request = StatusRequest { kubeconfig: ADMIN_KUBECONFIG.into(), patience: PATIENCE };
+    const SERVER_TIMEOUT: Duration = Duration::from_secs(3);
+    let request = StatusRequest { kubeconfig: ADMIN_KUBECONFIG.into(), patience: SERVER_TIMEOUT };
     let causes = diagnose(context, &request).await.causes.into_iter().map(|cause| cause.fault);
-    // A network comes later.
+    // Ignore kube-proxy and later parts: the Pod network is installed afterwards.
     causes.into_iter().find(|fault| fault.is_error() && fault.part < Part::Proxy)
 }
 
@@ -108,7 +108,7 @@ impl Diagnosis {
         if self.causes.iter().any(is_of_node) { NodeState::Broken } else { NodeState::Working }
     }
 
-    /// Whether something is broken, and not only worth knowing.
+    /// Whether there is an error, and not only notes.
     pub fn is_broken(&self) -> bool {
         self.causes.iter().any(|cause| cause.fault.is_error())
     }

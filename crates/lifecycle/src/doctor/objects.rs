@@ -1,4 +1,4 @@
-//! What the cluster knows that one look at its nodes does not show.
+//! Cluster objects and connection probes that rules need beyond what `status` reads.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
@@ -16,40 +16,40 @@ use tokio::time::timeout;
 
 use crate::status::Status;
 
-/// So long a kubelet may take to accept a connection.
-const LIMIT: Duration = Duration::from_secs(2);
-/// Of larger clusters so many kubelets and Pods are tried.
+/// The timeout for a TCP connection to a kubelet or a Pod.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// At most this many kubelets, and this many Pod addresses, are probed.
 const TRIED: usize = 100;
 
-/// Objects by kind; `None`: this user may not read them.
+/// Objects by kind. `None` means that they could not be listed, for example for lack of permission.
 pub(super) struct Objects {
     pub nodes: Option<Vec<Value>>,
-    /// Those of `kube-system`, as the following ones.
+    /// The Pods in `kube-system`. DaemonSets, Deployments, Services and ConfigMaps are also from that namespace.
     pub pods: Option<Vec<Value>>,
-    /// Those of all namespaces that run on this node.
+    /// The Pods on this node, from all namespaces.
     pub own_pods: Option<Vec<Value>>,
     pub daemon_sets: Option<Vec<Value>>,
     pub deployments: Option<Vec<Value>>,
     pub services: Option<Vec<Value>>,
     pub config_maps: Option<Vec<Value>>,
     pub requests: Option<Vec<Value>>,
-    /// API groups that other programs serve.
+    /// The APIServices, including aggregated APIs.
     pub api_services: Option<Vec<Value>>,
-    /// Only of clusters with several zones.
+    /// Gathered only if the cluster has several zones.
     pub storage: Option<Storage>,
-    /// Services for which somebody outside should make a load balancer.
+    /// The Services of type `LoadBalancer`.
     pub load_balancers: Option<Vec<Value>>,
-    /// Services with an address on this node behind them that refuses connections, though its Pod is ready.
+    /// Pairs of a Service and a ready endpoint on this node that refuses connections.
     pub refusing: Vec<(String, String)>,
-    /// Webhooks whose service has nobody behind it.
+    /// Webhooks whose Service has no ready endpoint.
     pub dead_webhooks: Vec<Webhook>,
-    /// Whether joining nodes may look up others by name.
+    /// Whether the RBAC rules exist that let joining nodes get Node objects.
     pub may_join: Option<bool>,
-    /// Nodes that are ready and whose kubelet cannot be reached from here, with the address tried.
+    /// Ready nodes whose kubelet is unreachable from here, each with the address that was tried.
     pub unreachable: Vec<(String, String)>,
 }
 
-/// Volumes, and who uses them, in all namespaces.
+/// Claims, storage classes and workloads, from all namespaces.
 pub(super) struct Storage {
     pub claims: Vec<Value>,
     pub classes: Vec<Value>,
@@ -57,15 +57,15 @@ pub(super) struct Storage {
     pub workloads: Vec<Value>,
 }
 
-/// A webhook without which the API server refuses changes.
+/// A webhook whose failure makes the API server reject requests.
 pub(super) struct Webhook {
     /// `ValidatingWebhookConfiguration NAME`.
     pub configuration: String,
-    /// Namespace and name.
+    /// The Service, as `namespace/name`.
     pub service: String,
-    /// There is such a Service, without a Pod that is ready.
+    /// Whether the Service exists. If so, it has no ready Pod.
     pub has_service: bool,
-    /// It is asked about Pods.
+    /// Whether the webhook's rules match Pods.
     pub is_for_pods: bool,
 }
 
@@ -139,14 +139,14 @@ async fn load_balancers(client: &Client) -> Result<Vec<Value>, ApiError> {
         .await
 }
 
-/// Tries the Pods of this node that are behind Services, like a probe of its kubelet. Others may be out of its reach.
+/// Probes the Service endpoints on this node, as the kubelet would. Those on other nodes may be unreachable from here.
 async fn refusing(client: &Client, node: &str) -> Result<Vec<(String, String)>, ApiError> {
     let slices =
         client.list(&ObjectPath::collection("discovery.k8s.io/v1", "EndpointSlice", "")?, None).await?;
     let mut attempts = JoinSet::new();
     for (service, target) in slices.iter().flat_map(|slice| targets(slice, node)).take(TRIED) {
         attempts.spawn(async move {
-            let attempt = timeout(LIMIT, TcpStream::connect(&target)).await;
+            let attempt = timeout(CONNECT_TIMEOUT, TcpStream::connect(&target)).await;
             let is_refused = matches!(attempt, Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused);
             is_refused.then_some((service, target))
         });
@@ -156,7 +156,7 @@ async fn refusing(client: &Client, node: &str) -> Result<Vec<(String, String)>, 
     Ok(found)
 }
 
-/// The addresses of a slice that are on this node, ready, and take TCP, each with its Service.
+/// The ready TCP endpoints of a slice that are on this node, each with its Service.
 fn targets(slice: &Value, node: &str) -> Vec<(String, String)> {
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let metadata = &slice["metadata"];
@@ -164,7 +164,7 @@ fn targets(slice: &Value, node: &str) -> Vec<(String, String)> {
     let service = format!("{}/{service}", metadata["namespace"].as_str().unwrap_or_default());
     let ports = list(&slice["ports"]).into_iter().filter(|port| port["protocol"] == "TCP");
     let ports: Vec<u64> = ports.filter_map(|port| port["port"].as_u64()).collect();
-    // A Service can have itself told that all its Pods are ready, even those that are still starting.
+    // Check `serving` too: with `publishNotReadyAddresses`, even Pods that are still starting count as ready.
     let is_ready =
         |it: &Value| ["ready", "serving"].iter().all(|condition| it["conditions"][condition] != false);
     let ready = list(&slice["endpoints"]).into_iter().filter(is_ready);
@@ -223,7 +223,7 @@ fn is_for_pods(webhook: &Value) -> bool {
     rules.into_iter().flatten().any(|rule| has(rule, "apiGroups", "") && has(rule, "resources", "pods"))
 }
 
-/// `init` allows it since 1.18, and `join` needs it since then.
+/// Whether `kubeadm:get-nodes` exists. Since 1.18, `init` creates it and `join` needs it.
 async fn may_join(client: &Client) -> Result<bool, ApiError> {
     for kind in ["ClusterRole", "ClusterRoleBinding"] {
         let path = ObjectPath::collection("rbac.authorization.k8s.io/v1", kind, "")?;
@@ -242,7 +242,7 @@ async fn unreachable(nodes: &[Value]) -> Vec<(String, String)> {
         let port = port.and_then(|port| u16::try_from(port).ok()).unwrap_or(KUBELET_PORT);
         let Some(address) = internal_addresses(node).into_iter().next() else { continue };
         attempts.spawn(async move {
-            let attempt = timeout(LIMIT, TcpStream::connect((address.as_str(), port))).await;
+            let attempt = timeout(CONNECT_TIMEOUT, TcpStream::connect((address.as_str(), port))).await;
             (!matches!(attempt, Ok(Ok(_)))).then_some((name, address))
         });
     }

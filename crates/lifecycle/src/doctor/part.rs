@@ -1,6 +1,6 @@
-//! The parts of nodes and clusters, and which of them need which.
+//! The parts of a node and a cluster, and their dependencies.
 
-/// What can be wrong, in the order in which people look.
+/// A part that can be broken, in the order in which to investigate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
     Machine,
@@ -8,7 +8,7 @@ pub enum Part {
     Kubelet,
     Etcd,
     ApiServer,
-    /// The way to the API server, which may lead through others.
+    /// The route to the API server, which may pass through a load balancer or proxy.
     Endpoint,
     ControllerManager,
     Scheduler,
@@ -17,11 +17,11 @@ pub enum Part {
     Dns,
     Node,
     Pods,
-    /// Files of administrators, commands that were not finished: nothing depends on them.
+    /// Administrators' files and unfinished commands. No other part depends on these.
     Administration,
 }
 
-/// What each part needs at once. What those need, it needs too.
+/// The direct dependencies of each part.
 const NEEDS: [(Part, &[Part]); 13] = [
     (Part::Runtime, &[Part::Machine]),
     (Part::Kubelet, &[Part::Runtime]),
@@ -39,13 +39,13 @@ const NEEDS: [(Part, &[Part]); 13] = [
 ];
 
 impl Part {
-    /// Whether it does not work without another one.
+    /// Whether this part depends on `other`, directly or indirectly.
     pub fn needs(self, other: Self) -> bool {
         let direct = NEEDS.iter().filter(|(part, _)| *part == self).flat_map(|(_, needed)| *needed);
         direct.into_iter().any(|part| *part == other || part.needs(other))
     }
 
-    /// As scripts know it.
+    /// The name in machine-readable output.
     pub fn name(self) -> &'static str {
         match self {
             Self::Machine => "machine",

@@ -1,10 +1,9 @@
-//! How much of the time work on this machine waits for a processor, for memory or for a disk: what the kernel measures as pressure.
+//! Pressure stall information: the share of time in which tasks on this machine wait for CPU, memory or disk.
 
 use std::path::Path;
 
 use host::Observe;
 
-/// Something that everybody on a machine shares.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Resource {
     Processor,
@@ -12,23 +11,23 @@ pub(super) enum Resource {
     Disk,
 }
 
-/// From which share of the time on, servers that are well answer too late. A line of the kernel tells of moments in which `some` work
-/// waits, or the `full` of it; a busy disk alone is nothing unusual.
+/// The pressure, in percent, from which healthy servers respond too late. The kernel's `some` line counts time in which at least
+/// one task waits, its `full` line time in which all do. A busy disk alone is not unusual.
 const LIMITS: [(Resource, &str, &str, f64); 3] = [
     (Resource::Processor, "/proc/pressure/cpu", "some", 80.0),
     (Resource::Memory, "/proc/pressure/memory", "full", 20.0),
     (Resource::Disk, "/proc/pressure/io", "full", 60.0),
 ];
 
-/// What a machine has too little of.
+/// A resource that the machine is short of.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Overload {
     pub resource: Resource,
-    /// The part of the last ten seconds, in percent, in which work had to wait.
+    /// The percentage of the last ten seconds in which tasks had to wait.
     pub share: f64,
 }
 
-/// Looks for a resource that is short. Kernels that measure no pressure have none.
+/// Finds a resource under pressure. Returns `None` on kernels that do not measure pressure.
 pub(super) fn overload(host: &dyn Observe) -> Option<Overload> {
     LIMITS.into_iter().find_map(|(resource, path, line, limit)| {
         let text = host.read(Path::new(path)).ok()??;

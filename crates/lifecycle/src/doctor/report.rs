@@ -1,6 +1,6 @@
-//! An archive for a bug report: what a stranger needs to understand a fault, and no secrets.
+//! `doctor report`: an archive for a bug report, with what an outsider needs to understand a fault, and no secrets.
 //!
-//! Only what is listed here gets into it, and secrets are left out of that ([`kubeadm::secrets`]).
+//! Only the files and logs listed here are included, and secrets are removed from them ([`kubeadm::secrets`]).
 
 use std::path::Path;
 
@@ -17,10 +17,10 @@ use kubeadm::Context;
 use kubeadm::observed::evidence;
 use kubeadm::secrets::{self, Cover};
 
-/// Files that are shown setting by setting.
+/// Configuration files, which are filtered setting by setting.
 const FILES: [&str; 5] =
     [KUBELET_CONFIG, KUBELET_FLAGS_ENV, "/etc/default/kubelet", "/etc/sysconfig/kubelet", "/etc/os-release"];
-/// Services whose logs tell much.
+/// The services whose logs are included.
 const SERVICES: [&str; 2] = ["kubelet", "containerd"];
 const README: &str = "Made by `kubewright doctor report`.
 
@@ -118,7 +118,7 @@ mod tests {
         for (text, secret) in planted() {
             let mut machine = FakeHost::ready();
             let container = |command: &str, value: &str| serde_json::json!({ "name": "a", "command": [command, value], "env": [{ "name": "A", "value": value }] });
-            // No flag has a table.
+            // A line of a token file, which begins with the secret, never appears as an argument.
             let argument = if text.starts_with(&secret) { "--v=2" } else { &text };
             let pod = serde_json::json!({
                 "kind": "Pod",
@@ -139,7 +139,7 @@ mod tests {
             let path = Path::new("/root/report.tar.gz");
             let testbed = Testbed::new(machine);
             let (files, host) = testbed.run(async |context| write(context, path, &text).unwrap());
-            // What is a kubeconfig is not in it at all.
+            // The count varies, because files that are kubeconfigs are left out entirely.
             assert!(files.len() > 6, "{files:?}");
             let (archive, mut shown) = (host.read(path).unwrap().unwrap(), String::new());
             GzDecoder::new(&*archive).read_to_string(&mut shown).unwrap();

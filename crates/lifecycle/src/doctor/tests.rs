@@ -1,4 +1,4 @@
-//! Rules on machines and clusters that nobody has to make: also those that cannot be made here.
+//! Tests of the rules on simulated machines and clusters, including states that cannot be set up for real.
 
 mod dns;
 mod this_node;
@@ -21,18 +21,18 @@ use super::{chain, rules};
 use crate::etcd::snapshot::schedule::Backups;
 use crate::status::{Certificates, ClusterView, Component, Node, Status};
 
-/// A worker in a cluster, and all that is known of both.
+/// A worker node and its cluster, with all observations.
 struct Case {
     machine: FakeHost,
     status: Status,
     kubelet: KubeletView,
     missing: Vec<cri::Condition>,
-    /// Where the runtime is expected, and why it does not answer there.
+    /// The runtime's endpoint. `unreachable` is the error if it does not respond.
     endpoint: &'static str,
     unreachable: Option<cri::Error>,
     components: Vec<ComponentView>,
     restore_shortage: Option<String>,
-    /// The administrator's own.
+    /// The user's own kubeconfig.
     kubeconfig: Option<PathBuf>,
     objects: Objects,
 }
@@ -111,7 +111,7 @@ fn healthy() -> Case {
     }
 }
 
-/// What is found, the first cause first.
+/// The root causes, in order.
 fn faults(case: Case) -> Vec<Fault> {
     let host: &dyn Observe = &case.machine;
     let look = Look {
@@ -134,7 +134,7 @@ fn faults(case: Case) -> Vec<Fault> {
     chain::arrange(rules::apply(&look)).into_iter().map(|cause| cause.fault).collect()
 }
 
-/// What is found where this is otherwise: errors, and then notes behind a `-`.
+/// Checks the codes found after `change` to a healthy case: errors first, then notes with a leading `-`.
 #[track_caller]
 fn check(change: impl FnOnce(&mut Case), expected: &[&str]) {
     let mut case = healthy();
@@ -161,7 +161,7 @@ fn the_machine() {
     check(|case| _ = case.machine.file("/proc/swaps", swap), &["-swap"]);
     let mut case = healthy();
     case.machine.file("/proc/swaps", swap);
-    // Without an entry, systemd would turn on partitions that it finds.
+    // Without an fstab entry, systemd would activate the swap partitions that it finds.
     assert!(faults(case)[0].help.as_ref().unwrap().contains("add the option noauto to the swap entries"));
     check(
         |case| {
@@ -171,7 +171,7 @@ fn the_machine() {
         &["swap"],
     );
     check(|case| _ = case.machine.file("/proc/sys/net/ipv4/ip_forward", "0\n"), &["forwarding"]);
-    // Pods of such a cluster have no addresses of IPv4.
+    // Pods of an IPv6 cluster have no IPv4 addresses.
     check(
         |case| {
             case.machine.file("/proc/sys/net/ipv4/ip_forward", "0\n");
@@ -189,7 +189,7 @@ fn stop_kubelet(case: &mut Case) {
 #[test]
 fn the_kubelet() {
     check(stop_kubelet, &["kubelet-stopped"]);
-    // Another service runs it, or there is no service at all.
+    // Another service runs the kubelet, or there is no service at all.
     check(|case| _ = case.machine.says("ServiceActive(\"kubelet\")", output(false, "inactive\n")), &[]);
     check(
         |case| {
@@ -254,7 +254,7 @@ fn nodes() {
     check(|case| case.objects.nodes = Some(vec![of_cloud]), &["node-uninitialized"]);
     let at = |name: &str| json!({"metadata": {"name": name}, "status": {"addresses": [{"type": "InternalIP", "address": "10.0.2.15"}]}});
     check(|case| case.objects.nodes = Some(vec![at("a"), at("b")]), &["address-shared"]);
-    // The kubelet that is down explains that its node has not reported, but no other one.
+    // The stopped kubelet explains why its own node is lost, but not the other node.
     check(
         |case| {
             stop_kubelet(case);

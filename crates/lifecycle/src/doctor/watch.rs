@@ -1,4 +1,4 @@
-//! Telling somebody when a node or its cluster turns bad, and when it is well again.
+//! Sends a notification when a node or its cluster breaks, and when it recovers.
 
 use std::collections::BTreeSet;
 use std::iter;
@@ -17,15 +17,15 @@ use thiserror::Error;
 use super::{Cause, Diagnosis};
 
 const NAME: &str = "kubewright-doctor";
-/// Below the program's own directory.
+/// The file with the state between checks, in the state directory.
 const MEMORY: &str = "doctor.json";
 
-/// Why nobody will be told.
+/// Why the watch could not be set up.
 #[derive(Debug, Error)]
 pub enum WatchError {
     #[error(transparent)]
     Host(#[from] HostError),
-    /// It would be run as root.
+    /// Other users could replace the program, which runs as root.
     #[error("{program} cannot be run as root again and again: users other than root can change {exposed}")]
     Exposed { program: String, exposed: String },
     #[error("{program} does not exist")]
@@ -54,7 +54,7 @@ impl Explain for WatchError {
     }
 }
 
-/// Lets systemd look again and again.
+/// Sets up a systemd timer that runs the check periodically.
 pub fn begin(context: Context<'_>, program: &Path, every: Duration) -> Result<(), WatchError> {
     let shown = || program.display().to_string();
     if !program.is_absolute() || context.host.info(program)?.is_none() {
@@ -75,13 +75,13 @@ pub fn begin(context: Context<'_>, program: &Path, every: Duration) -> Result<()
     Ok(timer.begin(context.host)?)
 }
 
-/// Lets it look no more; reports whether it did.
+/// Removes the timer. Returns whether it existed.
 pub fn end(context: Context<'_>) -> Result<bool, HostError> {
     context.host.remove_file(&context.state_directory.join(MEMORY))?;
     end_timer(context.host, NAME)
 }
 
-/// What was found last, and what somebody knows.
+/// The faults of the last check, and those that were already reported.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 struct Memory {
@@ -90,8 +90,8 @@ struct Memory {
 }
 
 impl Memory {
-    /// What to remember now, and whether somebody has to know. Many faults pass by themselves, so each counts, and is over, when two
-    /// looks agree.
+    /// Returns the next state, and whether to notify. Many faults are transient, so a fault begins or ends only when two
+    /// consecutive checks agree.
     fn after(&self, found: BTreeSet<String>) -> (Self, bool) {
         let lasting = &found & &self.found;
         let present = &found | &self.found;
@@ -103,14 +103,14 @@ impl Memory {
     }
 }
 
-/// What somebody has to know of a cause: itself, and which nodes suffer from it, because there may be more of them later.
+/// The keys that identify a cause: the fault itself, and its effects on nodes, so that a newly affected node is reported too.
 fn news(cause: &Cause) -> impl Iterator<Item = String> {
     let on_nodes = cause.consequences.iter().filter(|fault| fault.node.is_some());
     let errors = iter::once(&cause.fault).chain(on_nodes).filter(|fault| fault.is_error());
     errors.map(|fault| format!("{} {}", fault.code.0, fault.node.as_deref().unwrap_or_default()))
 }
 
-/// Gives `report` to a program if something has changed since somebody was told; reports whether it did.
+/// Passes `report` to `program` if something changed since the last notification. Returns whether it did.
 pub fn notify(
     context: Context<'_>,
     diagnosis: &Diagnosis,
@@ -122,7 +122,7 @@ pub fn notify(
     let memory = memory.unwrap_or_default();
     let (next, is_news) = memory.after(diagnosis.causes.iter().flat_map(news).collect());
     if is_news {
-        // One that fails is run again the next time.
+        // If the program fails, the state is not saved, so the next check notifies again.
         context.host.act(Action::Notify { program, report })?;
     }
     if next != memory {

@@ -1,4 +1,4 @@
-//! Commands that were not finished, backups that are not made, and credentials of people.
+//! Rules for unfinished commands, missing backups, and the user's credentials.
 
 use host::Code;
 use jiff::SignedDuration;
@@ -10,7 +10,7 @@ use crate::doctor::part::Part;
 
 pub(super) const RULES: &[Rule] = &[under_way, unfinished, backups, refused];
 
-/// A snapshot that is older tells of a schedule that does not work.
+/// If the newest snapshot is older than this, the schedule is not working.
 const OLDEST_BACKUP: SignedDuration = SignedDuration::from_hours(7 * 24);
 
 fn under_way(look: &Look<'_>) -> Vec<Fault> {
@@ -46,7 +46,7 @@ fn backups(look: &Look<'_>) -> Vec<Fault> {
     ]
 }
 
-/// The API server answers, but not to this kubeconfig.
+/// The API server responds, but not to this kubeconfig.
 fn refused(look: &Look<'_>) -> Vec<Fault> {
     let (Err(reason), Some(server)) = (&look.status.cluster, &look.status.server) else { return Vec::new() };
     if look.node.is_some() && look.endpoint_complaint.is_some() {

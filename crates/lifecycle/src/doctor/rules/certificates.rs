@@ -1,5 +1,5 @@
-//! Certificates as the components of this machine use them: each must be valid now, fit its key, and be signed by the CA that the
-//! other side trusts.
+//! Rules for the certificates that this machine's components use. Each must be valid now, match its key, and be signed by the CA
+//! that the other side trusts.
 
 use std::path::{Path, PathBuf};
 
@@ -22,7 +22,7 @@ use crate::doctor::part::Part;
 pub(super) const RULES: &[Rule] =
     &[untimely, ending, untrusted, distrusted, unpaired, nameless, account_keys];
 
-/// A component's arguments for a certificate and its key, and where the CA is that the other side trusts.
+/// A component's arguments for a certificate and its key, and the argument with the CA that the other side trusts.
 struct Use {
     component: Component,
     part: Part,
@@ -39,7 +39,7 @@ const USES: [Use; 6] = {
             part: Part::ApiServer,
             certificate: "tls-cert-file",
             key: "tls-private-key-file",
-            // Each client has a CA of its own for it, see `distrusted`.
+            // Each client has its own copy of the CA: see `distrusted`.
             authority: None,
         },
         Use {
@@ -80,7 +80,7 @@ const USES: [Use; 6] = {
     ]
 };
 
-/// Kubeconfigs, and who is lost without them.
+/// The kubeconfigs, each with the part that depends on it.
 const KUBECONFIGS: [(&str, Part); 4] = [
     (ADMIN_KUBECONFIG, Part::Administration),
     (CONTROLLER_MANAGER_KUBECONFIG, Part::ControllerManager),
@@ -93,14 +93,14 @@ struct Used {
     part: Part,
     path: PathBuf,
     certificate: Certificate,
-    /// Those that come with it, and lead to a CA.
+    /// The intermediates that follow the certificate in its file.
     intermediates: Vec<Certificate>,
     key: Option<PrivateKey>,
-    /// Those that the other side trusts, where that is known.
+    /// The CAs that the other side trusts; empty if unknown.
     authorities: Vec<Certificate>,
 }
 
-/// Every certificate that can be read. What is missing or broken is told of elsewhere.
+/// Every readable certificate in use. Missing and broken files are reported elsewhere.
 fn used(look: &Look<'_>) -> Vec<Used> {
     let read = |path: &Path| look.host.read(path).ok().flatten();
     let certificates = |path: &Path| Certificate::parse_all_pem(&read(path)?).ok();
@@ -148,7 +148,8 @@ fn list<'a>(used: impl IntoIterator<Item = &'a Used>) -> String {
     used.into_iter().map(|one| one.path.display().to_string()).collect::<Vec<_>>().join(", ")
 }
 
-/// Those of a year ago end on one day, so they are one fault, in the part that others need most.
+/// Certificates that have expired or are not valid yet. Those issued together expire together, so they form one fault, in the
+/// most basic of the affected parts.
 fn untimely(look: &Look<'_>) -> Vec<Fault> {
     let used = used(look);
     let now = look.now;
@@ -173,7 +174,7 @@ fn untimely(look: &Look<'_>) -> Vec<Fault> {
     found
 }
 
-/// What is to be said of certificates that are still valid, also of those on other nodes.
+/// Notes about certificates that are still valid, including those on other nodes.
 fn ending(look: &Look<'_>) -> Vec<Fault> {
     if !untimely(look).is_empty() {
         return Vec::new();
@@ -194,9 +195,9 @@ fn early(used: &[Used], now: Timestamp) -> Option<Fault> {
     )
 }
 
-/// Whether a certificate leads to one of the authorities. Whether the time is right is another question.
+/// Whether a certificate chains to one of the CAs. Validity periods are ignored.
 fn is_signed(certificate: &Certificate, intermediates: &[Certificate], authorities: &[Certificate]) -> bool {
-    // In files, as in TLS, each stands behind what it has signed.
+    // In files, as in TLS, each issuer follows the certificate that it signed.
     let mut chain = vec![certificate];
     for issuer in intermediates {
         if chain.iter().any(|signed| is_issued_by(signed, issuer)) {
@@ -231,7 +232,7 @@ fn untrusted(look: &Look<'_>) -> Vec<Fault> {
             "{path} was issued by {issuer}; what is trusted is {trusted} with another key, valid from {since}"
         )
     });
-    // A CA is older than what it signs.
+    // A CA is older than what it signs, so a newer CA must be a replacement.
     let is_older =
         |(one, authority): (&&Used, &Certificate)| one.certificate.not_before() < authority.not_before();
     let message = if first.is_some_and(is_older) {
@@ -246,13 +247,13 @@ fn untrusted(look: &Look<'_>) -> Vec<Fault> {
     )]
 }
 
-/// A host and a port, as kubeconfigs name them.
+/// The `host:port` of a kubeconfig's server.
 fn server(kubeconfig: &Kubeconfig) -> Option<String> {
     let url = kubeconfig.current_cluster()?.1.server();
     Some(url.split_once("://")?.1.trim_end_matches('/').to_owned())
 }
 
-/// Kubeconfigs of this node, or of this user, with the CA of a cluster that is no more.
+/// Kubeconfigs of this node or this user that trust the CA of an earlier cluster.
 fn distrusted(look: &Look<'_>) -> Vec<Fault> {
     let serving = used(look).into_iter().find(|one| one.part == Part::ApiServer);
     let Some(serving) = serving else { return Vec::new() };
@@ -260,7 +261,7 @@ fn distrusted(look: &Look<'_>) -> Vec<Fault> {
     let known = parse(Path::new(ADMIN_KUBECONFIG)).and_then(|kubeconfig| server(&kubeconfig));
     let is_foreign = |path: &Path| {
         let kubeconfig = parse(path)?;
-        // A user may have clusters elsewhere.
+        // A user's kubeconfig may be for another cluster.
         let is_here = path.starts_with(KUBERNETES_DIR) || (known.is_some() && server(&kubeconfig) == known);
         let authorities = Certificate::parse_all_pem(&kubeconfig.current_cluster()?.1.ca_data()).ok()?;
         Some(is_here && !is_signed(&serving.certificate, &serving.intermediates, &authorities))
@@ -279,9 +280,9 @@ fn distrusted(look: &Look<'_>) -> Vec<Fault> {
     }
     let own = look.kubeconfig.as_ref().filter(|path| !path.starts_with(KUBERNETES_DIR));
     if let Some(path) = own.filter(|path| is_foreign(path) == Some(true)) {
-        // Other clusters in the file would be lost.
+        // Replacing the file would lose any other clusters in it.
         let is_alone = parse(path).is_some_and(|kubeconfig| kubeconfig.clusters.len() == 1);
-        // Whoever else has it would become an administrator.
+        // If another user controls the file, replacing it would make that user an administrator.
         let is_of_root = exposed(look.host, path).is_ok_and(|exposed| exposed.is_none());
         let fix = (is_alone && is_of_root).then(|| Fix::ReplaceKubeconfig(path.clone()));
         let word = ShellWord::of(path);
@@ -312,7 +313,7 @@ fn unpaired(look: &Look<'_>) -> Vec<Fault> {
     used.iter().filter(is_unpaired).map(fault).collect()
 }
 
-/// Clients refuse an API server whose certificate lacks the name by which they know it.
+/// Clients reject an API server whose certificate lacks the name that they connect to.
 fn nameless(look: &Look<'_>) -> Vec<Fault> {
     let Some(serving) = used(look).into_iter().find(|one| one.part == Part::ApiServer) else {
         return Vec::new();
@@ -337,7 +338,7 @@ fn nameless(look: &Look<'_>) -> Vec<Fault> {
     ))]
 }
 
-/// Tokens of Pods are signed with one key, and checked with others.
+/// The keys that sign service account tokens must be among the keys that verify them.
 fn account_keys(look: &Look<'_>) -> Vec<Fault> {
     let pem = |component: Component, argument: &str| {
         let manifest = look.component(component)?.manifest.as_ref()?;

@@ -1,4 +1,4 @@
-//! What else keeps Pods from being made, started or served.
+//! Rules for other faults that keep Pods from being created, started or reached.
 
 use host::Code;
 use jiff::{SignedDuration, Timestamp};
@@ -14,15 +14,15 @@ use crate::doctor::part::Part;
 
 pub(super) const RULES: &[Rule] = &[endpoint, webhooks, api_services, join_rights, requests, pods];
 
-/// So long a Pod may take to start, and a request to be answered.
-const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
+/// A Pod may take this long to start, and a CSR this long to be approved, before it is reported.
+const PENDING_GRACE_PERIOD: SignedDuration = SignedDuration::from_mins(2);
 
 impl Fault {
-    /// Only a note while the Pods with this value of `k8s-app` are new and nothing has gone wrong with them.
+    /// Downgrades the fault to a note while the Pods with this `k8s-app` label are new and have not failed.
     pub(super) fn unless_beginning(self, look: &Look<'_>, app: &str) -> Self {
         let pods = look.objects.iter().flat_map(|objects| objects.pods.iter().flatten());
         let mut pods = pods.filter(|pod| pod["metadata"]["labels"]["k8s-app"] == app);
-        if pods.all(|pod| age(pod, look.now) < PATIENCE && !has_failed(pod)) {
+        if pods.all(|pod| age(pod, look.now) < PENDING_GRACE_PERIOD && !has_failed(pod)) {
             Self { weight: Weight::Note, ..self }
         } else {
             self
@@ -30,7 +30,7 @@ impl Fault {
     }
 }
 
-/// The address by which this node calls the API server.
+/// The address at which this node calls the API server does not resolve or respond.
 fn endpoint(look: &Look<'_>) -> Vec<Fault> {
     let Some((server, complaint)) = &look.endpoint_complaint else { return Vec::new() };
     let host = server.split_once("://").map_or(server.as_str(), |(_, rest)| rest);
@@ -95,7 +95,7 @@ fn api_services(look: &Look<'_>) -> Vec<Fault> {
         let name = service["metadata"]["name"].as_str().unwrap_or_default();
         let message = format!("the API group {name} does not respond, so namespaces cannot be deleted");
         let available = condition(service, "Available");
-        // Nothing else can be the cause of a Service that does not exist.
+        // A missing Service cannot be the effect of another fault.
         let is_missing = available.is_some_and(|it| it["reason"] == "ServiceNotFound");
         let kind = if is_missing { Fault::cause } else { Fault::effect };
         let reason = available.and_then(|it| it["message"].as_str());
@@ -117,7 +117,6 @@ fn join_rights(look: &Look<'_>) -> Vec<Fault> {
     ]
 }
 
-/// Since when an object is there.
 fn age(object: &Value, now: Timestamp) -> SignedDuration {
     let created = object["metadata"]["creationTimestamp"].as_str().and_then(|time| time.parse().ok());
     created.map_or(SignedDuration::ZERO, |created| now.duration_since(created))
@@ -128,7 +127,9 @@ fn requests(look: &Look<'_>) -> Vec<Fault> {
     let waiting = all.filter(|request| {
         let is_open = request["status"]["conditions"].as_array().is_none_or(Vec::is_empty);
         let signer = request["spec"]["signerName"].as_str();
-        is_open && signer == Some("kubernetes.io/kubelet-serving") && age(request, look.now) > PATIENCE
+        is_open
+            && signer == Some("kubernetes.io/kubelet-serving")
+            && age(request, look.now) > PENDING_GRACE_PERIOD
     });
     let mut nodes: Vec<&str> = waiting
         .filter_map(|request| request["spec"]["username"].as_str()?.strip_prefix("system:node:"))
@@ -148,7 +149,8 @@ fn requests(look: &Look<'_>) -> Vec<Fault> {
     ]
 }
 
-/// Whether nobody waits for a Pod any more: it has ended, is being deleted, or was given up by an owner that makes others.
+/// Whether a Pod is no longer expected to run: it has succeeded, is being deleted, or has failed and has a controller that
+/// replaces it.
 fn is_over(pod: &Value) -> bool {
     let owners = pod["metadata"]["ownerReferences"].as_array();
     let has_controller = owners.into_iter().flatten().any(|owner| owner["controller"] == true);
@@ -157,7 +159,7 @@ fn is_over(pod: &Value) -> bool {
         || (pod["status"]["phase"] == "Failed" && has_controller)
 }
 
-/// Pods of the system that should run and do not. Those of DNS, proxy and network have rules of their own.
+/// Pods in `kube-system` that should run and do not. DNS, kube-proxy and the control plane have their own rules.
 fn pods(look: &Look<'_>) -> Vec<Fault> {
     const OTHERS: [&str; 2] = ["kube-dns", "kube-proxy"];
     let all = look.objects.iter().flat_map(|objects| objects.pods.iter().flatten());
@@ -166,7 +168,7 @@ fn pods(look: &Look<'_>) -> Vec<Fault> {
         let is_other =
             OTHERS.iter().any(|name| labels["k8s-app"] == *name) || labels["tier"] == "control-plane";
         let is_ready = condition(pod, "Ready").is_some_and(|it| it["status"] == "True");
-        !is_other && !is_over(pod) && !is_ready && age(pod, look.now) > PATIENCE
+        !is_other && !is_over(pod) && !is_ready && age(pod, look.now) > PENDING_GRACE_PERIOD
     });
     let fault = |pod: &Value| {
         let name = pod["metadata"]["name"].as_str().unwrap_or_default();

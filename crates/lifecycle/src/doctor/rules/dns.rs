@@ -1,4 +1,4 @@
-//! CoreDNS, and how kubelets and it find name servers.
+//! Rules for CoreDNS, and for the name servers that Pods and CoreDNS use.
 
 use cluster::api::ip::parse_ip;
 use cluster::artifacts::layout::RESOLVER;
@@ -23,7 +23,7 @@ fn service(objects: &Objects) -> Option<&Value> {
 
 fn switched_off(look: &Look<'_>) -> Vec<Fault> {
     let Some(objects) = &look.objects else { return Vec::new() };
-    // Who has another DNS server has another Deployment for the Service.
+    // A cluster with another DNS server has another Deployment behind the Service.
     let is_ours =
         service(objects).is_some_and(|service| service["spec"]["selector"]["k8s-app"] == "kube-dns");
     let of_others =
@@ -60,7 +60,7 @@ fn without_configuration(look: &Look<'_>) -> Vec<Fault> {
     ]
 }
 
-/// Pods ask the address that their kubelet was told.
+/// Pods use the kubelet's `clusterDNS`, which must be the address of the DNS Service.
 fn elsewhere(look: &Look<'_>) -> Vec<Fault> {
     let Some(service) = look.objects.as_ref().and_then(service) else { return Vec::new() };
     let addresses = |value: &Value| -> Vec<_> {
@@ -69,7 +69,7 @@ fn elsewhere(look: &Look<'_>) -> Vec<Fault> {
     };
     let (asked, there) =
         (addresses(&look.kubelet.config["clusterDNS"]), addresses(&service["spec"]["clusterIPs"]));
-    // Caches on each node have an address of their own.
+    // A node-local DNS cache has its own link-local address.
     let is_link_local = |ip: &std::net::IpAddr| matches!(ip, std::net::IpAddr::V4(ip) if ip.is_link_local());
     if asked.is_empty() || there.is_empty() || asked.iter().any(|ip| there.contains(ip) || is_link_local(ip))
     {
@@ -83,7 +83,7 @@ fn elsewhere(look: &Look<'_>) -> Vec<Fault> {
     ))]
 }
 
-/// CoreDNS asks the name servers of its machine for all other names, and ends if that leads back to it.
+/// CoreDNS forwards other names to the machine's name servers, and exits if that forms a loop.
 fn resolver(look: &Look<'_>) -> Vec<Fault> {
     if look.node.is_none() || look.kubelet.config.is_null() {
         return Vec::new();
@@ -108,7 +108,7 @@ fn resolver(look: &Look<'_>) -> Vec<Fault> {
         .cluster
         .as_ref()
         .is_ok_and(|view| view.network.dns.as_ref().is_some_and(|dns| !dns.is_available));
-    // With another Corefile nobody asks them.
+    // Report this only if DNS fails: a custom Corefile may not use these servers.
     if !fails || !servers.iter().all(std::net::IpAddr::is_loopback) {
         return Vec::new();
     }

@@ -1,4 +1,4 @@
-//! etcd, as its members see it.
+//! Rules for etcd, based on what its members report.
 
 use cluster::artifacts::static_pod::Component;
 use cluster::etcd::AlarmKind;
@@ -21,11 +21,11 @@ fn etcd<'a>(look: &'a Look<'_>) -> Option<&'a ClusterStatus> {
 
 fn silent(look: &Look<'_>) -> Vec<Fault> {
     let Some(Err(reason)) = &look.status.etcd else { return Vec::new() };
-    // It is asked as the API server asks it. If the member of this machine is well, that way is not.
+    // etcd was queried with the API server's settings. If the local member is healthy, those settings are at fault.
     let (part, message) = match look.component(Component::Etcd).map(|etcd| &etcd.complaint) {
         None => (Part::Etcd, "etcd does not respond"),
         Some(None) => (Part::ApiServer, "etcd does not respond to the API server"),
-        // Its container tells more.
+        // The rules for the member's container give more detail.
         Some(Some(_)) => return Vec::new(),
     };
     vec![Fault::effect(part, Code("doctor.etcd-failing"), message).seen(reason).fixed_by(HELP)]
@@ -50,7 +50,7 @@ fn members(look: &Look<'_>) -> Vec<Fault> {
     found
 }
 
-/// The bytes that etcd allows its database if nobody says otherwise.
+/// etcd's default database quota, in bytes.
 const DEFAULT_QUOTA: i64 = 2 << 30;
 
 fn alarms(look: &Look<'_>) -> Vec<Fault> {
@@ -98,7 +98,7 @@ fn even(look: &Look<'_>) -> Vec<Fault> {
     ]
 }
 
-/// Without other members and without snapshots, a broken disk takes everything.
+/// With one member and no snapshots, a disk failure loses all data.
 fn alone(look: &Look<'_>) -> Vec<Fault> {
     if etcd(look).map(ClusterStatus::voters) != Some(1) || look.status.backups.is_some() {
         return Vec::new();
@@ -110,7 +110,7 @@ fn alone(look: &Look<'_>) -> Vec<Fault> {
     ]
 }
 
-/// A disaster is no time to find out.
+/// Reports a missing `etcdutl` now, before a disaster requires it.
 fn restore(look: &Look<'_>) -> Vec<Fault> {
     let message = "this machine cannot restore etcd snapshots without a network";
     let fault = |shortage| Fault::note(Part::Etcd, Code("doctor.etcdutl"), message).fixed_by(shortage);

@@ -1,4 +1,4 @@
-//! The kubelet of this machine: its service, and the files that it starts with.
+//! Rules for this machine's kubelet: its service, and the files that it needs to start.
 
 use std::path::Path;
 
@@ -24,7 +24,8 @@ pub(super) const RULES: &[Rule] =
 const SERVICE: &str = "kubelet";
 
 fn stopped(look: &Look<'_>) -> Vec<Fault> {
-    // Another service may run it. Only one that does not tell how it is has no complaint when it is stopped.
+    // A healthy kubelet may run under another service. But with its health endpoint disabled, it looks healthy even when
+    // stopped.
     let is_well = look.kubelet.complaint.is_none() && look.kubelet.config["healthzPort"] != 0;
     if look.node.is_none() || is_well || !look.is_stopped(SERVICE) {
         return Vec::new();
@@ -33,7 +34,7 @@ fn stopped(look: &Look<'_>) -> Vec<Fault> {
     vec![on(look, fault).fixed_by("systemctl start kubelet").mended_by(Fix::Start(SERVICE))]
 }
 
-/// What concerns the kubelet concerns this node alone.
+/// Attributes a fault to this node.
 fn on(look: &Look<'_>, fault: Fault) -> Fault {
     match &look.node {
         Some(node) => fault.on(node),
@@ -96,7 +97,7 @@ fn unconfigured(look: &Look<'_>) -> Vec<Fault> {
     found
 }
 
-/// The unit of the package without kubeadm's drop-in starts a kubelet that belongs to no cluster.
+/// Without kubeadm's drop-in, the packaged unit starts a kubelet that belongs to no cluster.
 fn without_settings(look: &Look<'_>) -> Vec<Fault> {
     let is_lacking = look.node.is_some() && preflight::extra::lacks_kubelet_flags(look.host);
     let fault = || {
@@ -108,7 +109,7 @@ fn without_settings(look: &Look<'_>) -> Vec<Fault> {
     is_lacking.then(fault).into_iter().collect()
 }
 
-/// Where the kubelet looks for static Pods.
+/// The kubelet's `staticPodPath` is not the manifest directory.
 fn other_manifests(look: &Look<'_>) -> Vec<Fault> {
     let path = look.kubelet.config["staticPodPath"].as_str().unwrap_or_default();
     let is_wrong = look.status.has_control_plane
@@ -125,7 +126,7 @@ fn other_manifests(look: &Look<'_>) -> Vec<Fault> {
     is_wrong.then(fault).into_iter().collect()
 }
 
-/// A kubelet takes the name of its machine, and has a certificate for one name.
+/// The kubelet registers under the host name, but its certificate is valid only for the name that it joined with.
 fn renamed(look: &Look<'_>) -> Vec<Fault> {
     let Some(known) = this_node::name_on_disk(look.host) else { return Vec::new() };
     let told = look.text(KUBELET_FLAGS_ENV).and_then(|text| KubeletFlags::parse(&text));

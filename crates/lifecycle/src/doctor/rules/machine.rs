@@ -1,4 +1,4 @@
-//! Disks, swap, and what the kernel does with packets.
+//! Rules for disks, swap and IP forwarding.
 
 use std::collections::BTreeMap;
 
@@ -14,13 +14,13 @@ use crate::doctor::part::Part;
 
 pub(super) const RULES: &[Rule] = &[full_disk, swap, forwarding];
 
-/// Where a node writes.
+/// The directories that a node writes to.
 const PLACES: [&str; 5] = [KUBERNETES_DIR, ETCD_DATA_DIR, KUBELET_DIR, "/var/lib/containerd", "/var/log"];
-/// With less, a file or two do not fit any more.
+/// With fewer free bytes than this, a disk counts as full.
 const LEAST: u64 = 50 << 20;
 
 fn full_disk(look: &Look<'_>) -> Vec<Fault> {
-    // Those with the same space are on the same disk.
+    // Directories with the same free space are taken to be on the same disk.
     let mut full: BTreeMap<u64, Vec<&str>> = BTreeMap::new();
     for place in PLACES {
         if look.host.exists(place.as_ref())
@@ -66,12 +66,12 @@ fn swap(look: &Look<'_>) -> Vec<Fault> {
     ]
 }
 
-/// Without it, packets of Pods do not leave the machine.
+/// Without IP forwarding, packets from Pods do not leave the machine.
 fn forwarding(look: &Look<'_>) -> Vec<Fault> {
     if look.node.is_none() || look.is_hidden(KUBELET_CONFIG) {
         return Vec::new();
     }
-    // Addresses of Services are of the same kind as those of Pods.
+    // Services and Pods use the same IP family, so `clusterDNS` shows which one.
     let addresses = look.kubelet.config["clusterDNS"].as_array();
     let is_ipv6 =
         addresses.and_then(|all| all.first()?.as_str()).is_some_and(|address| address.contains(':'));

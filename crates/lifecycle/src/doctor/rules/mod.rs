@@ -1,4 +1,4 @@
-//! What can be wrong. Each function finds one kind of fault, and sees nothing but a [`Look`].
+//! The rules. Each function finds one kind of fault, and reads nothing but a [`Look`].
 
 mod administration;
 mod certificates;
@@ -39,7 +39,7 @@ const RULES: [&[Rule]; 15] = [
     administration::RULES,
 ];
 
-/// Everything that is wrong, in no order.
+/// Runs all rules. The faults are in no particular order.
 pub(super) fn apply(look: &Look<'_>) -> Vec<Fault> {
     RULES.into_iter().flatten().flat_map(|rule| rule(look)).collect()
 }

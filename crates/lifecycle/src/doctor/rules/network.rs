@@ -1,4 +1,4 @@
-//! The network of Pods: its configuration on this machine, its plugin, and kube-proxy.
+//! Rules for the Pod network: its configuration on this machine, its plugin, and kube-proxy.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ use crate::status::Node;
 
 pub(super) const RULES: &[Rule] = &[configuration, plugin, proxy];
 
-/// Where distributions and networks put the programs of CNI.
+/// Where distributions and network plugins install CNI binaries.
 const PROGRAMS: [&str; 4] = ["/opt/cni/bin", "/usr/lib/cni", "/usr/libexec/cni", "/usr/local/lib/cni"];
 const NETWORK_READY: &str = "NetworkReady";
 
@@ -68,7 +68,7 @@ fn configuration(look: &Look<'_>) -> Vec<Fault> {
     let plugins =
         configuration["plugins"].as_array().map_or(vec![&configuration], |all| all.iter().collect());
     let has = |program: &str| PROGRAMS.iter().any(|place| look.host.exists(&Path::new(place).join(program)));
-    // Addresses come from a program of their own.
+    // The IPAM plugin is a separate binary.
     let programs = plugins.iter().flat_map(|plugin| [&plugin["type"], &plugin["ipam"]["type"]]);
     let missing = programs.filter_map(Value::as_str).filter(|program| !has(program));
     let missing: Vec<&str> = missing.collect();
@@ -91,7 +91,7 @@ fn plugin(look: &Look<'_>) -> Vec<Fault> {
     let Some(NetworkStatus { plugin: Some(plugin), nodes, .. }) = cluster_network(look) else {
         return Vec::new();
     };
-    // Nothing works on a node that is lost, and that is told elsewhere.
+    // Skip lost nodes: nothing works on them, and another rule reports them.
     let nodes = nodes.iter().filter(|node| node.kubelet != Kubelet::Lost);
     let failing = nodes.filter_map(|node| match &node.agent {
         AgentPod::NotReady(reason) => Some((node.name.as_str(), reason.as_str())),
@@ -114,7 +114,7 @@ fn down_with_node(look: &Look<'_>, app: &str) -> u64 {
     let nodes = look.status.cluster.as_ref().map(|view| view.nodes.as_slice()).unwrap_or_default();
     let is_down = |pod: &&Value| match nodes.iter().find(|node| pod["spec"]["nodeName"] == *node.name) {
         Some(Node { state: Kubelet::Lost, .. }) => true,
-        // One that ends again and again may be why the node is not ready.
+        // A crashing Pod may be the reason why the node is not ready.
         Some(Node { state: Kubelet::NotReady(_), .. }) => has_running_containers(pod),
         _ => false,
     };
@@ -128,7 +128,7 @@ fn has_running_containers(pod: &Value) -> bool {
     containers.is_some_and(|all| all.iter().all(|container| container["state"]["running"].is_object()))
 }
 
-/// Some networks do its work; then nobody has its configuration either.
+/// Some network plugins replace kube-proxy. Its ConfigMap is then absent too.
 fn proxy(look: &Look<'_>) -> Vec<Fault> {
     let Some(objects) = &look.objects else { return Vec::new() };
     let (Some(daemon_sets), Some(config_maps)) = (&objects.daemon_sets, &objects.config_maps) else {
@@ -147,7 +147,7 @@ fn proxy(look: &Look<'_>) -> Vec<Fault> {
         return config_maps.iter().find(is_proxy).map(|_| fault()).into_iter().collect();
     };
     let count = |field: &str| proxy["status"][field].as_u64().unwrap_or_default();
-    // Its controller has yet to count.
+    // The DaemonSet controller has not updated the status yet.
     let is_new = proxy["metadata"]["generation"].as_u64() > Some(count("observedGeneration"));
     let (wanted, ready) = (count("desiredNumberScheduled"), count("numberReady"));
     if wanted == 0 && !is_new {

@@ -1,4 +1,4 @@
-//! Nodes, as the API server knows them.
+//! Rules for nodes, as the API server sees them.
 
 use std::collections::BTreeMap;
 
@@ -19,9 +19,9 @@ use crate::status::{Component, Node};
 pub(super) const RULES: &[Rule] =
     &[states, components, pressures, cordons, versions, shared_addresses, unreachable, uninitialized];
 
-/// A kubelet may be so many minor versions older than the API server.
+/// A kubelet may be this many minor versions older than the API server.
 const SKEW: u64 = 3;
-/// So long a component may take to start.
+/// A component may take this long to start.
 const BEGINNING: SignedDuration = SignedDuration::from_mins(3);
 
 fn nodes<'a>(look: &'a Look<'_>) -> &'a [Node] {
@@ -58,7 +58,7 @@ fn states(look: &Look<'_>) -> Vec<Fault> {
     nodes(look).iter().filter_map(fault).collect()
 }
 
-/// Control planes on other nodes. What is wrong with that of this one, its containers tell better.
+/// Control-plane components on other nodes. For this node, the rules for static Pods give more detail.
 fn components(look: &Look<'_>) -> Vec<Fault> {
     let all = look.status.cluster.as_ref().map(|view| view.components.as_slice()).unwrap_or_default();
     let failing =
@@ -67,7 +67,7 @@ fn components(look: &Look<'_>) -> Vec<Fault> {
         let Component { name, node, restarts, .. } = component;
         let is_new = component.since.is_some_and(|since| look.now.duration_since(since) < BEGINNING);
         let code = Code("doctor.component-failing");
-        // A new member of etcd may begin before the others know it.
+        // Allow one restart: a new etcd member may start before the others know it.
         if is_new && *restarts <= 1 {
             return Fault::note(Part::Node, code, format!("{name} on {node} is starting")).on(node);
         }
@@ -132,7 +132,7 @@ fn objects<'a>(look: &'a Look<'_>) -> impl Iterator<Item = (&'a str, &'a Value)>
     nodes.iter().map(|node| (node["metadata"]["name"].as_str().unwrap_or_default(), node))
 }
 
-/// As virtual machines do whose first adapter is the same everywhere.
+/// Nodes with the same address. This happens with virtual machines whose first network adapter is the same everywhere.
 fn shared_addresses(look: &Look<'_>) -> Vec<Fault> {
     let mut holders: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for (name, node) in objects(look) {
@@ -151,7 +151,7 @@ fn shared_addresses(look: &Look<'_>) -> Vec<Fault> {
     shared.map(fault).collect()
 }
 
-/// The API server calls kubelets for logs and commands.
+/// Unreachable kubelets. The API server calls them for `kubectl logs` and `kubectl exec`.
 fn unreachable(look: &Look<'_>) -> Vec<Fault> {
     let unreachable = look.objects.iter().flat_map(|objects| &objects.unreachable);
     let fault = |(name, address): &(String, String)| {

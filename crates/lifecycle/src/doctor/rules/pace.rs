@@ -1,4 +1,4 @@
-//! Machines that are too slow for what runs on them: everything there is well, and answers too late.
+//! Rules for machines that are too slow: everything on them is healthy, but responds too late.
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use crate::doctor::pressure::{Overload, Resource, overload};
 
 pub(super) const RULES: &[Rule] = &[overloaded, ended_while_starting];
 
-/// So much longer than its probe allows a container may take to end.
+/// A container may take this much longer than its startup probe allows to be killed.
 const GRACE: Duration = Duration::from_secs(90);
 
-/// A machine may well be busy. It is a fault when somebody waits in vain.
+/// A busy machine is a fault only if some component does not respond.
 fn overloaded(look: &Look<'_>) -> Vec<Fault> {
     let is_silent = look.status.cluster.is_err() && look.status.server.is_some()
         || matches!(look.status.etcd, Some(Err(_)))
@@ -35,8 +35,7 @@ fn overloaded(look: &Look<'_>) -> Vec<Fault> {
     vec![on(look, fault).fixed_by(format!("find out what needs most, or give the machine more: {help}"))]
 }
 
-/// The kubelet ends a component that does not answer within the time of its startup probe, and starts it anew: on a slow machine,
-/// again and again.
+/// The kubelet restarts a component that fails its startup probe. On a slow machine this repeats forever.
 fn ended_while_starting(look: &Look<'_>) -> Vec<Fault> {
     let fault = |view: &ComponentView| {
         let allowed = view.manifest.as_ref()?.startup_limit()?;

@@ -1,4 +1,4 @@
-//! What the plugins of the Pod network on this machine do not do, although Pods need it.
+//! Rules for features that Pods need and that this machine's CNI plugins do not provide.
 
 use host::Code;
 use kubeadm::network;
@@ -23,7 +23,7 @@ fn plugins(look: &Look<'_>) -> Vec<Value> {
     }
 }
 
-/// Cilium does it without the plugin.
+/// `hostPort` needs the `portmap` plugin, except with Cilium.
 fn host_ports(look: &Look<'_>) -> Vec<Fault> {
     let plugins = plugins(look);
     let does_it = |plugin: &Value| matches!(plugin["type"].as_str(), Some("portmap" | "cilium-cni"));
@@ -48,7 +48,8 @@ fn host_ports(look: &Look<'_>) -> Vec<Fault> {
     vec![Fault::note(Part::Pods, Code("doctor.host-port"), message).fixed_by(help)]
 }
 
-/// Whether a Pod reaches itself through its Service: its packets go back to where they came from, which a bridge has to be told to allow.
+/// A Pod can reach itself through its Service only if the bridge sends packets back out of the port that they came from (hairpin
+/// mode).
 fn way_back(look: &Look<'_>) -> Vec<Fault> {
     let is_closed = |plugin: &Value| match plugin["type"].as_str() {
         Some("bridge") => plugin["hairpinMode"] != true && plugin["promiscMode"] != true,

@@ -1,4 +1,4 @@
-//! The container runtime of this machine.
+//! Rules for this machine's container runtime.
 
 use std::io::ErrorKind;
 
@@ -21,7 +21,7 @@ fn service(look: &Look<'_>) -> Option<&'static str> {
     exists(look.host, service).unwrap_or(false).then_some(service)
 }
 
-/// How to find out why it does not work.
+/// Advice on where to find the runtime's logs.
 fn logs(look: &Look<'_>) -> String {
     match service(look) {
         Some(service) => format!("journalctl -u {service} -n 50 shows why"),
@@ -33,7 +33,7 @@ fn unreachable(look: &Look<'_>) -> Vec<Fault> {
     let (Some(_), Err(error)) = (&look.node, &look.runtime) else { return Vec::new() };
     let endpoint = &look.endpoint;
     vec![match &error.failure {
-        // Whoever may not call it does not know how it is.
+        // Without permission to connect, the runtime's state is unknown.
         Failure::Dial { kind: ErrorKind::PermissionDenied, .. } => return Vec::new(),
         Failure::Dial { reason, .. } => match service(look) {
             Some(service) => silent(look, service, reason),
@@ -56,7 +56,7 @@ fn unreachable(look: &Look<'_>) -> Vec<Fault> {
     }]
 }
 
-/// Its service is there, and nobody listens.
+/// The runtime's service exists, but nothing listens on its socket.
 fn silent(look: &Look<'_>, service: &'static str, reason: &str) -> Fault {
     let evidence = format!("{}: {reason}", look.endpoint);
     if look.is_stopped(service) {
@@ -74,7 +74,7 @@ fn silent(look: &Look<'_>, service: &'static str, reason: &str) -> Fault {
         .fixed_by(logs(look))
 }
 
-/// No service is known for the socket. Another runtime that listens may be the one that is meant.
+/// No service is known for the socket. If another runtime is listening, it may be the intended one.
 fn absent(look: &Look<'_>, reason: &str) -> Fault {
     let endpoint = &look.endpoint;
     match cri::endpoint::listening(look.host).first() {
@@ -95,7 +95,7 @@ fn absent(look: &Look<'_>, reason: &str) -> Fault {
     }
 }
 
-/// It answers, but starts no Pods. Whether they would have a network is another question.
+/// The runtime responds, but cannot start Pods. Network readiness is checked elsewhere.
 fn not_ready(look: &Look<'_>) -> Vec<Fault> {
     let Ok(runtime) = &look.runtime else { return Vec::new() };
     let conditions = runtime.missing.iter().filter(|condition| condition.name == RUNTIME_READY);

@@ -1,4 +1,4 @@
-//! Services that lead nowhere, or not always somewhere.
+//! Rules for Services that never work, or fail for some connections.
 
 use host::Code;
 use jiff::{SignedDuration, Timestamp};
@@ -11,10 +11,10 @@ use crate::doctor::part::Part;
 
 pub(super) const RULES: &[Rule] = &[waiting, refusing];
 
-/// Load balancers of clouds take a while.
-const PATIENCE: SignedDuration = SignedDuration::from_mins(5);
+/// A cloud may take this long to create a load balancer.
+const LOAD_BALANCER_GRACE_PERIOD: SignedDuration = SignedDuration::from_mins(5);
 
-/// Kubernetes itself makes no load balancers.
+/// Services that wait for a load balancer. Kubernetes itself creates none.
 fn waiting(look: &Look<'_>) -> Vec<Fault> {
     let services = look.objects.as_ref().and_then(|objects| objects.load_balancers.as_ref());
     let has_address = |service: &Value| {
@@ -24,7 +24,7 @@ fn waiting(look: &Look<'_>) -> Vec<Fault> {
     let is_waiting = |service: &&Value| {
         let created = service["metadata"]["creationTimestamp"].as_str().and_then(|time| time.parse().ok());
         let age = created.map(|created: Timestamp| look.now.duration_since(created));
-        !has_address(service) && age.is_some_and(|age| age > PATIENCE)
+        !has_address(service) && age.is_some_and(|age| age > LOAD_BALANCER_GRACE_PERIOD)
     };
     let fault = |service: &Value| {
         let text = |field: &str| service["metadata"][field].as_str().unwrap_or_default();
@@ -43,7 +43,7 @@ fn waiting(look: &Look<'_>) -> Vec<Fault> {
     services.into_iter().flatten().filter(is_waiting).map(fault).collect()
 }
 
-/// Of several Pods one is chosen at random, and a connection fails if nothing listens there.
+/// Each connection goes to a random Pod of the Service, and fails if nothing listens there.
 fn refusing(look: &Look<'_>) -> Vec<Fault> {
     let refusing = look.objects.as_ref().map(|objects| objects.refusing.as_slice()).unwrap_or_default();
     let fault = |(service, target): &(String, String)| {

@@ -1,4 +1,4 @@
-//! The control plane of this machine: manifests, what they name, and the containers that come of them.
+//! Rules for this machine's control plane: manifests, the files that they refer to, and containers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -23,13 +23,13 @@ use crate::doctor::part::Part;
 pub(super) const RULES: &[Rule] =
     &[missing, broken, twice, missing_files, missing_images, taken_ports, lost_address, other_etcd, failing];
 
-/// Ports of components whose manifests name none.
+/// The default ports, for manifests that set none.
 const PORTS: [(Component, u16); 3] = [
     (Component::KubeApiServer, API_SERVER_PORT),
     (Component::KubeControllerManager, CONTROLLER_MANAGER_PORT),
     (Component::KubeScheduler, SCHEDULER_PORT),
 ];
-/// Arguments whose files components read end so.
+/// An argument whose name ends in one of these is a file that the component reads.
 const READ: [&str; 5] = ["file", "certificate", "key", "kubeconfig", "-config"];
 
 pub(super) fn part_of(component: Component) -> Part {
@@ -45,7 +45,7 @@ fn cause(look: &Look<'_>, component: Component, code: Code, message: String) -> 
     on(look, Fault::cause(part_of(component), code, message))
 }
 
-/// Says that this node has the fault.
+/// Attributes a fault to this node.
 pub(super) fn on(look: &Look<'_>, fault: Fault) -> Fault {
     match &look.node {
         Some(node) => fault.on(node),
@@ -79,7 +79,8 @@ fn places(urls: &str) -> impl Iterator<Item = (&str, &str)> {
     })
 }
 
-/// The API server looks for etcd on its own machine alone, and is not well: a service or a proxy there may be as good as a static Pod.
+/// Whether the API server uses only a local etcd, and is unhealthy. If it is healthy, a service or proxy may provide etcd
+/// instead of a static Pod.
 fn misses_own_etcd(look: &Look<'_>) -> bool {
     let is_failing = look.component(Component::KubeApiServer).is_some_and(|view| view.complaint.is_some());
     let servers = look.argument(Component::KubeApiServer, "etcd-servers").unwrap_or_default();
@@ -105,7 +106,7 @@ fn broken(look: &Look<'_>) -> Vec<Fault> {
     broken.map(fault).collect()
 }
 
-/// The kubelet reads every file in the directory, whatever its name ends with: also copies that somebody keeps.
+/// The kubelet reads every file in the directory regardless of its extension, including backup copies.
 fn twice(look: &Look<'_>) -> Vec<Fault> {
     let directory = Path::new(MANIFESTS_DIR);
     let names = look.host.list(directory).ok().flatten().unwrap_or_default();
@@ -130,7 +131,7 @@ fn twice(look: &Look<'_>) -> Vec<Fault> {
     files.filter(is_file).filter_map(fault).collect()
 }
 
-/// For a file that is missing, the runtime makes an empty one or a directory, to mount it.
+/// An empty file or a directory counts as missing: that is what gets created in order to mount a missing file.
 fn is_missing(host: &dyn Observe, path: &Path) -> bool {
     match host.read(path) {
         Ok(content) => content.unwrap_or_default().is_empty(),
@@ -196,7 +197,7 @@ fn taken_ports(look: &Look<'_>) -> Vec<Fault> {
     for view in look.components.iter().filter(|view| view.complaint.is_some()) {
         let name = view.component.name();
         for port in ports(look, view.component) {
-            // The kernel knows the beginning of a program's name.
+            // Compare by prefix, because the kernel truncates process names.
             let owner =
                 preflight::listener(look.host, port).filter(|owner| !name.starts_with(&owner.program));
             found.extend(owner.map(|owner| {
@@ -211,15 +212,15 @@ fn taken_ports(look: &Look<'_>) -> Vec<Fault> {
     found
 }
 
-/// Control planes do not follow a machine that gets another address.
+/// The control plane keeps using its old address when the machine gets a new one.
 fn lost_address(look: &Look<'_>) -> Vec<Fault> {
     let Ok(network) = look.host.network() else { return Vec::new() };
     let own = own_addresses(&network);
     let told = [(Component::Etcd, "listen-client-urls"), (Component::KubeApiServer, "advertise-address")];
-    // One address is one fault, whoever uses it.
+    // Report one fault for each address, however many components use it.
     let mut users: BTreeMap<IpAddr, Vec<Component>> = BTreeMap::new();
     for (component, argument) in told {
-        // Behind a translation of addresses, a component works with one that no adapter has.
+        // Check only failing components: behind NAT, a component works with an address that no interface has.
         let is_failing = look.component(component).is_some_and(|view| view.complaint.is_some());
         let Some(value) = look.argument(component, argument).filter(|_| is_failing && !own.is_empty()) else {
             continue;

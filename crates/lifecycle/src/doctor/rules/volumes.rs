@@ -1,4 +1,4 @@
-//! Volumes that keep Pods out of the right zone. Each volume is in one zone, and Pods can only run where their volumes are.
+//! Rules for volumes that conflict with zones. Each volume is in one zone, and a Pod can run only where its volumes are.
 
 use host::Code;
 use serde_json::Value;
@@ -12,13 +12,13 @@ use crate::doctor::part::Part;
 pub(super) const RULES: &[Rule] = &[old_claims, disks, early_volumes];
 
 const CODE: Code = Code("doctor.volume-zone");
-/// How claims of release 1.2 named their class.
+/// The annotation that named a claim's class in Kubernetes 1.2.
 const OLD_CLASS: &str = "volume.alpha.kubernetes.io/storage-class";
 const DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
-/// Volumes of clouds that a Pod can name without a claim.
+/// Cloud volume types that a Pod can use without a claim.
 const DISKS: [&str; 5] =
     ["awsElasticBlockStore", "azureDisk", "cinder", "gcePersistentDisk", "vsphereVolume"];
-/// Provisioners that were a part of Kubernetes. They chose the zone of a volume by the name of its claim.
+/// The prefix of in-tree provisioners. They chose a volume's zone from the name of its claim.
 const BUILT_IN: &str = "kubernetes.io/";
 
 fn storage<'a>(look: &'a Look<'_>) -> Option<&'a Storage> {
@@ -65,7 +65,7 @@ fn disks(look: &Look<'_>) -> Vec<Fault> {
     workloads.iter().filter(has_disk).map(fault).collect()
 }
 
-/// Volumes that are made before anybody knows where their Pod will run.
+/// Volumes that are provisioned before their Pod is scheduled.
 fn early_volumes(look: &Look<'_>) -> Vec<Fault> {
     const HELP: &str = "use a StorageClass with volumeBindingMode: WaitForFirstConsumer";
     let Some(storage) = storage(look) else { return Vec::new() };
@@ -110,7 +110,7 @@ fn early_volumes(look: &Look<'_>) -> Vec<Fault> {
 }
 
 impl Storage {
-    /// The class of a claim, if its volumes are made at once and in any zone.
+    /// A claim's class, if it provisions volumes immediately and in any zone.
     fn early_class(&self, claim: &Value) -> Option<&Value> {
         let is_default = |class: &&Value| class["metadata"]["annotations"][DEFAULT_CLASS] == "true";
         let class = match claim["spec"]["storageClassName"].as_str() {

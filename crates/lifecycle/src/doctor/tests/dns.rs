@@ -1,4 +1,4 @@
-//! Rules on CoreDNS and its name servers.
+//! Tests of the rules for CoreDNS and its name servers.
 
 use super::*;
 
@@ -25,7 +25,7 @@ fn name_servers_that_pods_ask() {
     check(change(|case| case.kubelet.config["clusterDNS"] = json!(["10.96.0.53"])), &["dns-elsewhere"]);
     check(change(|case| case.kubelet.config["clusterDNS"] = json!(["169.254.20.10"])), &[]);
     check(change(|case| case.kubelet.config["resolvConf"] = json!("/run/nowhere")), &["resolver"]);
-    // Who may not read Deployments does not know that there is none.
+    // A user who cannot list Deployments cannot know that CoreDNS is missing.
     check(change(|case| case.objects.deployments = None), &[]);
 }
 

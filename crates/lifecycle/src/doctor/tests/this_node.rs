@@ -1,4 +1,4 @@
-//! Rules on the container runtime, the control plane and the credentials of this node.
+//! Tests of the rules for this node's container runtime, control plane and credentials.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -33,7 +33,7 @@ fn the_runtime_is_the_one_that_the_kubelet_calls() {
     };
     check(crio(ErrorKind::NotFound, "LoadState=loaded\n"), &["runtime-stopped"]);
     check(crio(ErrorKind::NotFound, "LoadState=not-found\n"), &["runtime-elsewhere"]);
-    // Whoever may not call it does not know how it is.
+    // Without permission to connect, the runtime's state is unknown.
     check(crio(ErrorKind::PermissionDenied, "LoadState=loaded\n"), &[]);
     let mut case = healthy();
     crio(ErrorKind::ConnectionRefused, "LoadState=loaded\n")(&mut case);
@@ -80,7 +80,7 @@ fn api_server(arguments: &[&str], complaint: Option<&str>) -> ComponentView {
 #[test]
 fn a_slow_machine_is_the_cause_of_silence() {
     let pressure = "some avg10=93.10 avg60=80.00 avg300=41.26 total=7\n";
-    // Whoever is busy and answers is well.
+    // A busy machine whose components respond is healthy.
     check(|case| _ = case.machine.file("/proc/pressure/cpu", pressure), &[]);
     check(
         |case| {
@@ -105,7 +105,7 @@ fn a_component_may_need_more_time_than_its_probe_allows() {
     };
     check(lived(263, Some("refused")), &["startup-limit"]);
     check(lived(263, None), &[]);
-    // It ended by itself.
+    // These lifetimes do not match the probe, so the container exited by itself.
     check(lived(12, Some("refused")), &["component-failing"]);
     check(lived(90_000, Some("refused")), &["component-failing"]);
 }
