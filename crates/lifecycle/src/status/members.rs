@@ -1,4 +1,4 @@
-//! Nodes and the components of control planes, as the API server knows them.
+//! Nodes and control-plane components, as the API server sees them.
 
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
@@ -7,7 +7,7 @@ use kubeadm::network::Kubelet;
 use kubeadm::observed::node_object::{condition, is_control_plane, is_of_control_plane};
 use serde_json::Value;
 
-/// Conditions of a node that must not be, and what they say.
+/// Node conditions that should be false, each with its message.
 const PRESSURES: [(&str, &str); 4] = [
     ("MemoryPressure", "memory is short"),
     ("DiskPressure", "disk space is short"),
@@ -15,33 +15,30 @@ const PRESSURES: [(&str, &str); 4] = [
     ("NetworkUnavailable", "its network is not set up"),
 ];
 
-/// A node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
     pub name: String,
     pub is_control_plane: bool,
     pub state: Kubelet,
-    /// Since when it is in that state.
+    /// When the `Ready` condition last changed.
     pub since: Option<Timestamp>,
-    /// Of its kubelet.
+    /// The kubelet's version.
     pub version: String,
     /// `containerd://2.4.2`
     pub runtime: String,
-    /// New Pods are kept away from it.
     pub is_cordoned: bool,
-    /// What it is short of.
+    /// The messages of the pressure conditions that are true.
     pub pressures: Vec<&'static str>,
 }
 
-/// A component of a control plane.
+/// A control-plane component.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Component {
     pub name: String,
     pub node: String,
     pub is_ready: bool,
-    /// Since when.
+    /// When the `Ready` condition last changed.
     pub since: Option<Timestamp>,
-    /// How often it was started again.
     pub restarts: u64,
 }
 
@@ -56,7 +53,6 @@ pub(super) async fn observe(client: &Client) -> Result<(Vec<Node>, Vec<Component
     Ok((nodes.iter().map(node).collect(), components))
 }
 
-/// When a condition became what it is.
 fn changed(condition: &Value) -> Option<Timestamp> {
     condition["lastTransitionTime"].as_str()?.parse().ok()
 }
@@ -105,7 +101,7 @@ mod tests {
 
     use super::*;
 
-    /// The kubelet of a worker node can run a Pod that calls itself a part of the control plane.
+    /// A worker node's kubelet can run a Pod that is labelled as a control-plane component.
     #[test]
     fn components_are_on_control_plane_nodes_alone() {
         let pod = |node: &str| json!({ "metadata": { "labels": { "component": "etcd" } }, "spec": { "nodeName": node } });

@@ -1,4 +1,5 @@
-//! `status`: how a cluster is, at one look. Changes nothing, and answers also where nothing else does. What is wrong with it, `doctor` says.
+//! `status`: an overview of a cluster. It changes nothing, and works even if the cluster is down. `doctor` explains what is
+//! wrong.
 
 mod members;
 mod this_host;
@@ -24,54 +25,54 @@ pub use this_host::Certificates;
 pub use crate::node::unfinished::Operation;
 use crate::node::unfinished::unfinished;
 
-/// What is looked at.
+/// The options of `status`.
 #[derive(Clone, Debug)]
 pub struct StatusRequest {
     pub kubeconfig: PathBuf,
-    /// So long each server may take.
+    /// The timeout for each server.
     pub patience: Duration,
 }
 
-/// How a cluster is. What could not be seen says why.
+/// The state of a cluster. A part that could not be read holds the reason.
 #[derive(Clone, Debug)]
 pub struct Status {
-    /// The file with which the cluster was asked.
+    /// The kubeconfig that was used.
     pub kubeconfig: PathBuf,
-    /// The API server that was asked.
+    /// The address of the API server that was queried.
     pub server: Option<String>,
     pub cluster: Result<ClusterView, String>,
-    /// `None`: this machine has no access to etcd, or it was not asked.
+    /// `None` if this machine has no access to etcd, or etcd was not queried.
     pub etcd: Option<Result<ClusterStatus, String>>,
-    /// Why etcd was not asked, though this machine uses it.
+    /// Why etcd was not queried, although this machine uses it.
     pub etcd_unseen: Option<String>,
-    /// Those of this node.
+    /// This node's certificates.
     pub certificates: Certificates,
-    /// `None`: this machine saves no snapshots.
+    /// `None` if no snapshots are scheduled on this machine.
     pub backups: Option<Backups>,
-    /// What a command is doing to this machine.
+    /// The command that is changing this machine now.
     pub under_way: Option<Holder>,
-    /// What was begun on this machine and not finished.
+    /// The operations that were started on this machine and not finished.
     pub unfinished: Vec<Operation>,
     /// Whether this machine has a control plane.
     pub has_control_plane: bool,
-    /// Components of its control plane that the kubelet is not told to run.
+    /// The control-plane components that have no manifest on this machine.
     pub missing: Vec<&'static str>,
-    /// `None`: this machine is no node, or nobody can tell.
+    /// `None` if this machine is not a node, or has no known service manager.
     pub kubelet_runs: Option<bool>,
 }
 
 /// What the API server knows.
 #[derive(Clone, Debug)]
 pub struct ClusterView {
-    /// Of the API server, `v1.37.0`.
+    /// The API server's version, such as `v1.37.0`.
     pub version: String,
     pub nodes: Vec<Node>,
-    /// The static Pods of control planes.
+    /// The static Pods of all control-plane nodes.
     pub components: Vec<Component>,
     pub network: NetworkStatus,
 }
 
-/// Looks at everything at once.
+/// Queries the API server, etcd and the certificates concurrently.
 pub async fn status(context: Context<'_>, request: &StatusRequest) -> Status {
     let (has_control_plane, missing) = this_host::control_plane(context.host);
     let client = client(context, request).await;
@@ -110,7 +111,7 @@ async fn within<T>(limit: Duration, look: impl Future<Output = Result<T, String>
     timeout(limit, look).await.unwrap_or_else(|_| Err(format!("no response within {} s", limit.as_secs())))
 }
 
-/// A client of the cluster that is looked at; no connection is opened yet.
+/// A client for the request's kubeconfig. It opens no connection yet.
 pub(crate) async fn client(context: Context<'_>, request: &StatusRequest) -> Result<Client, String> {
     let path = &request.kubeconfig;
     let text = context.host.read_text(path).map_err(|e| Diagnostic::of(&e).one_line())?;
@@ -119,7 +120,7 @@ pub(crate) async fn client(context: Context<'_>, request: &StatusRequest) -> Res
     client.map_err(|e| Diagnostic::of(&e).one_line())
 }
 
-/// How etcd is, or why it was not asked.
+/// The status of etcd, or the reason why it was not queried.
 async fn etcd_status(
     context: Context<'_>,
     limit: Duration,

@@ -14,20 +14,20 @@ use super::StatusRequest;
 use crate::etcd::snapshot::schedule::{self, Backups};
 use crate::rotation;
 
-/// What every control plane has.
+/// The components that every control-plane node has.
 const SERVING: [Component; 3] =
     [Component::KubeApiServer, Component::KubeControllerManager, Component::KubeScheduler];
 
 /// The certificates of this node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Certificates {
-    /// The one that ends first, and when.
+    /// The certificate that expires first, with its expiry.
     pub first: Option<(&'static str, Timestamp)>,
-    /// What `certs check-expiration` warns of, and a rotation of CAs that is under way.
+    /// The warnings of `certs check-expiration`, and a reminder if a CA rotation is in progress.
     pub warnings: Vec<String>,
 }
 
-/// Keeps warnings, which others print.
+/// Collects warnings instead of printing them.
 #[derive(Default)]
 struct Listener(Mutex<Vec<String>>);
 
@@ -43,7 +43,7 @@ impl Reporter for Listener {
 pub(super) fn control_plane(host: &dyn Observe) -> (bool, Vec<&'static str>) {
     let is_there = |component: Component| host.exists(component.manifest().as_ref());
     let (there, missing): (Vec<_>, Vec<_>) = SERVING.into_iter().partition(|component| is_there(*component));
-    // A host with nothing but etcd serves another one's control plane.
+    // A host with only etcd serves a control plane elsewhere, so it lacks nothing.
     let missing = if there.is_empty() { Vec::new() } else { missing };
     (!there.is_empty() || is_there(Component::Etcd), missing.into_iter().map(Component::name).collect())
 }
