@@ -1,21 +1,21 @@
-//! Why certificates were not looked after.
+//! Errors of automatic certificate renewal.
 
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain, HostError};
 use kubeadm::certs::CertsError;
 use thiserror::Error;
 
-/// Why certificates were not looked after.
+/// Why automatic renewal did not run.
 #[derive(Debug, Error)]
 pub enum RenewalError {
     #[error(transparent)]
     Certs(#[from] CertsError),
     #[error(transparent)]
     Host(#[from] HostError),
-    /// Its kubelet renews what it has.
+    /// This is not a control-plane node. Its kubelet renews its own certificates.
     #[error("this host has no control plane whose certificates could be renewed")]
     NoControlPlane,
-    /// Who finishes that, or takes it back, relies on the files that were there.
+    /// Another operation is unfinished, and resuming or rolling it back relies on the current files.
     #[error("certificates are due, but `{operation}`, begun {began}, is not finished on this host")]
     Unfinished { operation: &'static str, began: String },
 }

@@ -1,7 +1,7 @@
-//! `certs renew due`: the certificates of a cluster care for themselves, one control-plane node at a time.
+//! `certs renew due`: renews a cluster's certificates automatically, one control-plane node at a time.
 //!
-//! Files are renewed first, without asking anybody, since expired certificates may be why nobody answers. Components whose kubeconfig has
-//! changed restart when their API server is there; until then they could do nothing anyway.
+//! Files are renewed first, even if no API server responds, because expired certificates may be the reason. Components whose
+//! kubeconfig changed are restarted once their API server is up; until then they could do nothing anyway.
 
 mod error;
 
@@ -21,10 +21,10 @@ use crate::node::unfinished::unfinished;
 
 pub use error::RenewalError;
 
-/// How long another node may take, or an API server that is starting. The next run makes up for what was left.
+/// The timeout for another node's turn, and for a starting API server. The next run finishes what is left.
 const WAIT_LIMIT: Duration = Duration::from_secs(180);
 
-/// What a run came to.
+/// The result of a run.
 #[derive(Debug, Default)]
 pub struct Upkept {
     /// The names of renewed certificates.
@@ -33,27 +33,27 @@ pub struct Upkept {
     pub copies: Vec<PathBuf>,
     /// Components that were restarted because they read their kubeconfig only once.
     pub restarted: Vec<&'static str>,
-    /// Those that the next run restarts, because no API server answers, or others work on the cluster.
+    /// Components that the next run restarts, because no API server responds or another operation has reserved the cluster.
     pub waiting: Vec<&'static str>,
     /// Which certificates were not renewed, or components not restarted, and why.
     pub failures: Vec<(&'static str, CertsError)>,
 }
 
-/// Renews what has less than a third of its life left on this node.
+/// Renews this node's certificates that have less than a third of their lifetime left.
 pub async fn renew_due(context: Context<'_>, request: &CertsRequest) -> Result<Upkept, RenewalError> {
     let upkeep = Upkeep::open(context, request).await?;
     upkeep.warn();
     if !upkeep.is_due() && upkeep.outdated().await.is_empty() {
         return Ok(Upkept::default());
     }
-    // A run that is still going on is not finished either.
+    // Check the lock first: a command that is still running would otherwise be reported as unfinished.
     drop(lock::host_wide(context, "certs renew due")?);
-    // A record tells what files were like, and what finishes or takes back its run relies on that.
+    // A record describes the files as they were, and resuming or rolling back its run relies on that.
     if let Some(operation) = unfinished(context).into_iter().next() {
         return Err(RenewalError::Unfinished { operation: operation.name, began: operation.began });
     }
     let mut turn = take_turn(context).await?;
-    // Also out of turn: that disturbs nobody, and certificates must not expire because others take long.
+    // Renew even without the turn: it disturbs nothing, and certificates must not expire because other nodes are slow.
     let Renewed { certificates: renewed, copies, failures } = upkeep.renew().await?;
     let mut upkept = Upkept { renewed, copies, failures, ..Upkept::default() };
     upkept.waiting = upkeep.outdated().await;
@@ -67,7 +67,7 @@ pub async fn renew_due(context: Context<'_>, request: &CertsRequest) -> Result<U
     Ok(upkept)
 }
 
-/// Lets systemd do that on this node, and approve what kubelets request; returns whether anything had to be changed.
+/// Sets up the timers that renew this node's certificates and approve kubelet CSRs. Returns whether anything changed.
 pub async fn schedule(
     context: Context<'_>,
     request: &CertsRequest,
@@ -80,12 +80,12 @@ pub async fn schedule(
     Ok(certificate_timers::begin(context.host, every, upkeep.certificates_dir())?)
 }
 
-/// Lets systemd do that no more; returns whether it did.
+/// Stops automatic renewal. Returns whether it was on.
 pub fn unschedule(context: Context<'_>) -> Result<bool, HostError> {
     certificate_timers::end(context.host)
 }
 
-/// Restarts the components that wait for it. One that does not become healthy keeps the next one as it is.
+/// Restarts the waiting components. If one does not become healthy, the rest are not restarted.
 async fn restart(upkeep: &Upkeep<'_>, upkept: &mut Upkept) {
     for name in std::mem::take(&mut upkept.waiting) {
         match upkeep.restart(name).await {
@@ -96,8 +96,8 @@ async fn restart(upkeep: &Upkeep<'_>, upkept: &mut Upkept) {
     }
 }
 
-/// Waits until no other node renews certificates, and nobody else works on the whole cluster. `None`: that takes too long, or no API server
-/// can tell.
+/// Waits until no other node is renewing and no other operation has reserved the cluster. Returns `None` on timeout, or if no
+/// API server responds.
 async fn take_turn(context: Context<'_>) -> Result<Option<Reservation>, HostError> {
     let holder = format!("certs renew due on {}", context.host.facts()?.host_name);
     let (deadline, mut poll) = (Deadline::after(WAIT_LIMIT), Poll::patient());
@@ -125,7 +125,7 @@ mod tests {
 
     const CERTIFICATE: &str = "/etc/kubernetes/pki/apiserver.crt";
 
-    /// A control-plane node whose only certificate ends in an hour. No API server answers.
+    /// A control-plane node whose only leaf certificate expires in an hour. No API server responds.
     fn machine() -> FakeHost {
         let hours = SignedDuration::from_hours;
         let (ca_key, key) = (generate(), generate());
@@ -150,7 +150,7 @@ mod tests {
         PrivateKey::generate(KeyAlgorithm::EcdsaP256).unwrap()
     }
 
-    /// What a run came to, and whether the certificate is another one.
+    /// Returns the result of a run, and whether the certificate changed.
     fn run(machine: FakeHost) -> (Result<Upkept, RenewalError>, bool) {
         let mut testbed = Testbed::new(machine);
         testbed.called_as = CalledAs::Kubewright;
