@@ -1,4 +1,4 @@
-//! How it is told what was decided on a request.
+//! Reports the decision on a CSR.
 
 use std::borrow::Cow;
 
@@ -7,7 +7,7 @@ use kubeadm::context::event::Item;
 
 use super::{RequestState, ServingRequest, Verdict};
 
-/// A name that somebody else has chosen. One with blanks or line breaks is quoted: it could pass for several columns or lines.
+/// Formats an untrusted name. An invalid one is quoted, because spaces or line breaks could pass for several columns or lines.
 pub fn name_of_others(name: &str) -> Cow<'_, str> {
     if is_valid_subdomain(name) { name.into() } else { format!("{name:?}").into() }
 }
@@ -24,7 +24,7 @@ pub(super) fn item(request: &ServingRequest) -> Item {
                 "not approved: {faults}; if the address is right, approve the request: kubewright certs kubelet-serving approve {name}"
             ),
         ),
-        // No kubelet calls its request so, and nobody should copy such a name into a shell.
+        // No kubelet names its CSR like this, and the user should not be invited to paste such a name into a shell.
         (RequestState::Pending, Verdict::Unconfirmed) => (
             "pending",
             format!(
@@ -33,7 +33,7 @@ pub(super) fn item(request: &ServingRequest) -> Item {
         ),
         (RequestState::Pending, _) => ("pending", format!("not approved: {faults}")),
     };
-    // One line, whatever others have written.
+    // Keep the message on one line, whatever the requester has written.
     let line = format!("{name} of node {node} {text}").replace('\n', "\\n").replace('\t', "\\t");
     Item::new("request", &request.name, outcome, line)
 }

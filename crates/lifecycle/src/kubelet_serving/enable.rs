@@ -1,6 +1,6 @@
-//! Letting the kubelets of a running cluster request the certificates with which they serve.
+//! Switches the kubelets of a running cluster to serving certificates that the cluster signs.
 //!
-//! A kubelet that begins to do so serves nothing until its request is approved, so all of it is one operation.
+//! A switched kubelet serves nothing until its CSR is approved, so switching and approving are one operation.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -26,51 +26,53 @@ use super::{ServingError, Wanted, approve, open};
 const CONFIG_MAP: &str = "kubelet-config";
 const MODE: u32 = 0o644;
 const SERVER_TLS_BOOTSTRAP: &str = "serverTLSBootstrap";
-/// How often a change of the ConfigMap is tried that others change at the same time.
+/// How often an update of the ConfigMap is tried if it conflicts with another writer.
 const ATTEMPTS: usize = 5;
 
-/// Whose kubelets are switched over.
+/// Which kubelets to switch.
 #[derive(Clone, Debug)]
 pub struct EnableRequest {
     pub kubeconfig: PathBuf,
-    /// Further nodes, as `ssh` knows them.
+    /// Further nodes, as `ssh` destinations.
     pub hosts: Vec<String>,
-    /// How long kubelets may take until they serve again.
+    /// The timeout for the kubelets to serve again.
     pub limit: Duration,
 }
 
-/// A node, and with what its kubelet serves.
+/// A node, and the kind of serving certificate that its kubelet uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeServing {
     pub node: String,
     pub serving: Serving,
 }
 
-/// With what a kubelet serves.
+/// The kind of serving certificate that a kubelet uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Serving {
     /// A certificate that the cluster has signed.
     Signed,
-    /// One that it has signed itself.
     SelfSigned,
-    /// It does not answer the API server.
-    Silent { reason: String },
+    /// The kubelet does not respond to the API server.
+    Silent {
+        reason: String,
+    },
 }
 
-/// What makes a kubelet request its certificates, and their successors.
+/// The settings that make a kubelet request and rotate its certificates.
 fn fields() -> [(&'static str, Value); 2] {
     [("rotateCertificates", json!(true)), (SERVER_TLS_BOOTSTRAP, json!(true))]
 }
 
-/// Changes what new nodes are told, this node and the named ones, and approves what they ask for. Tells of every node.
+/// Updates the `kubelet-config` ConfigMap, this node and the named hosts, and approves their CSRs. Returns the state of every
+/// node.
 ///
-/// A node that cannot be changed is told of, and keeps no other from getting its certificate.
+/// A node that cannot be changed causes a warning, and does not keep the others from getting their certificates.
 pub async fn enable(context: Context<'_>, request: &EnableRequest) -> Result<Vec<NodeServing>, ServingError> {
     let _lock = lock::host_wide(context, "certs kubelet-serving enable")?;
     let client = open(context, &request.kubeconfig).await?;
     let config = config_of_this_node(context)?;
     change_cluster(&client).await?;
-    // Their successors are requested months later, when nobody thinks of them.
+    // Set up the approver: kubelets request new certificates months later, unattended.
     if this_node::has_control_plane(context.host)
         && let Err(e) = certificate_timers::begin_to_approve(context.host)
     {
@@ -112,13 +114,13 @@ async fn approve_and_survey(
 ) -> Result<Vec<NodeServing>, ServingError> {
     let quiet = Context { reporter: &WithoutProgress(context.reporter), ..context };
     match approve(quiet, &request.kubeconfig, &Wanted::Pending).await {
-        // The survey tells whose request that was, if it is that of a kubelet.
+        // If the refused CSR is a kubelet's, the survey shows which node is affected.
         Ok(_) | Err(ServingError::Refused { .. }) => survey(client).await,
         Err(e) => Err(e),
     }
 }
 
-/// What kubelets are told that join later.
+/// Updates the kubelet configuration that joining nodes get.
 async fn change_cluster(client: &Client) -> Result<(), ServingError> {
     let path =
         ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM).map_err(ApiError::from)?.named(CONFIG_MAP);
@@ -137,7 +139,7 @@ async fn change_cluster(client: &Client) -> Result<(), ServingError> {
     }
 }
 
-/// The configuration that the kubelet of this node is to have. `None`: whoever administers a cluster may sit elsewhere.
+/// The new configuration for this node's kubelet. `None` if there is no kubelet here, as on an administrator's workstation.
 fn config_of_this_node(context: Context<'_>) -> Result<Option<String>, ServingError> {
     let Some(config) = context.host.read(Path::new(KUBELET_CONFIG))? else { return Ok(None) };
     if let Some(certificate) = KubeletSettings::observe(context.host).serving_certificate {
@@ -155,15 +157,15 @@ async fn change_this_node(context: Context<'_>, client: &Client, config: &str) -
     if !is_written {
         context.host.write_file(&FileSpec::new(path, MODE, config.as_bytes()))?;
     }
-    // A run that was killed may have written it, and not restarted the kubelet.
+    // A killed run may have written the file without restarting the kubelet.
     if !is_written || serving(client, &this_node::name(context).await).await == Serving::SelfSigned {
         restart_kubelet(context, Timeouts::default().kubelet_health_check).await?;
     }
     Ok(())
 }
 
-/// The same for a shell on another node. Its file is one that kubeadm or this program has written: a field in each line.
-/// A file beside it tells that the kubelet has not been restarted since.
+/// A shell script that makes the same change on another node. It expects a file written by kubeadm or Kubewright, with one field
+/// on each line. A marker file beside it shows that the kubelet has not been restarted yet.
 fn script() -> String {
     let names = fields().map(|(name, _)| format!(" -e '^{name}:'")).concat();
     let lines = fields().map(|(name, value)| format!("{name}: {value}\\n")).concat();
@@ -183,7 +185,7 @@ fn script() -> String {
     )
 }
 
-/// Asks every kubelet, by way of the API server, what it was told.
+/// Reads the active configuration of every kubelet through the API server.
 async fn survey(client: &Client) -> Result<Vec<NodeServing>, ServingError> {
     let path = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from)?;
     let mut found = Vec::new();
@@ -211,8 +213,8 @@ mod tests {
 
     use super::*;
 
-    /// What the script makes of a configuration on another node, and whether it has restarted the kubelet. Before that it may be
-    /// interrupted.
+    /// Runs the script, optionally after an interrupted run. Returns the resulting configuration, and whether the kubelet was
+    /// restarted.
     fn run(config: &str, is_interrupted: bool) -> (String, bool) {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("config.yaml");

@@ -1,4 +1,4 @@
-//! Why requests could not be listed or approved.
+//! Errors of `certs kubelet-serving`.
 
 use std::path::PathBuf;
 
@@ -11,57 +11,52 @@ use kubeadm::config::load::LoadError;
 use kubeadm::config::stored_config::StoredError;
 use thiserror::Error;
 
-/// Why requests could not be listed or approved.
+/// Why CSRs could not be listed or approved.
 #[derive(Debug, Error)]
 pub enum ServingError {
     #[error(transparent)]
     Host(#[from] HostError),
-    /// There is no kubeconfig.
     #[error("open {path}: no such file or directory")]
-    NoKubeconfig {
-        /// Where it was looked for.
-        path: PathBuf,
-    },
+    NoKubeconfig { path: PathBuf },
     /// The kubeconfig cannot be used.
     #[error(transparent)]
     Connect(#[from] ConnectError),
-    /// The API server refused, or did not answer.
+    /// The API server rejected a request, or did not respond.
     #[error(transparent)]
     Api(#[from] ApiError),
-    /// The configuration of the cluster cannot be read, by which its API servers are known.
+    /// The cluster's configuration, which has the API servers' names, cannot be read.
     #[error(transparent)]
     Stored(#[from] StoredError),
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// It names API servers in a way that nobody understands.
+    /// The API servers' names in that configuration are invalid.
     #[error(transparent)]
     Subject(#[from] SubjectError),
     /// A kubelet could not be restarted.
     #[error(transparent)]
     Change(#[from] ChangeError),
-    /// The configuration of kubelets cannot be changed.
+    /// A kubelet configuration cannot be parsed.
     #[error("{place} is not a KubeletConfiguration")]
     Config { place: String, source: yaml::ParseError },
-    /// Somebody has chosen another certificate.
+    /// The administrator has configured a serving certificate.
     #[error("the kubelet of this node serves with a certificate of your own, {certificate}")]
     OwnCertificate { certificate: String },
-    /// There is no such request.
     #[error("there is no certificate signing request {name:?} of a kubelet for a serving certificate")]
     Absent { name: String },
-    /// The others were approved.
+    /// The API server rejected these approvals. The other CSRs were processed.
     #[error("the API server refused to approve the certificate signing requests {}", quoted(.names))]
     Refused { names: Vec<String>, source: ApiError },
-    /// With its certificate a node could pass for somebody else.
+    /// The certificate would let a node impersonate another node or a server.
     #[error("the certificate signing request {name:?} asks for something that its node may not have: {}", .faults.join("; "))]
     Unfit {
         name: String,
         faults: Vec<String>,
-        /// The other node that has an address of the request.
+        /// The other node that has one of the requested addresses.
         holder: Option<String>,
     },
 }
 
-/// Whoever asks chooses the name.
+/// Quotes CSR names, because the requester chooses them.
 fn quoted(names: &[String]) -> String {
     names.iter().map(|name| format!("{name:?}")).collect::<Vec<_>>().join(", ")
 }

@@ -1,10 +1,10 @@
-//! What kubelets ask for to serve with: signed certificates, which somebody has to approve.
+//! Lists and approves the CSRs for the kubelets' serving certificates.
 //!
-//! No controller of Kubernetes approves them, since none knows which names a node may have. Kubelets ask with
-//! `serverTLSBootstrap: true`, and again before each certificate ends.
+//! No Kubernetes controller approves them, because none knows which names a node may have. A kubelet with `serverTLSBootstrap:
+//! true` requests one at first, and again before each certificate expires.
 //!
-//! The authority that signs is the one by which everybody knows the API servers. So whoever has the credentials of one node must not
-//! get a certificate for any name but that node's: what a node may be called is decided by what its kubelet cannot write.
+//! The signing CA is the one that clients trust for the API servers. The credentials of one node must therefore never yield a
+//! certificate for any name but that node's. A node's allowed names are decided from data that its kubelet cannot write.
 
 mod decided;
 mod enable;
@@ -38,52 +38,47 @@ use verdict::SIGNER;
 pub struct ServingRequest {
     /// The name of the CertificateSigningRequest.
     pub name: String,
-    /// The node that asks.
+    /// The requesting node.
     pub node: String,
-    /// The names and addresses asked for.
+    /// The requested DNS names and IP addresses.
     pub names: Vec<String>,
-    /// What has become of it.
     pub state: RequestState,
-    /// Who may approve it.
     pub verdict: Verdict,
-    /// Why it is not approved by itself.
+    /// The reasons why the CSR is not approved automatically.
     pub faults: Vec<String>,
 }
 
-/// Who may approve a request.
+/// Whether a CSR may be approved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// Everybody: the node has always been called so.
+    /// The CSR is approved automatically: all its names are known to be the node's.
     Fit,
-    /// A person who names the request, and so confirms what only the node itself says.
+    /// An administrator must approve the CSR by name, and so confirm names that only the node itself claims.
     Unconfirmed,
-    /// Nobody: the node could pass for somebody else.
+    /// The CSR is never approved: it is malformed, or would let the node impersonate others.
     Unfit,
 }
 
-/// What has become of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestState {
-    /// Nobody has decided on it.
     Pending,
-    /// It was approved, and is about to be signed.
+    /// Approved, but not signed yet.
     Approved,
-    /// The certificate is issued.
     Issued,
-    /// It was denied, or has failed.
+    /// Denied or failed.
     Refused,
 }
 
 /// Which requests are approved.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Wanted {
-    /// Every pending one without a fault.
+    /// Every pending CSR without a fault.
     Pending,
-    /// Those of these names. What is new about their nodes counts as confirmed.
+    /// The CSRs with these names. Their nodes' new names and addresses count as confirmed.
     Named(Vec<String>),
 }
 
-/// How often an approval is tried that others change at the same time.
+/// How often an approval is tried if it conflicts with another writer.
 const ATTEMPTS: usize = 5;
 
 /// All requests, the oldest first.
@@ -92,8 +87,8 @@ pub async fn list(context: Context<'_>, kubeconfig: &Path) -> Result<Vec<Serving
     Ok(read(context, &client).await?.0.into_iter().map(|(request, _)| request).collect())
 }
 
-/// Approves requests, and returns those that were pending, approved or not. One that the API server refuses does not keep the others
-/// waiting.
+/// Approves CSRs, and returns those that were pending, whether approved or not. If the API server rejects one, the others are
+/// still processed.
 pub async fn approve(
     context: Context<'_>,
     kubeconfig: &Path,
@@ -106,7 +101,7 @@ pub async fn approve(
             return Err(ServingError::Absent { name: name.clone() });
         }
         all.retain(|(request, _)| names.contains(&request.name));
-        // All or none: who names requests expects to have them.
+        // Refuse all if one is unfit: a user who names CSRs expects all of them to be approved.
         if let Some((request, _)) = all.iter().find(|(request, _)| request.verdict == Verdict::Unfit) {
             let mut objections = request.names.iter().filter_map(|it| nodes.objection(&request.node, it));
             let holder = objections.find_map(|objection| match objection {
@@ -129,7 +124,7 @@ pub async fn approve(
                 decided.iter().for_each(|request| context.tell(decided::item(request).into()));
                 all_decided.extend(decided);
             }
-            // Nobody can ask for the others either.
+            // Stop here, because the other approvals would fail in the same way.
             Err(e @ (ApiError::Unreachable { .. } | ApiError::Untrusted { .. })) => return Err(e.into()),
             Err(e) => refused.push((request.name, e)),
         }
@@ -141,13 +136,13 @@ pub async fn approve(
     }
 }
 
-/// Notes what a person confirms by naming requests: all that they ask for, where a node has several.
+/// Records the names that an administrator confirms by naming CSRs. If a node has several CSRs, all their names count.
 fn confirm<'a>(nodes: &mut Nodes, requests: impl Iterator<Item = &'a ServingRequest> + Clone) {
     let unconfirmed = requests.clone().filter(|request| request.verdict == Verdict::Unconfirmed);
     for node in unconfirmed.map(|request| &request.node).collect::<BTreeSet<_>>() {
         let of_node = requests.clone().filter(|request| request.node == *node);
         let names: Vec<String> = of_node.flat_map(|request| request.names.clone()).collect();
-        // Of two nodes that say they are called so, one was confirmed just now.
+        // Check again: another node that claims the same name may have been confirmed just now.
         if !names.iter().any(|name| matches!(nodes.objection(node, name), Some(Objection::Forbidden { .. })))
         {
             nodes.confirm(node, &names);
@@ -155,7 +150,7 @@ fn confirm<'a>(nodes: &mut Nodes, requests: impl Iterator<Item = &'a ServingRequ
     }
 }
 
-/// Approves a request if it is fit. `None`: it is gone.
+/// Approves a CSR if it is fit. Returns `None` if it no longer exists.
 async fn decide(
     context: Context<'_>,
     client: &Client,
@@ -181,7 +176,7 @@ async fn decide(
                 request.state = RequestState::Approved;
                 return Ok(Some(request));
             }
-            // Every control-plane node approves, and another was faster. Whatever is there instead is judged anew.
+            // Every control-plane node approves, and another one was faster. Read the object and judge it again.
             Err(e) if (e.is_conflict() || e.is_not_found()) && attempt < ATTEMPTS => {
                 let Some(found) = client.find(&path).await? else { return Ok(None) };
                 object = found;
@@ -198,7 +193,7 @@ async fn open(context: Context<'_>, path: &Path) -> Result<Client, ServingError>
     Ok(Client::from_kubeconfig(&String::from_utf8_lossy(&text), &Connection::default()).await?)
 }
 
-/// The requests of kubelets, each with the object it is, and what their nodes may be called.
+/// Reads the kubelets' CSRs, each with its API object, and the allowed names of all nodes.
 async fn read(
     context: Context<'_>,
     client: &Client,
@@ -209,7 +204,7 @@ async fn read(
     let stored = StoredMaps::read(client, limit, &context.reporter, &mut warnings).await?.configuration()?;
     let config = load::stored(context, &stored, &mut warnings)?;
     let reserved = Reserved::of(&config.cluster, &api_servers(client).await?)?;
-    // In this order: what a node has changed since it was noted is never taken for its first word.
+    // Read the Nodes before the notes, so that an address that changed after it was recorded is never taken for the first one.
     let nodes = client.list(&path("v1", "Node")?, None).await?;
     let nodes = Nodes::observe(&nodes, notes::read(client).await?, reserved);
     let of_kubelets = requests.into_iter().filter(|object| object["spec"]["signerName"] == SIGNER);
@@ -219,7 +214,7 @@ async fn read(
     Ok((found, nodes))
 }
 
-/// Items of a list do not say what they are.
+/// Adds `apiVersion` and `kind`, which list items lack.
 fn with_kind(mut object: Value) -> Value {
     object["apiVersion"] = "certificates.k8s.io/v1".into();
     object["kind"] = "CertificateSigningRequest".into();

@@ -1,7 +1,7 @@
-//! What each node may be called. Pure.
+//! Decides which names and addresses each node may have in its certificate. Does no I/O.
 //!
-//! Its own name, for which the API server vouches. Everything else counts as it was when the node was first seen: only then
-//! can nobody have changed it with credentials of the node that were stolen later. Afterwards a person has to confirm it.
+//! A node may have its own name, which the API server vouches for, and the addresses that it had when it was first seen. Only
+//! those cannot have been changed with credentials that were stolen later. An administrator has to confirm any others.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -13,19 +13,19 @@ use serde_json::Value;
 use super::notes::{Note, Notes};
 use super::reserved::{Reserved, canonical};
 
-/// Who says that it has more addresses waits for a person: the notes of all nodes have to fit into one ConfigMap.
+/// A node that claims more addresses needs confirmation, because the notes of all nodes must fit into one ConfigMap.
 const MOST_ADDRESSES: usize = 32;
 
-/// Why a node does not get a certificate for a name by itself.
+/// Why a node does not automatically get a certificate for a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Objection {
-    /// It could pass for somebody else.
+    /// The name would let the node impersonate another node or a server.
     Forbidden {
         reason: String,
-        /// The other node, if it is one.
+        /// The node that has the name, if it belongs to one.
         holder: Option<String>,
     },
-    /// Nobody but the node says so.
+    /// Only the node itself claims the name.
     Unconfirmed(String),
 }
 
@@ -33,11 +33,11 @@ pub(super) enum Objection {
 pub(super) struct Nodes {
     reserved: Reserved,
     known: BTreeMap<String, Known>,
-    /// Who is called so, as was noted or as the API server vouches.
+    /// For each name, the nodes that have it, according to the notes or as their node name.
     holders: HashMap<String, Vec<String>>,
-    /// New nodes of which several say that they are called so.
+    /// For each name that several new nodes claim, those nodes.
     disputed: HashMap<String, Vec<String>>,
-    /// What is to be noted, and of whom nothing any more.
+    /// The notes to write, by node. `None` removes a note.
     pub changes: BTreeMap<String, Option<Note>>,
 }
 
@@ -48,9 +48,10 @@ struct Known {
 }
 
 impl Nodes {
-    /// Compares Node objects with what was noted of them, and notes those that are new unless something is wrong with them.
+    /// Compares Node objects with their notes, and adds notes for new nodes unless their addresses are objectionable.
     ///
-    /// What a node says that was never noted keeps nothing from others: whoever claims too much would be asked for again and again.
+    /// Claims that were never recorded block no other node. Otherwise a node that claims too much would need an administrator
+    /// again and again.
     pub fn observe(objects: &[Value], mut notes: Notes, reserved: Reserved) -> Self {
         let mut nodes = Self {
             reserved,
@@ -74,7 +75,7 @@ impl Nodes {
             let is_control_plane = is_control_plane(object);
             nodes.known.insert(name, Known { uid, is_control_plane, addresses: noted });
         }
-        // What is left belongs to nodes that are gone.
+        // The remaining notes belong to deleted nodes.
         nodes.changes.extend(notes.into_keys().map(|name| (name, None)));
         new.retain(|(name, told)| {
             let is_forbidden =
@@ -93,7 +94,7 @@ impl Nodes {
         nodes
     }
 
-    /// Notes what a node may be called besides its name.
+    /// Records the names and addresses that a node may have besides its own name.
     pub fn confirm(&mut self, name: &str, addresses: &[String]) {
         let addresses = further_names(name, addresses.iter().map(String::as_str));
         let Some(known) = self.known.get_mut(name) else { return };
@@ -109,12 +110,12 @@ impl Nodes {
         self.known.contains_key(name)
     }
 
-    /// Why a node does not get a certificate for a name by itself.
+    /// Why a node does not automatically get a certificate for a name; `None` if it does.
     pub fn objection(&self, node: &str, name: &str) -> Option<Objection> {
         let (known, shown) = (self.known.get(node)?, name);
         let name = canonical(name);
         let is_own = is_name_of(node, &name);
-        // Whatever a control-plane node is called, its API server is called as well.
+        // A control-plane node may have its own name, although its API server has that name too.
         if !(is_own && known.is_control_plane)
             && let Some(owner) = self.reserved.owner(&name, known.is_control_plane)
         {
@@ -140,18 +141,18 @@ impl Nodes {
     }
 }
 
-/// Whether a node is called so because that is its name. One that is named by an address need not be there.
+/// Whether `name` is the node's own name. An IP address never counts: a node named after one need not have it.
 fn is_name_of(node: &str, name: &str) -> bool {
     name == node && parse_ip(name).is_none()
 }
 
-/// What a node says that it is called, besides its name.
+/// The names and addresses in a Node's status, other than its own name.
 fn addresses(node: &Value, name: &str) -> Vec<String> {
     let told = node.pointer("/status/addresses").and_then(Value::as_array);
     further_names(name, told.into_iter().flatten().filter_map(|address| address["address"].as_str()))
 }
 
-/// Each once, without the node's own.
+/// Canonicalizes and deduplicates names, and drops the node's own.
 fn further_names<'a>(node: &str, names: impl Iterator<Item = &'a str>) -> Vec<String> {
     let names: BTreeSet<String> = names.map(canonical).filter(|name| !is_name_of(node, name)).collect();
     names.into_iter().collect()
@@ -170,7 +171,7 @@ pub(super) mod tests {
     use super::*;
     use Objection::{Forbidden, Unconfirmed};
 
-    /// If something belongs to a node, that one is the holder.
+    /// The objection with this reason. If the reason names a node, that node is the holder.
     fn forbidden(reason: &str) -> Option<Objection> {
         let holder = reason.split_once("belongs to node ").map(|(_, node)| node.to_owned());
         Some(Forbidden { reason: reason.into(), holder })
@@ -210,7 +211,7 @@ pub(super) mod tests {
         let first = Nodes::observe(&[node("a", &["10.0.0.5", "a"])], Notes::new(), reserved());
         assert_eq!(changes(&first), ["a: 10.0.0.5"]);
         assert_eq!((first.objection("a", "a"), first.objection("a", "10.0.0.5")), (None, None));
-        // Later it says that it has another address as well.
+        // Later the node claims a second address.
         let later = [node("a", &["10.0.0.5", "10.0.0.6", "a"])];
         let later = Nodes::observe(&later, notes(&[("a", "10.0.0.5")]), reserved());
         assert!(changes(&later).is_empty());
@@ -296,7 +297,7 @@ pub(super) mod tests {
         );
         assert_eq!(changes(&nodes), ["api.example.org: 10.0.0.9", "cp1: 10.0.0.1"]);
         assert_eq!(nodes.objection("cp1", "10.0.0.1"), None);
-        // Not even its own name helps a worker that is called as the API servers are.
+        // A worker node that is named like the API servers does not even get its own name.
         let expected = forbidden("api.example.org belongs to the API servers");
         assert_eq!(nodes.objection("api.example.org", "api.example.org"), expected);
     }

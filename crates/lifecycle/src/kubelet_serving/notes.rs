@@ -1,7 +1,7 @@
-//! The addresses under which nodes were first seen, or which a person has confirmed.
+//! Stores the addresses that nodes had when they were first seen, or that an administrator has confirmed.
 //!
-//! What a Node object says of its addresses is written by the kubelet of that very node, and so are its annotations. No kubelet can
-//! write a ConfigMap, whichever plugins the API server has.
+//! A Node's addresses and annotations are written by that node's own kubelet. No kubelet can write a ConfigMap, whichever
+//! plugins the API server has.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,7 +17,7 @@ const CONFIG_MAP: &str = "kubewright-node-addresses";
 /// What is known of a node besides its name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Note {
-    /// The Node object that was seen: another one of the same name is another machine, or the same made anew.
+    /// The UID of the Node that was seen. A Node with the same name and another UID is a different or recreated machine.
     pub uid: String,
     /// Further names, and addresses.
     pub addresses: Vec<String>,
@@ -30,7 +30,7 @@ impl Note {
     }
 }
 
-/// As it stands in the ConfigMap, where people may read and change it.
+/// The format in the ConfigMap, which administrators may read and edit.
 impl fmt::Display for Note {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.uid)?;
@@ -50,7 +50,7 @@ pub(super) async fn read(client: &Client) -> Result<Notes, ApiError> {
     Ok(data.into_iter().flatten().map(note).collect())
 }
 
-/// Writes notes, and removes those that are `None`. Others may do so at the same time: every control-plane node approves.
+/// Writes notes, and removes those that are `None`. Concurrent writers are expected, because every control-plane node approves.
 pub(super) async fn write(client: &Client, changes: &BTreeMap<String, Option<Note>>) -> Result<(), ApiError> {
     if changes.is_empty() {
         return Ok(());

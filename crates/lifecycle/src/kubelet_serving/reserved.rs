@@ -1,4 +1,4 @@
-//! Names and addresses of which a certificate would let a node pass for somebody else. Pure.
+//! Names and addresses that would let a node impersonate a server. Does no I/O.
 
 use std::collections::HashSet;
 use std::net::{IpAddr, SocketAddr};
@@ -10,18 +10,18 @@ use cluster::artifacts::certificates::{CERTIFICATES, SubjectError};
 
 /// What belongs to API servers and Services.
 pub(super) struct Reserved {
-    /// Everything that is in a certificate of an API server.
+    /// All names and addresses in the API servers' certificates.
     api_servers: HashSet<String>,
     services: Vec<Subnet>,
-    /// How the names of Services end.
+    /// The DNS suffixes of Services.
     domains: [String; 2],
 }
 
 impl Reserved {
-    /// Finds out what a cluster reserves whose API servers are there.
+    /// Computes the reserved names of a cluster whose API servers are at `servers`.
     pub fn of(cluster: &ClusterConfiguration, servers: &[SocketAddr]) -> Result<Self, SubjectError> {
         let mut api_servers = HashSet::new();
-        // None may say that it is there, when the only one is about to end.
+        // Add a placeholder address, because `servers` is empty while the only API server shuts down.
         let addresses = servers.iter().map(SocketAddr::ip).chain([IpAddr::from([0, 0, 0, 0])]);
         for address in addresses {
             let local = ApiEndpoint { advertise_address: address.to_string(), ..ApiEndpoint::default() };
@@ -38,15 +38,15 @@ impl Reserved {
         })
     }
 
-    /// Whose a name or address is, in its canonical form. `None`: a node may have it. What API servers are called by is also what
-    /// their nodes are called by, who could pass for them anyway.
+    /// Why a canonical name or address is reserved; `None` if a node may have it. Control-plane nodes may have the API servers'
+    /// names, because they could impersonate them anyway.
     pub fn owner(&self, name: &str, is_control_plane: bool) -> Option<&'static str> {
         let address = parse_ip(name);
         let is_local = |ip: IpAddr| ip.is_loopback() || ip.is_unspecified();
         if address.is_some_and(is_local) || name == "localhost" || name.ends_with(".localhost") {
             Some("is a loopback name or address")
         } else if address.is_none() && !is_valid_subdomain(name) {
-            // With an asterisk it would be many names.
+            // This rejects wildcards, which would cover many names.
             Some("is not a valid host name")
         } else if address.is_some_and(|ip| self.services.iter().any(|subnet| subnet.contains(ip)))
             || self.domains.iter().any(|domain| name.ends_with(domain))
@@ -60,7 +60,7 @@ impl Reserved {
     }
 }
 
-/// The one form in which a name or address is compared.
+/// The form in which names and addresses are compared.
 pub(super) fn canonical(name: &str) -> String {
     parse_ip(name).map_or_else(|| name.to_lowercase(), |ip| ip.to_string())
 }
@@ -71,7 +71,7 @@ pub(super) mod tests {
 
     use super::*;
 
-    /// What is reserved where an API server is at 10.0.0.1, and all are called api.example.org.
+    /// The reserved names of a cluster with an API server at 10.0.0.1 and the endpoint api.example.org.
     pub fn reserved() -> Reserved {
         let config = init(
             "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.37.0\n\

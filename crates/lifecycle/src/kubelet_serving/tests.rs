@@ -1,4 +1,4 @@
-//! Approval against an API server in memory.
+//! Tests of approval against an in-memory API server.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -19,7 +19,7 @@ use super::*;
 
 const CLUSTER: &str =
     "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.37.0\n";
-/// The API server has something against it.
+/// The name of a CSR whose approval the API server rejects.
 const REFUSED: &str = "refused; echo hi";
 const REQUESTS: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
 
@@ -28,9 +28,9 @@ const REQUESTS: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 struct State {
     nodes: Vec<Value>,
     requests: Vec<Value>,
-    /// `None`: there is no such ConfigMap.
+    /// `None` if the ConfigMap does not exist.
     notes: Option<Value>,
-    /// How many approvals somebody else forestalls.
+    /// How many approvals fail with a conflict, because another approver was faster.
     conflicts: usize,
 }
 
@@ -69,7 +69,7 @@ impl State {
             }
             ("PUT", path) if path.ends_with("/approval") => {
                 let name = body["metadata"]["name"].as_str().unwrap();
-                // Whatever a name is, it is one part of the path.
+                // Any name must be a single path segment.
                 assert_eq!(path.matches('/').count(), REQUESTS.matches('/').count() + 2, "{path}");
                 if name == REFUSED {
                     return status(422, "Invalid");

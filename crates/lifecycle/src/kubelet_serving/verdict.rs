@@ -1,4 +1,4 @@
-//! Whether a kubelet may have what it asks for. Pure.
+//! Decides whether a kubelet may have the certificate that it requests. Does no I/O.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -9,9 +9,9 @@ use serde_json::Value;
 use super::nodes::{Nodes, Objection};
 use super::{RequestState, ServingRequest, Verdict};
 
-/// Who signs certificates with which kubelets serve.
+/// The signer of the kubelets' serving certificates.
 pub(super) const SIGNER: &str = "kubernetes.io/kubelet-serving";
-/// What the key of a server may be for.
+/// The usages that a serving certificate may have.
 const USAGES: [&str; 3] = ["digital signature", "key encipherment", "server auth"];
 
 /// Reads a CertificateSigningRequest, and compares it with the nodes of the cluster.
@@ -61,8 +61,8 @@ pub(super) fn request(object: &Value, nodes: &Nodes) -> ServingRequest {
     }
 }
 
-/// Whether the text is the request, written as kubelets write it, and nothing else. In any other text the signer might find
-/// another request than the one that is judged here.
+/// Whether the text is exactly one CSR, encoded as kubelets encode it. In any other text, the signer might find a different CSR
+/// than the one that is judged here.
 fn is_canonical(pem: &[u8], request: &CertificateRequest) -> bool {
     pem.trim_ascii() == request.to_pem().trim_ascii().as_bytes()
 }
@@ -160,7 +160,7 @@ mod tests {
         );
     }
 
-    /// Go's decoder takes every line with a colon below BEGIN for a header, also one that looks like an END.
+    /// Go's decoder takes every line with a colon after BEGIN for a header, even one that looks like an END line.
     #[test]
     fn what_the_signer_could_read_otherwise_is_unfit() {
         let fit = pem(&identity());
