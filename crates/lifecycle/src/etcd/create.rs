@@ -1,7 +1,7 @@
-//! `etcd create`: etcd on hosts of its own, for control planes that are elsewhere.
+//! `etcd create`: sets up an external etcd cluster on separate hosts.
 //!
-//! Answers to "Set up a High Availability etcd Cluster with kubeadm": certificates of all hosts are made on one, the key of the authority
-//! stays there, and on each host a kubelet without a cluster keeps the member running. People do that in some thirty steps.
+//! Corresponds to "Set up a High Availability etcd Cluster with kubeadm", which takes about thirty manual steps. All
+//! certificates are issued on this host, the CA key stays here, and on each etcd host a standalone kubelet runs the member.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -33,57 +33,57 @@ use super::create_error::CreateError;
 
 /// The certificates of each member.
 const OF_MEMBERS: [&str; 3] = ["etcd-server", "etcd-peer", "etcd-healthcheck-client"];
-/// What stays here: the authority, and who the API servers are to etcd.
+/// The certificates that stay on this host: the etcd CA, and the API servers' client certificate.
 const KEPT: [&str; 2] = ["etcd-ca", "apiserver-etcd-client"];
 
-/// The field of the kubelet's configuration.
+/// The KubeletConfiguration field for the container runtime's socket.
 const RUNTIME: &str = "containerRuntimeEndpoint";
 const KUBELET_CONFIG: &str = "/etc/kubernetes/etcd-kubelet.yaml";
 const DROP_IN: &str = "/etc/systemd/system/kubelet.service.d/20-etcd-service-manager.conf";
-/// Later than that of the packages, which would have the kubelet look for a cluster.
+/// Overrides the packaged drop-in, which would make the kubelet look for a cluster. This one's name sorts later.
 const DROP_IN_CONTENT: &str = "[Service]
 ExecStart=
 ExecStart=/usr/bin/kubelet --config=/etc/kubernetes/etcd-kubelet.yaml
 Restart=always
 ";
 const START: &str = "systemctl daemon-reload\nsystemctl enable --quiet kubelet\nsystemctl restart kubelet\n";
-/// How long members may take to find each other.
-const LIMIT: Duration = Duration::from_secs(240);
+/// The timeout for all members to become healthy.
+const MEMBERS_HEALTHY_TIMEOUT: Duration = Duration::from_secs(240);
 
-/// A host of etcd.
+/// The host of an etcd member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberHost {
     /// The name of the member.
     pub name: String,
-    /// Who logs in there: root, or somebody who may use `sudo` without a password.
+    /// The `ssh` user: root, or a user with passwordless `sudo`.
     pub user: String,
-    /// Where it is, for `ssh` as well as for etcd.
+    /// The address for both `ssh` and etcd.
     pub address: String,
 }
 
-/// What is wanted.
+/// The options of `etcd create`.
 #[derive(Clone, Debug)]
 pub struct CreateRequest {
     pub hosts: Vec<MemberHost>,
-    /// A configuration file: images, certificates, settings of kubelets.
+    /// A configuration file for images, certificates and kubelet settings.
     pub config: Option<PathBuf>,
-    /// Where members answer over HTTP, if not where clients are.
+    /// A separate port for the members' HTTP endpoints; `None` to use the client port.
     pub http_port: Option<u16>,
 }
 
 /// What a control plane needs to know.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Created {
-    /// Where members are reached.
+    /// The members' client URLs.
     pub endpoints: Vec<String>,
-    /// Where they answer over HTTP, if that is elsewhere.
+    /// The members' HTTP URLs, if they have a separate port.
     pub http_endpoints: Vec<String>,
-    /// The files of the authority, the client's certificate and its key.
+    /// The paths of the CA certificate, the client certificate and its key.
     pub files: [String; 3],
 }
 
-/// Makes a member on each host, and waits until all vote. Given again, it goes on: members that are well stay as they are, because
-/// all of them would pause at once.
+/// Creates a member on each host, and waits until all are healthy. A second run resumes. It leaves healthy members alone,
+/// because all of them would restart at once.
 pub async fn create(context: Context<'_>, request: &CreateRequest) -> Result<Created, CreateError> {
     let labels = if request.config.is_some() { Labels::Resolved } else { Labels::OfNoConsequence };
     let config = load_or_default(
@@ -140,18 +140,18 @@ pub async fn create(context: Context<'_>, request: &CreateRequest) -> Result<Cre
     Ok(Created { endpoints, http_endpoints, files })
 }
 
-/// Where members are reached.
+/// The members' client URLs.
 pub(super) fn endpoints_of(hosts: &[MemberHost]) -> Vec<String> {
     hosts.iter().map(|host| client_url(&address_of(host))).collect()
 }
 
-/// By what a client is known: the authority, its certificate and its key.
+/// The paths of the CA certificate, the client certificate and its key.
 pub(super) fn files_of_client(cluster: &ClusterConfiguration) -> [String; 3] {
     let files = ["etcd/ca.crt", "apiserver-etcd-client.crt", "apiserver-etcd-client.key"];
     files.map(|name| join(&cluster.certificates_dir, name))
 }
 
-/// Keeps away from hosts that are in use.
+/// Shell commands that refuse a host that is already in use.
 fn refusals(data: &str, certificates: &str) -> String {
     let word = |directory: &str, name: &str| ShellWord::new(&join(directory, name));
     format!(
@@ -169,7 +169,7 @@ fn runtime(cluster: &ClusterConfiguration) -> Option<&str> {
     document.get(RUNTIME)?.as_str().filter(|endpoint| !endpoint.is_empty())
 }
 
-/// Names the first container runtime that a host has in the kubelet's configuration there.
+/// Shell commands that write the first of `endpoints` that exists on the host into its kubelet configuration.
 fn tell_runtime(config: &str, endpoints: &[&str]) -> String {
     let config = ShellWord::new(config);
     let endpoints: String =
@@ -180,14 +180,14 @@ fn tell_runtime(config: &str, endpoints: &[&str]) -> String {
     )
 }
 
-/// The members that are well, by their addresses for each other.
+/// The peer URLs of the healthy members.
 pub(super) async fn serving(client: &Client) -> Vec<String> {
     let Ok(members) = client.members().await else { return Vec::new() };
     let healthy = client.healthy(&members).await;
     members.into_iter().filter(|member| healthy.contains(&member.id)).flat_map(|it| it.peer_urls).collect()
 }
 
-/// A client of the members, as an API server will be one.
+/// A client with the credentials that the API servers will use.
 pub(super) fn connect(
     context: Context<'_>,
     endpoints: &[String],
@@ -204,7 +204,6 @@ fn spec_of(name: &str) -> Option<&'static CertificateSpec> {
     CERTIFICATES.iter().find(|spec| spec.name == name)
 }
 
-/// Where a member is reached by others.
 pub(super) fn peer_url_of(host: &MemberHost) -> String {
     peer_url(&address_of(host))
 }
@@ -213,7 +212,7 @@ fn address_of(host: &MemberHost) -> ApiEndpoint {
     ApiEndpoint { advertise_address: host.address.clone(), ..ApiEndpoint::default() }
 }
 
-/// Makes what stays here, unless it is there.
+/// Creates the etcd CA and the API servers' client certificate, unless they exist.
 async fn make_authority(context: Context<'_>, config: &InitConfiguration) -> Result<(), CreateError> {
     let directory = Path::new(&config.cluster.certificates_dir);
     let mut steps = Vec::new();
@@ -228,7 +227,7 @@ async fn make_authority(context: Context<'_>, config: &InitConfiguration) -> Res
     Ok(carry_out(&mut executor, &Plan { operation: "etcd", steps }, None).await?)
 }
 
-/// Everything that a host gets.
+/// All files to install on a host.
 fn files_of(
     context: Context<'_>,
     config: &InitConfiguration,
@@ -276,7 +275,7 @@ fn argument(name: &str, value: String) -> Arg {
     Arg { name: name.into(), value, merge_method: None }
 }
 
-/// All members begin at once, and know each other from the beginning.
+/// The arguments for a static bootstrap: all members start together and know each other.
 fn founding(hosts: &[MemberHost]) -> [Arg; 2] {
     let members = hosts.iter().map(|host| format!("{}={}", host.name, peer_url(&address_of(host))));
     [
@@ -285,7 +284,7 @@ fn founding(hosts: &[MemberHost]) -> [Arg; 2] {
     ]
 }
 
-/// A kubelet without a cluster: nobody asks it for anything, and it does what its manifests say.
+/// The configuration of a standalone kubelet, which only runs static Pods and has no clients.
 fn kubelet(cluster: &ClusterConfiguration) -> serde_json::Value {
     let mut document = cluster.component_configs.kubelet.document.clone();
     for of_clusters in ["clusterDNS", "clusterDomain", "rotateCertificates", "serverTLSBootstrap"] {
@@ -302,10 +301,10 @@ fn kubelet(cluster: &ClusterConfiguration) -> serde_json::Value {
     document
 }
 
-/// Waits until all members are there and have a vote.
+/// Waits until as many members are healthy as the client has endpoints.
 pub(super) async fn wait_until_all_vote(client: &Client) -> Result<(), CreateError> {
     let wanted = client.endpoints().len();
-    let deadline = Deadline::after(LIMIT);
+    let deadline = Deadline::after(MEMBERS_HEALTHY_TIMEOUT);
     let mut poll = Poll::shared();
     loop {
         let missing = match client.members().await {
@@ -319,7 +318,7 @@ pub(super) async fn wait_until_all_vote(client: &Client) -> Result<(), CreateErr
             Err(e) => e.to_string(),
         };
         if !poll.pause(deadline).await {
-            return Err(CreateError::NoVote { missing, limit: LIMIT });
+            return Err(CreateError::NoVote { missing, limit: MEMBERS_HEALTHY_TIMEOUT });
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Why there is no etcd on other hosts.
+//! Errors of `etcd create` and `etcd upgrade`.
 
 use std::time::Duration;
 
@@ -14,59 +14,47 @@ use kubeadm::plan::{RecordError, RunError};
 use kubeadm::preflight::PreflightError;
 use thiserror::Error;
 
-/// Why there is no etcd on other hosts.
+/// Why an external etcd could not be created or upgraded.
 #[derive(Debug, Error)]
 pub enum CreateError {
     /// This host or another one cannot be changed.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// The configuration is wrong.
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// The configuration says that etcd is elsewhere.
     #[error(
         "the configuration already has an external etcd (etcd.external), so there is no etcd cluster to create"
     )]
     External,
-    /// The port for HTTP is another one of the members'.
     #[error("the port for HTTP is already the client or peer port of etcd")]
     HttpPort,
     /// A host has no address.
     #[error(transparent)]
     Subject(#[from] SubjectError),
-    /// The manifest cannot be made.
     #[error(transparent)]
     Manifest(#[from] StaticPodError),
-    /// A certificate cannot be made.
     #[error(transparent)]
     Certificate(#[from] CertsError),
-    /// The authority cannot be made.
+    /// The etcd CA or the client certificate cannot be created.
     #[error("{step} failed")]
     Change { step: String, source: ChangeError },
-    /// The record cannot be used.
     #[error(transparent)]
     Record(#[from] RecordError),
-    /// Certificates are of no use.
+    /// The etcd client cannot be created, for example because its certificates are unusable.
     #[error(transparent)]
     Etcd(#[from] EtcdError),
-    /// The members cannot go to that version.
+    /// The members cannot be upgraded to the requested version.
     #[error(transparent)]
     Unfit(#[from] PreflightError),
-    /// Of some members nobody has said where they are.
+    /// The command does not name as many hosts as etcd has members.
     #[error("etcd has {there} members, and the command names {named}")]
     Unnamed { there: usize, named: usize },
-    /// A member was there before, without a port for HTTP.
+    /// An existing member runs without the separate HTTP port.
     #[error("{url} does not respond: the existing member there runs without this port")]
-    NoHttp {
-        /// Where it should answer.
-        url: String,
-        /// What came back.
-        source: EtcdError,
-    },
-    /// Members do not find each other.
+    NoHttp { url: String, source: EtcdError },
     #[error("etcd did not become healthy within {} s: {missing}", limit.as_secs())]
     NoVote {
-        /// How it stands.
+        /// The last observed state.
         missing: String,
         limit: Duration,
     },

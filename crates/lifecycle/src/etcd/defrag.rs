@@ -1,4 +1,4 @@
-//! Giving back the space that is free in the databases of etcd's members.
+//! `etcd defrag`: reclaims the free space in the members' databases.
 
 use std::time::{Duration, Instant};
 
@@ -15,22 +15,22 @@ use kubeadm::context::lock;
 use kubeadm::observed::etcd::status::{ClusterStatus, Role};
 use kubeadm::observed::etcd::{access, members};
 
-/// Whether old revisions are forgotten first.
+/// Whether old revisions are compacted first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum History {
-    /// They stay until the API server forgets them, after five minutes.
+    /// Old revisions stay until the API server compacts them, after five minutes.
     Kept,
-    /// They go. An API server cannot do that while there is an alarm for want of space.
+    /// Old revisions are compacted first. The API server cannot do that during a NOSPACE alarm.
     Compacted,
 }
 
-/// The kubelet ends a member that does not answer its liveness probe for so long: 8 times 15 s.
+/// The kubelet kills a member that fails its liveness probe for this long: 8 times 15 s.
 const PROBE_LIMIT: Duration = Duration::from_secs(120);
-/// From this size on a slow disk may take longer than that.
+/// From this size on, defragmenting on a slow disk may take longer than `PROBE_LIMIT`.
 const LARGE: i64 = 1 << 30;
 
-/// Defragments one member after the other, the leader last. A member answers nobody meanwhile, so all others have to be well
-/// right before each, and none may join, be replaced or be defragmented by somebody else.
+/// Defragments one member at a time, the leader last. A member does not respond meanwhile. So all members must be healthy right
+/// before each turn, and no other operation may add, replace or defragment one.
 pub async fn defragment(context: Context<'_>, history: History) -> Result<(), CareError> {
     let _lock = lock::host_wide(context, "etcd defrag")?;
     let client = access::connect(context).await?;
@@ -59,7 +59,7 @@ async fn defragment_all(context: Context<'_>, client: &Client, history: History)
     Ok(())
 }
 
-/// Whose turn it is. The leader may be another one by now, and learners refuse.
+/// The next member to defragment. The leader may have changed since the last turn. Learners are skipped, because they refuse.
 fn next(status: &ClusterStatus, done: &[u64]) -> Option<Member> {
     let voters = status.members.iter().filter(|found| !found.member.is_learner);
     let left = voters.filter(|found| !done.contains(&found.member.id));

@@ -1,7 +1,6 @@
-//! Care for etcd once a cluster runs: how it is, snapshots, and what to do when it is broken.
+//! Maintenance of a running cluster's etcd: status, snapshots and disaster recovery.
 //!
-//! Everything is done from a control-plane node, with the credentials of its API server, so that it works where no API server
-//! answers any more.
+//! The commands run on a control-plane node with its API server's etcd credentials, so they work even if no API server responds.
 
 pub mod create;
 mod create_error;

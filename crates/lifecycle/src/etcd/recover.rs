@@ -1,7 +1,7 @@
-//! A cluster that has lost the majority of its members, made anew from the one that has most.
+//! `etcd recover`: rebuilds a cluster that has lost quorum, from the member with the newest data.
 //!
-//! The member that is left answers also without the others: what it has is taken as a snapshot, and a cluster of one member is
-//! made of that. The others join it from empty: [`super::rejoin`].
+//! The surviving member responds even without quorum. A snapshot of it becomes a new single-member cluster, which the other
+//! nodes join without data: [`super::rejoin`].
 
 use std::io::BufRead;
 use std::time::Duration;
@@ -22,16 +22,16 @@ use super::restore::{ControlPlane, Making, QUORUM_LIMIT, RestoreError, Restored,
 use super::returned::look_again;
 use crate::etcd::snapshot::encrypted;
 
-/// Without the others a member needs some seconds before it answers, and the kubelet starts it again now and then.
+/// The timeout for the local member to respond. Without quorum it needs some seconds, and the kubelet restarts it now and then.
 const ANSWER_LIMIT: Duration = Duration::from_secs(120);
 
-/// What is wanted.
+/// The options of `etcd recover`.
 pub struct RecoverRequest<'a> {
     pub is_confirmed: bool,
     pub answers: &'a mut dyn BufRead,
 }
 
-/// Makes a cluster of this node's member alone.
+/// Turns this node's member into a single-member cluster.
 pub async fn recover(context: Context<'_>, request: RecoverRequest<'_>) -> Result<Restored, RestoreError> {
     self_hosted::refuse_without_static::<RestoreError>(context, "etcd recover")?;
     let host = context.host;
@@ -39,7 +39,7 @@ pub async fn recover(context: Context<'_>, request: RecoverRequest<'_>) -> Resul
     if host.info(&site.data())?.is_none() {
         return Err(RestoreError::NoData { saved: all_beside(host, &site.directory, SAVED)?.pop() });
     }
-    // A run that was cut short has left it stopped.
+    // An interrupted run may have left the kubelet stopped.
     kubelet(context, ServiceAction::Start)?;
     let client = access::client(host)?;
     let (status, revision) = look(&client, &site.peer_url).await?;
@@ -53,7 +53,7 @@ pub async fn recover(context: Context<'_>, request: RecoverRequest<'_>) -> Resul
     let question = Question { word: Some("recover"), ..Question::new(&consequence) };
     confirm(context, &question, request.is_confirmed, request.answers)?;
     let _lock = lock::host_wide(context, "etcd recover")?;
-    // Whoever is back may answer while this node's own member has no time to.
+    // Ask all members: one that has returned may respond while the local member is too busy.
     let urls = status.members.iter().flat_map(|found| found.member.client_urls.clone());
     let everybody = client.at(&[site.client_url.clone()].into_iter().chain(urls).collect::<Vec<_>>());
     still_lost(&everybody, &site.peer_url, None).await?;
@@ -76,7 +76,7 @@ pub async fn recover(context: Context<'_>, request: RecoverRequest<'_>) -> Resul
         Err(e) => Err(e),
     };
     if !is_needed {
-        // This node's member has everything still.
+        // The snapshot is not needed, because this node's member still has all its data.
         let _ = host.remove_file(&snapshot);
     }
     Ok(Restored {
@@ -87,7 +87,8 @@ pub async fn recover(context: Context<'_>, request: RecoverRequest<'_>) -> Resul
     })
 }
 
-/// Passes unless members that were away are back: with a majority, or with more than this node has, or had when its member was ended.
+/// Fails if other members have returned with quorum, or with newer data than this node has. `ended_at` is the local member's
+/// revision when it was stopped.
 async fn still_lost(client: &Client, peer_url: &str, ended_at: Option<i64>) -> Result<(), RestoreError> {
     let status = look_again(async || survey(client).await).await;
     match status.map(|status| revision_to_recover(&status, peer_url, ended_at)) {
@@ -98,7 +99,7 @@ async fn still_lost(client: &Client, peer_url: &str, ended_at: Option<i64>) -> R
     }
 }
 
-/// Looks until this node's member answers, but at least until a majority would have shown.
+/// Polls until this node's member responds, and at least long enough for a quorum to show.
 async fn look(client: &Client, peer_url: &str) -> Result<(ClusterStatus, i64), RestoreError> {
     let may_answer = |e: &RestoreError| matches!(e, RestoreError::Etcd(_) | RestoreError::Silent);
     let look = async || {
@@ -109,7 +110,7 @@ async fn look(client: &Client, peer_url: &str) -> Result<(ClusterStatus, i64), R
     Poll::shared().retry_while(Deadline::after(ANSWER_LIMIT), may_answer, look).await
 }
 
-/// The revision that this node has, if the majority is lost and nobody who answers has a newer one.
+/// This node's revision, if quorum is lost and no responding member has a newer one.
 fn revision_to_recover(
     status: &ClusterStatus,
     peer_url: &str,
@@ -126,7 +127,7 @@ fn revision_to_recover(
         })
         .chain(ended_at.map(|revision| (revision, true, String::new())))
         .collect();
-    // Among equals this node comes last, and is taken.
+    // With equal revisions this node sorts last, and so is chosen.
     found.sort();
     let own = found.iter().find(|(_, is_own, _)| *is_own).map(|(revision, ..)| *revision);
     let own = own.ok_or(RestoreError::Silent)?;

@@ -1,4 +1,4 @@
-//! A control-plane node whose member belonged to a cluster that was made anew joins that one, with nothing but its manifest.
+//! `etcd rejoin`: joins this node's member to a rebuilt cluster. It keeps only its manifest, not its data.
 
 use std::io::BufRead;
 use std::path::{Path, PathBuf};
@@ -28,20 +28,20 @@ use kubeadm::observed::self_hosted;
 use super::restore::RestoreError;
 use super::returned::look_again;
 
-/// How long the member may take to get everything that the others have. Given again, the command goes on where it was.
+/// The timeout for the member to catch up. Running the command again resumes.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(900);
 
-/// What is wanted.
+/// The options of `etcd rejoin`.
 pub struct RejoinRequest<'a> {
-    /// Where a member of the cluster is reached.
+    /// The client URL of a member of the cluster to join.
     pub endpoint: String,
-    /// Leave the others also if they can go on, as after a snapshot was restored on another node.
+    /// Leave the old cluster even if it still has quorum, as after a snapshot was restored on another node.
     pub force: bool,
     pub is_confirmed: bool,
     pub answers: &'a mut dyn BufRead,
 }
 
-/// Lets this node's member join from empty, and returns where its former data are.
+/// Joins this node's member with an empty data directory. Returns where its old data was moved.
 pub async fn rejoin(
     context: Context<'_>,
     request: RejoinRequest<'_>,
@@ -53,7 +53,7 @@ pub async fn rejoin(
     let client = own.at(&[request.endpoint]);
     let former = former_members(host, &client, &site).await;
     let known = async || match survey(&own).await {
-        // This member is silent; the others need not be.
+        // The local member does not respond, but the other old members may.
         Err(_) if !former.is_empty() => {
             Ok(ClusterStatus { members: ask_each(&own, former.clone()).await, alarms: Vec::new() })
         }
@@ -79,12 +79,12 @@ pub async fn rejoin(
     let question = Question { word: Some("rejoin"), ..Question::new(consequence) };
     confirm(context, &question, request.is_confirmed, request.answers)?;
     let _lock = lock::host_wide(context, "etcd rejoin")?;
-    // The others may be back.
+    // Check again: the old members may have returned in the meantime.
     is_lost().await?;
     let runtime = site.runtime().await?;
     kubelet(context, ServiceAction::Stop)?;
     let prepared = prepare(context, &client, &site, &runtime, progress).await;
-    // Whatever has happened, the node must not stay without it.
+    // Start the kubelet even after a failure: the node must not be left without it.
     let started = kubelet(context, ServiceAction::Start);
     let former = prepared?;
     started?;
@@ -95,8 +95,8 @@ pub async fn rejoin(
     Ok(former)
 }
 
-/// Passes if there is room for everything that the cluster stores, beside the former data. A member that catches up has it already, or
-/// a part of it.
+/// Checks that there is room for the cluster's data beside the old data. A member that is catching up already has some or all of
+/// it.
 fn require_space(
     host: &dyn Observe,
     directory: &Path,
@@ -109,7 +109,7 @@ fn require_space(
     }
 }
 
-/// Lets the member begin anew as soon as the kubelet starts it, and returns where its former data are.
+/// Prepares the member to join when the kubelet next starts it. Returns where its old data was moved.
 async fn prepare(
     context: Context<'_>,
     client: &Client,
@@ -126,7 +126,7 @@ async fn prepare(
         .into_iter()
         .map(|member| format!("{}={}", member.name, member.peer_url))
         .collect();
-    // Before its data go: without them, it must not found a cluster.
+    // Change the arguments before moving the data: without data, the old ones could found a new cluster.
     member_host::set_arguments(
         host,
         &[("initial-cluster", &members.join(",")), ("initial-cluster-state", "existing")],
@@ -138,7 +138,8 @@ async fn prepare(
     Ok(former)
 }
 
-/// The members that this node's data list, unless they are those of the cluster that it joins: an earlier run has begun with that.
+/// The members listed in this node's data. Empty if they belong to the cluster being joined, which means that an earlier run has
+/// begun to join.
 async fn former_members(host: &dyn Host, joined: &Client, site: &EtcdMemberHost) -> Vec<Member> {
     let listed = stored_members(host, &site.directory);
     let joined = joined.known_members().await.unwrap_or_default();
@@ -146,14 +147,14 @@ async fn former_members(host: &dyn Host, joined: &Client, site: &EtcdMemberHost)
     if is_joined { Vec::new() } else { listed }
 }
 
-/// How far an earlier run has come.
+/// How far an earlier run got.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Progress {
-    /// What is on this node is of no use to the cluster.
+    /// The data on this node is of no use to the cluster.
     None,
-    /// The member gets its data, and keeps what it has.
+    /// The member is a learner that is catching up, and keeps its data.
     CatchesUp,
-    /// The member is one like all others.
+    /// The member is a healthy voting member.
     Votes,
 }
 
@@ -161,7 +162,7 @@ async fn look(host: &dyn Host, client: &Client, site: &EtcdMemberHost) -> Result
     let members = client.members().await?;
     let is_own = |member: &&Member| member.peer_urls.contains(&site.peer_url);
     Ok(match members.iter().find(is_own) {
-        // It has its name from the moment in which it started with data of this cluster.
+        // A learner has a name only once it has started with this cluster's data.
         Some(own) if own.is_learner && !own.name.is_empty() && host.info(&site.data())?.is_some() => {
             Progress::CatchesUp
         }

@@ -1,14 +1,14 @@
-//! The looks that come after the first: members that were away may be back, while somebody was asked or new data were made.
+//! Checks again whether lost members have returned, for example during a confirmation prompt or while new data was built.
 
 use std::time::Duration;
 
 use cluster::kube::{Deadline, Poll};
 use kubeadm::observed::etcd::status::ClusterStatus;
 
-/// How long members that could choose a leader may take to do so.
+/// The timeout for returned members to elect a leader.
 const ELECTION_LIMIT: Duration = Duration::from_secs(15);
 
-/// Looks at the cluster as it is by now; `None`: nobody answers. Waits only where enough members are back for a majority.
+/// The cluster's current status; `None` if no member responds. Waits for an election only if a majority of members responds.
 pub(super) async fn look_again<E>(look: impl AsyncFn() -> Result<ClusterStatus, E>) -> Option<ClusterStatus> {
     let deadline = Deadline::after(ELECTION_LIMIT);
     let mut poll = Poll::shared();
@@ -40,7 +40,7 @@ mod tests {
         member
     }
 
-    /// How often is looked, and whether there is a majority at last.
+    /// Returns the number of polls, and whether there is quorum in the end.
     fn looks(steps: &[Option<Vec<MemberStatus>>]) -> (usize, Option<bool>) {
         let count = Cell::new(0);
         let look = async || {

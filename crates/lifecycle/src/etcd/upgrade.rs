@@ -1,6 +1,6 @@
-//! `etcd upgrade`: members on hosts of their own get another version, one after the other.
+//! `etcd upgrade`: upgrades the members of an external etcd, one at a time.
 //!
-//! kubeadm leaves such hosts to people. An upgrade of the cluster does not touch them.
+//! kubeadm leaves such hosts to the administrator. A cluster upgrade does not touch them.
 
 use std::path::PathBuf;
 
@@ -21,16 +21,16 @@ use super::create::{
     MemberHost, connect, endpoints_of, files_of_client, peer_url_of, serving, wait_until_all_vote,
 };
 
-/// What is wanted.
+/// The options of `etcd upgrade`.
 #[derive(Clone, Debug)]
 pub struct UpgradeRequest {
     pub hosts: Vec<MemberHost>,
-    /// A configuration file: the image.
+    /// A configuration file that sets the image.
     pub config: Option<PathBuf>,
 }
 
-/// Gives each member the image of the configuration, and waits until all vote before the next one follows. One that does not come back
-/// gets its former image again. Returns that image.
+/// Gives each member the configured image, and waits until all are healthy before the next. A member that does not come back is
+/// rolled back to its previous image. Returns the new image.
 pub async fn upgrade(context: Context<'_>, request: &UpgradeRequest) -> Result<String, CreateError> {
     let labels = if request.config.is_some() { Labels::Resolved } else { Labels::OfNoConsequence };
     let (file, runtimes) = (request.config.as_deref(), Runtimes::OfNoConsequence);
@@ -48,7 +48,7 @@ pub async fn upgrade(context: Context<'_>, request: &UpgradeRequest) -> Result<S
     let healthy = serving(&client).await;
     let is_silent = |host: &MemberHost| !healthy.contains(&peer_url_of(host));
     let (silent, others): (Vec<_>, Vec<_>) = request.hosts.iter().partition(|host| is_silent(host));
-    // One may be down since an earlier run was interrupted: it is the first.
+    // One member may be down after an interrupted run. It is upgraded first.
     if silent.len() > 1 {
         wait_until_all_vote(&client).await?;
     }
@@ -64,7 +64,7 @@ pub async fn upgrade(context: Context<'_>, request: &UpgradeRequest) -> Result<S
         let target = format!("{}@{}", host.user, host.address);
         remote::put(context.host, &target, &[], "", &replace(&image, is_silent(host)))?;
         if let Err(error) = wait_until_all_vote(&client).await {
-            // One that works must not pause again because another one is down.
+            // Roll back only if this member is the one that is down: a healthy one must not restart while another is down.
             if !serving(&client).await.contains(&peer_url_of(host)) {
                 remote::put(context.host, &target, &[], "", &bring_back())?;
             }
@@ -77,17 +77,17 @@ pub async fn upgrade(context: Context<'_>, request: &UpgradeRequest) -> Result<S
     Ok(image)
 }
 
-/// Where a manifest is kept until its successor has shown that it works.
+/// The backup of a manifest, kept until the new one is known to work.
 const KEPT: &str = "/etc/kubernetes/etcd.yaml.before";
 
-/// How long a kubelet may take to end the former member, in seconds.
+/// The timeout, in seconds, for the kubelet to stop the old member.
 const END_LIMIT: u32 = 90;
 
-/// Processes that run.
+/// A shell pattern for the running processes.
 const PROCESSES: &str = "/proc/[0-9]*";
 
-/// Puts another image into the manifest, in one move, and waits until the kubelet has ended the former member. What an earlier run has
-/// kept of a member that is silent is what worked last.
+/// Shell commands that atomically change the manifest's image, and wait until the kubelet has stopped the old member. If the
+/// member is down, an earlier run's backup is kept, because it is the last manifest that worked.
 fn replace(image: &str, is_silent: bool) -> String {
     let (manifest, image) = (Component::Etcd.manifest(), ShellWord::new(image));
     let forget = if is_silent { String::new() } else { format!("rm -f {KEPT}\n") };
@@ -143,11 +143,11 @@ mod tests {
         fs::write(at("etcd.yaml"), manifest("3.6.8-0")).unwrap();
         assert_eq!(replace("3.7.0-0", false), manifest("3.7.0-0"));
         assert_eq!(run(&bring_back()), manifest("3.6.8-0"));
-        // Data that a newer version has written stays with it: what an earlier run has kept does not come back.
+        // A healthy member is not rolled back to an earlier run's backup, because the newer version has written its data.
         assert_eq!(replace("3.7.0-0", false), manifest("3.7.0-0"));
         assert_eq!(replace("3.7.0-0", false), manifest("3.7.0-0"));
         assert_eq!(run(&bring_back()), manifest("3.7.0-0"));
-        // One that never came up goes back to what worked last, whatever has been tried in between.
+        // A member that never came up is rolled back to the last working image, whatever was tried in between.
         assert_eq!(replace("3.7.1-0", false), manifest("3.7.1-0"));
         assert_eq!(replace("3.7.2-0", true), manifest("3.7.2-0"));
         assert_eq!(run(&bring_back()), manifest("3.7.0-0"));

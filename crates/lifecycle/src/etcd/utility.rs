@@ -1,7 +1,7 @@
-//! Where `etcdutl` is, the program of etcd that makes data of a snapshot.
+//! Finds `etcdutl`, the etcd program that restores a snapshot into a data directory.
 //!
-//! Images that etcd's own project builds have it. Those that Kubernetes has built before do not, and clusters that were not upgraded
-//! since still run them. So it is also looked for in other images of the node, and among the programs of the host.
+//! Images built by the etcd project contain it. The older ones built by Kubernetes do not, and clusters that were not upgraded
+//! since still run them. So the node's other images and the host's programs are searched too.
 
 use std::path::PathBuf;
 
@@ -14,10 +14,10 @@ use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 
 use super::restore::RestoreError;
 
-/// Its name, and that of the file with what it says.
+/// The name of the program, and of its log file.
 const NAME: &str = "etcdutl";
-/// The first images of `registry.k8s.io/etcd` that etcd's own project has built, by series: its `Dockerfile-release.amd64` adds the
-/// program. `cluster/images/etcd/Dockerfile` of Kubernetes 1.34 and older does not. See kubernetes/kubernetes#134251.
+/// For each series, the first `registry.k8s.io/etcd` image that the etcd project built. Its `Dockerfile-release.amd64` adds
+/// `etcdutl`; `cluster/images/etcd/Dockerfile` of Kubernetes 1.34 and older does not. See kubernetes/kubernetes#134251.
 const COMPLETE: [((u64, u64), u64); 2] = [((3, 5), 24), ((3, 6), 5)];
 
 /// A version of etcd.
@@ -27,18 +27,17 @@ struct Version {
     patch: u64,
 }
 
-/// The program, ready to be run in a container.
+/// An `etcdutl` that can be run in a container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Utility {
-    /// The image that is run.
     image: String,
-    /// The program in it, or of the host.
+    /// The program's name in the image, or its path on the host.
     program: String,
     sees: Option<PathBuf>,
 }
 
 impl Utility {
-    /// A run with these arguments.
+    /// Describes a run with these arguments.
     pub fn run(&self, arguments: &[String], sees: Vec<PathBuf>, changes: Vec<PathBuf>) -> Program {
         Program {
             name: NAME.to_owned(),
@@ -54,7 +53,7 @@ impl Utility {
     }
 }
 
-/// Finds the program, and gets an image that has it if nothing on this node does. Nothing is stopped for that.
+/// Finds `etcdutl`, and pulls an image that has it if nothing on this node does. Stops no component.
 pub(crate) async fn find(
     context: Context<'_>,
     runtime: &Runtime,
@@ -80,7 +79,7 @@ pub(crate) async fn find(
     Ok(Utility::of_image(&other))
 }
 
-/// What has to be done so that a snapshot can be restored on this node without a network; `None`: nothing, or nobody knows.
+/// Advice on how to make snapshots restorable on this node without a network. `None` if nothing is needed, or that is unknown.
 pub(crate) async fn shortage(host: &dyn Observe) -> Option<String> {
     let site = EtcdMemberHost::observe(host).ok()??;
     if is_complete(&site.image) != Some(false) || on_host(host, &site.image).is_some() {
@@ -99,16 +98,16 @@ pub(crate) async fn shortage(host: &dyn Observe) -> Option<String> {
     ))
 }
 
-/// What on this node may be it, where the image of etcd is not known to have it.
+/// The possible sources of `etcdutl` on this node, for an etcd image that is not known to have it.
 fn candidates(host: &dyn Observe, image: &str, images: impl Iterator<Item = String>) -> Vec<Utility> {
-    // Whoever has built an image with a tag of their own knows what is in it.
+    // An image with a custom tag may have the program, so try it.
     let own = is_complete(image).is_none().then(|| Utility::of_image(image));
     let others = relatives(image, images).into_iter().map(|image| Utility::of_image(&image));
     own.into_iter().chain(others).chain(on_host(host, image)).collect()
 }
 
-/// Runs it, to see whether it is there and of the right series. Only what says no is left out: on a slow node the kubelet may end each
-/// attempt, and what then turns out not to work changes nothing.
+/// Runs a candidate to check that it exists and is of the right series. Only a definite failure rules it out: on a slow node the
+/// kubelet may kill each attempt, and a candidate that fails later changes nothing.
 async fn works(
     host: &dyn Host,
     runtime: &Runtime,
@@ -129,17 +128,17 @@ async fn works(
     Ok(works)
 }
 
-/// Whether the program fits an image of etcd. One with a tag of its own has what its etcd needs.
+/// Whether `etcdutl` is of the same series as etcd. An unknown version, as with a custom tag, is accepted.
 fn is_of_series(etcd: Option<Version>, utility: Option<Version>) -> bool {
     etcd.zip(utility).is_none_or(|(etcd, utility)| etcd.series == utility.series)
 }
 
-/// `etcdutl version: 3.6.5`
+/// Parses a line such as `etcdutl version: 3.6.5`.
 fn told_version(lines: &[&str]) -> Option<Version> {
     lines.iter().find_map(|line| parse(line.strip_prefix("etcdutl version: ")?.trim()))
 }
 
-/// The program of a bundle, or of somebody who has installed it.
+/// The host's `etcdutl`, from a bundle or installed by the administrator.
 fn on_host(host: &dyn Observe, image: &str) -> Option<Utility> {
     let path = host.find_program(NAME)?;
     let program = path.display().to_string();
@@ -165,7 +164,7 @@ fn successor(image: &str) -> Option<String> {
     Some(format!("{}:{}.{}.{patch}-0", repository(image), series.0, series.1))
 }
 
-/// Whether an image has the program; `None`: its tag is none of those that Kubernetes gives.
+/// Whether an image has the program; `None` if its tag is not in Kubernetes' format.
 fn is_complete(image: &str) -> Option<bool> {
     let Version { series, patch } = version(image)?;
     let first = COMPLETE.iter().find(|(known, _)| *known == series);
@@ -199,7 +198,7 @@ mod tests {
 
     const OLD: &str = "registry.k8s.io/etcd:3.6.4-0";
 
-    /// What may be the program on a node with these images besides that of etcd.
+    /// The candidates on a node that has `others` besides the etcd image.
     fn found(host: &FakeHost, image: &str, others: &[&str]) -> Vec<Utility> {
         candidates(host, image, [image].iter().chain(others).map(|image| (*image).to_owned()))
     }
@@ -220,7 +219,7 @@ mod tests {
         host.programs.insert("etcdutl");
         let program = PathBuf::from("/usr/bin/etcdutl");
         let expected = Utility { image: OLD.into(), program: "/usr/bin/etcdutl".into(), sees: Some(program) };
-        // Data of another series would be of no use.
+        // An `etcdutl` of another series would produce unusable data.
         assert_eq!(found(&host, OLD, &["registry.k8s.io/etcd:3.7.0-0"]), [expected]);
     }
 
@@ -229,7 +228,7 @@ mod tests {
         let host = FakeHost::ready();
         assert!(found(&host, OLD, &[]).is_empty());
         assert_eq!(successor(OLD).as_deref(), Some("registry.k8s.io/etcd:3.6.5-0"));
-        // What is in an image with a tag of somebody's own is tried.
+        // An image with a custom tag is tried.
         assert_eq!(found(&host, "example.org/etcd:ours", &[]), [Utility::of_image("example.org/etcd:ours")]);
     }
 
