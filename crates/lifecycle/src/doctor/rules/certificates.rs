@@ -100,6 +100,13 @@ struct Used {
     authorities: Vec<Certificate>,
 }
 
+/// The API server's serving certificate, if it is readable.
+fn serving(look: &Look<'_>) -> Option<Used> {
+    let manifest = look.component(Component::KubeApiServer)?.manifest.as_ref()?;
+    let path = manifest.on_host(manifest.argument("tls-cert-file")?)?;
+    used(look).into_iter().find(|one| one.path == path)
+}
+
 /// Every readable certificate in use. Missing and broken files are reported elsewhere.
 fn used(look: &Look<'_>) -> Vec<Used> {
     let read = |path: &Path| look.host.read(path).ok().flatten();
@@ -242,7 +249,7 @@ fn untrusted(look: &Look<'_>) -> Vec<Fault> {
     };
     let message = format!("{message}: {}", list(foreign));
     vec![Fault::cause(part, Code("doctor.certificate-foreign"), message).seen_if(names).fixed_by(
-        "restore CA and certificates that belong together from a backup or another control-plane node. Or sign anew: delete these \
+        "restore CA and certificates that belong together from a backup or another control-plane node. Or sign them again: delete these \
          files and all other *.conf in /etc/kubernetes, then: kubewright init phase certs all, kubewright init phase kubeconfig all",
     )]
 }
@@ -255,8 +262,7 @@ fn server(kubeconfig: &Kubeconfig) -> Option<String> {
 
 /// Kubeconfigs of this node or this user that trust the CA of an earlier cluster.
 fn distrusted(look: &Look<'_>) -> Vec<Fault> {
-    let serving = used(look).into_iter().find(|one| one.part == Part::ApiServer);
-    let Some(serving) = serving else { return Vec::new() };
+    let Some(serving) = serving(look) else { return Vec::new() };
     let parse = |path: &Path| Kubeconfig::parse(&look.text(path)?).ok();
     let known = parse(Path::new(ADMIN_KUBECONFIG)).and_then(|kubeconfig| server(&kubeconfig));
     let is_foreign = |path: &Path| {
@@ -315,7 +321,7 @@ fn unpaired(look: &Look<'_>) -> Vec<Fault> {
 
 /// Clients reject an API server whose certificate lacks the name that they connect to.
 fn nameless(look: &Look<'_>) -> Vec<Fault> {
-    let Some(serving) = used(look).into_iter().find(|one| one.part == Part::ApiServer) else {
+    let Some(serving) = serving(look) else {
         return Vec::new();
     };
     let servers = KUBECONFIGS.iter().filter_map(|(path, _)| {
@@ -345,7 +351,13 @@ fn account_keys(look: &Look<'_>) -> Vec<Fault> {
         look.host.read(&manifest.on_host(manifest.argument(argument)?)?).ok()?
     };
     let signing = pem(Component::KubeControllerManager, "service-account-private-key-file");
-    let checking = pem(Component::KubeApiServer, "service-account-key-file");
+    // This argument can be repeated.
+    let checking = look.component(Component::KubeApiServer).and_then(|view| {
+        let manifest = view.manifest.as_ref()?;
+        let files = manifest.arguments().into_iter().filter(|(name, _)| *name == "service-account-key-file");
+        let contents = files.map(|(_, path)| look.host.read(&manifest.on_host(path)?).ok()?);
+        Some(contents.collect::<Option<Vec<_>>>()?.join(&b'\n'))
+    });
     let own = pem(Component::KubeApiServer, "service-account-signing-key-file");
     let public = |pem: Option<Vec<u8>>| Some(PrivateKey::from_pem(&pem?).ok()?.public_key().clone());
     let Some(known) = checking.and_then(|pem| PublicKey::parse_all_pem(&pem).ok()) else { return Vec::new() };

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use cluster::artifacts::layout::MANIFESTS_DIR;
+use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::static_pod::Component;
 use cluster::ports::{API_SERVER_PORT, CONTROLLER_MANAGER_PORT, SCHEDULER_PORT};
 use cri::ContainerState;
@@ -58,7 +59,7 @@ fn missing(look: &Look<'_>) -> Vec<Fault> {
         let (name, path) = (component.name(), component.manifest());
         let message = format!("{path} is missing, so {name} does not run on this machine");
         cause(look, component, Code("doctor.manifest-missing"), message)
-            .fixed_by(format!("move the file back, or write it anew: kubewright init phase {phase}"))
+            .fixed_by(format!("move the file back, or recreate it: kubewright init phase {phase}"))
     };
     let is_missing = |component: &Component| look.status.missing.contains(&component.name());
     let found = Component::CONTROL_PLANE.into_iter().filter(is_missing);
@@ -101,7 +102,7 @@ fn broken(look: &Look<'_>) -> Vec<Fault> {
         let text = look.text(&path).unwrap_or_default();
         cause(look, view.component, Code("doctor.manifest-broken"), message)
             .seen_if(yaml::parse(&text).err().map(|e| e.to_string()))
-            .fixed_by("correct the file, or write it anew with `kubewright init phase`")
+            .fixed_by("correct the file, or recreate it with `kubewright init phase`")
     };
     broken.map(fault).collect()
 }
@@ -117,7 +118,9 @@ fn twice(look: &Look<'_>) -> Vec<Fault> {
         let pod = yaml::parse(&look.text(&path)?).ok()?.root.to_json();
         let name = pod.pointer("/metadata/name").and_then(Value::as_str)?;
         let component = Component::ALL.into_iter().find(|component| component.name() == name)?;
-        if path == Path::new(&component.manifest()) {
+        // The only manifest of a component is no copy, whatever its file is called. Moving it away would stop the component.
+        let usual = PathBuf::from(component.manifest());
+        if path == usual || !look.host.exists(&usual) || pod["metadata"]["namespace"] != KUBE_SYSTEM {
             return None;
         }
         let fix = Fix::MoveAway(path.clone());
@@ -154,7 +157,7 @@ fn missing_files(look: &Look<'_>) -> Vec<Fault> {
         let message = format!("{} needs files that are missing: {list}", view.component.name());
         (!missing.is_empty()).then(|| {
             cause(look, view.component, Code("doctor.file-missing"), message).fixed_by(
-                "restore them from another control-plane node or a backup. Whatever a CA can sign anew: kubewright init phase certs \
+                "restore them from another control-plane node or a backup. Whatever a CA can sign again: kubewright init phase certs \
                  all, and: kubewright init phase kubeconfig all",
             )
         })

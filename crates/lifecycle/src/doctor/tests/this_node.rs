@@ -215,3 +215,19 @@ fn nobody_becomes_an_administrator() {
     assert_eq!((found.len(), found[0].fix.as_ref()), (1, None));
     assert!(!found[0].help.as_ref().unwrap().contains("cp "), "{:?}", found[0].help);
 }
+
+#[test]
+fn the_only_manifest_of_a_component_is_never_moved_away() {
+    const POD: &str = "metadata: {name: kube-scheduler, namespace: kube-system}";
+    let moves = |files: &[(&str, &str)]| {
+        let mut case = healthy();
+        case.machine.without_file("/etc/kubernetes/manifests/kube-scheduler.yaml");
+        for (name, text) in files {
+            case.machine.file(&format!("/etc/kubernetes/manifests/{name}"), text);
+        }
+        faults(case).iter().any(|fault| matches!(fault.fix, Some(Fix::MoveAway(_))))
+    };
+    assert!(moves(&[("kube-scheduler.yaml", POD), ("scheduler.yaml", POD)]));
+    assert!(!moves(&[("scheduler.yaml", POD)]));
+    assert!(!moves(&[("kube-scheduler.yaml", POD), ("scheduler.yaml", &POD.replace("kube-system", "own"))]));
+}
