@@ -87,11 +87,19 @@ pub fn unschedule(context: Context<'_>) -> Result<bool, HostError> {
 
 /// Restarts the waiting components. If one does not become healthy, the rest are not restarted.
 async fn restart(upkeep: &Upkeep<'_>, upkept: &mut Upkept) {
+    let mut has_failed = false;
     for name in std::mem::take(&mut upkept.waiting) {
+        if has_failed {
+            upkept.waiting.push(name);
+            continue;
+        }
         match upkeep.restart(name).await {
             Ok(true) => upkept.restarted.push(name),
             Ok(false) => upkept.waiting.push(name),
-            Err(e) => return upkept.failures.push((name, e)),
+            Err(e) => {
+                has_failed = true;
+                upkept.failures.push((name, e));
+            }
         }
     }
 }
