@@ -1,4 +1,4 @@
-//! Errors as text: the reference's first lines under its name, our own shape otherwise.
+//! Prints errors. Called `kubeadm`, the program begins with kubeadm's lines; otherwise it uses its own format.
 
 use std::process::ExitCode;
 
@@ -11,7 +11,7 @@ use super::{lost, print, print_error};
 use crate::cli::UsageError;
 use crate::commands::Failure;
 
-/// Shows a command that failed; its exit status. As `kubeadm` every failure is 1.
+/// Prints a failure and returns the exit status. Under the name `kubeadm` the status is 1, unless the failure has no message.
 pub fn failure(called_as: CalledAs, failure: &Failure, verbosity: i32) -> ExitCode {
     if failure.diagnostic.message.is_empty() {
         return ExitCode::from(failure.diagnostic.exit_status);
@@ -38,7 +38,8 @@ fn exit_status(called_as: CalledAs, diagnostic: &Diagnostic) -> ExitCode {
     ExitCode::from(if called_as.does(Difference::HasExitStatuses) { diagnostic.exit_status } else { 1 })
 }
 
-/// Success, unless some of the output did not arrive. As `kubeadm` that counts only for what the reference looks after.
+/// Returns success, unless writing to standard output failed. Under the name `kubeadm`, a failed write counts only if
+/// kubeadm checks that write too (`is_looked_after`).
 pub fn delivered(called_as: CalledAs, is_looked_after: bool) -> ExitCode {
     let Some(error) = lost().filter(|_| is_looked_after || called_as.does(Difference::NoticesLostOutput))
     else {
@@ -49,7 +50,7 @@ pub fn delivered(called_as: CalledAs, is_looked_after: bool) -> ExitCode {
     failure(called_as, &Failure::plain(Code("program.output"), message, Some(help.to_owned())), 0)
 }
 
-/// Shows a command line that is refused.
+/// Prints a usage error and returns the exit status.
 pub fn usage(called_as: CalledAs, error: &UsageError) -> ExitCode {
     for notice in &error.notices {
         print_error(&format!("{notice}\n"));
@@ -62,7 +63,7 @@ pub fn usage(called_as: CalledAs, error: &UsageError) -> ExitCode {
     if called_as.does(Difference::UsesOwnWords) {
         print_error(&own_voice::error(&diagnostic, &[]));
     } else {
-        // Usage errors are explained by their own words; nothing is added.
+        // A usage error explains itself, so no help or place is added to kubeadm's text.
         let bare = Diagnostic { help: None, place: None, ..diagnostic };
         print_error(&kubeadm(&bare, &error.reference_text(), &[], error.verbosity));
     }

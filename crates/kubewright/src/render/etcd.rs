@@ -1,11 +1,11 @@
-//! What is told while etcd is cared for.
+//! The progress messages of etcd maintenance.
 
 use cluster::api::schema::GoDuration;
 use kubeadm::context::event::etcd::EtcdNotice;
 
 use super::size;
 
-/// The text of a notice, complete with its line end.
+/// The text of a notice, including its newline.
 pub fn text(notice: &EtcdNotice) -> String {
     use EtcdNotice as N;
     let line = match notice {

@@ -1,6 +1,6 @@
-//! `-o go-template`: templates of Go, as `kubectl` has them.
+//! `-o go-template`: Go templates, as in `kubectl`.
 //!
-//! Answers to upstream `k8s.io/cli-runtime/pkg/printers/template.go`.
+//! Corresponds to upstream's `k8s.io/cli-runtime/pkg/printers/template.go`.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -9,15 +9,15 @@ use gtmpl_ng::{Context, FuncError, Template, Value};
 use super::document::Document;
 use super::jsonpath::MissingKeys;
 
-/// Why a template gives nothing, in the words of who interprets it.
+/// An error message of the template engine.
 pub type Problem = String;
 
-/// Whether a template can be read.
+/// Checks that a template parses.
 pub fn check(text: &str) -> Result<(), Problem> {
     parse(text).map(drop)
 }
 
-/// What a template makes of a document.
+/// Executes a template on a document.
 pub fn render(text: &str, document: &Document, missing: MissingKeys) -> Result<String, Problem> {
     parse(text)?.render(&Context::from(value(document, missing))).map_err(|e| e.to_string())
 }
@@ -38,7 +38,7 @@ fn decode(arguments: &[Value]) -> Result<Value, FuncError> {
     Ok(String::from_utf8_lossy(&decoded).into_owned().into())
 }
 
-/// Whether there is a value at the end of a path of fields and places.
+/// Whether a value exists at a path of field names and list indexes.
 fn exists(arguments: &[Value]) -> Result<Value, FuncError> {
     let (document, path) =
         arguments.split_first().ok_or(FuncError::Generic("exists needs a value".into()))?;
@@ -50,7 +50,7 @@ fn exists(arguments: &[Value]) -> Result<Value, FuncError> {
     Ok(found.is_some().into())
 }
 
-/// An object answers for missing fields with an error, a map with nothing.
+/// Converts a document for the template engine. A missing field is an error in a `Value::Object`, but not in a `Value::Map`.
 fn value(document: &Document, missing: MissingKeys) -> Value {
     match document {
         Document::Null => Value::Nil,

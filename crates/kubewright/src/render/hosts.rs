@@ -1,4 +1,4 @@
-//! What happens on many hosts at once: a terminal shows a moving line for each, a log has plain lines.
+//! Shows the progress of many hosts at once: one updating line for each host on a terminal, plain lines in a log.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -9,13 +9,13 @@ use serde_json::Value;
 
 use super::output::{print_as_is, visible};
 
-/// So many hosts have a line; the others are counted.
+/// At most this many hosts have a status line. The others are only counted.
 const LINES: usize = 16;
 
 /// Shows what happens on each host.
 pub struct HostLines {
     begin: Instant,
-    /// Of the longest name.
+    /// The length of the longest host name.
     width: usize,
     screen: Screen,
     /// Writes to the screen.
@@ -26,27 +26,27 @@ pub struct HostLines {
 /// What is shown at this moment.
 #[derive(Default)]
 struct State {
-    /// By host, what it does and since when.
+    /// The current work of each host, by host name.
     working: BTreeMap<String, Work>,
-    /// So many lines are to be replaced.
+    /// The number of status lines on the screen, which the next update replaces.
     drawn: usize,
 }
 
 struct Work {
     action: String,
-    /// The phase of the operation, or for what it waits.
+    /// The phase of the operation, or what it is waiting for.
     detail: String,
     begin: Instant,
 }
 
 impl HostLines {
-    /// Begins to count the time.
+    /// Starts the clock.
     pub fn begin<'a>(hosts: impl Iterator<Item = &'a str>, screen: Screen) -> Self {
         let width = hosts.map(str::len).max().unwrap_or_default();
         Self { begin: Instant::now(), width, screen, write: print_as_is, state: Mutex::default() }
     }
 
-    /// A host begins to do something.
+    /// Records that a host has begun an action.
     pub fn begun(&self, host: &str, action: &str) {
         self.change(|state| {
             let work = Work { action: action.into(), detail: String::new(), begin: Instant::now() };
@@ -55,7 +55,7 @@ impl HostLines {
         });
     }
 
-    /// Something has happened there meanwhile.
+    /// Shows a JSON event of the operation that runs on a host.
     pub fn event(&self, host: &str, event: &Value) {
         let text = |name: &str| event[name].as_str().unwrap_or_default();
         let (detail, is_lasting) = match text("event") {
@@ -76,7 +76,7 @@ impl HostLines {
         });
     }
 
-    /// It has come to an end there: `outcome` says to which.
+    /// Prints the outcome of a host's action, and how long the action took.
     pub fn ended(&self, host: &str, outcome: &str) {
         self.change(|state| {
             let work = state.working.remove(host);
@@ -86,7 +86,7 @@ impl HostLines {
         });
     }
 
-    /// Shows how long everything has taken by now; nothing in a log.
+    /// Updates the elapsed times on a terminal. Prints nothing to a log.
     pub fn tick(&self) {
         self.change(|_| String::new());
     }
@@ -96,7 +96,7 @@ impl HostLines {
         visible(&format!("{seconds:>4} s  {host:width$}  {text}\n")).into_owned()
     }
 
-    /// Changes what is shown; lines that stay are above those that move.
+    /// Applies `change` and redraws. The text that `change` returns is printed permanently, above the status lines.
     fn change(&self, change: impl FnOnce(&mut State) -> String) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let lasting = change(&mut state);
@@ -110,7 +110,7 @@ impl HostLines {
         (self.write)(&format!("{up}{lasting}{}", moving.concat()));
     }
 
-    /// The lines that move, none of which is broken.
+    /// The status lines, truncated so that none wraps.
     fn moving(&self, state: &State, width: usize) -> Vec<String> {
         let line = |(host, work): (&String, &Work)| {
             let Work { action, detail, begin } = work;
@@ -125,7 +125,7 @@ impl HostLines {
         if let Some(more) = state.working.len().checked_sub(LINES).filter(|more| *more > 0) {
             lines.push(format!("        and {more} others"));
         }
-        // One that fills the last column would take two rows.
+        // A line that fills the last column would take two rows.
         let fit = |line: String| visible(&line).chars().take(width.saturating_sub(1)).chain(['\n']).collect();
         lines.into_iter().map(fit).collect()
     }

@@ -1,6 +1,6 @@
-//! Spans of time as people say them.
+//! Formats durations for people.
 //!
-//! Answers to upstream `apimachinery/pkg/util/duration`.
+//! Corresponds to upstream's `apimachinery/pkg/util/duration`.
 
 use jiff::SignedDuration;
 
@@ -9,7 +9,7 @@ const HOUR: i64 = 60 * MINUTE;
 const DAY: i64 = 24 * HOUR;
 const YEAR: i64 = 365 * DAY;
 
-/// In one unit: `23h`. Clocks that differ by a second or two do not count.
+/// Formats a duration in one unit, such as `23h`. Less than two seconds below zero counts as clock skew and gives `0s`.
 pub fn short(duration: SignedDuration) -> String {
     match duration.as_secs() {
         i64::MIN..-1 => "<invalid>".into(),
@@ -22,7 +22,7 @@ pub fn short(duration: SignedDuration) -> String {
     }
 }
 
-/// With two or three digits that mean something: `364d`, `2d3h`.
+/// Formats a duration with two or three significant digits, such as `364d` or `2d3h`.
 pub fn full(duration: SignedDuration) -> String {
     const TWO_MINUTES: i64 = 2 * MINUTE;
     const TEN_MINUTES: i64 = 10 * MINUTE;
@@ -56,7 +56,7 @@ pub fn full(duration: SignedDuration) -> String {
 mod tests {
     use super::*;
 
-    /// The expected texts were printed by the reference's library.
+    /// The expected texts were printed by upstream's library.
     #[track_caller]
     fn check(seconds: i64, expected_short: &str, expected_full: &str) {
         let duration = SignedDuration::from_secs(seconds);

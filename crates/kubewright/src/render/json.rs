@@ -1,4 +1,4 @@
-//! Events as JSON, one a line, for machines; under our own name alone.
+//! Prints events as JSON lines. Only available under the name `kubewright`.
 
 use dev::progress::Progress;
 use jiff::Timestamp;
@@ -11,7 +11,7 @@ use super::{notices, print};
 
 const SCHEMA: &str = "kubewright.dev/events/v1";
 
-/// What every event has.
+/// The fields that every event has.
 const HEAD: [&str; 3] = ["schema", "time", "op"];
 
 /// Prints one JSON document for each event. Secrets never appear: a token or key is a result, not an event.
@@ -25,12 +25,12 @@ impl JsonReporter {
         Self { operation: operation.to_owned() }
     }
 
-    /// The last line: what the operation came to.
+    /// Prints the last line, which holds the result of the operation.
     pub fn report(&self, report: Value) {
         self.line(json!({ "event": "report", "report": report }));
     }
 
-    /// An event of a host. One that an operation there has told says for itself what it is.
+    /// Prints an event of a remote host. The event keeps its fields, except that those in `HEAD` are set here.
     pub fn on(&self, host: &str, event: Value) {
         let mut fields = Map::from_iter([("host".to_owned(), host.into())]);
         if let Value::Object(told) = event {
@@ -65,7 +65,7 @@ impl Reporter for JsonReporter {
     }
 }
 
-/// The fields of an event, as `docs/reference/events.md` lists them; `None`: it is not told.
+/// The fields of an event, as `docs/reference/events.md` lists them. Returns `None` for an event that is not printed.
 fn describe(event: &Event) -> Option<Value> {
     Some(match event {
         Event::Phase(PhaseEvent::Started { phase, step }) => {

@@ -4,12 +4,12 @@ use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use kubeadm::context::event::Warning;
 
-/// A warning, complete with its line end.
+/// Formats a warning, including its newline.
 pub fn warning(warning: &Warning) -> String {
     line(warning.letter, warning.source, &warning.reference_text())
 }
 
-/// `W1120 16:31:58.668239   21342 version.go:108] message`. Warnings without further lines end in one line end.
+/// Formats a line such as `W1120 16:31:58.668239   21342 version.go:108] message`. A newline at the end of `message` is not doubled.
 pub fn line(severity: char, source: &str, message: &str) -> String {
     let now = Zoned::new(Timestamp::now(), TimeZone::system());
     let pid = std::process::id();

@@ -1,4 +1,4 @@
-//! Events, reports and errors to text and JSON. Nothing else in the program prints.
+//! Renders events, reports and errors as text or JSON. Nothing else in the program prints.
 
 pub mod document;
 pub mod errors;
@@ -29,11 +29,11 @@ pub use progress::TextProgress;
 use kubeadm::context::event::{Event, Notice};
 use kubeadm::{CalledAs, Difference, Reporter};
 
-/// Shows what happens, as text.
+/// Prints events as text.
 pub struct TextReporter {
     called_as: CalledAs,
     verbosity: i32,
-    /// Writes what the operation does.
+    /// Prints the progress messages, on standard output by default.
     print: fn(&str),
 }
 
@@ -43,7 +43,7 @@ impl TextReporter {
         Self { called_as, verbosity, print }
     }
 
-    /// The same with everything on standard error, for commands that print a result on standard output.
+    /// Sends progress to standard error, for commands that print a result on standard output.
     pub fn beside_result(self) -> Self {
         Self { print: print_error, ..self }
     }
@@ -53,7 +53,7 @@ impl Reporter for TextReporter {
     fn event(&self, event: &Event) {
         match event {
             Event::Notice(notice @ Notice::SystemVerification(_)) => print_as_is(&notices::text(notice)),
-            // Programs may read standard output.
+            // The prompt goes to standard error because a program may be reading standard output.
             Event::Notice(Notice::Question(question))
                 if self.called_as.does(Difference::AsksOnStandardError) =>
             {
@@ -76,7 +76,7 @@ impl Reporter for TextReporter {
             Event::Detail { level, message } if i32::from(*level) <= self.verbosity => {
                 print_error(&klog::line('I', "kubewright:0", message));
             }
-            // The reference says so in its log alone.
+            // kubeadm reports a wait only in its log.
             Event::Waiting(wait) if self.called_as.does(Difference::SaysWhatItWaitsFor) => {
                 print_error(&own_voice::waiting(wait))
             }

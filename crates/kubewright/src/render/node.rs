@@ -1,9 +1,9 @@
-//! What is told of a node that is emptied of Pods, changed, and opened again.
+//! The progress messages for draining, changing and uncordoning a node.
 
 use cluster::api::schema::GoDuration;
 use kubeadm::context::event::node::NodeNotice;
 
-/// The text of a notice, complete with its line end.
+/// The text of a notice, including its newline.
 pub fn text(notice: &NodeNotice) -> String {
     use NodeNotice as N;
     let line = match notice {

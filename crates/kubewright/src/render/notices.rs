@@ -1,4 +1,4 @@
-//! The reference's sentences on standard output, which users and scripts read.
+//! kubeadm's messages on standard output, which users and scripts read.
 
 use cluster::api::schema::GoDuration;
 use kubeadm::context::event::{NetworkNotice, Notice};
@@ -27,7 +27,7 @@ pub fn is_secret(notice: &Notice) -> bool {
     matches!(notice, Notice::CertificateKey(_) | Notice::UsingTokens(_))
 }
 
-/// The text of a notice, complete with its line end.
+/// The text of a notice, including its newline.
 pub fn text(notice: &Notice) -> String {
     use Notice as N;
     let line = match notice {
@@ -265,7 +265,7 @@ pub fn text(notice: &Notice) -> String {
             let mut text = format!(
                 "[dryrun] Would perform action {verb} on resource {resource:?} in API group \"{group}/{version}\""
             );
-            // A request that creates has the name in its object alone, one that lists has none.
+            // A CREATE request has the name only in its object, and a LIST request has no name.
             if !matches!(*verb, "CREATE" | "LIST") {
                 text.push_str(&format!("\n[dryrun] Resource name {name:?}, namespace {namespace:?}"));
             }

@@ -1,44 +1,45 @@
 //! Writing to standard output and standard error without ever panicking on a closed pipe.
 //!
-//! Names come from certificates, API servers and files of others. Characters that control a terminal could hide what a person is asked
-//! to approve, so they are shown as escapes, under both names of the program.
+//! The output contains untrusted names from certificates, API servers and files. Control characters in them could hide what
+//! the user is asked to approve, so they are printed as escapes, under both names of the program.
 
 use std::borrow::Cow;
 use std::io::{self, ErrorKind, Write};
 use std::sync::OnceLock;
 
-/// Why something that was said did not arrive, the first time.
+/// The first error in writing to standard output.
 static LOST: OnceLock<io::Error> = OnceLock::new();
 
-/// Writes to standard output. What it does matters more than what it says, so an operation goes on when that fails;
-/// whoever ends the program asks [`lost`].
+/// Writes to standard output. An operation matters more than its messages, so it continues if the write fails. The program
+/// checks [`lost`] before it exits.
 pub fn print(text: &str) {
     print_as_is(&visible(text));
 }
 
-/// Writes to standard output what may have colours: text of this program and of the kernel alone.
+/// Writes to standard output without escaping, so that colours work. Only for text from this program or the kernel.
 pub fn print_as_is(text: &str) {
     if let Err(error) = write(&mut io::stdout().lock(), text) {
-        // A reader that went away (`| head`) has had enough.
+        // It is not an error if the reader has closed the pipe (`| head`).
         if error.kind() != ErrorKind::BrokenPipe {
             let _ = LOST.set(error);
         }
     }
 }
 
-/// Writes to standard error. That it is closed changes nothing about the operation.
+/// Writes to standard error. A failed write is ignored.
 pub fn print_error(text: &str) {
     print_error_as_is(&visible(text));
 }
 
-/// Writes to standard error what may move the cursor: text of this program alone.
+/// Writes to standard error without escaping, so that the cursor can be moved. Only for text from this program.
 pub fn print_error_as_is(text: &str) {
     let _ = write(&mut io::stderr().lock(), text);
 }
 
-/// Control characters other than tabs and line ends as JSON and YAML write them, so that documents mean what they did.
+/// Escapes control characters other than tabs and line ends. The escapes are those of JSON and YAML, so documents keep their
+/// meaning.
 ///
-/// DIFFERS: the reference prints them.
+/// DIFFERS: kubeadm prints control characters unchanged.
 pub(super) fn visible(text: &str) -> Cow<'_, str> {
     let is_hidden = |(at, c): (usize, char)| match c {
         '\n' | '\t' => false,
@@ -59,7 +60,7 @@ pub(super) fn visible(text: &str) -> Cow<'_, str> {
     shown.into()
 }
 
-/// Why some of the output is missing where it should have gone, as on a full disk.
+/// Returns the error that made the program lose output, such as a full disk.
 pub fn lost() -> Option<&'static io::Error> {
     LOST.get()
 }

@@ -1,7 +1,7 @@
-//! The reference's sentences as `kubewright` says them.
+//! Formats warnings and errors for the name `kubewright`.
 //!
-//! Messages are made in the reference's words. Under the program's own name severity and place stand where its other
-//! messages have them, and commands are those of the program that was called.
+//! Messages are created in kubeadm's wording. This module puts severity and place where Kubewright's other messages have
+//! them, and replaces `kubeadm` with `kubewright` in the commands that a message mentions.
 
 use std::time::Duration;
 
@@ -26,18 +26,18 @@ const COMMANDS: [&str; 12] = [
     "upgrade",
 ];
 
-/// A warning, complete with its line end.
+/// Formats a warning, including its newline.
 pub fn warning(warning: &Warning) -> String {
     format!("warning: {}\n", commands(warning.message.trim_end()))
 }
 
-/// Who is waited for, why, and for how long at most.
+/// Formats a wait: what is awaited, why, and the time that is left.
 pub fn waiting(wait: &Wait) -> String {
     let left = GoDuration::from(Duration::from_secs(wait.left.as_secs()));
     format!("waiting for {}: {} (gives up in {left})\n", wait.awaited, commands(wait.cause.trim_end()))
 }
 
-/// What a preflight check found.
+/// Formats the finding of a preflight check.
 pub fn finding(finding: &Finding) -> String {
     let severity = match finding.severity {
         Severity::Warning => "warning",
@@ -51,7 +51,7 @@ pub fn finding(finding: &Finding) -> String {
     block(severity, code, &finding.message, Some(&place), causes, &[], help)
 }
 
-/// An error, with what was seen besides.
+/// Formats an error, with the observations in `evidence`.
 pub fn error(diagnostic: &Diagnostic, evidence: &[String]) -> String {
     if !diagnostic.faults.is_empty() {
         return faults(diagnostic);
@@ -62,12 +62,12 @@ pub fn error(diagnostic: &Diagnostic, evidence: &[String]) -> String {
     block("error", code, &diagnostic.message, place, &diagnostic.causes, evidence, Some(&help))
 }
 
-/// Help for errors that bring none: the code is explained.
+/// The default help of an error: the command that explains its code.
 fn explain(code: &str) -> String {
     format!("kubewright explain {code}")
 }
 
-/// Each thing that is wrong, on a line that editors can jump to.
+/// Lists the faults, each on a line with a position that editors can jump to.
 fn faults(diagnostic: &Diagnostic) -> String {
     let count = match diagnostic.faults.len() {
         1 => "1 error".to_owned(),
@@ -82,7 +82,7 @@ fn faults(diagnostic: &Diagnostic) -> String {
             text.push_str(&format!("    did you mean {suggestion}?\n"));
         }
     }
-    // Suggestions stand in the help as well.
+    // The help repeats the suggestions, so it is printed only if there are none.
     if let Some(help) = &diagnostic.help
         && diagnostic.faults.iter().all(|fault| fault.suggestion.is_none())
     {
@@ -122,7 +122,7 @@ fn commands(text: &str) -> String {
     })
 }
 
-/// Further lines stand below the first.
+/// Indents continuation lines so that they align with the first line's text.
 pub fn indent(text: &str) -> String {
     text.trim_end().replace('\n', "\n         ")
 }

@@ -1,6 +1,6 @@
-//! `-o`: how a command prints what it found.
+//! The output formats of `-o`.
 //!
-//! Answers to upstream `cmd/kubeadm/app/util/output` and to the print flags of `cli-runtime`.
+//! Corresponds to upstream's `cmd/kubeadm/app/util/output` and to the print flags of `cli-runtime`.
 
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain};
@@ -13,29 +13,27 @@ use super::jsonpath::{EvalError, MissingKeys, ParseError, Shape, Template};
 /// How documents are printed.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Format {
-    /// For people; each command has its own way.
+    /// Text for people, which each command formats itself.
     Text,
     /// Indented JSON.
     Json,
-    /// YAML, documents divided by `---`.
+    /// YAML, with documents separated by `---`.
     Yaml,
     /// YAML with explicit brackets and quotes.
     Kyaml,
-    /// What a template picks.
+    /// The values that a JSONPath template selects.
     JsonPath {
-        /// As it was typed.
+        /// The source of the template, for error messages.
         text: String,
         template: Template,
-        /// In which shape.
         shape: Shape,
-        /// What becomes of fields that are not there.
         missing: MissingKeys,
     },
-    /// What a template of Go makes of it.
+    /// The output of a Go template.
     GoTemplate { text: String, missing: MissingKeys },
 }
 
-/// Why nothing is printed.
+/// An error in the output format or its template.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum FormatError {
     /// There is no such format.
@@ -51,24 +49,24 @@ pub enum FormatError {
     /// The file of the template cannot be read.
     #[error("could not construct output printer: error reading --template {path}, {reason}")]
     File { path: String, reason: String },
-    /// The template makes no sense.
+    /// The JSONPath template has a syntax error.
     #[error("could not construct output printer: error parsing jsonpath {text}, {problem}")]
     Parse { text: String, problem: ParseError },
-    /// The same for one of Go.
-    // DIFFERS: the problem is told in other words.
+    /// The Go template has a syntax error.
+    // DIFFERS: `problem` is worded differently from kubeadm's.
     #[error("could not construct output printer: error parsing template {text}, {problem}")]
     ParseGo { text: String, problem: go_template::Problem },
-    /// The template does not fit the document.
+    /// The JSONPath template cannot be evaluated on the document.
     #[error("error executing jsonpath {text:?}: Error executing template: {problem}")]
     Eval { text: String, problem: EvalError },
-    /// The same for one of Go.
+    /// The Go template cannot be evaluated on the document.
     #[error("error executing template {text:?}: {problem}")]
     EvalGo { text: String, problem: go_template::Problem },
 }
 
-/// Formats that need nothing but their name.
+/// The formats that take no argument.
 const NAMES: [&str; 4] = ["text", "json", "yaml", "kyaml"];
-/// Whose template is in a file.
+/// The formats whose argument is the path of a template file.
 const FILES: [&str; 3] = ["jsonpath-file", "go-template-file", "templatefile"];
 
 impl Explain for FormatError {
@@ -106,7 +104,7 @@ impl Explain for FormatError {
 }
 
 impl Format {
-    /// Reads a format; `read` reads the file of a template.
+    /// Parses the value of `-o`. `read` reads a template file.
     pub fn parse(
         text: &str,
         missing: MissingKeys,
@@ -145,7 +143,7 @@ impl Format {
         }
     }
 
-    /// Documents one after the other; `None` if people are to read them.
+    /// Renders the documents in order. Returns `None` for the text format, which the command renders itself.
     pub fn render(&self, documents: &[Document]) -> Result<Option<String>, FormatError> {
         let rendered = |render: fn(&Document) -> String| documents.iter().map(render).collect::<Vec<_>>();
         Ok(Some(match self {

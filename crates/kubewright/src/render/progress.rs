@@ -1,4 +1,4 @@
-//! How far work is that other programs do: what begins and ends on standard output, and the rest on standard error.
+//! Shows the progress of external programs: results on standard output, announcements and the updating line on standard error.
 
 use std::time::Instant;
 
@@ -6,14 +6,14 @@ use dev::progress::{MovingLine, Progress, Screen};
 
 use super::output::{print, print_error, print_error_as_is};
 
-/// Shows lines with the time since the beginning.
+/// Prints each line with the elapsed time.
 pub struct TextProgress {
     begin: Instant,
     moving: MovingLine,
 }
 
 impl TextProgress {
-    /// Begins to count the time.
+    /// Starts the clock.
     pub fn begin() -> Self {
         Self { begin: Instant::now(), moving: MovingLine::default() }
     }

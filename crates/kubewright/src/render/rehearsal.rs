@@ -1,8 +1,8 @@
-//! What a dry-run tells as `kubewright`: a line for each file and object; with `-v 1` all that is in them.
+//! The short output of a dry run under the name `kubewright`: one line for each file and object. `-v 1` prints them in full.
 
 use kubeadm::context::event::Notice;
 
-/// The line of a notice, or nothing for what changes nothing; `None` if it is said in the usual words.
+/// The short form of a notice, which is empty for a read-only request. Returns `None` if the notice has no short form.
 pub fn line(notice: &Notice) -> Option<String> {
     Some(match notice {
         Notice::WouldWriteFile { path, .. } => format!("[dryrun] Would write {}\n", path.display()),
@@ -17,7 +17,7 @@ pub fn line(notice: &Notice) -> Option<String> {
     })
 }
 
-/// The last words. The variable names a directory for the files.
+/// The closing message of a dry run. `variable` is the environment variable that names a directory for the files.
 pub fn closing(operation: &str, variable: &str) -> String {
     format!(
         "\nNothing was changed: this is what {operation} would do here. To see all files and objects in full, add\n\

@@ -1,8 +1,8 @@
-//! Sizes for people.
+//! Formats sizes for people.
 
 const UNITS: [&str; 4] = ["B", "KiB", "MiB", "GiB"];
 
-/// Bytes in the largest unit of which there is at least one.
+/// Formats bytes in the largest unit that gives a number of at least 1.
 pub fn text(bytes: i64) -> String {
     let mut size = bytes as f64;
     let mut units = UNITS.iter().peekable();

@@ -1,12 +1,12 @@
 //! Columns of text.
 //!
-//! Answers to Go's `text/tabwriter` as the reference sets it up: at least ten characters a column, three between.
+//! Corresponds to Go's `text/tabwriter` with kubeadm's settings: columns of at least ten characters, with a gap of three.
 
 const NARROWEST: usize = 10;
 const GAP: usize = 3;
 
-/// Aligns the cells of lines, which end with tabs. What follows the last tab of a line belongs to no column, and a
-/// column ends at the first line that has no cell in it.
+/// Aligns tab-terminated cells. The text after the last tab of a line belongs to no column, and a column ends at the first
+/// line that has no cell in it.
 pub fn align(text: &str) -> String {
     let lines: Vec<Vec<&str>> = text.lines().map(|line| line.split('\t').collect()).collect();
     let mut aligned = String::new();
@@ -24,12 +24,12 @@ pub fn align(text: &str) -> String {
     aligned
 }
 
-/// The text of one cell, whatever others have put into it: no part of it passes for another line or column.
+/// Escapes newlines and tabs, so that untrusted text in a cell cannot pass for another line or column.
 pub fn cell(text: &str) -> String {
     text.replace('\n', "\\n").replace('\t', "\\t")
 }
 
-/// The width of a column around a line that has a cell in it.
+/// The width of a column in the block of adjacent lines that contains line `number`.
 fn width(lines: &[Vec<&str>], number: usize, column: usize) -> usize {
     let cell = |line: &Vec<&str>| {
         line.get(column).filter(|_| column + 1 < line.len()).map(|cell| cell.chars().count())

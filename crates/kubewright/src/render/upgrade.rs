@@ -1,4 +1,4 @@
-//! What `upgrade` tells on standard output, in the sentences of the reference.
+//! The progress messages of `upgrade`, in kubeadm's wording.
 
 use cluster::api::schema::GoDuration;
 use kubeadm::context::event::upgrade::UpgradeNotice;
@@ -6,7 +6,7 @@ use kubeadm::upgrade::Scope;
 
 const PULLING: &str = "Pulling images required for setting up a Kubernetes cluster";
 
-/// The text of a notice, complete with its line end.
+/// The text of a notice, including its newline.
 pub fn text(notice: &UpgradeNotice) -> String {
     use UpgradeNotice as N;
     let line = match notice {

@@ -1,4 +1,4 @@
-//! JSON as `encoding/json` writes it: indented, with characters escaped that mean something in HTML.
+//! Writes JSON as Go's `encoding/json` does, with the characters that are special in HTML escaped.
 
 use super::Document;
 
@@ -12,9 +12,9 @@ pub(super) fn render_compact(document: &Document) -> String {
 }
 
 struct Writer<'a> {
-    /// How a line of a level starts.
+    /// Returns the line break and indentation for a nesting level.
     line: &'a dyn Fn(usize) -> String,
-    /// What stands behind a name.
+    /// The separator between a key and its value.
     colon: &'static str,
 }
 

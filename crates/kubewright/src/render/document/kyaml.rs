@@ -1,6 +1,6 @@
-//! KYAML: YAML in the shape of JSON, with bare keys and a comma behind everything.
+//! KYAML: YAML in the shape of JSON, with bare keys and trailing commas.
 //!
-//! Answers to `sigs.k8s.io/yaml/kyaml`. Keys here never need quotes.
+//! Corresponds to `sigs.k8s.io/yaml/kyaml`. The keys of our documents never need quotes.
 
 use super::Document;
 
@@ -16,7 +16,7 @@ fn value(document: &Document, level: usize) -> String {
         Document::Bool(value) => value.to_string(),
         Document::List(items) if items.is_empty() => "[]".into(),
         Document::Object(fields) if fields.is_empty() => "{}".into(),
-        // Brackets cuddle where everything in a list has some of its own.
+        // If every item has brackets of its own, the brackets share a line: `[{`, `}, {`, `}]`.
         Document::List(items)
             if items.iter().all(|item| matches!(item, Document::List(_) | Document::Object(_))) =>
         {
@@ -44,14 +44,14 @@ fn indent(level: usize) -> String {
     "  ".repeat(level)
 }
 
-/// Several lines are folded, so that each stands on one of its own.
+/// Quotes a string. A multi-line string is folded, with one output line for each of its lines.
 fn quote(text: &str, level: usize) -> String {
     if !text.contains('\n') {
         return format!("\"{}\"", text.chars().map(escape).collect::<String>());
     }
     let mut quoted = String::from("\"\\\n");
     for part in text.split_inclusive('\n') {
-        // White space in front would be folded away unless it is escaped.
+        // Folding would drop leading white space unless it is escaped.
         let guard = if part.starts_with(|c: char| c.is_whitespace() && c != '\n') { '\\' } else { ' ' };
         let escaped: String = part.chars().map(escape).collect();
         quoted.push_str(&format!("{}{guard}{escaped}\\\n", indent(level)));

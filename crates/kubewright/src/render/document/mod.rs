@@ -1,17 +1,16 @@
-//! What is printed for machines: a document whose fields keep their order, in several notations.
+//! Machine-readable output: a document with ordered fields, printed as JSON, YAML or KYAML.
 //!
-//! Answers to the printers of upstream `cli-runtime/pkg/printers` and to the types of
-//! `cmd/kubeadm/app/apis/output/v1alpha3`.
+//! Corresponds to the printers of upstream's `cli-runtime/pkg/printers` and to the types of `cmd/kubeadm/app/apis/output/v1alpha3`.
 
 mod json;
 mod kyaml;
 
 use serde_json::{Map, Value};
 
-/// The version of the documents that the reference prints.
+/// The `apiVersion` of the documents that kubeadm prints.
 pub const OUTPUT_API_VERSION: &str = "output.kubeadm.k8s.io/v1alpha3";
 
-/// The version of documents that only this program prints.
+/// The `apiVersion` of the documents that only Kubewright prints.
 const OWN_API_VERSION: &str = "output.kubewright.dev/v1alpha1";
 
 /// A value whose fields keep their order.
@@ -20,31 +19,26 @@ pub enum Document {
     Null,
     Text(String),
     Number(i64),
-    /// True or false.
     Bool(bool),
-    /// Values.
     List(Vec<Document>),
-    /// Named values.
     Object(Vec<(&'static str, Document)>),
 }
 
 impl Document {
-    /// A text.
     pub fn text(text: impl Into<String>) -> Self {
         Self::Text(text.into())
     }
 
-    /// A list of texts.
     pub fn texts<T: Into<String>>(texts: impl IntoIterator<Item = T>) -> Self {
         Self::List(texts.into_iter().map(Self::text).collect())
     }
 
-    /// An object that says what it is, as the reference prints it.
+    /// An object with a `kind` and kubeadm's `apiVersion`.
     pub fn kind(kind: &str, fields: impl IntoIterator<Item = (&'static str, Document)>) -> Self {
         Self::versioned(kind, OUTPUT_API_VERSION, fields)
     }
 
-    /// An object that says what it is, which the reference does not have.
+    /// An object with a `kind` that kubeadm does not have, and Kubewright's `apiVersion`.
     pub fn own_kind(kind: &str, fields: impl IntoIterator<Item = (&'static str, Document)>) -> Self {
         Self::versioned(kind, OWN_API_VERSION, fields)
     }
@@ -58,17 +52,17 @@ impl Document {
         Self::Object(head.into_iter().chain(fields).collect())
     }
 
-    /// As JSON, each level indented by so many spaces, without a line end.
+    /// Renders JSON with `indent` spaces for each level, and no final newline.
     pub fn to_json(&self, indent: usize) -> String {
         json::render(self, indent)
     }
 
-    /// As JSON without any white space.
+    /// Renders JSON without white space.
     pub fn to_compact_json(&self) -> String {
         json::render_compact(self)
     }
 
-    /// The same with the fields of every object sorted by name.
+    /// Returns a copy in which the fields of every object are sorted by name.
     pub fn sorted(&self) -> Self {
         match self {
             Self::List(items) => Self::List(items.iter().map(Self::sorted).collect()),
@@ -81,12 +75,12 @@ impl Document {
         }
     }
 
-    /// As YAML, sorted by key.
+    /// Renders YAML, sorted by key.
     pub fn to_yaml(&self) -> String {
         yaml::to_string(&self.to_value())
     }
 
-    /// As KYAML, the explicit subset of YAML.
+    /// Renders KYAML, the explicit subset of YAML.
     pub fn to_kyaml(&self) -> String {
         kyaml::render(self)
     }

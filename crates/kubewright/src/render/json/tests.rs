@@ -1,4 +1,4 @@
-//! The stream holds what the screen shows, in the form that is documented.
+//! Tests that the JSON stream holds everything that the screen shows, in the documented form.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::render::{klog, notices, own_voice};
 
 const DOCUMENTED: &str = include_str!("../../../../../docs/reference/events.md");
 
-/// One event of each kind, and some of those whose text is unusual.
+/// One event of each kind, and a few with unusual text.
 fn story() -> Vec<Event> {
     let finding = Finding {
         check: CheckName("Swap".into()),
@@ -43,7 +43,7 @@ fn story() -> Vec<Event> {
     ]
 }
 
-/// What a terminal shows of an event.
+/// The text that a terminal shows for an event.
 fn screen(event: &Event) -> String {
     match event {
         Event::Notice(notice) => notices::text(notice),
@@ -55,7 +55,7 @@ fn screen(event: &Event) -> String {
     }
 }
 
-/// The same from a line of the stream.
+/// Reconstructs the terminal's text from a line of the stream.
 fn replay(line: &Value) -> String {
     let text = |name: &str| line[name].as_str().map(str::to_owned);
     let message = text("message").unwrap_or_default();
@@ -87,7 +87,7 @@ fn a_replayed_stream_gives_the_same_screen() {
     assert!(shown.lines().count() > 8, "{shown}");
 }
 
-/// Scripts read prefixes in the stream and under the name `kubeadm`; people who called `kubewright` need none.
+/// Scripts read the prefixes in the stream and under the name `kubeadm`. The text output of `kubewright` omits them.
 #[test]
 fn the_prefix_of_a_warning_is_only_for_those_who_look_for_it() {
     let check = |prefix: WarningPrefix, expected: &str| {
@@ -105,7 +105,7 @@ fn the_prefix_of_a_warning_is_only_for_those_who_look_for_it() {
     check(WarningPrefix::CapitalizedWarning, "Warning: ");
 }
 
-/// A field that is gone, or is called otherwise, breaks programs: the version of the schema has to change then.
+/// Removing or renaming a field breaks consumers, and requires a new schema version.
 #[test]
 fn events_have_the_fields_that_are_documented() {
     let mut documented = BTreeSet::new();

@@ -1,4 +1,4 @@
-//! Fills templates in.
+//! Evaluates JSONPath templates.
 
 use std::cmp::Ordering;
 
@@ -7,10 +7,10 @@ use thiserror::Error;
 use super::{Block, Slice, Step, Template, To};
 use crate::render::document::Document;
 
-/// Why a template cannot be filled in, in the words of the reference.
+/// An evaluation error, with kubeadm's message.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum EvalError {
-    /// A field is not there, and must be.
+    /// A field is missing, and missing keys are not allowed.
     #[error("{0} is not found")]
     Missing(String),
     /// A word is neither `range` nor `end`.
@@ -19,25 +19,16 @@ pub enum EvalError {
     /// `{end}` without `{range}`.
     #[error("not in range, nothing to end")]
     End,
-    /// Something that is no list has no items.
+    /// A value that is not a list is indexed or filtered.
     #[error("{0} is not array or slice")]
     NoList(&'static str),
     /// An index is outside the list.
     #[error("array index out of bounds: index {index}, length {length}")]
-    Index {
-        index: i64,
-        /// The length of the list.
-        length: usize,
-    },
+    Index { index: i64, length: usize },
     /// A slice ends before it starts.
     #[error("starting index {from} is greater than ending index {to}")]
-    Slice {
-        /// Where it starts.
-        from: i64,
-        /// Where it ends.
-        to: i64,
-    },
-    /// A slice would stand still or go back.
+    Slice { from: i64, to: i64 },
+    /// The step of a slice is zero or negative.
     #[error("step must be > 0")]
     Step,
     /// A side of a comparison is more than one value.
@@ -51,25 +42,25 @@ pub enum EvalError {
     Operator(String),
 }
 
-/// What becomes of fields that are not there.
+/// How missing fields are treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MissingKeys {
-    /// Nothing is printed for them.
+    /// A missing field prints nothing.
     Allowed,
-    /// They are errors.
+    /// A missing field is an error.
     Refused,
 }
 
-/// In which shape results are printed.
+/// The form in which results are printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shape {
-    /// Texts, divided by spaces.
+    /// Plain text, separated by spaces.
     Text,
     /// A JSON array for each expression.
     Json,
 }
 
-/// A value on the way through a template. Numbers of a document are floating, as JSON is read in Go.
+/// An intermediate value of the evaluation. A document's numbers count as floats, because Go decodes JSON that way.
 #[derive(Clone, Debug, PartialEq)]
 enum Item {
     Of(Document),
@@ -84,7 +75,7 @@ impl Item {
 }
 
 impl Template {
-    /// Fills the template in.
+    /// Evaluates the template on a document.
     pub fn render(
         &self,
         document: &Document,
@@ -92,7 +83,7 @@ impl Template {
         shape: Shape,
     ) -> Result<String, EvalError> {
         let mut filler = Filler { missing, shape, out: String::new() };
-        // Go reads the document into a map, which has no order but that of its keys.
+        // Go decodes the document into a map and prints a map sorted by key.
         filler.blocks(&self.blocks, &Item::Of(document.sorted()))?;
         Ok(filler.out)
     }
@@ -211,13 +202,12 @@ impl Filler {
     }
 }
 
-/// The only value, if there is any.
+/// Returns the single value, if there is one. Several values are an error.
 fn one(mut found: Vec<Item>) -> Result<Option<Item>, EvalError> {
     if found.len() > 1 { Err(EvalError::Several) } else { Ok(found.pop()) }
 }
 
-/// As in Go's templates, whole numbers of the template do not compare with numbers of a document, which are all
-/// floating.
+/// As in Go's templates, an integer in the template cannot be compared with a document's numbers, which are all floats.
 fn compare(left: &Item, operator: &str, right: &Item) -> Result<bool, EvalError> {
     if !["==", "!=", "<", ">", "<=", ">="].contains(&operator) {
         return Err(EvalError::Operator(operator.to_owned()));
@@ -263,7 +253,7 @@ fn children(item: &Item) -> Vec<Item> {
     }
 }
 
-/// A value and everything below it that has something below itself.
+/// A value and all its descendants, without those that have no children.
 fn descendants(item: &Item) -> Vec<Item> {
     let children = children(item);
     if children.is_empty() {
@@ -301,7 +291,7 @@ fn cut(slice: &Slice, item: &Item) -> Result<Vec<Item>, EvalError> {
     }
     let step = slice.step.unwrap_or(1);
     let step = usize::try_from(step).ok().filter(|step| *step > 0).ok_or(EvalError::Step)?;
-    // Both are within the list.
+    // The checks above ensure that `from` and `to` are within the list.
     let (skipped, taken) = (from.unsigned_abs() as usize, (to - from).unsigned_abs() as usize);
     Ok(members.iter().skip(skipped).take(taken).step_by(step).cloned().map(Item::Of).collect())
 }
@@ -316,7 +306,7 @@ fn text(item: &Item) -> String {
     }
 }
 
-/// As `fmt` prints a `float64`: with an exponent from a million on.
+/// Formats a number as Go's `fmt` prints a `float64`: with an exponent from one million up, and below 0.0001.
 fn float_text(value: f64) -> String {
     let scientific = format!("{value:e}");
     let (digits, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));

@@ -1,9 +1,9 @@
-//! JSONPath templates: text with expressions in braces that pick from a document.
+//! JSONPath templates: text with expressions in braces that select values from a document.
 //!
-//! Owns the dialect, reading templates and filling them in. Answers to `client-go/util/jsonpath`.
+//! Corresponds to upstream's `client-go/util/jsonpath`.
 //!
-//! DIFFERS: fields that a wildcard finds come sorted by name, in the reference in a different order every time; and a
-//! template that cannot be filled in is not followed by a dump of the whole document.
+//! DIFFERS: the fields that a wildcard matches are sorted by name, while kubeadm's order changes from run to run. An
+//! evaluation error is not followed by a dump of the whole document.
 
 mod eval;
 mod parse;
@@ -14,7 +14,7 @@ mod tests;
 pub use eval::{EvalError, MissingKeys, Shape};
 pub use parse::ParseError;
 
-/// A template.
+/// A parsed template.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Template {
     blocks: Vec<Block>,
@@ -25,13 +25,13 @@ pub struct Template {
 enum Block {
     /// Text outside braces.
     Text(String),
-    /// What stands in one pair of braces.
+    /// The expression in one pair of braces.
     Action(Vec<Step>),
-    /// What stands between `{range ...}` and `{end}`, repeated for everything that is picked.
+    /// The blocks between `{range ...}` and `{end}`, repeated for each selected value.
     Range { items: Vec<Step>, body: Vec<Block> },
 }
 
-/// A step from values to other values.
+/// One step of an expression, which maps values to other values.
 #[derive(Clone, Debug, PartialEq)]
 enum Step {
     /// `.name`.
@@ -44,23 +44,20 @@ enum Step {
     Slice(Slice),
     /// `[a,b]`.
     Union(Vec<Vec<Step>>),
-    /// `[?(left operator right)]`; without an operator: whether there is anything.
+    /// `[?(left operator right)]`. Without an operator, the filter tests that `left` exists.
     Filter {
         left: Vec<Step>,
         comparison: Option<(String, Vec<Step>)>,
     },
     Text(String),
-    /// A number without a fraction.
     Int(i64),
-    /// A number with one.
     Float(f64),
-    /// `true` or `false`.
     Bool(bool),
-    /// A word: `range`, `end`, or none that is known.
+    /// An identifier: `range`, `end`, or an unknown one.
     Word(String),
 }
 
-/// Which items of a list.
+/// A selection of list items.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Slice {
     from: Option<i64>,
@@ -71,11 +68,11 @@ struct Slice {
 /// Where a slice ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum To {
-    /// With the list.
+    /// At the end of the list.
     #[default]
     End,
     /// Before this index.
     Index(i64),
-    /// After its first item: it is an index and no slice.
+    /// After the first item: the expression is a single index, not a slice.
     Next,
 }

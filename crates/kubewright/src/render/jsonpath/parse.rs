@@ -1,10 +1,10 @@
-//! Reads templates.
+//! Parses JSONPath templates.
 
 use thiserror::Error;
 
 use super::{Block, Slice, Step, Template, To};
 
-/// A text that is no template, in the words of the reference.
+/// A syntax error, with kubeadm's message.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ParseError {
     /// A brace is not closed.
@@ -22,25 +22,22 @@ pub enum ParseError {
     /// A quotation mark is not closed.
     #[error("unterminated quoted string")]
     Quote,
-    /// An escape does not exist.
+    /// A string has an unknown escape sequence.
     #[error("unquote string {0} error invalid syntax")]
     Escape(String),
-    /// What stands in brackets means nothing.
+    /// The text in brackets is not an index, a slice or a key.
     #[error("invalid array index {0}")]
     Index(String),
-    /// What looks like a number is none.
     #[error("cannot parse number {0}")]
     Number(String),
     /// `....`.
     #[error("invalid multiple recursive descent")]
     Recursive,
-    /// A character means nothing.
     #[error("unrecognized character in action: U+{code:04X} '{character}'", code = u32::from(*.character))]
     Character { character: char },
 }
 
 impl Template {
-    /// Reads a template.
     pub fn parse(text: &str) -> Result<Self, ParseError> {
         let mut reader = Reader { rest: text };
         let mut flat = Vec::new();
@@ -64,7 +61,7 @@ enum Depth {
     InRange,
 }
 
-/// Finds what belongs to each range. One that nobody ends goes on to the end of the template.
+/// Nests the body of each `range` inside it. A range without `end` extends to the end of the template.
 fn nest(flat: &mut std::vec::IntoIter<Block>, depth: Depth) -> Vec<Block> {
     let mut blocks = Vec::new();
     while let Some(block) = flat.next() {
@@ -139,7 +136,7 @@ impl<'a> Reader<'a> {
         taken
     }
 
-    /// A name up to something that ends one; a backslash takes the next character into it.
+    /// Reads a field name up to the next delimiter. A backslash escapes the next character.
     fn field(&mut self) -> Step {
         let mut escaped = false;
         let end = self.rest.find(|c| {
@@ -170,7 +167,7 @@ impl<'a> Reader<'a> {
         int.or_else(|| text.parse().map(Step::Float).ok()).ok_or_else(|| ParseError::Number(text.to_owned()))
     }
 
-    /// A text in quotes, up to one that no backslash precedes.
+    /// Reads a quoted string up to the first quote that does not follow a backslash.
     fn quoted(&mut self, quote: char) -> Result<String, ParseError> {
         let inner = self.rest.get(1..).unwrap_or_default();
         let closes = |(index, c): &(usize, char)| {
@@ -215,7 +212,7 @@ impl<'a> Reader<'a> {
         Ok(Step::Filter { left: parse_steps(left)?, comparison })
     }
 
-    /// What stands in the parentheses of a filter; one pair of quotes may hide some.
+    /// Reads the text between a filter's parentheses. A `)` within the first pair of quotes does not end it.
     fn filter_text(&mut self) -> Result<&'a str, ParseError> {
         let (mut open, mut closed, mut previous) = (None, false, ' ');
         for (index, c) in self.rest.char_indices() {
@@ -236,18 +233,18 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Reads an expression that stands in another one.
+/// Parses a nested expression.
 fn parse_steps(text: &str) -> Result<Vec<Step>, ParseError> {
     let closed = format!("{text}}}");
     Reader { rest: &closed }.action()
 }
 
-/// `'name'`.
+/// Returns the key of a subscript of the form `'name'`.
 fn dictionary_key(text: &str) -> Option<&str> {
     text.strip_prefix('\'')?.strip_suffix('\'').filter(|key| !key.contains('\''))
 }
 
-/// `1`, `-1`, `1:3`, `:3`, `1:`, `::2`, `*`.
+/// Parses a subscript such as `1`, `-1`, `1:3`, `:3`, `1:`, `::2` or `*`.
 fn parse_slice(text: &str) -> Result<Slice, ParseError> {
     let text = if text == "*" { ":" } else { text };
     let wrong = || ParseError::Index(text.to_owned());
@@ -268,7 +265,7 @@ fn parse_slice(text: &str) -> Result<Slice, ParseError> {
     Ok(Slice { from: part(0)?, to, step: part(2)? })
 }
 
-/// Resolves the escapes of Go; `None` if one does not exist.
+/// Resolves Go's escape sequences. Returns `None` for an unknown one.
 fn unquote(text: &str, quote: char) -> Option<String> {
     let mut unquoted = String::new();
     let mut chars = text.chars();

@@ -1,4 +1,4 @@
-//! Templates on a document like that of `certs check-expiration`; what is expected was printed by the reference.
+//! Tests templates on a document like that of `certs check-expiration`. The expected output was printed by kubeadm.
 
 use super::*;
 use crate::render::document::Document;
