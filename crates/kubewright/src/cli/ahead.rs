@@ -1,23 +1,23 @@
-//! What must be known of a command line before it can be read, since commands and flags depend on it.
+//! Reads the parts of a command line that are needed before parsing, because they decide which commands and flags exist.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use super::{CalledAs, Difference};
 
-/// The flag that chooses which kubeadm the program is.
+/// The flag that selects the kubeadm release to act as.
 pub const KUBEADM_VERSION: &str = "kubeadm-version";
 
-/// What `-` stands for in the place of a file that is read, as `kubewright`.
+/// The path that `-` stands for as an input file, under the name `kubewright`.
 pub const STDIN: &str = "/dev/stdin";
 
-/// Who is called by a name, as through a symbolic link: `kubeadm`, also as `kubeadm-1.36`, which is that release of it; else
-/// the program itself.
+/// Derives the program's identity from the name that it was started by, such as a symbolic link's. `kubeadm` selects
+/// kubeadm's behaviour, and `kubeadm-1.36` also selects the release. Any other name is Kubewright.
 pub fn called(name: &Path) -> (CalledAs, Option<&str>) {
     let Some(rest) = name.file_name().and_then(|name| name.to_str()?.strip_prefix("kubeadm")) else {
         return (CalledAs::Kubewright, None);
     };
-    // `kubeadmin` is somebody else.
+    // Names such as `kubeadmin` and `kubeadm-rs` are not kubeadm.
     if rest.starts_with(|c: char| c.is_alphanumeric()) || rest == "-rs" {
         return (CalledAs::Kubewright, None);
     }
@@ -26,7 +26,8 @@ pub fn called(name: &Path) -> (CalledAs, Option<&str>) {
     (CalledAs::Kubeadm, parts.nth(1).filter(is_version))
 }
 
-/// Takes `--kubeadm-version` and its value out of the arguments. As `kubeadm` the flag works without being offered.
+/// Removes `--kubeadm-version` from the arguments and returns its last value. Under the name `kubeadm` the flag works, but
+/// is not listed.
 pub fn take_kubeadm_version(arguments: &mut Vec<OsString>) -> Option<String> {
     let mut last = None;
     while let Some((at, value)) = find(arguments, KUBEADM_VERSION) {
@@ -39,14 +40,14 @@ pub fn take_kubeadm_version(arguments: &mut Vec<OsString>) -> Option<String> {
     last
 }
 
-/// The configuration file that the arguments name. Completion reads none: it must not wait for a pipe.
+/// The configuration file that the arguments name. Returns `None` for completion, which must not block on a pipe.
 pub fn config_file(called_as: CalledAs, arguments: &[OsString]) -> Option<PathBuf> {
     if arguments.first().is_some_and(|word| word.to_string_lossy().starts_with("__complete")) {
         return None;
     }
     let flags = value(arguments, "config").or_else(|| value(arguments, "old-config"));
     let path = flags.or_else(|| match arguments {
-        // As `kubewright` the file needs no flag there.
+        // Under the name `kubewright`, `config validate` also takes the file as a positional argument.
         [config, validate, file, ..] if config == "config" && validate == "validate" => Some(file.clone()),
         _ => None,
     })?;
@@ -54,18 +55,18 @@ pub fn config_file(called_as: CalledAs, arguments: &[OsString]) -> Option<PathBu
     Some(if is_stdin { STDIN.into() } else { path.into() })
 }
 
-/// The version of the control plane that the arguments name.
+/// The value of `--kubernetes-version`.
 pub fn kubernetes_version(arguments: &[OsString]) -> Option<String> {
     value(arguments, "kubernetes-version")?.into_string().ok()
 }
 
-/// The value of a long flag that needs one.
+/// The value of a long flag that takes one.
 fn value(arguments: &[OsString], name: &str) -> Option<OsString> {
     let (at, value) = find(arguments, name)?;
     value.map(OsString::from).or_else(|| arguments.get(at + 1).cloned())
 }
 
-/// Where a long flag is that counts, which is the last one, and the value that is attached to it. What follows `--` is no flag.
+/// The index of the last use of a long flag, and the value after its `=`, if any. Arguments after `--` are not flags.
 fn find(arguments: &[OsString], name: &str) -> Option<(usize, Option<String>)> {
     let words = arguments.iter().map(|argument| argument.to_string_lossy()).enumerate();
     let flags = words.take_while(|(_, word)| word != "--").filter_map(|(at, word)| {

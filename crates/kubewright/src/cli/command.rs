@@ -1,90 +1,80 @@
 //! A command as data.
 //!
-//! Answers to `cobra.Command` without what it does: actions belong to the rest of the program.
+//! Corresponds to `cobra.Command`, without the `Run` function: the rest of the program implements the commands.
 
 use super::flag::Flag;
 use super::offered::Offered;
 use super::{CalledAs, Difference};
 
-/// One command with everything below it.
+/// A command with all its subcommands.
 #[derive(Clone, Copy, Debug)]
 pub struct Command {
-    /// The usage line without the commands above: the name, then what may follow it.
+    /// The usage line without the parent commands: the name, then the arguments.
     pub usage: &'static str,
-    /// Further names.
     pub aliases: &'static [&'static str],
-    /// One line for lists of commands. `{program}` stands for the name of the program, here and below.
+    /// The summary for lists of commands. `{program}` stands for the program's name, also in `long` and `example`.
     pub short: &'static str,
-    /// What help says instead of `short`; may be empty.
+    /// The description that help shows instead of `short`. May be empty.
     pub long: &'static str,
-    /// Examples, indented as they are shown; may be empty.
+    /// Examples, indented as they are shown. May be empty.
     pub example: &'static str,
-    /// What a command line that ends here asks for.
     pub action: Action,
-    /// What may stand behind the command's name.
     positionals: Positionals,
-    /// The same under the program's own name, where the reference passes over words or wants a flag for them.
+    /// Overrides `positionals` under the name `kubewright`, where kubeadm ignores surplus arguments or requires a flag instead.
     own_positionals: Option<Positionals>,
     /// Flags of this command alone, in groups that commands share.
     pub flags: &'static [&'static [Flag]],
-    /// Flags of this command and all below it.
+    /// Flags that the subcommands inherit.
     pub persistent_flags: &'static [Flag],
-    /// The commands below, in the order in which they run if they are phases.
+    /// The subcommands. Phases are listed in the order in which they run.
     pub commands: &'static [Command],
-    /// What the command is to the workflow it belongs to.
     pub role: Role,
     /// Whether the usage line ends with `[flags]`.
     pub usage_shows_flags: bool,
-    /// Who offers it.
     pub offered: Offered,
 }
 
-/// What a command line that ends at a command asks for.
+/// What happens when a command line selects this command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// The work of the command.
+    /// Run the command.
     Run,
-    /// Its help: there is nothing to run.
+    /// Print its help; there is nothing to run.
     ShowHelp,
-    /// Its help, and an error: a command below must be chosen.
+    /// Print its help and fail, because a subcommand is required.
     RequireSubcommand,
-    /// The help of the command named by the positional arguments.
+    /// Print the help of the command that the positional arguments name.
     HelpFor,
     CompletionScript,
-    /// What could complete the command line in the positional arguments.
+    /// Print the completions of the command line in the positional arguments.
     CompletionAnswers(Descriptions),
 }
 
-/// Whether completion tells what the words are that it offers.
+/// Whether completion prints a description with each candidate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Descriptions {
-    /// It does.
     Shown,
-    /// It does not.
     Hidden,
 }
 
 /// How many positional arguments a command takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Positionals {
-    /// Any number; the command looks at them itself.
+    /// Any number; the command validates them itself.
     Any,
-    /// None.
     None,
-    /// At most so many.
     AtMost(usize),
-    /// At least so many.
     AtLeast(usize),
 }
 
-/// What a command is to the workflow (`init`, `join`, ...) it belongs to.
+/// A command's role in its workflow (`init`, `join`, ...).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// It is no phase.
+    /// An ordinary command, not a phase.
     Command,
     /// A phase, listed in the help of the workflow.
     Phase,
-    /// The command that runs all phases beside it.
+    /// The `all` command, which runs its sibling phases.
     AllPhases,
 }
 
@@ -108,39 +98,39 @@ impl Command {
         }
     }
 
-    /// A command that does something.
+    /// A runnable command.
     pub const fn run(usage: &'static str, short: &'static str, flags: &'static [&'static [Flag]]) -> Self {
         Self { flags, ..Self::new(usage, short, Action::Run) }
     }
 
-    /// A command that only has commands below it, one of which must be chosen.
+    /// A command that requires one of its subcommands.
     pub const fn group(usage: &'static str, short: &'static str, commands: &'static [Command]) -> Self {
         Self { commands, ..Self::new(usage, short, Action::RequireSubcommand) }
     }
 
-    /// A command that shows its help and is content.
+    /// A command that prints its help and succeeds.
     pub const fn topic(usage: &'static str, short: &'static str, commands: &'static [Command]) -> Self {
         Self { commands, ..Self::new(usage, short, Action::ShowHelp) }
             .takes(Positionals::Any)
             .takes_as_kubewright(Positionals::None)
     }
 
-    /// A command about the command line itself.
+    /// A command for help or completion.
     pub const fn special(usage: &'static str, short: &'static str, action: Action) -> Self {
         Self { positionals: Positionals::Any, ..Self::new(usage, short, action) }
     }
 
-    /// A phase, itself a command.
+    /// A runnable phase.
     pub const fn phase(usage: &'static str, short: &'static str, flags: &'static [&'static [Flag]]) -> Self {
         Self { role: Role::Phase, ..Self::run(usage, short, flags) }
     }
 
-    /// A phase made of phases.
+    /// A phase that consists of subphases.
     pub const fn phases(usage: &'static str, short: &'static str, commands: &'static [Command]) -> Self {
         Self { role: Role::Phase, ..Self::group(usage, short, commands) }
     }
 
-    /// The command that runs all phases beside it.
+    /// The `all` command, which runs its sibling phases.
     pub const fn all_phases(
         usage: &'static str,
         short: &'static str,
@@ -149,53 +139,49 @@ impl Command {
         Self { role: Role::AllPhases, ..Self::run(usage, short, flags) }
     }
 
-    /// The same command with a longer description.
     pub const fn long(self, long: &'static str) -> Self {
         Self { long, ..self }
     }
 
-    /// The same command with examples.
     pub const fn example(self, example: &'static str) -> Self {
         Self { example, ..self }
     }
 
-    /// The same command with further names.
     pub const fn aliases(self, aliases: &'static [&'static str]) -> Self {
         Self { aliases, ..self }
     }
 
-    /// The same command, taking positional arguments.
+    /// Sets the number of positional arguments.
     pub const fn takes(self, positionals: Positionals) -> Self {
         Self { positionals, ..self }
     }
 
-    /// The same command, taking others under the program's own name.
+    /// Sets a different number of positional arguments for the name `kubewright`.
     pub const fn takes_as_kubewright(self, positionals: Positionals) -> Self {
         Self { own_positionals: Some(positionals), ..self }
     }
 
-    /// What may stand behind the command's name when it is called by a name of the program.
+    /// The positional arguments that the command takes under a name of the program.
     pub fn positionals(&self, called_as: CalledAs) -> Positionals {
         let own = self.own_positionals.filter(|_| called_as.does(Difference::RefusesSurplusWords));
         own.unwrap_or(self.positionals)
     }
 
-    /// The same command with flags that all commands below share.
+    /// Sets the flags that the subcommands inherit.
     pub const fn persistent(self, persistent_flags: &'static [Flag]) -> Self {
         Self { persistent_flags, ..self }
     }
 
-    /// The same command with commands below it.
     pub const fn commands(self, commands: &'static [Command]) -> Self {
         Self { commands, ..self }
     }
 
-    /// The same command without `[flags]` in its usage line.
+    /// Omits `[flags]` from the usage line.
     pub const fn usage_without_flags(self) -> Self {
         Self { usage_shows_flags: false, ..self }
     }
 
-    /// The same command, which not everyone offers.
+    /// Restricts the command to one name of the program, or to some releases.
     pub const fn offered(self, offered: Offered) -> Self {
         Self { offered, ..self }
     }
@@ -205,7 +191,7 @@ impl Command {
         self.usage.split(' ').next().unwrap_or(self.usage)
     }
 
-    /// Whether this name or alias calls it.
+    /// Whether `name` is the command's name or one of its aliases.
     pub fn answers_to(&self, name: &str) -> bool {
         self.name() == name || self.aliases.contains(&name)
     }
@@ -216,7 +202,7 @@ impl Command {
         self.commands.iter().find(|command| command.role == Role::Command && holds_phases(command))
     }
 
-    /// Whether lists of commands show it.
+    /// Whether it counts as an available command. `help`, `__complete` and pure help topics do not.
     pub fn is_available(&self) -> bool {
         match self.action {
             Action::HelpFor | Action::CompletionAnswers(_) => false,
@@ -225,17 +211,17 @@ impl Command {
         }
     }
 
-    /// Whether a list of commands shows it: the available ones, and `help` beside them.
+    /// Whether lists of commands show it. They show the available commands and `help`.
     pub fn is_listed(&self) -> bool {
         self.is_available() || self.action == Action::HelpFor
     }
 
-    /// Whether it has nothing but help to offer, as everything below it.
+    /// Whether it is only a help topic: neither it nor any subcommand is runnable.
     pub fn is_topic(&self) -> bool {
         !self.runnable() && self.commands.iter().all(Command::is_topic)
     }
 
-    /// Whether there is something to run, if only a refusal.
+    /// Whether the command has an action other than showing help, even if that action only fails.
     pub fn runnable(&self) -> bool {
         self.action != Action::ShowHelp
     }

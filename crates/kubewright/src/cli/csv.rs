@@ -1,23 +1,22 @@
 //! The first record of comma-separated values, as Go's `encoding/csv` reads it.
 //!
-//! pflag reads the value of a list with it, so quotes and line ends in such a value have a meaning.
+//! pflag parses list values with it, so quotes and line ends in such a value have a meaning.
 
 use thiserror::Error;
 
 /// Why a text is not a record.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum CsvError {
-    /// Nothing but line ends.
+    /// The text has only line ends.
     #[error("EOF")]
     Empty,
-    /// A quote where none may be.
+    /// A quote is misplaced or missing.
     #[error("{}parse error on line {line}, column {column}: {fault}", record_line(*.first_line, *.line))]
     Quote {
         /// The line on which the record begins.
         first_line: usize,
-        /// The line of the fault.
         line: usize,
-        /// The column of the fault, in bytes.
+        /// The column of the error, in bytes.
         column: usize,
         fault: QuoteFault,
     },
@@ -26,10 +25,10 @@ pub enum CsvError {
 /// What is wrong with a quote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum QuoteFault {
-    /// It stands within a field that does not begin with one.
+    /// A quote appears in an unquoted field.
     #[error("bare \" in non-quoted-field")]
     Bare,
-    /// It ends a field too early, or not at all.
+    /// A quoted field is closed too early, or not at all.
     #[error("extraneous or missing \" in quoted-field")]
     ExtraneousOrMissing,
 }
@@ -69,7 +68,7 @@ struct Cursor<'a> {
 }
 
 impl<'a> Cursor<'a> {
-    /// Reads a field up to a comma or the end of the line, and tells whether another one follows.
+    /// Reads a field up to a comma or the end of the line. Also returns whether another field follows.
     fn bare_field(&mut self) -> Result<(String, bool), CsvError> {
         let end = self.rest.find([',', '\n']).unwrap_or(self.rest.len());
         let (column, field) = (self.column, self.take(end));
@@ -79,7 +78,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Reads a field behind its opening quote, and tells whether another one follows.
+    /// Reads a field after its opening quote. Also returns whether another field follows.
     fn quoted_field(&mut self) -> Result<(String, bool), CsvError> {
         let mut field = String::new();
         loop {
@@ -101,7 +100,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Goes over some bytes. A line end at the very end of the text begins no line.
+    /// Consumes `bytes` bytes and updates the position. A newline at the very end of the text does not begin a new line.
     fn take(&mut self, bytes: usize) -> &'a str {
         let (taken, rest) = self.rest.split_at_checked(bytes).unwrap_or((self.rest, ""));
         self.rest = rest;

@@ -1,7 +1,7 @@
-//! Which command a command line is about.
+//! Finds the command that a command line selects.
 //!
-//! Answers to cobra's `Find`, which looks for commands before it knows their flags: whether an argument is the value of
-//! a flag is guessed with the flags of the commands found so far, and an unknown flag is taken to need a value.
+//! Corresponds to cobra's `Find`, which looks for commands before it knows their flags. It guesses whether an argument is a
+//! flag's value from the flags of the commands found so far, and assumes that an unknown flag takes a value.
 
 use super::command::Action;
 use super::flag::Flag;
@@ -9,7 +9,7 @@ use super::place::Place;
 use super::problem::Problem;
 use super::{Difference, suggestions};
 
-/// Finds the command and what is left of the arguments.
+/// Returns the command and the remaining arguments.
 pub fn find<'a>(from: &Place, arguments: &[&'a str]) -> Result<(Place, Vec<&'a str>), Problem> {
     let mut place = from.clone();
     let mut rest = arguments.to_vec();
@@ -19,8 +19,8 @@ pub fn find<'a>(from: &Place, arguments: &[&'a str]) -> Result<(Place, Vec<&'a s
         place = place.below(command);
         rest.remove(at);
     }
-    // Elsewhere the command itself says which arguments it takes. As `kubewright` one that only holds others takes none,
-    // whatever flags follow.
+    // Below the root, each command validates its own arguments later. Under the name `kubewright`, a command that only
+    // groups others rejects an unknown subcommand here, whatever flags follow.
     let holds_others = place.command().action == Action::ShowHelp
         && place.called_as().does(Difference::FindsUnknownCommandsFirst);
     match first_positional(&place, &rest) {

@@ -11,9 +11,10 @@ use cluster::api::schema::GoDuration;
 
 /// The flags of one command line.
 ///
-/// A flag that the command does not have keeps the default it has elsewhere in the same workflow: phases read what
-/// their workflow reads, each with its own choice of flags. Asking for a name that is nowhere in the workflow is a
-/// mistake in the program: debug builds stop there, others answer with an empty value.
+/// If the command does not have a flag, the flag keeps its default from elsewhere in the same workflow. This lets each phase
+/// read the same flags as its workflow, although it offers only some of them.
+///
+/// Asking for a flag that is nowhere in the workflow is a bug: debug builds panic, and other builds return an empty value.
 #[derive(Clone)]
 pub struct Flags {
     place: Place,
@@ -25,7 +26,7 @@ impl Flags {
         Self { place, typed: Vec::new() }
     }
 
-    /// Takes in the text behind a flag; a text that is no value leaves an earlier value as it is.
+    /// Parses and stores a flag's value. If `text` is invalid, an earlier value stays unchanged.
     pub(super) fn set(&mut self, flag: &'static Flag, text: &str) -> Result<(), ValueError> {
         let value = parse_value(flag.kind, text)?;
         match self.typed.iter_mut().find(|(typed, _)| typed.name == flag.name) {
@@ -40,18 +41,18 @@ impl Flags {
         self.place.flags().any(|flag| flag.name == name.text())
     }
 
-    /// Whether the command can tell what happens as events: it has [`STORY`].
+    /// Whether the command can print its progress as JSON events, that is, whether it has [`STORY`].
     pub fn offer_events(&self) -> bool {
         let is_story = |flag: &Flag| STORY.iter().any(|it| (it.name, it.kind) == (flag.name, flag.kind));
         self.place.flags().any(is_story)
     }
 
-    /// Whether the flag was typed.
+    /// Whether the flag was given on the command line.
     pub fn changed<T: ?Sized>(&self, name: Name<T>) -> bool {
         self.is_typed(name.text())
     }
 
-    /// Sets a flag that the command has; one that it does not have is left out.
+    /// Sets a flag by name. Does nothing if the command has no such flag.
     pub(super) fn give(&mut self, name: &str, text: &str) -> Result<(), ValueError> {
         let flag = self.place.flags().find(|flag| flag.name == name);
         flag.map_or(Ok(()), |flag| self.set(flag, text))
@@ -61,12 +62,11 @@ impl Flags {
         self.value(name).is_some()
     }
 
-    /// The names of the flags that were typed.
+    /// The names of the flags that were given.
     pub fn typed(&self) -> impl Iterator<Item = &'static str> + '_ {
         self.typed.iter().map(|(flag, _)| flag.name)
     }
 
-    /// A text.
     pub fn string(&self, name: Name<str>) -> &str {
         match (self.value(name.text()), self.default(name.text())) {
             (Some(Value::Text(text)), _) => text,
@@ -77,7 +77,6 @@ impl Flags {
         }
     }
 
-    /// A switch.
     pub fn bool(&self, name: Name<bool>) -> bool {
         match (self.value(name.text()), self.default(name.text())) {
             (Some(Value::Bool(value)), _) => *value,
@@ -86,7 +85,6 @@ impl Flags {
         }
     }
 
-    /// A number of 32 bits.
     pub fn int32(&self, name: Name<i32>) -> i32 {
         match (self.value(name.text()), self.default(name.text())) {
             // Parsing has made sure that it fits.
@@ -97,7 +95,6 @@ impl Flags {
         }
     }
 
-    /// A number of 64 bits.
     pub fn int(&self, name: Name<i64>) -> i64 {
         match (self.value(name.text()), self.default(name.text())) {
             (Some(Value::Int(value)), Some(Kind::Int(_))) => *value,
@@ -106,7 +103,6 @@ impl Flags {
         }
     }
 
-    /// A span of time.
     pub fn duration(&self, name: Name<GoDuration>) -> GoDuration {
         match (self.value(name.text()), self.default(name.text())) {
             (Some(Value::Duration(value)), _) => *value,
@@ -115,7 +111,6 @@ impl Flags {
         }
     }
 
-    /// A list of words.
     pub fn list(&self, name: Name<[String]>) -> Vec<String> {
         match (self.value(name.text()), self.default(name.text())) {
             (Some(Value::List(items)), _) => items.clone(),
@@ -124,7 +119,7 @@ impl Flags {
         }
     }
 
-    /// `name=value` pairs in the order typed.
+    /// The `name=value` pairs, in command-line order.
     pub fn pairs(&self, name: Name<[(String, String)]>) -> &[(String, String)] {
         match (self.value(name.text()), self.default(name.text())) {
             (Some(Value::Pairs(pairs)), _) => pairs,
@@ -148,7 +143,7 @@ fn misread<T: Default>(name: &str) -> T {
     T::default()
 }
 
-/// Shows which flags were typed, not their values: tokens and keys are among them.
+/// Shows only the names of the given flags, because the values include tokens and keys.
 impl fmt::Debug for Flags {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_list().entries(self.typed()).finish()

@@ -2,14 +2,15 @@
 
 use super::{CalledAs, Difference};
 
-/// Where commands were, and where they are.
+/// Each former command path with its current one.
 const FORMER: [([&str; 2], &[&str]); 3] = [
     (["alpha", "phase"], &["init", "phase"]),
     (["alpha", "certs"], &["certs"]),
     (["alpha", "kubeconfig"], &["kubeconfig"]),
 ];
 
-/// Puts the present name in the place of a former one, with a notice. As `kubeadm` former names are unknown, like those of the reference.
+/// Replaces a former command name with the current one, and returns a notice. Under the name `kubeadm`, former names are
+/// unknown, as they are to kubeadm.
 pub(super) fn renewed(called_as: CalledAs, arguments: Vec<&str>) -> (Vec<&str>, Option<String>) {
     let former = FORMER.iter().find(|(former, _)| arguments.starts_with(former));
     let Some((former, present)) = former.filter(|_| called_as.does(Difference::KnowsFormerCommands)) else {

@@ -11,10 +11,10 @@ use super::quote::quote;
 use super::tree::shared::HELP;
 use super::{Edition, completion, program};
 
-/// The narrowest column of command names.
+/// The minimum width of the column of command names.
 const MIN_NAME_WIDTH: usize = 11;
 
-/// The help of a command: what it is for, then how it is used.
+/// The help of a command: its description, then its usage.
 pub fn render_help(place: &Place) -> String {
     let command = place.command();
     let mut description =
@@ -29,12 +29,12 @@ pub fn render_help(place: &Place) -> String {
     spoken(place, text)
 }
 
-/// How a command is used, as the reference prints it for the program itself when a help topic is unknown.
+/// The usage of a command. kubeadm prints the root command's usage when a help topic is unknown.
 pub fn render_usage(place: &Place) -> String {
     spoken(place, usage(place, &[]))
 }
 
-/// The phases of a workflow in the order in which they run, each with those it is made of.
+/// Lists the phases of a workflow in the order in which they run, each with its subphases.
 fn render_phases(workflow: &Command, phases: &Command, edition: Edition) -> String {
     let listed = |commands: &'static [Command]| {
         commands.iter().filter(|c| c.role == Role::Phase && c.offered.to(edition))
@@ -104,14 +104,14 @@ fn usage(place: &Place, help: &[&'static Flag]) -> String {
     text + "\n"
 }
 
-/// The flags that are not hidden, by name.
+/// The flags that are not hidden, sorted by name.
 pub fn shown<'a>(flags: impl Iterator<Item = &'a Flag>) -> Vec<&'a Flag> {
     let mut shown: Vec<_> = flags.filter(|flag| !flag.hidden()).collect();
     shown.sort_by_key(|flag| flag.name);
     shown
 }
 
-/// How the command is typed: `kubeadm join [api-server-endpoint] [flags]`.
+/// The usage line, such as `kubeadm join [api-server-endpoint] [flags]`.
 pub fn render_usage_line(place: &Place) -> String {
     let command = place.command();
     let line = format!("{} {}", place.above().path(), command.usage);
@@ -120,7 +120,7 @@ pub fn render_usage_line(place: &Place) -> String {
 
 fn render_flags(place: &Place, flags: &[&Flag]) -> String {
     let specs: Vec<String> = flags.iter().map(|flag| flag_spec(flag)).collect();
-    // The reference counts a mark that it later replaces by the padding, hence one more than there is to see.
+    // kubeadm's width includes a marker that it later replaces with the padding, so the width is one more than the text.
     let width = specs.iter().map(|spec| spec.len() + 1).max().unwrap_or_default();
     let mut text = String::new();
     for (flag, spec) in flags.iter().zip(&specs) {
@@ -133,7 +133,7 @@ fn render_flags(place: &Place, flags: &[&Flag]) -> String {
     text
 }
 
-/// What a flag of a command is for.
+/// A flag's description, with its placeholders filled in.
 pub fn flag_usage(place: &Place, flag: &Flag) -> String {
     let usage = flag.usage.replace("{name}", place.name());
     if usage.contains("{feature-gates}") {
@@ -156,7 +156,7 @@ fn flag_spec(flag: &Flag) -> String {
     spec
 }
 
-/// The default, unless it says nothing.
+/// The default that help shows, or `None` for a zero value.
 pub fn shown_default(flag: &Flag) -> Option<String> {
     if let Some(shown) = flag.shown_default {
         return Some(quote(shown));
@@ -174,7 +174,7 @@ pub fn shown_default(flag: &Flag) -> Option<String> {
     }
 }
 
-/// Puts in what depends on the name of the program.
+/// Fills in the placeholders that depend on the program's name.
 pub fn spoken(place: &Place, text: String) -> String {
     let text = text.replace("{program}", program(place.called_as()));
     if text.contains("{shells}") {

@@ -1,8 +1,8 @@
-//! Variables of `kube-up.sh`, with which clusters over several zones were once made, read as flags of `cluster up`, `scale` and `down`.
+//! Reads the variables of `kube-up.sh`, which once created multi-zone clusters, as flags of `cluster up`, `scale` and `down`.
 
 use super::Invocation;
 
-/// Names of variables, and of the flags that they stand for. The first one counts.
+/// Each variable with the flag that it sets. If two variables set the same flag, the first one wins.
 pub const VARIABLES: [(&str, &str); 5] = [
     ("KUBERNETES_PROVIDER", "provider"),
     ("KUBE_GCE_ZONE", "zone"),
@@ -13,7 +13,7 @@ pub const VARIABLES: [(&str, &str); 5] = [
 const COMMANDS: [&[&str]; 3] = [&["cluster", "up"], &["cluster", "scale"], &["cluster", "down"]];
 
 impl Invocation {
-    /// Lets variables speak where no flag was typed, and says so. `values` has what they are.
+    /// Sets the flags that were not given from the variables in `values`, and adds a notice for each.
     pub fn read_variables(&mut self, values: &[(String, String)]) -> Result<(), String> {
         if !COMMANDS.contains(&self.command.as_slice()) {
             return Ok(());

@@ -1,10 +1,10 @@
-//! The command line: from arguments to an [`Invocation`], and everything that is said without running anything.
+//! Parses the command line into an [`Invocation`], and produces all output that needs no command to run.
 //!
-//! It owns the names of commands and flags ([`tree`]), how they are typed ([`find`], [`mod@parse`], [`values`]), help
-//! ([`help`]), refusals ([`UsageError`]) and shell completion ([`completion`]). It does nothing, reads neither files
-//! nor the environment, and does not judge what values mean.
+//! This module has the commands and flags ([`tree`]), their syntax ([`find`], [`mod@parse`], [`values`]), help ([`help`]),
+//! usage errors ([`UsageError`]) and shell completion ([`completion`]). It has no side effects, reads neither files nor the
+//! environment, and does not interpret the values.
 //!
-//! Answers to the `cobra.Command`s of `cmd/kubeadm/app/cmd`, to `spf13/cobra` and to `spf13/pflag`.
+//! Corresponds to the `cobra.Command`s of upstream's `cmd/kubeadm/app/cmd`, to `spf13/cobra` and to `spf13/pflag`.
 
 mod ahead;
 mod command;
@@ -49,7 +49,7 @@ use completion::Shell;
 use parse::Arguments;
 use place::Place;
 
-/// The name of the program for each called_as.
+/// The program's name in messages and help.
 pub fn program(called_as: CalledAs) -> &'static str {
     match called_as {
         CalledAs::Kubeadm => "kubeadm",
@@ -60,37 +60,36 @@ pub fn program(called_as: CalledAs) -> &'static str {
 /// What a command line asks for.
 #[derive(Debug)]
 pub enum Parsed {
-    /// To run a command.
+    /// Run a command.
     Run(Invocation),
-    /// To print something and end well: help, a completion script, an answer to one.
+    /// Print something and succeed: help, a completion script or completion candidates.
     Print(Printout),
-    /// Nothing that makes sense.
+    /// The command line is invalid.
     Failed(UsageError),
 }
 
 /// A command that is to run.
 #[derive(Clone)]
 pub struct Invocation {
-    /// The names of the command and those above it, without the program: `["init", "phase", "certs", "ca"]`.
+    /// The command's path without the program name, such as `["init", "phase", "certs", "ca"]`.
     pub command: Vec<&'static str>,
     pub flags: Flags,
     pub positionals: Vec<String>,
-    /// Notices to be printed to stderr first, one a line.
+    /// Notices to print to stderr first, one for each line.
     pub notices: Vec<String>,
-    /// Everything as it was typed, so that it can be given again.
+    /// All arguments, so that the command can be run again with them.
     pub words: Vec<String>,
 }
 
 /// Text to be printed as it is.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Printout {
-    /// For stdout.
     pub stdout: String,
-    /// For stderr; to be printed first.
+    /// Printed before `stdout`.
     pub stderr: String,
 }
 
-/// Shows what runs with which flags, but no values: tokens and keys are among flags and arguments.
+/// Shows the command and the names of its flags, but no values, because flags and arguments may hold tokens and keys.
 impl fmt::Debug for Invocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Invocation")
@@ -101,7 +100,7 @@ impl fmt::Debug for Invocation {
     }
 }
 
-/// Reads the arguments behind the name of the program.
+/// Parses the arguments that follow the program's name.
 pub fn parse(edition: Edition, arguments: &[OsString]) -> Parsed {
     let root = Place::root(edition);
     let refuse = |problem| Parsed::Failed(refusal(&root, problem, Arguments::none(&root)));
@@ -132,15 +131,15 @@ fn texts(arguments: &[OsString]) -> Result<Vec<&str>, Problem> {
     texts.collect()
 }
 
-/// Reads what follows the name of a command, in the order in which the reference looks at it.
+/// Parses the arguments that follow a command's name, and checks them in the same order as kubeadm.
 fn interpret(place: &Place, rest: &[&str]) -> Parsed {
     let command = place.command();
     let mut arguments = Arguments::none(place);
     if matches!(command.action, Action::CompletionAnswers(_)) {
-        // Its arguments are the command line to complete, flags included.
+        // The arguments of `__complete` are the command line to complete, flags included.
         arguments.positionals = rest.iter().map(|argument| (*argument).to_owned()).collect();
     } else if let Err(problem) = arguments.read(rest) {
-        // The reference forgets notices when it fails here.
+        // kubeadm drops its notices if flag parsing fails.
         arguments.notices.clear();
         return Parsed::Failed(refusal(place, problem, arguments));
     }
@@ -206,7 +205,7 @@ fn validate_positionals(place: &Place, positionals: &[String]) -> Result<(), Pro
     })
 }
 
-/// The help of the command that the arguments name. An unknown one is no error to the reference.
+/// The help of the command that the arguments name. As in kubeadm, an unknown topic is not an error.
 fn help_for(place: &Place, arguments: &Arguments) -> Parsed {
     let root = Place::root(place.edition());
     let names: Vec<&str> = arguments.positionals.iter().map(String::as_str).collect();

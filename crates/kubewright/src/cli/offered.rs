@@ -1,10 +1,10 @@
-//! Who offers a command or flag.
+//! Decides under which name of the program, and in which releases, a command or flag exists.
 
 use cluster::release::Release;
 
 use super::CalledAs;
 
-/// The name under which the program was called, and the kubeadm that it is: together they decide what there is.
+/// The program's name and the kubeadm release that it acts as. Together they decide which commands and flags exist.
 #[derive(Clone, Copy, Debug)]
 pub struct Edition {
     pub called_as: CalledAs,
@@ -19,12 +19,11 @@ impl Edition {
     }
 }
 
-/// In which command lines something exists.
+/// The editions in which a command or flag exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Offered {
-    /// In all.
     Always,
-    /// Only when the program speaks with this called_as.
+    /// Only under this name of the program.
     Only(CalledAs),
     /// Only in releases from this minor version on.
     Since(u64),
@@ -33,7 +32,7 @@ pub enum Offered {
 }
 
 impl Offered {
-    /// Whether it exists for this edition.
+    /// Whether the command or flag exists in `edition`.
     pub fn to(self, edition: Edition) -> bool {
         let minor = edition.release.version.minor;
         match self {

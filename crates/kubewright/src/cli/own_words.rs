@@ -1,4 +1,4 @@
-//! What is wrong with a command line, as `kubewright` says it: for people who don't know Go.
+//! The usage errors of `kubewright`, worded for people who do not know Go.
 
 use cluster::api::token::BootstrapTokenString;
 
@@ -7,7 +7,7 @@ use super::quote::quote;
 use super::values::{NumberFault, ValueError};
 
 impl Problem {
-    /// What is wrong.
+    /// The error message under the name `kubewright`.
     pub fn own_words(&self) -> String {
         match self {
             Self::MissingValue { name } => format!("--{name} has no value"),
@@ -28,7 +28,7 @@ impl Problem {
         }
     }
 
-    /// What to do about it, where more is known than the help of the command tells.
+    /// How to fix the error, if there is better advice than the command's help.
     pub fn remedy(&self) -> Option<String> {
         Some(match self {
             Self::MissingValue { name } => {
@@ -47,7 +47,7 @@ impl Problem {
     }
 }
 
-/// A word that stands where none may. Tokens are typed there as well, and nobody else should read them.
+/// Quotes a surplus argument. If it is a bootstrap token, it is a secret and is not printed.
 fn word(text: &str) -> String {
     if text.parse::<BootstrapTokenString>().is_ok() { "the token".to_owned() } else { quote(text) }
 }

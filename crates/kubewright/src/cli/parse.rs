@@ -1,6 +1,6 @@
-//! Flags and positional arguments of one command.
+//! Parses the flags and positional arguments of one command.
 //!
-//! Answers to pflag's `FlagSet.Parse`.
+//! Corresponds to pflag's `FlagSet.Parse`.
 
 use std::iter;
 
@@ -13,14 +13,13 @@ use super::tree::shared::HELP;
 use super::values::Value;
 use super::{Difference, suggestions};
 
-/// The flags that name a file to be read.
+/// The flags that name an input file.
 const READ: [&str; 4] = ["config", "old-config", "kubeconfig", "discovery-file"];
 
-/// What the arguments of a command say, as far as they were read.
+/// The arguments of a command that have been parsed so far.
 #[derive(Clone)]
 pub struct Arguments {
     pub flags: Flags,
-    /// Everything else.
     pub positionals: Vec<String>,
     /// Notices about deprecated flags, one for each use.
     pub notices: Vec<String>,
@@ -38,7 +37,7 @@ impl Arguments {
         }
     }
 
-    /// Reads arguments up to the end or the first that is wrong; what was read before it stays.
+    /// Parses arguments up to the end or the first error. The arguments before an error stay parsed.
     pub fn read(&mut self, arguments: &[&str]) -> Result<(), Problem> {
         let mut rest = arguments.iter().copied();
         while let Some(argument) = rest.next() {
@@ -55,7 +54,7 @@ impl Arguments {
         Ok(())
     }
 
-    /// Whether `--help` is among them.
+    /// Whether `--help` was given.
     pub fn ask_for_help(&self) -> bool {
         self.flags.value(HELP.name) == Some(&Value::Bool(true))
     }
@@ -85,9 +84,9 @@ impl Arguments {
         rest: &mut impl Iterator<Item = &'a str>,
     ) -> Result<(), Problem> {
         let mut group = group;
-        // pflag lets flags for Go's test runner pass.
+        // pflag ignores the `-test.` flags of Go's test runner.
         while !group.is_empty() && !group.starts_with("test.") {
-            // pflag looks at bytes; one that begins a longer character is no letter of any flag.
+            // pflag looks at bytes. The first byte of a multi-byte character matches no shorthand.
             let (letter, after) = group.split_at_checked(1).unwrap_or((group, ""));
             let byte = letter.bytes().next().unwrap_or_default();
             let flag = self.known(|flag| flag.has_shorthand(byte)).ok_or_else(|| {
@@ -112,8 +111,8 @@ impl Arguments {
         Ok(())
     }
 
-    /// The value that stands behind a flag. As `kubewright` a further flag is none: where it follows, a value was
-    /// forgotten, or a variable was empty.
+    /// Takes the next argument as a flag's value. Under the name `kubewright`, another flag is not accepted as a value,
+    /// because it means that the value was forgotten or that a shell variable was empty.
     fn next_value<'a>(&self, rest: &mut impl Iterator<Item = &'a str>) -> Option<&'a str> {
         let refuses_flags = self.place.called_as().does(Difference::RefusesFlagsAsValues);
         rest.next().filter(|word| !refuses_flags || !self.is_flag(word))

@@ -1,6 +1,6 @@
 //! What can be wrong with a command line.
 //!
-//! Answers to the errors of cobra and pflag, whose texts these are.
+//! Corresponds to the errors of cobra and pflag, and uses their texts.
 
 use thiserror::Error;
 
@@ -10,21 +10,21 @@ use super::values::ValueError;
 /// What is wrong with a command line.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Problem {
-    /// No such command, or no argument may stand here.
+    /// The command does not exist, or takes no positional argument.
     #[error("unknown command {} for {}", quote(.name), quote(.parent))]
     UnknownCommand {
         name: String,
-        /// The command above it.
+        /// The path of the parent command.
         parent: String,
         /// Commands that could have been meant.
         similar: Vec<String>,
     },
-    /// A word behind a command that takes none, where the reference may pass over it.
+    /// An argument for a command that takes none. kubeadm may ignore such an argument.
     #[error("{command} takes no arguments")]
     SurplusWord {
         command: String,
         word: String,
-        /// What it may have been meant for.
+        /// A hint about what the user may have meant.
         instead: Option<String>,
     },
     #[error("unknown flag: --{name}")]
@@ -59,53 +59,39 @@ pub enum Problem {
         value: String,
         source: ValueError,
     },
-    /// Dashes followed by something that is no name.
+    /// A long flag has too many dashes, or no name.
     #[error("bad flag syntax: {argument}")]
     BadFlagSyntax { argument: String },
-    /// Flags that must be typed are missing.
     #[error("required flag(s) \"{}\" not set", .names.join("\", \""))]
     MissingFlags { names: Vec<&'static str> },
     /// More positional arguments than the command takes.
     #[error("accepts at most {most} arg(s), received {count}")]
     TooManyArguments {
-        /// How many it takes.
         most: usize,
-        /// How many were typed.
         count: usize,
-        /// The first one too many.
+        /// The first surplus argument.
         surplus: String,
     },
     /// Fewer positional arguments than the command needs.
     #[error("requires at least {least} arg(s), only received {count}")]
-    TooFewArguments {
-        /// How many it needs.
-        least: usize,
-        /// How many were typed.
-        count: usize,
-    },
-    /// A command below must be chosen.
+    TooFewArguments { least: usize, count: usize },
     #[error("subcommand is required")]
     SubcommandRequired,
-    /// No shell is named.
     #[error("shell not specified")]
     NoShell,
-    /// More than a shell is named.
+    /// `completion` got more than one argument.
     #[error("too many arguments. expected only the shell type")]
     MoreThanShell,
     /// There is no completion for the shell.
     #[error("unsupported shell type {}, the supported shell types are [{}]", quote(.name), .supported.join(" "))]
-    UnsupportedShell {
-        name: String,
-        /// The shells that are.
-        supported: &'static [&'static str],
-    },
-    /// An argument is not text.
-    // DIFFERS: the reference passes such bytes on; here an argument is refused before a path is damaged by guessing.
+    UnsupportedShell { name: String, supported: &'static [&'static str] },
+    /// An argument is not valid UTF-8.
+    // DIFFERS: kubeadm passes such bytes on. Kubewright refuses the argument, because a lossy conversion could damage a path.
     #[error("argument {position} is not valid UTF-8: {}", quote(.lossy))]
     NotText {
-        /// Where it stands, from 1.
+        /// The argument's position, counted from 1.
         position: usize,
-        /// What can be shown of it.
+        /// The argument, with invalid bytes replaced.
         lossy: String,
     },
 }

@@ -1,16 +1,14 @@
 //! Text in quotes, as Go's `%q`, `%#q` and `strconv.Quote` print it.
 
-/// Quotes a text.
 pub fn quote(text: &str) -> String {
     quote_with('"', text.chars())
 }
 
-/// Quotes one character.
 pub fn quote_char(c: char) -> String {
     quote_with('\'', [c])
 }
 
-/// Puts a text in back quotes, or quotes it if it contains what back quotes cannot hold.
+/// Puts a text in backquotes, or in double quotes if it has a character that backquotes cannot hold.
 pub fn quote_raw(text: &str) -> String {
     let fits = |c: char| c != '`' && c != '\u{feff}' && c != '\u{7f}' && (c >= ' ' || c == '\t');
     if text.chars().all(fits) { format!("`{text}`") } else { quote(text) }
@@ -41,8 +39,8 @@ fn quote_with(mark: char, chars: impl IntoIterator<Item = char>) -> String {
 
 /// Whether Go prints a character as it is.
 ///
-/// The standard library has the same idea of it (letters, marks, numbers, punctuation, symbols, the space), but shows
-/// it only by what `escape_debug` leaves alone; a letter in front keeps it from escaping combining marks as well.
+/// Rust's standard library uses the same definition (letters, marks, numbers, punctuation, symbols, the space), but exposes
+/// it only through `escape_debug`. The letter in front keeps `escape_debug` from escaping combining marks.
 fn is_printable(c: char) -> bool {
     matches!(c, '"' | '\'') || String::from_iter(['a', c]).escape_debug().count() == 2
 }

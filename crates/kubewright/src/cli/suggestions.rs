@@ -1,6 +1,6 @@
-//! Which names could have been meant.
+//! Suggests commands and flags for a mistyped name.
 //!
-//! Answers to cobra's `SuggestionsFor`.
+//! Corresponds to cobra's `SuggestionsFor`.
 
 use host::ShellWord;
 use host::nearest::{distance, nearest};
@@ -9,16 +9,16 @@ use super::Difference;
 use super::find::find;
 use super::place::Place;
 
-/// The distance up to which a name is similar.
+/// The largest edit distance at which a name counts as similar.
 const FAR: usize = 2;
 
-/// The most commands that are offered for one word.
+/// The maximum number of nested commands that are suggested for one word.
 const MOST: usize = 3;
 
-/// The commands that could have been meant by a word that is none below a place.
+/// Suggests commands for a word that is not a subcommand of `place`.
 ///
-/// The reference knows some for the first word alone. As `kubewright` there are some everywhere, and they may be deeper
-/// down: `renew` means `certs renew`, and `certs/ca` means `certs ca`.
+/// kubeadm suggests commands only for the first word. Under the name `kubewright` there are suggestions at every level, and
+/// they may be nested: `renew` suggests `certs renew`, and `certs/ca` suggests `certs ca`.
 pub fn commands(place: &Place, typed: &str) -> Vec<String> {
     if !place.called_as().does(Difference::SuggestsAllCommands) {
         return if place.is_root() { similar_here(place, typed) } else { Vec::new() };
@@ -31,7 +31,7 @@ pub fn commands(place: &Place, typed: &str) -> Vec<String> {
     found.next().unwrap_or_default()
 }
 
-/// The command that words stand for at the top, where it may have moved: `alpha certs renew all` is `certs renew all`, and
+/// Looks for a command that has moved to the top level or below `init`: `alpha certs renew all` is `certs renew all`, and
 /// `alpha phase certs` is `init phase certs`.
 pub fn from_the_top(place: &Place, words: &[&str]) -> Vec<String> {
     let root = Place::root(place.edition());
@@ -40,7 +40,7 @@ pub fn from_the_top(place: &Place, words: &[&str]) -> Vec<String> {
     found.map(|(found, _)| found.path()).take(1).collect()
 }
 
-/// What a word may have been meant for behind a command that takes none.
+/// A hint for a surplus argument of a command that takes none.
 pub fn instead(place: &Place, word: &str) -> Option<String> {
     match place.names().as_slice() {
         ["reset" | "undo"] => Some(format!(

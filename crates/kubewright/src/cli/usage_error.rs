@@ -1,4 +1,4 @@
-//! A command line that is refused, with everything a renderer needs to say so.
+//! A rejected command line, with everything that is needed to print the error.
 
 use std::error::Error;
 use std::fmt;
@@ -8,36 +8,35 @@ use host::diagnostic::{Code, ExitStatus, Explain};
 use super::problem::Problem;
 use super::values::ValueError;
 
-/// A command line that is refused.
 #[derive(Clone, Debug)]
 pub struct UsageError {
-    /// The command that it is about, as one would type it.
+    /// The command's path, such as `kubeadm init`.
     pub command: String,
     pub problem: Problem,
-    /// Notices to be printed to stderr before the error, one a line.
+    /// Notices to print to stderr before the error, one for each line.
     pub notices: Vec<String>,
     /// Help to be printed to stdout before the error.
     pub help: Option<String>,
-    /// The `-v` in force when it was found: from 5 on the reference prints a stack trace instead of its hint.
+    /// The value of `-v` when the error was found. From 5 on, kubeadm prints a stack trace instead of its hint.
     pub verbosity: i32,
 }
 
 impl UsageError {
-    /// The text that the reference prints between `error: ` and its hint about stack traces.
+    /// The text that kubeadm prints between `error: ` and its hint about stack traces.
     pub fn reference_text(&self) -> String {
         match &self.problem {
             Problem::UnknownCommand { similar, .. } if !similar.is_empty() => {
                 let lines: String = similar.iter().map(|name| format!("\t{name}\n")).collect();
                 format!("{}\n\nDid you mean this?\n{lines}", self.problem)
             }
-            // It follows a help text, from which it keeps a distance.
+            // The newline separates this error from the help text before it.
             Problem::SubcommandRequired => format!("\nerror: {}", self.problem),
             problem => problem.with_cause(),
         }
     }
 }
 
-/// In the program's own words, the cause included.
+/// Shows the error in Kubewright's wording, including the cause.
 impl fmt::Display for UsageError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.problem.own_words())

@@ -1,6 +1,6 @@
-//! From the text behind a flag to its value, with the words in which Go refuses.
+//! Parses the values of flags, with Go's error messages.
 //!
-//! Answers to the `Set` methods of pflag's and klog's values, to `strconv` and to kubeadm's `options/argslice.go`.
+//! Corresponds to the `Set` methods of pflag's and klog's values, to `strconv` and to kubeadm's `options/argslice.go`.
 
 use thiserror::Error;
 
@@ -9,38 +9,31 @@ use super::flag::Kind;
 use super::quote::quote;
 use cluster::api::schema::{DurationError, GoDuration};
 
-/// The value of a flag that was typed.
+/// The value of a flag that was given on the command line.
 #[derive(Clone, PartialEq)]
 pub enum Value {
-    /// Of a switch.
     Bool(bool),
-    /// Of a text, or of a flag whose text is only checked.
+    /// A string, or a value that is validated but not converted, such as a choice.
     Text(String),
-    /// Of a number.
     Int(i64),
-    /// Of a span of time.
     Duration(GoDuration),
-    /// Of a list.
     List(Vec<String>),
-    /// Of `name=value` pairs.
     Pairs(Vec<(String, String)>),
 }
 
-/// Why a text is no value for a flag.
+/// Why a text is not a valid value for a flag.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ValueError {
-    /// Not a number or not a truth value.
+    /// Not a number or not a boolean.
     #[error("strconv.{function}: parsing {}: {reason}", quote(.text))]
     Number {
-        /// The function of Go that would have refused.
+        /// The Go function that reports this error in kubeadm.
         function: &'static str,
         text: String,
         reason: NumberFault,
     },
-    /// Not a span of time.
     #[error(transparent)]
     Duration(#[from] DurationError),
-    /// Not a list.
     #[error(transparent)]
     List(#[from] CsvError),
     /// None of the words that the flag takes.
@@ -60,16 +53,14 @@ pub enum ValueError {
 /// What is wrong with the text of a number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum NumberFault {
-    /// It contains something that does not belong there.
     #[error("invalid syntax")]
     Syntax,
-    /// It does not fit.
     #[error("value out of range")]
     Range,
 }
 
 impl Value {
-    /// Takes in the value of a further use of the flag: lists grow, everything else is replaced.
+    /// Merges the value of a repeated flag: lists and pairs are appended to, and other values are replaced.
     pub fn follow_with(&mut self, next: Value) {
         match (self, next) {
             (Value::List(items), Value::List(more)) => items.extend(more),
@@ -79,7 +70,6 @@ impl Value {
     }
 }
 
-/// Reads the text behind a flag.
 pub fn parse_value(kind: Kind, text: &str) -> Result<Value, ValueError> {
     Ok(match kind {
         Kind::Bool(_) => Value::Bool(parse_bool(text)?),
@@ -111,7 +101,7 @@ fn parse_bool(text: &str) -> Result<bool, ValueError> {
     }
 }
 
-/// Reads a number of so many bits; base 0 means that a prefix tells the base and that digits may be grouped.
+/// Parses a signed integer of `bits` bits. With base 0, a prefix selects the base and underscores may separate digits.
 fn parse_int(text: &str, base: u32, bits: u32) -> Result<i64, ValueError> {
     let fault = |reason| ValueError::Number { function: "ParseInt", text: text.to_owned(), reason };
     let (negative, digits) = match text.strip_prefix(['+', '-']) {
@@ -127,14 +117,14 @@ fn parse_int(text: &str, base: u32, bits: u32) -> Result<i64, ValueError> {
     i64::try_from(value).map_err(|_| fault(NumberFault::Range))
 }
 
-/// Reads digits. A number that does not fit is reported where it stops to fit, before what follows is looked at.
+/// Parses unsigned digits. An overflow is reported as soon as it happens, even if an invalid character follows.
 fn parse_magnitude(text: &str, base: u32) -> Result<u64, NumberFault> {
     let grouped = base == 0;
     let (base, digits) = match base {
         0 => split_prefix(text),
         _ => (base, text),
     };
-    // A lone zero is its own prefix and leaves no digits.
+    // Check `text`, not `digits`: a lone zero is its own prefix and leaves no digits.
     if text.is_empty() {
         return Err(NumberFault::Syntax);
     }

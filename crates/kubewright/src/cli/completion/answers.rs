@@ -1,7 +1,7 @@
-//! What could complete a command line.
+//! Computes the completions of a command line.
 //!
-//! Answers to cobra's hidden command `__complete`, whose protocol it keeps: a candidate with its description on each
-//! line, then a colon and what the shell is to do with them.
+//! Corresponds to cobra's hidden command `__complete`, and keeps its protocol: one candidate with its description on each
+//! line, then a colon and a directive for the shell.
 
 use std::fmt::{self, Write};
 use std::iter;
@@ -18,13 +18,13 @@ use super::shells;
 /// What the shell is to do with the candidates.
 #[derive(Clone, Copy)]
 enum Directive {
-    /// Offer names of files if there are none.
+    /// Offer file names if there are no candidates.
     Files = 0,
-    /// Offer nothing else.
+    /// Offer only the candidates.
     NoFiles = 4,
 }
 
-/// A word that could come next, and what it is.
+/// A possible completion with its description.
 struct Candidate {
     word: String,
     description: &'static str,
@@ -32,7 +32,7 @@ struct Candidate {
 
 /// Answers a completion script: the last argument is the word being typed, those before it are complete.
 ///
-/// DIFFERS: the environment cannot turn descriptions off, as it can in the reference; `__completeNoDesc` does.
+/// DIFFERS: kubeadm lets an environment variable turn descriptions off. Here only `__completeNoDesc` does.
 pub fn answer(edition: Edition, arguments: &[&str], descriptions: Descriptions) -> Printout {
     let mut stderr = String::new();
     let (candidates, directive) = candidates(edition, arguments, &mut stderr).unwrap_or_else(|fault| {
@@ -73,7 +73,7 @@ fn candidates(
     if flags_may_follow && let Some(fault) = typing.fault {
         return Err(fault);
     }
-    // However it was typed: `--help=false` ends completion as well.
+    // Any use of `--help` ends completion, even `--help=false`.
     if arguments.flags.is_typed(HELP.name) {
         return Ok((Vec::new(), Directive::NoFiles));
     }
@@ -86,7 +86,8 @@ fn candidates(
     }
 }
 
-/// Reads the complete words. The reference does so twice and repeats the notices of the first time.
+/// Parses the complete words. kubeadm parses them twice and repeats the notices of the first pass, so each notice is printed
+/// three times.
 fn read(place: &Place, before: &[&str], stderr: &mut String) -> Result<Arguments, String> {
     let mut arguments = Arguments::none(place);
     let outcome = arguments.read(before);
@@ -99,8 +100,8 @@ fn read(place: &Place, before: &[&str], stderr: &mut String) -> Result<Arguments
     Ok(arguments)
 }
 
-/// Whether a `--` among the words ends the flags, rather than being the value of one: then a further one is an
-/// argument like any other.
+/// Whether a `--` among the words has ended the flags, rather than being a flag's value. If so, another `--` counts as a
+/// positional argument.
 fn flags_have_ended(place: &Place, before: &[&str]) -> bool {
     let count = |words: &[&str]| {
         let mut arguments = Arguments::none(place);
@@ -109,15 +110,15 @@ fn flags_have_ended(place: &Place, before: &[&str]) -> bool {
     count(&[before, &["--"]].concat()) > count(before)
 }
 
-/// What the word being typed is, judged by itself and the word before it.
+/// The word being completed, classified by its own form and by the preceding word.
 struct Typing<'a> {
-    /// The flag whose value it is.
+    /// The flag whose value is being completed.
     flag: Option<&'static Flag>,
-    /// The words before it, without that flag.
+    /// The preceding words, without that flag.
     before: Vec<&'a str>,
-    /// The word, without the flag attached to it.
+    /// The word, without a leading `--flag=`.
     word: &'a str,
-    /// Why there is nothing to offer, should flags be possible here.
+    /// The error to report if flags are still allowed at this position.
     fault: Option<String>,
 }
 
@@ -162,7 +163,7 @@ enum FlagName<'a> {
 fn flag_name(argument: &str) -> Option<FlagName<'_>> {
     match argument.strip_prefix("--") {
         Some("") => None,
-        // The reference takes any single byte for a letter.
+        // kubeadm treats any name of one byte as a shorthand.
         Some(name) if name.len() == 1 => name.bytes().next().map(FlagName::Letter),
         Some(name) => Some(FlagName::Long(name)),
         None => argument.strip_prefix('-')?.bytes().next_back().map(FlagName::Letter),
@@ -182,14 +183,14 @@ impl fmt::Display for FlagName<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             FlagName::Long(name) => f.write_str(name),
-            // One byte of a longer character is no text.
+            // A single byte of a multi-byte character cannot be printed.
             FlagName::Letter(letter) if letter.is_ascii() => f.write_char(char::from(*letter)),
             FlagName::Letter(_) => f.write_char(char::REPLACEMENT_CHARACTER),
         }
     }
 }
 
-/// Values of a flag. As `kubeadm` there are none, so that the shell offers files for every flag.
+/// Completes a flag's value. Under the name `kubeadm` there are no candidates, so the shell offers files for every flag.
 fn flag_values(place: &Place, flag: &Flag, word: &str) -> (Vec<Candidate>, Directive) {
     let (listed, last) = word
         .rsplit_once(',')
@@ -205,7 +206,7 @@ fn flag_values(place: &Place, flag: &Flag, word: &str) -> (Vec<Candidate>, Direc
     (offered, directive)
 }
 
-/// Names of flags: of those that are required, or else of all that could follow.
+/// Completes a flag name: the missing required flags if any match, otherwise all flags that may still be given.
 fn flag_names(place: &Place, arguments: &Arguments, word: &str) -> Vec<Candidate> {
     let required = required_flags(place, arguments, word);
     if !required.is_empty() {
@@ -219,7 +220,7 @@ fn required_flags(place: &Place, arguments: &Arguments, word: &str) -> Vec<Candi
     names(shown_flags(place).filter(|flag| flag.required && !arguments.flags.is_typed(flag.name)), word)
 }
 
-/// The flags that help shows: first those handed down, then the command's own, each by name.
+/// The flags that help shows: the inherited ones, then the command's own, each group sorted by name.
 fn shown_flags(place: &Place) -> impl Iterator<Item = &'static Flag> {
     let inherited = help::shown(place.inherited_flags());
     inherited.into_iter().chain(help::shown(place.own_flags().chain(iter::once(&HELP))))
@@ -234,7 +235,7 @@ fn names(flags: impl Iterator<Item = &'static Flag>, word: &str) -> Vec<Candidat
     forms.filter(|candidate| candidate.word.starts_with(word)).collect()
 }
 
-/// Words that are no flags: commands, or what the command itself takes.
+/// Completes a word that is not a flag: a subcommand or a positional argument.
 fn words(
     place: &Place,
     flag: Option<&Flag>,

@@ -1,10 +1,10 @@
 //! Shell completion: scripts that ask the program, and the program's answers.
 //!
-//! Answers to `app/cmd/completion.go` and to cobra's `completions.go`.
+//! Corresponds to upstream's `app/cmd/completion.go` and to cobra's `completions.go`.
 //!
-//! DIFFERS: the reference's scripts hold the whole tree of commands as shell code; ours ask the program, as cobra's
-//! newer scripts do. So they need no package for completion and know nothing that could become outdated. As in the
-//! reference, the function for bash is called `__start_<program>`, to which users bind short names of their own.
+//! DIFFERS: kubeadm's scripts contain the whole command tree as shell code. Ours ask the program, as cobra's newer scripts
+//! do, so they need no completion package and cannot become outdated. As in kubeadm, the bash function is called
+//! `__start_<program>`, because users bind their own aliases to it.
 
 mod answers;
 
@@ -13,7 +13,7 @@ pub use answers::answer;
 use super::problem::Problem;
 use super::{CalledAs, Difference, program};
 
-/// A shell that can be completed for.
+/// A shell for which there is a completion script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shell {
     /// GNU bash from 3.2 on.
@@ -26,7 +26,7 @@ pub enum Shell {
     Pwsh,
 }
 
-/// The names of the shells for each called_as.
+/// The shells that are supported under a name of the program.
 pub fn shells(called_as: CalledAs) -> &'static [&'static str] {
     if called_as.does(Difference::CompletesInMoreShells) {
         &["bash", "zsh", "fish", "powershell"]

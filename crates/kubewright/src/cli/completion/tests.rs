@@ -1,4 +1,4 @@
-//! Scripts do in their shells what they are for.
+//! Tests the completion scripts.
 
 #![allow(clippy::disallowed_methods, reason = "shells are what these tests are about")]
 
@@ -9,7 +9,7 @@ use super::{Shell, render_script};
 use crate::cli::Edition;
 use crate::cli::{CalledAs, Parsed, parse, program};
 
-/// What `__completeNoDesc` answers, as shell code that stands for the program.
+/// A shell function that replaces the program and prints what `__completeNoDesc` answers for `words`.
 fn stand_in(called_as: CalledAs, words: &[&str]) -> String {
     let arguments: Vec<OsString> =
         ["__completeNoDesc"].iter().chain(words).map(|word| OsString::from(*word)).collect();
@@ -32,8 +32,8 @@ fn stand_in(called_as: CalledAs, words: &[&str]) -> String {
     )
 }
 
-/// Lets bash complete a line that it has taken apart into these words, and checks what the program is asked and what
-/// is offered.
+/// Runs the bash completion on `line`, which bash has split into `taken_apart`. Checks the words that the program receives
+/// and the candidates that bash offers.
 fn check_bash(taken_apart: &[&str], line: &str, asked: &[&str], offered: &[&str]) {
     let called_as = CalledAs::Kubewright;
     let words: Vec<String> = taken_apart.iter().map(|word| format!("'{word}'")).collect();
@@ -124,7 +124,7 @@ fn bash_runs_nothing_that_is_typed() {
     );
 }
 
-/// Debian has no package of PowerShell, so its script is only read here, while that for bash runs.
+/// Only the bash script is run in these tests; the others are only inspected. Debian has no package of PowerShell.
 #[test]
 fn scripts_name_the_program_and_nothing_else() {
     for called_as in [CalledAs::Kubeadm, CalledAs::Kubewright] {

@@ -1,6 +1,6 @@
-//! Manual pages, made from the tables that help is made from.
+//! Manual pages, generated from the same tables as the help.
 //!
-//! One page a command, named like it: `kubeadm-init-phase.1`. How their parts are written is in [`roff`].
+//! Each command has a page that is named after it, such as `kubeadm-init-phase.1`. The markup is in [`roff`].
 
 mod program;
 mod roff;
@@ -65,7 +65,7 @@ fn render(place: &Place) -> String {
     spoken(place, sections.concat())
 }
 
-/// The title line. What the build was not told is empty, so that the same source makes the same page.
+/// The title line. The date is empty unless the build sets it, so that the page is reproducible.
 fn header(place: &Place) -> String {
     let title = escape(&name(place).to_uppercase());
     let date = option_env!("KUBEWRIGHT_BUILD_DATE").and_then(|date| date.get(..10)).unwrap_or_default();
@@ -75,7 +75,7 @@ fn header(place: &Place) -> String {
     } else {
         format!("kubeadm {release}")
     };
-    // Lines are neither filled up nor broken within words, since those are often names to be typed.
+    // Turn off justification and hyphenation, because many words are names that the user has to type.
     format!(".TH \"{title}\" \"{SECTION}\" \"{date}\" \"{source}\" \"Kubernetes\"\n.ad l\n.nh\n")
 }
 
@@ -96,7 +96,7 @@ fn commands(place: &Place) -> String {
     below.iter().map(|place| entry(&reference(place), place.command().short)).collect()
 }
 
-/// Names another page as manual pages do.
+/// A cross-reference to another page, such as `kubeadm-init(1)`.
 fn reference(place: &Place) -> String {
     format!("{}({SECTION})", bold(&name(place)))
 }

@@ -1,8 +1,8 @@
-//! What the page of the program says besides what help says.
+//! The sections of the program's main manual page that are not in the help.
 
 use kubeadm::{CalledAs, Difference};
 
-/// Variables that are read.
+/// The environment variables that the program reads.
 pub const ENVIRONMENT: [(&str, &str); 5] = [
     (
         "KUBEWRIGHT_KUBEADM_VERSION",

@@ -1,6 +1,6 @@
 //! Text as roff, the language of manual pages.
 
-/// Text that is shown as it is. Dashes and quotes keep their ASCII form, so that what is copied from a page works.
+/// Escapes literal text. Dashes and quotes keep their ASCII form, so that commands copied from a page work.
 pub fn escape(text: &str) -> String {
     let mut escaped = String::new();
     let mut at_line_start = true;
@@ -13,7 +13,7 @@ pub fn escape(text: &str) -> String {
             '`' => escaped.push_str("\\(ga"),
             '^' => escaped.push_str("\\(ha"),
             '~' => escaped.push_str("\\(ti"),
-            // There it would begin a request.
+            // A dot at the start of a line would begin a roff request.
             '.' if at_line_start => escaped.push_str("\\&."),
             _ => escaped.push(c),
         }
@@ -22,22 +22,22 @@ pub fn escape(text: &str) -> String {
     escaped
 }
 
-/// Words to be typed as they are.
+/// Bold text, for words that the user types literally.
 pub fn bold(text: &str) -> String {
     format!("\\fB{}\\fR", escape(text))
 }
 
-/// A section; none without content.
+/// A section, or nothing if `content` is empty.
 pub fn section(title: &str, content: &str) -> String {
     if content.is_empty() { String::new() } else { format!(".SH {title}\n{content}") }
 }
 
-/// An entry of a list: a term, written in roff already, and the text that describes it.
+/// A list entry. `term` is roff already; `description` is plain text.
 pub fn entry(term: &str, description: &str) -> String {
     format!(".TP\n{term}\n{}\n", escape(description).replace('\n', "\n.br\n"))
 }
 
-/// Paragraphs, which blank lines divide. Indented ones keep their lines.
+/// Formats paragraphs that are separated by blank lines. An indented paragraph keeps its line breaks.
 pub fn paragraphs(text: &str) -> String {
     let paragraphs = text.split("\n\n").filter(|paragraph| !paragraph.trim().is_empty());
     paragraphs.map(paragraph).collect::<Vec<_>>().join(".PP\n")

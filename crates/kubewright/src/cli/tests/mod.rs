@@ -1,6 +1,6 @@
-//! Tests against what was recorded from the reference.
+//! Tests against recordings of kubeadm.
 //!
-//! `testdata/README.md` tells how the recordings were made and how they are made again.
+//! `testdata/README.md` explains how the recordings were made and how to regenerate them.
 
 mod inventory;
 mod recording;
@@ -12,7 +12,7 @@ use std::ffi::OsString;
 use super::place::Place;
 use super::{CalledAs, Edition, Parsed, parse};
 
-/// What these arguments lead to.
+/// Parses the arguments as the newest release.
 fn parse_as(called_as: CalledAs, arguments: &[impl AsRef<str>]) -> Parsed {
     let arguments: Vec<OsString> = arguments.iter().map(|argument| argument.as_ref().into()).collect();
     parse(Edition::newest(called_as), &arguments)

@@ -1,4 +1,4 @@
-//! Command lines are taken, refused and completed as by the reference.
+//! Tests that command lines are accepted, rejected and completed as kubeadm does it.
 
 use std::collections::BTreeMap;
 
@@ -9,19 +9,19 @@ use super::{CalledAs, Parsed, parse_as, place_of};
 use crate::cli::values::Value;
 use crate::cli::{Flags, help};
 
-/// What the reference made of a command line. Descriptions are left out of what it printed.
+/// kubeadm's recorded result for a command line. Descriptions were removed from its output.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Recorded {
     argv: Vec<String>,
-    /// The error that it returned, and the verbosity in force then.
+    /// The error that kubeadm returned. `v` is the verbosity at that point.
     error: String,
     v: String,
-    /// The command whose help it printed, to stdout.
+    /// The command whose help kubeadm printed to stdout.
     help: String,
-    /// The command whose usage it printed, to stderr.
+    /// The command whose usage kubeadm printed to stderr.
     usage: String,
-    /// The command that it would have run, with flags typed and positional arguments.
+    /// The command that kubeadm would have run, with `flags` and `args`.
     run: Option<String>,
     flags: BTreeMap<String, Json>,
     args: Vec<String>,
@@ -92,7 +92,7 @@ fn check(line: &str) -> Result<(), String> {
     }
 }
 
-/// Lines without the descriptions behind tabs.
+/// The lines of `text`, without the descriptions that follow a tab.
 fn first_columns(text: &str) -> Vec<&str> {
     let text = text.strip_suffix('\n').unwrap_or(text);
     if text.is_empty() {
@@ -101,7 +101,7 @@ fn first_columns(text: &str) -> Vec<&str> {
     text.split('\n').filter_map(|line| line.split('\t').next()).collect()
 }
 
-/// Flags with their values as the reference's flags print them.
+/// The given flags, with their values formatted as kubeadm's flags print them.
 fn typed(flags: &Flags) -> Json {
     let shown = |name| match flags.value(name)? {
         Value::Bool(value) => Some(json!(value.to_string())),
@@ -118,7 +118,7 @@ fn typed(flags: &Flags) -> Json {
     flags.typed().filter_map(|name| Some((name.to_owned(), shown(name)?))).collect()
 }
 
-/// klog forgets levels of zero and how numbers were written.
+/// Normalizes `--vmodule` as klog does: drops levels of zero and reformats the numbers.
 fn normal_module_levels(text: &str) -> String {
     let levels = text.split(',').filter_map(|part| part.split_once('='));
     let levels = levels.map(|(pattern, level)| (pattern, level.parse::<i32>().expect("a level")));

@@ -1,4 +1,4 @@
-//! Command lines of the first release stay what they are.
+//! Tests that the command lines of the first release keep working.
 
 use super::{CalledAs, Edition, Parsed, parse_as};
 use crate::cli::flag::Flag;
@@ -6,9 +6,9 @@ use crate::cli::names;
 use crate::cli::place::Place;
 use crate::cli::tree::shared::HELP;
 
-/// The flags of all commands, then a line for each command with its own. `tests/stored/README.md` says how it was made.
+/// The global flags, then one line for each command with its flags. `tests/stored/README.md` says how it was made.
 const COMMANDS: &str = include_str!("../../../../../tests/stored/v1/commands.txt");
-/// What the first release lets systemd do.
+/// The systemd service that the first release writes for scheduled snapshots.
 const SERVICE: &str =
     include_str!("../../../../../tests/stored/v1/schedule/kubewright-etcd-snapshot.service");
 
@@ -31,7 +31,7 @@ fn every_command_and_flag_of_version_1_is_there() {
     assert_eq!(missing, [""; 0]);
 }
 
-/// The command with these names; `list|ls` has to answer to both.
+/// Finds the command at this path. For `list|ls`, both names must exist.
 fn find(names: &[&str]) -> Option<Place> {
     let root = Place::root(Edition::newest(CalledAs::Kubewright));
     names.iter().try_fold(root, |place, names| {
@@ -60,6 +60,6 @@ fn the_command_of_a_schedule_of_version_1_is_understood() {
     assert_eq!(invocation.command, ["etcd", "snapshot", "save"]);
     assert_eq!(invocation.flags.string(names::DIRECTORY), "/srv/my backups");
     assert_eq!(invocation.flags.string(names::KEY_FILE), "/srv/keys/key");
-    // What reads these snapshots expects plain files.
+    // The consumers of these snapshots expect unencrypted files.
     assert!(!invocation.flags.bool(names::ENCRYPT));
 }

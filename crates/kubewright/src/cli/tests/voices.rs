@@ -1,4 +1,4 @@
-//! What only our own called_as offers and says, and what no called_as may do.
+//! Tests what only the name `kubewright` offers and prints, and the invariants that hold under both names.
 
 use crate::cli::names::{self, Name};
 use std::ffi::OsString;
@@ -98,7 +98,7 @@ fn our_own_voice_tells_stories_as_events() {
     assert_eq!(phase.flags.string(Name::new("output")), "json");
 }
 
-/// Phases belong to their command.
+/// A phase counts as documented if the page names its workflow.
 #[test]
 fn the_page_about_events_names_every_command_that_has_them() {
     const PAGE: &str = include_str!("../../../../../docs/reference/events.md");
@@ -305,7 +305,7 @@ fn our_own_voice_completes_values() {
     check(CalledAs::Kubeadm, &["completion", ""], "bash\nzsh\n:4\n");
 }
 
-/// Arguments made of what means something, in every order that a small generator comes up with.
+/// Parses pseudo-random sequences of arguments that have a special meaning to the parser.
 #[test]
 fn nothing_that_is_typed_makes_it_panic() {
     let words: [&[u8]; 24] = [

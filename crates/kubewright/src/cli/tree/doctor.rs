@@ -1,4 +1,4 @@
-//! `doctor`: the first cause of what does not work.
+//! `doctor`: finds the root cause of a failure.
 
 use cluster::api::schema::GoDuration;
 

@@ -1,4 +1,4 @@
-//! `endpoint`: the address under which the API servers of a cluster are reached together.
+//! `endpoint`: the control-plane endpoint, through which all API servers of a cluster are reached.
 
 use cluster::api::schema::GoDuration;
 

@@ -1,4 +1,4 @@
-//! `etcd`: how it is, snapshots, and what to do when it is broken.
+//! `etcd`: status, snapshots and repair.
 
 use cluster::api::schema::GoDuration;
 

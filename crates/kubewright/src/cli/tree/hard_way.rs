@@ -1,4 +1,4 @@
-//! `hard-way`: nodes without kubeadm's help. Steps, and why they are there, are those of `lifecycle`.
+//! `hard-way`: nodes without kubeadm's help. The steps and their explanations come from `lifecycle`.
 
 use lifecycle::hard_way::{STEPS, Step};
 

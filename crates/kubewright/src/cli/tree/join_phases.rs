@@ -7,7 +7,7 @@ use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 use crate::cli::offered::Offered;
 
-/// The endpoint of the API server.
+/// The optional positional argument: the API server's endpoint.
 pub const ENDPOINT: Positionals = Positionals::AtMost(1);
 
 pub const ADVERTISE_ADDRESS: Flag = Flag::text(
@@ -31,7 +31,7 @@ pub const CERTIFICATE_KEY: Flag = Flag::text(
 
 pub const CONTROL_PLANE: Flag = Flag::switch("control-plane", "Make this host a control-plane node.");
 
-/// How the node comes to trust the control plane.
+/// The flags with which the node verifies the control plane.
 pub const DISCOVERY: &[Flag] = &[
     Flag::text(
         "discovery-file",
@@ -50,7 +50,7 @@ pub const DISCOVERY: &[Flag] = &[
     ),
 ];
 
-/// How the control plane comes to trust the node.
+/// The flags with which the node authenticates to the control plane.
 pub const TOKENS: &[Flag] = &[
     Flag::text("tls-bootstrap-token", "", "Token that the node uses to request its certificate."),
     Flag::text(

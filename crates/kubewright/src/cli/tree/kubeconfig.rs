@@ -1,4 +1,4 @@
-//! `kubeconfig`: kubeconfig files for further users.
+//! `kubeconfig`: kubeconfig files for additional users.
 
 use super::OURS;
 use super::shared::CONFIG;
@@ -34,7 +34,7 @@ permissions. A different cluster or user of the same name is replaced only if yo
     ],
 );
 
-/// Names are those of `kubectl config`.
+/// The flags have the same names as in `kubectl config`.
 const MAKE: &[Flag] = &[
     Flag::text("server", "", "URL of the API server, such as https://10.0.0.11:6443.").required(),
     Flag::text("certificate-authority", "/etc/kubernetes/pki/ca.crt", "CA certificate of the cluster."),

@@ -10,7 +10,7 @@ use crate::cli::flag::Flag;
 pub const NETWORK: Command =
     Command::group("network", "Install a Pod network, and show how it is", &[APPLY, STATUS]).offered(OURS);
 
-/// The same in one go.
+/// `init --network`, which also does the work of `network apply`.
 pub const NETWORK_OF_INIT: Flag = Flag::text(
     "network",
     "",

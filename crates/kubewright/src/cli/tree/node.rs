@@ -194,7 +194,7 @@ To remove a node that is still running, run 'reset' on it."#,
 )
 .example("  {program} node remove cp3");
 
-/// How a node is emptied of its Pods.
+/// The flags for draining a node.
 const DRAIN: &[Flag] = &[
     Flag::switch(
         "delete-emptydir-data",

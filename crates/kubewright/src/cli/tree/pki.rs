@@ -1,4 +1,4 @@
-//! `pki`: certificates that people make themselves.
+//! `pki`: certificates that users create themselves.
 
 use super::OURS;
 use super::shared::{CONFIG, KUBECONFIG, PRINT};

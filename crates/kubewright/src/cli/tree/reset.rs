@@ -1,4 +1,4 @@
-//! `reset`: take back what `init` or `join` did to a host.
+//! `reset`: undo what `init` or `join` did to a host.
 
 use super::shared::{
     CERT_DIR, CONFIG, CRI_SOCKET, DRY_RUN, IGNORE_PREFLIGHT_ERRORS, KUBECONFIG, SKIP_PHASES, STORY, YES,
@@ -30,7 +30,7 @@ pub const RESET: Command = Command::run(
 .persistent(STORY)
 .commands(&[Command::group("phase", "Run a single phase of reset", PHASES)]);
 
-/// Takes back what a record tells of.
+/// Undoes the changes that the last `init` or `join` recorded.
 pub const UNDO: Command = Command::run(
     "undo",
     "Restore the state that this host had before the last 'init' or 'join'",
@@ -48,7 +48,7 @@ Objects in the cluster, such as the Node, are kept. The output shows the command
 
 const FORCE: Flag = Flag::switch("force", "Do not ask for confirmation.").shorthand('f');
 
-/// The flag that answers the question. kubeadm calls it --force.
+/// The flags that skip the confirmation prompt. kubeadm has only `--force`.
 const AGREED: &[Flag] = &[
     FORCE.offered(THEIRS),
     YES.offered(OURS),

@@ -5,14 +5,14 @@ use cluster::artifacts::layout::{ADMIN_KUBECONFIG, CERTIFICATES_DIR, KUBERNETES_
 use super::OURS;
 use crate::cli::flag::Flag;
 
-/// Every command has it; the tables leave it out.
+/// Every command has `--help`, so the tables do not list it.
 pub static HELP: Flag = Flag::switch("help", "help for {name}").shorthand('h');
 
 pub const CONFIG: Flag = Flag::text("config", "", "Path to a configuration file.");
 
 pub const KUBECONFIG: Flag = Flag::text("kubeconfig", ADMIN_KUBECONFIG, KUBECONFIG_USAGE);
 
-/// The kubeconfig file that is looked for in the usual places when the flag is not typed.
+/// `--kubeconfig` for commands that search the usual locations if the flag is not given.
 pub const KUBECONFIG_SEARCHED: Flag =
     Flag::text("kubeconfig", "", KUBECONFIG_USAGE).showing(ADMIN_KUBECONFIG);
 
@@ -65,7 +65,7 @@ pub const IMAGE_REPOSITORY: Flag =
 pub const KUBERNETES_VERSION: Flag =
     Flag::text("kubernetes-version", "stable-1", "Kubernetes version of the control plane.");
 
-/// Requests in the place of certificates, under the program's own name.
+/// The flags that create certificate signing requests instead of certificates. Only `kubewright` has them.
 pub const CSR: &[Flag] = &[
     Flag::switch(
         "csr-only",
@@ -80,7 +80,7 @@ pub const CSR: &[Flag] = &[
     .offered(OURS),
 ];
 
-/// How results are printed.
+/// The flags that select the output format of a result.
 pub const PRINT: &[Flag] = &[
     Flag::text(
         "output",
@@ -109,7 +109,7 @@ pub const PRINT: &[Flag] = &[
     ),
 ];
 
-/// Stricter than the reference, under the program's own name.
+/// Applies stricter settings than kubeadm's. Only `kubewright` has this flag.
 pub const HARDENED: Flag = Flag::switch(
     "hardened",
     "Apply the CIS benchmark settings that are not kubeadm's defaults: audit log, no profiling, stricter file \
@@ -117,7 +117,7 @@ pub const HARDENED: Flag = Flag::switch(
 )
 .offered(OURS);
 
-/// What control-plane nodes get under the program's own name.
+/// Sets up the renewal timers on a control-plane node. Only `kubewright` has this flag.
 pub const CERTIFICATE_TIMERS: Flag = Flag::switch_on(
     "certificate-timers",
     "Let systemd timers renew the certificates of this control-plane node before they expire, and approve the serving \
@@ -125,27 +125,27 @@ pub const CERTIFICATE_TIMERS: Flag = Flag::switch_on(
 )
 .offered(OURS);
 
-/// How the story of a workflow is told, under the program's own name.
+/// Selects text or JSON events for a command's progress. Only `kubewright` has this flag.
 pub const STORY: &[Flag] =
     &[Flag::choice("output", &["text", "json"], "Output format: text, or json with one event per line.")
         .shorthand('o')
         .offered(OURS)];
 
-/// Which bundle is meant.
+/// Pins the bundle to a digest.
 pub const BUNDLE_DIGEST: Flag = Flag::text(
     "digest",
     "",
     "SHA-256 that the bundle must have; 'bundle create' prints it. Without it, any intact bundle is accepted.",
 );
 
-/// What signatures are checked with.
+/// The trust root for verifying signatures.
 pub const TRUSTED_ROOT: Flag = Flag::text(
     "trusted-root",
     "",
     "Sigstore's trusted_root.json, for files that are signed with another Sigstore instance than the public one.",
 );
 
-/// How files of other projects are downloaded.
+/// The flags for downloading and verifying the files of other projects.
 pub const DOWNLOADS: &[Flag] = &[
     Flag::list(
         "mirror",

@@ -1,4 +1,4 @@
-//! `status`: a cluster at one look.
+//! `status`: an overview of a cluster.
 
 use super::OURS;
 use super::shared::{KUBECONFIG_SEARCHED, PRINT};

@@ -55,5 +55,5 @@ const CREATE: &[Flag] = &[
     Flag::text("description", "", "Description of the token, for people."),
 ];
 
-/// How long a token lives.
+/// The description of `--ttl` and `--token-ttl`.
 pub const TTL_USAGE: &str = "Time after which the token expires, such as 1s, 2m or 3h; 0 means never.";

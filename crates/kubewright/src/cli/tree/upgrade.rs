@@ -90,7 +90,7 @@ const MANIFEST_EDITS: Flag = Flag::choice(
 )
 .offered(OURS);
 
-/// What kubeadm leaves to people.
+/// The flags for the steps that kubeadm leaves to the administrator: draining the node and upgrading its programs.
 const CARE: &[Flag] = &[
     Flag::switch("drain", "Drain the node first, and uncordon it once it is Ready.").offered(OURS),
     Flag::text(

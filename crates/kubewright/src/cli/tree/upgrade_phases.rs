@@ -1,5 +1,5 @@
-//! The phases of `upgrade apply` and `upgrade node`, in the order in which they run, and the flags they share with
-//! them.
+//! The phases of `upgrade apply` and `upgrade node` in the order in which they run, and the flags that they share with these
+//! commands.
 
 use super::shared::{CONFIG, DRY_RUN, IGNORE_PREFLIGHT_ERRORS, KUBECONFIG, KUBECONFIG_SEARCHED, PATCHES};
 use crate::cli::command::{Command, Positionals};
@@ -17,7 +17,7 @@ pub const FORCE: Flag =
 
 pub const YES: Flag = Flag::switch("yes", "Upgrade without asking for confirmation.").shorthand('y');
 
-/// Which versions that are not final may be upgraded to.
+/// The flags that allow upgrades to pre-release versions.
 pub const UNSTABLE_VERSIONS: &[Flag] = &[
     Flag::switch(
         "allow-experimental-upgrades",
