@@ -21,12 +21,12 @@ use crate::render::document::Document;
 use crate::render::own_voice::indent;
 use crate::render::{self, TextReporter};
 
-/// How long each server may take.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// Between mending and looking again.
+/// The timeout for each server's response.
+const SERVER_TIMEOUT: Duration = Duration::from_secs(5);
+/// The delay between applying fixes and diagnosing again.
 const SETTLING: Duration = Duration::from_secs(10);
 
-/// Runs a command of the group.
+/// Dispatches the subcommands of `doctor`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     match command.invocation.command.get(1).copied() {
         None => show(command),
@@ -41,15 +41,15 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
 
 fn look(command: &Command<'_>) -> Result<Diagnosis, Failure> {
     let kubeconfig = match command.invocation.flags.string(names::KUBECONFIG) {
-        // Whatever this user has at home may be what is wrong.
+        // Prefer `admin.conf`, because the user's own kubeconfig may be the problem.
         "" if command.context.host.exists(ADMIN_KUBECONFIG.as_ref()) => ADMIN_KUBECONFIG.into(),
         "" => find_kubeconfig(command.context.host, command.context.environment),
         path => path.into(),
     };
-    wait(diagnose(command.context, &StatusRequest { kubeconfig, patience: PATIENCE }))
+    wait(diagnose(command.context, &StatusRequest { kubeconfig, patience: SERVER_TIMEOUT }))
 }
 
-/// Shows what is wrong. The exit status says whether something is broken.
+/// Prints the diagnosis. Fails if something is broken.
 fn show(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let found = look(command)?;
@@ -59,7 +59,7 @@ fn show(command: &Command<'_>) -> Result<(), Failure> {
     if found.is_broken() { Err(Failure::shown(Code("doctor.broken"))) } else { Ok(()) }
 }
 
-/// Does what needs no judgement, if somebody agrees, and looks again.
+/// Applies the automatic fixes if the user confirms, and diagnoses again.
 fn mend(command: &Command<'_>, found: Diagnosis) -> Result<Diagnosis, Failure> {
     let fixes: Vec<Fix> = found.causes.iter().filter_map(|cause| cause.fault.fix.clone()).collect();
     if fixes.is_empty() {
@@ -70,18 +70,17 @@ fn mend(command: &Command<'_>, found: Diagnosis) -> Result<Diagnosis, Failure> {
     render::print_error(&format!("This can be fixed:\n{plan}"));
     confirm(command)?;
     let verbosity = command.invocation.flags.int32(names::VERBOSITY);
-    // Programs may read what was found from standard output.
+    // Progress goes to standard error because a program may be reading the diagnosis from standard output.
     let progress = TextReporter::new(command.context.called_as, verbosity).beside_result();
     let context = Context { reporter: &progress, ..command.context };
     wait(fix::apply(context, &fixes))?.map_err(|e| Failure::of(&e))?;
-    // What was started needs a moment.
+    // Give the started services time to come up.
     sleep(SETTLING);
     let found = look(command)?;
     render::print_error(&format!("\nAfterwards:\n\n{}", text(&found)));
     Ok(found)
 }
 
-/// Asks whether that may be done.
 fn confirm(command: &Command<'_>) -> Result<(), Failure> {
     command.confirm(Code("doctor.not-confirmed"), "Do this?")
 }
@@ -96,7 +95,7 @@ fn run_undo(command: &Command<'_>) -> Result<(), Failure> {
     }
     let plan: String = planned.iter().map(|line| format!("  - {line}\n")).collect();
     render::print_error(&format!("The last run of `doctor --fix` can be taken back:\n{plan}"));
-    // Scripts that were written before there was a question give no answer.
+    // Ask only on a terminal: scripts that are older than this prompt do not answer it.
     if stdin().is_terminal() {
         confirm(command)?;
     }

@@ -1,4 +1,4 @@
-//! `endpoint`: the address under which the API servers of a cluster are reached together.
+//! `endpoint`: the control-plane endpoint, through which all API servers of a cluster are reached.
 
 use host::Code;
 use lifecycle::endpoint::proxy::{self, ProxyRequest, ProxyStatus, State, VirtualAddress};
@@ -11,7 +11,7 @@ use crate::cli::names;
 use crate::render::document::Document;
 use crate::render::{self, table};
 
-/// Runs a command of the group.
+/// Dispatches the subcommands of `endpoint`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let (text, mut report) = match command.invocation.command.as_slice() {
         ["endpoint", "set"] => run_set(command)?,

@@ -1,29 +1,28 @@
-//! A command that failed, ready to be shown in either called_as.
+//! The failure of a command, in a form that can be printed under either name of the program.
 
 use host::diagnostic::ExitStatus;
 use host::{Code, Diagnostic, Explain};
 use kubeadm::preflight::PreflightError;
 use serde_json::Value;
 
-/// A command that failed.
 #[derive(Clone, Debug)]
 pub struct Failure {
-    /// For our own called_as, and for cause and help in the other.
+    /// The whole error under the name `kubewright`. Under the name `kubeadm` it supplies the place and the help.
     pub diagnostic: Diagnostic,
-    /// What the reference prints after `error: `.
+    /// What kubeadm prints after `error: `.
     pub reference_text: String,
-    /// What the reference prints before that, on standard error.
+    /// What kubeadm prints on standard error before the `error: ` line.
     pub reference_prelude: String,
     /// Findings of preflight checks, which are shown one by one.
     pub findings: Vec<kubeadm::context::finding::Finding>,
-    /// What components said that were awaited in vain.
+    /// Messages from the components that the command waited for in vain.
     pub evidence: Vec<String>,
-    /// What the operation came to nevertheless: further fields of its report.
+    /// What the operation achieved despite the failure, as additional fields of its JSON report.
     pub came_to: Value,
 }
 
 impl Failure {
-    /// Any explained error. The reference's text is the message with its causes.
+    /// Converts any error that implements `Explain`. kubeadm's text is the message with its causes.
     pub fn of(error: &dyn Explain) -> Self {
         let diagnostic = Diagnostic::of(error);
         let text = diagnostic.one_line();
@@ -40,7 +39,7 @@ impl Failure {
         }
     }
 
-    /// Failed preflight checks: the reference lists them first, and then says which phase failed.
+    /// Converts failed preflight checks. kubeadm lists them first, and then names the phase that failed.
     pub fn preflight(phase: &str, error: &PreflightError) -> Self {
         Self {
             diagnostic: Diagnostic::of(error),
@@ -52,12 +51,12 @@ impl Failure {
         }
     }
 
-    /// Findings, a line each.
+    /// One line for each finding.
     pub fn finding_lines(&self) -> Vec<String> {
         self.findings.iter().map(|finding| finding.reference_line().trim().to_owned()).collect()
     }
 
-    /// A sentence of the program's own.
+    /// A failure with the given message and exit status 1.
     pub fn plain(code: Code, message: impl Into<String>, help: Option<String>) -> Self {
         let message = message.into();
         let diagnostic = Diagnostic {
@@ -80,26 +79,26 @@ impl Failure {
         }
     }
 
-    /// What is wrong is on the screen already, so that only the exit status is left to be told.
+    /// A failure whose details have been printed already. It only sets the exit status.
     pub fn shown(code: Code) -> Self {
         Self::plain(code, "", None)
     }
 
-    /// Input that makes no sense, in a sentence of the program's own.
+    /// A failure for invalid input.
     pub fn invalid(code: Code, message: impl Into<String>, help: Option<String>) -> Self {
         let failure = Self::plain(code, message, help);
         let exit_status = ExitStatus::Validation as u8;
         Self { diagnostic: Diagnostic { exit_status, ..failure.diagnostic }, ..failure }
     }
 
-    /// Something that could take away what nobody has given up.
+    /// A refusal to do something that could destroy data without the user's consent.
     pub fn refused(code: Code, message: impl Into<String>, help: &str) -> Self {
         let failure = Self::plain(code, message, Some(help.to_owned()));
         let exit_status = ExitStatus::Unsafe as u8;
         Self { diagnostic: Diagnostic { exit_status, ..failure.diagnostic }, ..failure }
     }
 
-    /// The runtime that waits for the network could not be made.
+    /// The async runtime could not be started.
     pub fn runtime(error: std::io::Error) -> Self {
         Self::plain(
             Code("program.runtime"),
@@ -108,7 +107,7 @@ impl Failure {
         )
     }
 
-    /// A command of the reference that this program does not have yet.
+    /// A kubeadm command that this program does not implement yet.
     pub fn unfinished(command: &str) -> Self {
         Self::plain(
             Code("program.unfinished"),
@@ -118,7 +117,7 @@ impl Failure {
     }
 }
 
-/// How the reference says that a phase failed.
+/// kubeadm's message for a failed phase.
 fn in_phase(phase: &str, text: &str) -> String {
     format!("error execution phase {phase}: {text}")
 }

@@ -1,4 +1,4 @@
-//! The output format that flags ask for.
+//! Reads the output format from the flags.
 
 use std::path::Path;
 
@@ -7,10 +7,10 @@ use crate::cli::names;
 use crate::render::jsonpath::MissingKeys;
 use crate::render::printer::Format;
 
-/// Reads the flags of a command that prints what it found.
+/// Parses `-o` for a command that prints a result.
 pub fn format(command: &Command<'_>) -> Result<Format, Failure> {
     let flags = &command.invocation.flags;
-    // Commands without the flag let a template name what is not there.
+    // Commands without `--allow-missing-template-keys` allow missing keys.
     let is_lenient =
         !flags.defines(names::ALLOW_MISSING_TEMPLATE_KEYS) || flags.bool(names::ALLOW_MISSING_TEMPLATE_KEYS);
     let missing = if is_lenient { MissingKeys::Allowed } else { MissingKeys::Refused };

@@ -61,7 +61,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             let text = if command.context.does(Difference::LeavesNoDryRunFiles) {
                 rehearsal::closing("join", "KUBEADM_JOIN_DRYRUN_DIR")
             } else {
-                // The reference's closing words follow a dry-run too.
+                // kubeadm prints its closing text after a dry run too.
                 JOINED.to_owned()
             };
             command.report(&text, json!({ "result": "dry-run", "changed": false }));
@@ -112,7 +112,7 @@ fn request(command: &Command<'_>) -> Result<JoinRequest, Failure> {
     })
 }
 
-/// What flags and the address say.
+/// The configuration from the flags and the endpoint argument.
 fn configuration(command: &Command<'_>, flags: &Flags) -> JoinConfiguration {
     let text = |name: Name<str>| flags.string(name).to_owned();
     let or = |first: String, second: String| if first.is_empty() { second } else { first };

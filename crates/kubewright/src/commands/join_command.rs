@@ -7,15 +7,14 @@ use crate::cli::program;
 
 const WITHHELD: &str = "<value withheld>";
 
-/// What a join command is made of.
 #[derive(Clone, Copy)]
 pub struct JoinCommand<'a> {
-    /// The name this program was called by, under which others join as well: `kubeadm` knows no `--hardened`.
+    /// The program's name, which the join command uses too. `kubeadm` has no `--hardened`.
     pub called_as: CalledAs,
-    /// Nodes of this cluster meet the demands of the CIS benchmark.
+    /// Whether the cluster's nodes use the settings of the CIS benchmark.
     pub hardened: bool,
     pub cluster: &'a ClusterAddress,
-    /// With which token; `None`: not to be shown.
+    /// The bootstrap token, or `None` if it must not be shown.
     pub token: Option<&'a str>,
 }
 
@@ -30,14 +29,15 @@ impl JoinCommand<'_> {
         format!("{program} join{hardened} {endpoint} --token {token} \\\n\t{}", pins.collect::<String>())
     }
 
-    /// The command that joins a control-plane node, on three lines; without a key when certificates were not uploaded.
+    /// The command that joins a control-plane node, on three lines. `key` is `None` if no certificates were uploaded, and
+    /// `Some(None)` if the key must not be shown.
     pub fn control_plane(&self, key: Option<Option<&str>>) -> String {
         let key = key.map_or(String::new(), |key| format!("--certificate-key {}", key.unwrap_or(WITHHELD)));
         format!("{}\\\n\t--control-plane {key}", self.worker())
     }
 }
 
-/// On one line, as `token create --print-join-command` prints it.
+/// Puts a command on one line, as `token create --print-join-command` prints it.
 pub fn on_one_line(command: &str) -> String {
     command.replace("\\\n", "").replace('\t', "")
 }

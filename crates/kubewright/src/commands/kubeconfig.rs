@@ -1,6 +1,6 @@
-//! `kubeconfig`: kubeconfig files for further users.
+//! `kubeconfig`: kubeconfig files for additional users.
 //!
-//! Answers to upstream `cmd/kubeadm/app/cmd/kubeconfig.go`.
+//! Corresponds to upstream's `cmd/kubeadm/app/cmd/kubeconfig.go`.
 
 use std::path::PathBuf;
 
@@ -12,7 +12,7 @@ use super::{Command, Failure, wait};
 use crate::cli::names;
 use crate::render;
 
-/// Runs a command of the group.
+/// Dispatches the subcommands of `kubeconfig`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     match command.invocation.command.as_slice() {
         ["kubeconfig", "user"] => run_user(command),
@@ -33,7 +33,7 @@ fn run_user(command: &Command<'_>) -> Result<(), Failure> {
         lifetime: SignedDuration::from_nanos(flags.duration(names::VALIDITY_PERIOD).as_nanos()),
     };
     let kubeconfig = wait(user_kubeconfig(command.context, &request))?.map_err(|e| Failure::of(&e))?;
-    // The reference ends with an empty line.
+    // kubeadm's output ends with an empty line.
     render::print(&format!("{}\n", kubeconfig.render()));
     Ok(())
 }

@@ -13,7 +13,7 @@ use crate::render;
 const FILE_MODE: u32 = 0o644;
 const DIRECTORY_MODE: u32 = 0o755;
 
-/// Writes all pages into a directory, or prints that of the program.
+/// Writes all pages to a directory. Without a directory, prints the program's main page.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let called_as = match command.invocation.flags.string(names::NAME) {
         "kubeadm" => CalledAs::Kubeadm,

@@ -1,4 +1,4 @@
-//! The cache for what is packed or run later: nobody else may be able to change it there.
+//! The cache for files that are later bundled or executed. Other users must not be able to change it.
 
 use std::path::{Path, PathBuf};
 
@@ -11,10 +11,10 @@ use super::Failure;
 use crate::env::variable;
 
 const VARIABLE: &str = "KUBEWRIGHT_CACHE";
-/// In such directories everybody makes files.
+/// The sticky bit, which marks shared directories such as `/tmp`.
 const STICKY: u32 = 0o1000;
 
-/// Returns the directory of the cache, which need not be there yet.
+/// Returns the cache directory, which may not exist yet.
 pub fn private_cache(context: Context<'_>) -> Result<PathBuf, Failure> {
     let is_named = variable(VARIABLE).is_some_and(|value| !value.is_empty());
     private(context.host, default_cache_dir(), is_named)
@@ -24,7 +24,7 @@ fn private(host: &dyn Observe, usual: PathBuf, is_named: bool) -> Result<PathBuf
     let failed = |e: HostError| Failure::of(&e);
     let Some(place) = exposed(host, &usual).map_err(failed)? else { return Ok(usual) };
     let uid = host.facts().map_err(failed)?.uid;
-    // Where `sudo` keeps the home directory of another user, root has a cache of its own.
+    // If `sudo` keeps another user's home directory, root uses the system cache instead.
     let system = Path::new(SYSTEM_CACHE);
     if uid == 0 && !is_named && exposed(host, system).map_err(failed)?.is_none() {
         return Ok(system.to_owned());

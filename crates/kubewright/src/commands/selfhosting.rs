@@ -12,7 +12,7 @@ use crate::cli::names;
 use crate::render::document::Document;
 use crate::render::{self, table};
 
-/// What follows from it, as people are told before they agree.
+/// The consequences of a pivot, shown in the confirmation prompt.
 const CONSEQUENCES: &str = "\
 The control plane of this node will run in Pods of DaemonSets instead of static Pods. This is an experiment:
 - Nobody supports such a cluster, and it cannot be upgraded before it goes back to static Pods.
@@ -24,7 +24,7 @@ The control plane of this node will run in Pods of DaemonSets instead of static 
 - If the API server does not share its port yet, all components are restarted once.
 ";
 
-/// Runs a command of the group.
+/// Dispatches the subcommands of `alpha selfhosting`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     match command.invocation.command.as_slice() {
         ["alpha", "selfhosting", "pivot"] => run_pivot(command),

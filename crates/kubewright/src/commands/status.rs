@@ -18,14 +18,14 @@ use crate::cli::names;
 use crate::render::document::Document;
 use crate::render::{self, human_duration, size, table};
 
-/// How long each server may take.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// Between two looks.
-const PAUSE: Duration = Duration::from_secs(5);
-/// Empties a terminal.
+/// The timeout for each server's response.
+const SERVER_TIMEOUT: Duration = Duration::from_secs(5);
+/// The interval between two updates of `--watch`.
+const WATCH_INTERVAL: Duration = Duration::from_secs(5);
+/// The escape sequence that clears a terminal.
 const CLEAR: &str = "\x1b[H\x1b[2J";
 
-/// Shows how the cluster is. The exit status says whether something is broken.
+/// Prints the cluster's status. Fails if something is broken, except with `--metrics`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let format = format(command)?;
@@ -33,7 +33,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         "" => find_kubeconfig(command.context.host, command.context.environment),
         path => path.into(),
     };
-    let request = StatusRequest { kubeconfig, patience: PATIENCE };
+    let request = StatusRequest { kubeconfig, patience: SERVER_TIMEOUT };
     let look = || -> Result<(Diagnosis, String), Failure> {
         let found = wait(diagnose(command.context, &request))?;
         let now = command.context.clock.now();
@@ -49,7 +49,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         let (_, text) = look()?;
         let clear = if stdout().is_terminal() { CLEAR } else { "" };
         render::print(&format!("{clear}{text}\n"));
-        sleep(PAUSE);
+        sleep(WATCH_INTERVAL);
     }
     let (found, text) = look()?;
     render::print(&text);
@@ -171,7 +171,7 @@ fn count(number: usize, what: &str) -> String {
     format!("{number} {what}{}", if number == 1 { "" } else { "s" })
 }
 
-/// For node-exporter's textfile collector.
+/// Renders metrics for node-exporter's textfile collector.
 fn metrics(diagnosis: &Diagnosis, now: Timestamp) -> String {
     let found = &diagnosis.status;
     let mut text = String::new();

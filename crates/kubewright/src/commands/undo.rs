@@ -1,4 +1,4 @@
-//! `undo`: back to what there was before the last operation, whichever that was.
+//! `undo`: undoes the last operation on this host.
 
 use host::Code;
 use kubeadm::plan::RunState;
@@ -6,7 +6,7 @@ use kubeadm::plan::RunState;
 use super::{Command, Failure, reset, upgrade, wait};
 use crate::cli::names;
 
-/// Takes back an interrupted upgrade, or else what `init` or `join` did.
+/// Rolls back an interrupted upgrade, or else undoes `init` or `join`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let latest = kubeadm::upgrade::latest(command.context)
         .map_err(|e| Failure::plain(Code("record.unusable"), host::diagnostic::one_line(&e), None))?;
@@ -24,7 +24,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             upgrade::tell_settled(command, &settled);
             Ok(())
         }
-        // Whoever has just upgraded, or tried to, does not mean to take this host out of its cluster.
+        // After an upgrade or an attempt at one, the user does not mean to remove this host from its cluster.
         Some((version, _)) => Err(Failure::refused(
             Code("upgrade.no-return"),
             format!("nothing to undo: the last operation was the upgrade to {version}, which is complete"),

@@ -1,4 +1,4 @@
-//! `zone`: the zones of a cluster, what is left if one is lost, and what is where.
+//! `zone`: shows the zones of a cluster and the effect of losing each, and labels nodes and volumes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -17,7 +17,7 @@ use crate::cli::names;
 use crate::render::document::Document;
 use crate::render::{self, size, table};
 
-/// Runs a command of the group.
+/// Dispatches the subcommands of `zone`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     match command.invocation.command.as_slice() {
         ["zone", "status"] => run_status(command),
@@ -75,7 +75,7 @@ fn run_status(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What a zone has. `None`: the nodes without a zone.
+/// The resources in one zone. `zone` is `None` for the nodes without a zone.
 struct Row<'a> {
     zone: Option<&'a str>,
     regions: BTreeSet<&'a str>,

@@ -10,7 +10,7 @@ use crate::cli::names;
 use crate::commands::{Command, Failure, Output, wait};
 use crate::render;
 
-/// Renews what has little of its life left.
+/// Renews the certificates that are close to expiry.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let upkept = wait(renewal::renew_due(command.context, &of_cluster(command)))?;
     let upkept = upkept.map_err(|e| Failure::of(&e))?;
@@ -28,7 +28,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     Err(failure)
 }
 
-/// Lets systemd do that from now on.
+/// Installs the systemd timers that renew certificates.
 pub fn schedule(command: &Command<'_>) -> Result<(), Failure> {
     let every = command.invocation.flags.duration(names::EVERY).or_zero();
     if every.as_secs() == 0 {
@@ -46,7 +46,7 @@ pub fn schedule(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Lets systemd do that no more.
+/// Removes the systemd timer that renews certificates.
 pub fn unschedule(command: &Command<'_>) -> Result<(), Failure> {
     let was_there = renewal::unschedule(command.context).map_err(|e| Failure::of(&e))?;
     let text = if was_there {
@@ -58,7 +58,7 @@ pub fn unschedule(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The cluster knows where its certificates are, unless somebody says it here.
+/// The request for a running cluster, whose configuration names the certificate directory unless `--cert-dir` is given.
 fn of_cluster(command: &Command<'_>) -> CertsRequest {
     let mut request = request(command);
     if !command.invocation.flags.changed(names::CERT_DIR) {

@@ -14,7 +14,6 @@ use crate::render::document::Document;
 use crate::render::printer::Format;
 use crate::render::{human_duration, table};
 
-/// Shows when certificates expire.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let story = if format == Format::Text { Story::Told } else { Story::Untold };
@@ -41,7 +40,7 @@ fn has_external(found: &Expirations) -> bool {
     found.certificates.iter().any(|one| matches!(one.state, State::Present { external: true, .. }))
 }
 
-/// Under our own name the exit status tells whether something has expired.
+/// The failure for expired certificates. Only `kubewright` reports them in its exit status.
 fn failure(expired: &[&str]) -> Failure {
     let message = format!("certificates that have expired: {}", expired.join(", "));
     let failure = Failure::plain(Code("certs.expired"), message, None);
@@ -49,7 +48,7 @@ fn failure(expired: &[&str]) -> Failure {
     Failure { diagnostic: Diagnostic { exit_status, ..failure.diagnostic }, ..failure }
 }
 
-/// Whether such a certificate has expired is not known, so that all is not well.
+/// The failure for unreadable certificates: they may have expired, so the command must not succeed.
 fn unreadable(found: &Expirations) -> Failure {
     let causes = found.unreadable().map(|(name, reason)| format!("{name}: {reason}")).collect();
     let names: Vec<&str> = found.unreadable().map(|(name, _)| name).collect();
@@ -174,7 +173,7 @@ mod tests {
         assert_eq!(shown.lines().skip(4).collect::<Vec<_>>(), expected);
     }
 
-    /// The layout was printed by the reference.
+    /// The expected layout was printed by kubeadm.
     #[test]
     fn the_tables_are_laid_out_as_the_reference_lays_them_out() {
         let expected = [

@@ -1,4 +1,4 @@
-//! `certs import`: using certificates that an authority elsewhere has signed.
+//! `certs import`: installs certificates that an external CA has signed.
 
 use cluster::artifacts::layout::KUBERNETES_DIR;
 use kubeadm::certs::{ImportRequest, import};
@@ -8,7 +8,7 @@ use super::renew::{components, left_to_do};
 use super::request;
 use crate::commands::{Command, Failure, wait};
 
-/// Imports what is in a directory.
+/// Imports the certificates in the given directory, or in `/etc/kubernetes`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let request = ImportRequest {

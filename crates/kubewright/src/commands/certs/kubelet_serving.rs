@@ -1,4 +1,4 @@
-//! `certs kubelet-serving`: the requests of kubelets for signed serving certificates.
+//! `certs kubelet-serving`: the kubelets' certificate signing requests (CSRs) for serving certificates.
 
 use std::path::Path;
 
@@ -17,7 +17,7 @@ use crate::render;
 use crate::render::document::Document;
 use crate::render::table;
 
-/// Switches kubelets over to certificates of the cluster. The exit status says whether all nodes have one.
+/// Switches kubelets to serving certificates that the cluster signs. Fails unless all nodes have one.
 pub fn run_enable(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let request = EnableRequest {
@@ -41,7 +41,7 @@ pub fn run_enable(command: &Command<'_>) -> Result<(), Failure> {
     Err(command.report_failed(&text, report, failure))
 }
 
-/// A node in the report.
+/// A node's entry in the JSON report.
 fn node(NodeServing { node, serving }: &NodeServing) -> Value {
     match serving {
         Serving::Signed => json!({ "name": node, "certificate": "signed" }),
@@ -63,7 +63,6 @@ fn serving(nodes: &[NodeServing]) -> String {
     table::align(&format!("NODE\tSERVING CERTIFICATE\n{rows}"))
 }
 
-/// Lists requests.
 pub fn run_list(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let kubeconfig = Path::new(command.invocation.flags.string(names::KUBECONFIG));
@@ -74,7 +73,8 @@ pub fn run_list(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Approves requests: those that are named, or else all pending ones whose nodes have always been called so.
+/// Approves the named CSRs. Without names, approves all pending CSRs for the names and addresses that their nodes had when
+/// first seen.
 pub fn run_approve(command: &Command<'_>) -> Result<(), Failure> {
     let kubeconfig = Path::new(command.invocation.flags.string(names::KUBECONFIG));
     let wanted = match command.invocation.positionals.as_slice() {

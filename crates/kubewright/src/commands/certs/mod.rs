@@ -1,6 +1,6 @@
 //! `certs`: certificates of a cluster.
 //!
-//! Answers to upstream `cmd/kubeadm/app/cmd/certs.go`.
+//! Corresponds to upstream's `cmd/kubeadm/app/cmd/certs.go`.
 
 mod due;
 mod expiration;
@@ -24,7 +24,7 @@ use crate::cli::Flags;
 use crate::cli::names::{self, Name};
 use crate::render;
 
-/// Runs a command of the group.
+/// Dispatches the subcommands of `certs`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     match command.invocation.command.as_slice() {
         ["certs", "check-expiration"] => expiration::run(command),
@@ -50,7 +50,8 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
 }
 
-/// Which certificates flags mean. `generate-csr` alone asks otherwise: its directory counts more than the file.
+/// The certificates that the flags select. `generate-csr` does not use this, because its `--cert-dir` overrides the
+/// configuration file.
 fn request(command: &Command<'_>) -> CertsRequest {
     let flags = &command.invocation.flags;
     if command.context.does(Difference::WarnsAboutCertDir)

@@ -1,4 +1,4 @@
-//! `certs renew`: new certificates in the place of old ones.
+//! `certs renew`: replaces certificates with new ones.
 
 use host::Code;
 use kubeadm::Difference;
@@ -13,7 +13,6 @@ use crate::render;
 const DONE: &str = "\nDone renewing certificates. You must restart the kube-apiserver, kube-controller-manager, \
                     kube-scheduler and etcd, so that they can use the new certificates.\n";
 
-/// Renews every certificate.
 pub fn all(command: &Command<'_>) -> Result<(), Failure> {
     run(command, Selection::All)?;
     if !command.context.does(Difference::PutsCertificatesToUse) {
@@ -22,7 +21,6 @@ pub fn all(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Renews one certificate.
 pub fn one(command: &Command<'_>, name: &'static str) -> Result<(), Failure> {
     run(command, Selection::One(name))
 }
@@ -53,7 +51,7 @@ fn run(command: &Command<'_>, selection: Selection) -> Result<(), Failure> {
     Err(command.report_failed(&text, report, Failure::plain(Code("certs.certificate"), message, None)))
 }
 
-/// Who signs. Whoever names a signer wants it to.
+/// The issuer of the new certificates. `--signer` implies `--use-api`.
 fn issuer(flags: &Flags) -> Issuer {
     if !flags.defines(names::USE_API) {
         return Issuer::Authorities;
@@ -66,13 +64,13 @@ fn issuer(flags: &Flags) -> Issuer {
     }
 }
 
-/// What flags say about the components that use new certificates. As `kubeadm` they are left to people.
+/// Whether to restart the components that use the new certificates. Under the name `kubeadm`, the user restarts them.
 pub fn components(flags: &Flags) -> Components {
     let restarts = flags.defines(names::RESTART_COMPONENTS) && flags.bool(names::RESTART_COMPONENTS);
     if restarts { Components::Restarted } else { Components::Left }
 }
 
-/// What people have to do themselves.
+/// The message that lists the components that the user still has to restart.
 pub fn left_to_do(aftermath: &Aftermath) -> String {
     match aftermath.stale.as_slice() {
         [] => String::new(),

@@ -1,5 +1,5 @@
-//! Keys and certificate signing requests for an authority that is kept elsewhere: `certs generate-csr`, and under our own
-//! name `certs renew --csr-only` and `init phase certs --csr-only`.
+//! Keys and certificate signing requests (CSRs) for an external CA: `certs generate-csr`, and under the name `kubewright`
+//! also `certs renew --csr-only` and `init phase certs --csr-only`.
 
 use std::path::PathBuf;
 
@@ -14,7 +14,7 @@ use super::{path, request};
 use crate::cli::{Flags, names};
 use crate::commands::{Command, Failure, wait};
 
-/// Makes keys and requests for everything.
+/// Generates keys and CSRs for all certificates and kubeconfig files.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let request = CsrRequest {
@@ -28,13 +28,13 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     generate(command, request)
 }
 
-/// Where requests go, if a command is to make them instead of certificates; `None`: it is not.
+/// Returns `Some` if the flags ask for CSRs instead of certificates. The inner value is `--csr-dir`, if it was given.
 pub fn wanted(flags: &Flags) -> Option<Option<PathBuf>> {
     let directory = || path(flags, names::CSR_DIR);
     (flags.defines(names::CSR_ONLY) && (flags.bool(names::CSR_ONLY) || directory().is_some())).then(directory)
 }
 
-/// Makes requests for successors of certificates that exist.
+/// Generates CSRs for renewing existing certificates.
 pub fn for_renewal(
     command: &Command<'_>,
     selection: Selection,
@@ -47,7 +47,7 @@ pub fn for_renewal(
     Ok(())
 }
 
-/// Makes keys and requests for certificates that do not exist yet.
+/// Generates keys and CSRs for `init phase certs`.
 pub fn for_phase(
     command: &Command<'_>,
     flags: configuration::Flags,

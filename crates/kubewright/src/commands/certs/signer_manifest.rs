@@ -1,4 +1,4 @@
-//! `certs signer-manifest`: a signer for clusters that keep the key of their CA elsewhere.
+//! `certs signer-manifest`: a signer for clusters whose CA key is not on the control plane.
 
 use kubeadm::certs::{SignerRequest, signer_manifest};
 
@@ -7,7 +7,6 @@ use crate::cli::names;
 use crate::commands::{Command, Failure, wait};
 use crate::render;
 
-/// Prints the manifest.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let request = SignerRequest {

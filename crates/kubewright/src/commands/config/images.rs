@@ -13,7 +13,6 @@ use crate::commands::{Command, Failure, wait};
 use crate::render;
 use crate::render::document::Document;
 
-/// Lists the images.
 pub fn list(command: &Command<'_>) -> Result<(), Failure> {
     let request = request(command)?;
     let format = format(command)?;
@@ -24,7 +23,6 @@ pub fn list(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Pulls the images.
 pub fn pull(command: &Command<'_>) -> Result<(), Failure> {
     let request = request(command)?;
     wait(images::pull(command.context, request))?.map_err(|e| Failure::of(&e))?;

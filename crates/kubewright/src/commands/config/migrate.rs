@@ -9,7 +9,7 @@ use crate::cli::names;
 use crate::commands::{Command, Failure, wait};
 use crate::render;
 
-/// Prints the converted file, or writes it where it is wanted.
+/// Prints the converted file, or writes it to `--new-config`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let (old, new) = (flags.string(names::OLD_CONFIG), flags.string(names::NEW_CONFIG));

@@ -1,6 +1,6 @@
 //! `config`: default configurations, configuration files, and images.
 //!
-//! Answers to upstream `cmd/kubeadm/app/cmd/config.go`.
+//! Corresponds to upstream's `cmd/kubeadm/app/cmd/config.go`.
 
 mod images;
 mod migrate;
@@ -14,7 +14,7 @@ use super::{Command, Failure};
 use crate::cli::Flags;
 use crate::cli::names;
 
-/// Runs a command of the group.
+/// Dispatches the subcommands of `config`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     match command.invocation.command.as_slice() {
         ["config", "print", what] => print::run(command, what),
@@ -27,12 +27,12 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
 }
 
-/// Whether versions that are not released are read.
+/// Whether unreleased API versions are accepted.
 fn experimental(flags: &Flags) -> Experimental {
     if flags.bool(names::ALLOW_EXPERIMENTAL_API) { Experimental::Allowed } else { Experimental::Refused }
 }
 
-/// A flag that must name a file does not.
+/// The error for a missing flag that must name a file.
 fn mandatory(flag: &str) -> Failure {
     let message = format!("the --{flag} flag is mandatory");
     Failure::invalid(host::Code("usage.missing-flag"), message, Some(format!("add the file: --{flag} FILE")))

@@ -7,7 +7,7 @@ use crate::cli::names;
 use crate::commands::{Command, Failure};
 use crate::render;
 
-/// Prints the defaults of `init-defaults`, `join-defaults`, ...
+/// Prints the defaults that `what` names, such as `init-defaults`.
 pub fn run(command: &Command<'_>, what: &str) -> Result<(), Failure> {
     let text = match what {
         "init-defaults" => init(command)?,

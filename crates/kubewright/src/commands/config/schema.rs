@@ -1,4 +1,4 @@
-//! `config schema`: what documents look like, for editors.
+//! `config schema`: the JSON Schemas of configuration documents, for editors.
 
 use cluster::api::json_schemas;
 use host::Code;
@@ -6,7 +6,7 @@ use host::Code;
 use crate::commands::{Command, Failure};
 use crate::render;
 
-/// Prints the schema of a kind, or which kinds there are.
+/// Prints the schema of a kind, or lists the kinds.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let schemas = json_schemas(command.context.release);
     let Some(wanted) = command.invocation.positionals.first() else {

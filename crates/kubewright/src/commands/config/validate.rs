@@ -12,7 +12,7 @@ use crate::cli::names;
 use crate::commands::{Command, Failure, wait};
 use crate::render;
 
-/// Says `ok` if there is nothing wrong with the file. As `kubewright` its name can stand without the flag.
+/// Prints `ok` if the file is valid. Under the name `kubewright`, the file can also be a positional argument.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let named = command.invocation.positionals.first().map(|file| if file == "-" { STDIN } else { file });
@@ -24,7 +24,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             return Err(Failure::invalid(Code("usage.argument-count"), "two files were given", Some(help)));
         }
     };
-    // Releases without the flag say nothing of deprecated versions here.
+    // Releases without `--allow-deprecated-api` do not warn about deprecated versions here.
     let warned = flags.defines(names::ALLOW_DEPRECATED_API) && !flags.bool(names::ALLOW_DEPRECATED_API);
     let deprecated = if warned { Deprecated::Warned } else { Deprecated::Allowed };
     let validated = config_file::validate(command.context, Path::new(path), experimental(flags), deprecated);

@@ -1,8 +1,8 @@
-//! What a user's configuration changes about the one that the machines need.
+//! Merges the user's configuration into the one that the development machines need.
 
 use serde_json::Value;
 
-/// Documents of a configuration, the user's laid over those that are there anyway.
+/// Merges each document of `wished` into the document of the same kind in `needed`, or appends it.
 pub fn merge(needed: &str, wished: &str) -> Result<String, String> {
     let mut documents = parse(needed)?;
     for wish in parse(wished)? {

@@ -1,4 +1,4 @@
-//! Copying between this machine and others on it.
+//! `dev cp`: copies files between this host and its development machines.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use super::error::DevError;
 use super::find_machine;
 use crate::commands::Command;
 
-/// A place of a copy, as `scp` has it.
+/// A source or target, written as for `scp`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Place<'a> {
     Here(&'a str),
@@ -34,7 +34,7 @@ pub fn run(command: &Command<'_>) -> Result<(), DevError> {
 
 fn parse(text: &str) -> Place<'_> {
     match text.split_once(':') {
-        // A file whose name has a colon can be called ./a:b.
+        // A local file with a colon in its name can be written as `./a:b`.
         Some((machine, path)) if !machine.starts_with(['.', '/']) && !machine.is_empty() => {
             Place::There { machine, path: if path.is_empty() { "/root" } else { path } }
         }

@@ -1,4 +1,4 @@
-//! What can go wrong with clusters on this machine.
+//! The errors of `dev`.
 
 use dev::cluster::ClusterError;
 use dev::components::ComponentsError;
@@ -6,7 +6,6 @@ use dev::machine::{DownError, ExecError, LabError, NameError};
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain, HostError};
 
-/// A command of `dev` that was not carried out.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the texts say it, and each wrapped error is documented where it is made")]
 pub enum DevError {
@@ -22,7 +21,7 @@ pub enum DevError {
     Cluster(#[from] ClusterError),
     #[error(transparent)]
     Exec(#[from] ExecError),
-    /// A command that did what it was to do, which ended with another status than 0.
+    /// A command ran in a machine and exited with a status other than 0.
     #[error("the command exited with status {0}")]
     Ended(i32),
     #[error("{0}")]

@@ -1,4 +1,4 @@
-//! `dev kubeconfig`: how a cluster is reached from this machine.
+//! `dev kubeconfig`: access to a development cluster from this host.
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +13,7 @@ use crate::cli::names;
 use crate::commands::Command;
 use crate::render;
 
-/// Mode of files and directories that are not there yet.
+/// The modes of new files and directories. Existing ones keep theirs.
 const FILE_MODE: u32 = 0o600;
 const DIRECTORY_MODE: u32 = 0o700;
 
@@ -38,7 +38,7 @@ fn merge_into_own(command: &Command<'_>, name: &str, added: &str) -> Result<Path
         path: "--merge".into(),
         reason: "cannot find your kubeconfig: neither KUBECONFIG nor HOME is set".into(),
     })?;
-    // A link stays one: the file that it leads to is replaced.
+    // If the path is a symbolic link, replace its target and keep the link.
     let path = host.canonical(&wanted)?.unwrap_or(wanted);
     let refused = |reason| DevError::Kubeconfig { path: path.display().to_string(), reason };
     let text = merged(host.read(&path)?.as_deref(), name, added).map_err(refused)?;
@@ -65,7 +65,7 @@ fn own_kubeconfig(environment: &Environment) -> Option<PathBuf> {
     named.map(|path| Path::new(path).to_path_buf()).or_else(usual)
 }
 
-/// A kubeconfig with the cluster of another one.
+/// Adds the current cluster and user of `added` to the existing kubeconfig, under `name`.
 fn merged(existing: Option<&[u8]>, name: &str, added: &str) -> Result<String, String> {
     let text = std::str::from_utf8(existing.unwrap_or_default()).map_err(|_| "it is not UTF-8".to_owned())?;
     let mut own = Kubeconfig::parse(text).map_err(|e| e.to_string())?;

@@ -1,4 +1,4 @@
-//! Looking at machines that there are, using them, and removing them.
+//! The commands that list, use and remove existing machines.
 
 use std::path::Path;
 
@@ -51,7 +51,7 @@ pub fn show_logs(command: &Command<'_>) -> Result<(), DevError> {
 }
 
 fn run_there(machine: &Machine, words: &[&str]) -> Result<(), DevError> {
-    // So that kubectl works on a control-plane machine without further words.
+    // `KUBECONFIG` makes kubectl work on a control-plane machine without flags.
     match machine.command(words).env("KUBECONFIG", ADMIN_KUBECONFIG).interactive()? {
         0 => Ok(()),
         status => Err(DevError::Ended(status)),

@@ -15,10 +15,10 @@ use super::{Command, Failure};
 pub use error::DevError;
 pub use up::version;
 
-/// The cluster that is meant where none is named.
+/// The cluster to use if none is named.
 const DEFAULT_CLUSTER: &str = "dev";
 
-/// Runs a command of the group.
+/// Dispatches the subcommands of `dev`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let done = match command.invocation.command.as_slice() {
         ["dev", "up"] => return up::run(command),
@@ -39,13 +39,13 @@ fn open_lab() -> Result<Lab, DevError> {
     Ok(Lab::open(LabDirs { cache: default_cache_dir(), state: default_state_dir() })?)
 }
 
-/// The cluster that is named first, or the usual one.
+/// The cluster that the first argument names, or the default cluster.
 fn cluster_name(command: &Command<'_>) -> Result<ClusterName, DevError> {
     let named = command.invocation.positionals.first().map_or(DEFAULT_CLUSTER, String::as_str);
     Ok(named.parse()?)
 }
 
-/// The machine of a name such as `cluster/machine`, or that of the usual cluster.
+/// Finds a machine by `cluster/machine`, or by `machine` in the default cluster.
 fn find_machine(name: &str) -> Result<Machine, DevError> {
     let (cluster, machine) = name.split_once('/').unwrap_or((DEFAULT_CLUSTER, name));
     Ok(open_lab()?.machine(&cluster.parse()?, &machine.parse()?)?)

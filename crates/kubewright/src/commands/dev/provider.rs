@@ -18,7 +18,7 @@ use super::open_lab;
 use crate::commands::Command;
 use crate::render;
 
-/// What a machine knows of itself.
+/// The file in which a machine stores the description that it was created from.
 const TAG: &str = "/etc/kubewright-machine.json";
 const HOST_KEY: &str = "/etc/ssh/ssh_host_ed25519_key.pub";
 const NEW_KEY: &str = "/root/provider-key";
@@ -85,7 +85,7 @@ fn create(
             machine.write_file("/root/.ssh/authorized_keys", &public, 0o600)?;
             let pods = render_conflist(IpFamilies::Ipv4, &machine.identity().pod_ranges());
             machine.write_file(CONFLIST, pods.as_bytes(), 0o600)?;
-            // It belongs to the cluster from now on.
+            // The tag is written last: it marks the machine as a complete part of the cluster.
             machine.write_file(TAG, tag.as_bytes(), 0o644)?;
         }
     }
@@ -106,7 +106,7 @@ fn delete(lab: &Lab, cluster: &ClusterName, unwanted: &[provider::Machine]) -> R
     Ok(())
 }
 
-/// The machines, each as it knows itself, and how to log in there.
+/// Lists the machines with their tags and SSH settings, and writes their host keys to `known_hosts`.
 fn tell(
     command: &Command<'_>,
     lab: &Lab,
@@ -116,7 +116,7 @@ fn tell(
     let (key, known) = (key(lab, cluster), lab.cluster_directory(cluster).join("known_hosts"));
     let (mut found, mut keys) = (Vec::new(), String::new());
     for machine in machines {
-        // One that was never completed is made again.
+        // A machine without a valid tag is incomplete. It is not listed, so that it is created again.
         let Ok(tag) = machine.read_file(TAG) else { continue };
         let Ok(tag) = serde_json::from_slice::<provider::Machine>(&tag) else { continue };
         let address = machine.addresses().v4.to_string();
@@ -136,7 +136,7 @@ fn tell(
     Ok(found)
 }
 
-/// What nodes on this host need. Packets find their way without a network add-on.
+/// The settings that nodes on this host need. Pod traffic is routed without a network add-on.
 fn settings(lab: &Lab) -> Result<Value, DevError> {
     let oddities = Oddities::observe(&lab.dirs().state).map_err(dev::cluster::ClusterError::from)?;
     let documents = render_component_configs(&oddities);

@@ -18,16 +18,15 @@ use crate::cli::names::{self, Name};
 use crate::commands::bundle::{MODULES, PROGRAMS, RELEASE, compiled_release, published, unreached};
 use crate::commands::{Command, Failure};
 
-/// The kubeadm of the release, for comparison.
+/// The value of `--kubeadm` that selects the release's real kubeadm, for comparison.
 const UPSTREAM: &str = "upstream";
-/// How long nodes may take to be Ready.
-const PATIENCE: Duration = Duration::from_secs(240);
+const NODE_READY_TIMEOUT: Duration = Duration::from_secs(240);
 
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let failed = |e: DevError| Failure::of(&e);
     let (spec, lab) = (spec(command).map_err(failed)?, open_lab().map_err(failed)?);
     let named = command.invocation.flags.string(names::KUBERNETES_VERSION);
-    // A cluster that is there goes on with its version.
+    // An existing cluster keeps its version.
     let version =
         if named.is_empty() { Cluster::version_of(&lab, &spec.name) } else { Some(named.to_owned()) };
     let parts = parts(command, &lab.dirs().cache, &version.unwrap_or_default())?;
@@ -58,7 +57,7 @@ fn create(
     let config = with_etcd(&cluster, config, &mut *progress)?;
     let config = configuration(command, &config)?;
     cluster.bootstrap_with(&config, joins, &mut *progress)?;
-    cluster.wait_for_nodes(PATIENCE)?;
+    cluster.wait_for_nodes(NODE_READY_TIMEOUT)?;
     progress.tell("all nodes are Ready");
     let kubeconfig = cluster.write_kubeconfig()?;
     let text = format!(
@@ -78,7 +77,8 @@ fn create(
     Ok(())
 }
 
-/// What the machines are made of, and its source: what was compiled before, or is downloaded, or compiled where no server is reached.
+/// Returns the components for the machines, and their source. By default it uses components that were compiled earlier, else
+/// downloads them, and compiles them if the download fails.
 fn parts(command: &Command<'_>, cache: &Path, named: &str) -> Result<(ComponentSet, &'static str), Failure> {
     let flags = &command.invocation.flags;
     let mut progress = command.progress();
@@ -143,7 +143,7 @@ fn spec(command: &Command<'_>) -> Result<ClusterSpec, DevError> {
     })
 }
 
-/// A release by its tag; the newest if none is named.
+/// The tag of the named release, or of the newest one if `named` is empty.
 pub fn version(named: &str) -> String {
     match named {
         "" => components::releases().next().unwrap_or_default(),
@@ -151,7 +151,7 @@ pub fn version(named: &str) -> String {
     }
 }
 
-/// Lets the cluster be reached as the user wants it.
+/// Sets up the control-plane endpoint that `--endpoint` selects, and adds it to the configuration.
 fn with_endpoint(command: &Command<'_>, cluster: &Cluster<'_>, needed: String) -> Result<String, DevError> {
     let endpoint = match command.invocation.flags.string(names::ENDPOINT) {
         "local" => Endpoint::Local,
@@ -162,7 +162,7 @@ fn with_endpoint(command: &Command<'_>, cluster: &Cluster<'_>, needed: String) -
     with_field(&needed, &format!("controlPlaneEndpoint: \"{address}\"\n"))
 }
 
-/// Makes etcd on machines of its own, if the user wants it.
+/// Creates etcd on separate machines if `--external-etcd` asks for it, and adds it to the configuration.
 fn with_etcd(cluster: &Cluster<'_>, needed: String, progress: &mut dyn Progress) -> Result<String, DevError> {
     if cluster.spec().etcd_hosts == 0 {
         return Ok(needed);

@@ -1,4 +1,4 @@
-//! `etcd alarm`: why a cluster takes no writes.
+//! `etcd alarm`: the alarms that make etcd reject writes.
 
 use kubeadm::actions::etcd::alarm::{disarm, list};
 use kubeadm::observed::etcd::status::{Raised, alarm_name};
@@ -12,7 +12,6 @@ use crate::render::table;
 
 const NONE: &str = "There are no alarms.\n";
 
-/// Lists alarms.
 pub fn run_list(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let alarms = wait(list(command.context))?.map_err(|e| Failure::of(&e))?;
@@ -22,7 +21,6 @@ pub fn run_list(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Ends alarms.
 pub fn run_disarm(command: &Command<'_>) -> Result<(), Failure> {
     let ended = wait(disarm(command.context))?.map_err(|e| Failure::of(&e))?;
     let line = |alarm: &Raised| format!("{} of {} disarmed\n", alarm_name(alarm.kind), alarm.member());
@@ -51,7 +49,7 @@ fn document(alarm: &Raised) -> Document {
     Document::own_kind("EtcdAlarm", fields(alarm))
 }
 
-/// An alarm, as documents have it.
+/// An alarm's fields in machine-readable output.
 pub(super) fn fields(alarm: &Raised) -> [(&'static str, Document); 3] {
     [
         ("member", Document::text(alarm.member())),

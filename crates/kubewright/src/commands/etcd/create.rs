@@ -1,4 +1,4 @@
-//! `etcd create` and `etcd upgrade`: etcd on hosts of its own.
+//! `etcd create` and `etcd upgrade`: etcd on separate hosts.
 
 use std::path::PathBuf;
 
@@ -11,7 +11,7 @@ use serde_json::json;
 use crate::cli::names;
 use crate::commands::{Command, Failure, wait};
 
-/// The hosts that were typed.
+/// Parses the `NAME=[USER@]ADDRESS` arguments.
 fn hosts(command: &Command<'_>) -> Result<Vec<MemberHost>, Failure> {
     let mut hosts = Vec::new();
     for text in &command.invocation.positionals {
@@ -29,7 +29,6 @@ fn config(command: &Command<'_>) -> Option<PathBuf> {
     Some(command.invocation.flags.string(names::CONFIG)).filter(|path| !path.is_empty()).map(Into::into)
 }
 
-/// `etcd upgrade`: another version for them.
 pub fn run_upgrade(command: &Command<'_>) -> Result<(), Failure> {
     let request = UpgradeRequest { hosts: hosts(command)?, config: config(command) };
     let image = wait(upgrade(command.context, &request))?.map_err(|e| match &e {

@@ -1,4 +1,4 @@
-//! `etcd`: how it is, snapshots, and what to do when it is broken.
+//! `etcd`: status, snapshots and repair.
 
 mod alarm;
 mod create;
@@ -12,7 +12,7 @@ use serde_json::json;
 use super::{Command, Failure, wait};
 use crate::cli::names;
 
-/// Runs a command of the group.
+/// Dispatches the subcommands of `etcd`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     match command.invocation.command.as_slice() {
         ["etcd", "create"] => create::run(command),

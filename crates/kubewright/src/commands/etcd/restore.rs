@@ -1,4 +1,4 @@
-//! `etcd restore`, `etcd recover` and `etcd rejoin`: a cluster made anew.
+//! `etcd restore`, `etcd recover` and `etcd rejoin`: rebuilding an etcd cluster.
 
 use std::io;
 use std::path::Path;
@@ -13,7 +13,7 @@ use super::snapshot::{full, usage};
 use crate::cli::names;
 use crate::commands::{Command, Failure, wait};
 
-/// Makes a cluster from a snapshot.
+/// Creates an etcd cluster from a snapshot.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let file = command.invocation.positionals.first().ok_or_else(|| usage("no snapshot was given"))?;
@@ -32,13 +32,13 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         answers: &mut io::stdin().lock(),
     };
     let restored = wait(restore(command.context, request))?.map_err(|e| Failure::of(&e))?;
-    // The others may still have what was given up here.
+    // After a forced restore, the other members may still hold the discarded data, so `etcd rejoin` needs `--force` too.
     let force = if flags.bool(names::FORCE) { " --force" } else { "" };
     command.report(&text(&restored, force), report(&restored));
     Ok(())
 }
 
-/// Makes a cluster from the member that is left.
+/// Creates an etcd cluster from the surviving member.
 pub fn run_recover(command: &Command<'_>) -> Result<(), Failure> {
     let is_confirmed = command.invocation.flags.bool(names::YES);
     let request = RecoverRequest { is_confirmed, answers: &mut io::stdin().lock() };
@@ -47,7 +47,7 @@ pub fn run_recover(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Lets a member join a cluster that was made anew.
+/// Joins this node's member to a restored or recovered cluster.
 pub fn run_rejoin(command: &Command<'_>) -> Result<(), Failure> {
     let endpoint = command.invocation.positionals.first().ok_or_else(|| usage("no endpoint was given"))?;
     let request = RejoinRequest {
@@ -65,7 +65,7 @@ pub fn run_rejoin(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What programs need for the next step: the other members join at `endpoint`, or else the control plane is made by `init`.
+/// The JSON report. It names the next step: the `endpoint` at which the other members rejoin, or else the `init` command in `next`.
 fn report(restored: &Restored) -> Value {
     let Restored { revision, former, client_url, next } = restored;
     let mut report =

@@ -16,7 +16,7 @@ use crate::render;
 use crate::render::document::Document;
 use crate::render::{size, table};
 
-/// Runs a command of the group.
+/// Dispatches the subcommands of `etcd snapshot`.
 pub fn run(command: &Command<'_>, verb: &str) -> Result<(), Failure> {
     match verb {
         "save" => run_save(command),
@@ -50,7 +50,7 @@ fn run_save(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What the flags want to be encrypted. A key alone leaves the snapshot plain, as scripts expect that give it to `etcdutl`.
+/// What the flags ask to encrypt. `--with-pki` alone leaves the snapshot unencrypted, because scripts pass it to `etcdutl`.
 fn encrypted(command: &Command<'_>) -> Option<Encrypted> {
     let flags = &command.invocation.flags;
     match (flags.bool(names::ENCRYPT), flags.bool(names::WITH_PKI)) {
@@ -83,7 +83,7 @@ fn text_of_saved(saved: &Saved) -> String {
     text
 }
 
-/// A new key is shown this once, as on a terminal.
+/// The JSON report. Like the text output, it includes a newly generated key, which is shown only this once.
 fn report_of_saved(saved: &Saved) -> Value {
     let Saved { file, size, hash, sealed, encrypted, key, removed, .. } = saved;
     let name = |path: &PathBuf| path.display().to_string();
@@ -209,7 +209,7 @@ fn keep(command: &Command<'_>) -> Result<usize, Failure> {
     keep.ok_or_else(|| usage("--keep must be at least 1"))
 }
 
-/// A path from the root: the timer runs in another directory.
+/// Makes a path absolute, because the timer runs in another working directory.
 pub(super) fn full(path: &str) -> Result<PathBuf, Failure> {
     absolute(path).map_err(|e| usage(&format!("{path:?} is not a valid path: {e}")))
 }

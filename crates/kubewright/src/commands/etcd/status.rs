@@ -17,7 +17,6 @@ use crate::render::{size, table};
 
 const HEADER: &str = "MEMBER\tID\tENDPOINT\tROLE\tVERSION\tSTORAGE\tREVISION\tINDEX\tLAG\tSIZE\tIN USE\tQUOTA\tFSYNC P99\tALARMS\n";
 
-/// Shows all members.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let found = wait(status(command.context))?.map_err(|e| Failure::of(&e))?;
@@ -30,7 +29,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     Err(Failure::plain(Code("etcd.unhealthy"), format!("etcd is not healthy: {}", faults.join("; ")), None))
 }
 
-/// What is wrong, a sentence each.
+/// One sentence for each problem.
 fn faults(found: &ClusterStatus) -> Vec<String> {
     let mut faults = Vec::new();
     for MemberStatus { member, answer } in &found.members {

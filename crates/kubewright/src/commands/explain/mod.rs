@@ -20,26 +20,26 @@ use crate::render::document::Document;
 static CODES: LazyLock<String> = LazyLock::new(|| {
     let mut text = String::new();
     let compressed = include_bytes!(concat!(env!("OUT_DIR"), "/codes.deflate"));
-    // The program has all of it, so nothing can fail.
+    // The data is embedded at build time, so decompression cannot fail.
     let _ = DeflateDecoder::new(&compressed[..]).read_to_string(&mut text);
     text
 });
 
-/// What there is to know of a code.
+/// The entry of an error code in `codes.txt`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Explanation {
     code: &'static str,
     /// What happened, in a phrase.
     meaning: &'static str,
-    /// What usually leads to it, on one or more lines.
+    /// The usual cause, on one or more lines.
     cause: &'static str,
     /// What to do next, on one or more lines.
     help: &'static str,
-    /// All of that, ready to be read.
+    /// The whole entry, as it is printed.
     text: &'static str,
 }
 
-/// Prints what a code means, or which codes there are.
+/// Explains a code, or lists codes.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let wanted = command.invocation.positionals.first();
@@ -62,7 +62,7 @@ fn explanations() -> impl Iterator<Item = Explanation> {
 }
 
 impl Explanation {
-    /// Reads an entry; a comment is none.
+    /// Parses an entry. Returns `None` for a comment.
     fn parse(entry: &'static str) -> Option<Self> {
         let text = entry.trim_end();
         let (code, rest) = text.split_once(": ")?;
@@ -82,7 +82,7 @@ impl Explanation {
     }
 }
 
-/// The code of this name, all codes of an area such as `preflight`, or the code of a preflight check.
+/// Looks up a code, all codes of an area such as `preflight`, or the code of a preflight check.
 fn find(name: &str) -> Vec<Explanation> {
     let begins_so = |code: &str| code.strip_prefix(name).is_some_and(|rest| rest.starts_with('.'));
     let found: Vec<_> = explanations().filter(|e| e.code == name || begins_so(e.code)).collect();

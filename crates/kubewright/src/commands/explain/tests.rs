@@ -1,4 +1,4 @@
-//! Every error of the program is explained, and nothing else.
+//! Tests that `codes.txt` explains every error code of the program, and no others.
 
 #![allow(clippy::disallowed_methods, reason = "the program's own sources are read")]
 
@@ -13,7 +13,7 @@ fn codes_in(source: &str) -> BTreeSet<String> {
     let program = source.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
     let made = program.split("Code(\"").skip(1).filter_map(|rest| rest.split('"').next());
     let returned = program.split("fn code(&self)").skip(1).flat_map(|rest| {
-        // The function ends where a brace stands as deep as itself.
+        // The function ends at the first closing brace with its own indentation.
         let body = rest.split("\n    }\n").next().unwrap_or_default();
         body.split('"').skip(1).step_by(2)
     });

@@ -39,7 +39,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     match report {
         InitReport::Joinable(joinable) => return finish(command, request, joinable),
         InitReport::AlreadyDone => {
-            // The network may be what an earlier run did not get to.
+            // An earlier run may have stopped before it installed the network.
             let network =
                 request.network.map(|source| network::after_init(command, source, &request.kubeconfig));
             let (text, network) = match network.transpose()? {
@@ -66,7 +66,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Gives the new cluster its network if it is to have one, and tells how others join, whatever became of that.
+/// Installs the Pod network if one was requested. Prints the join commands even if that fails.
 fn finish(command: &Command<'_>, request: InitRequest, mut joinable: Joinable) -> Result<(), Failure> {
     let called_as = command.context.called_as;
     let network = request.network.map(|source| network::after_init(command, source, &joinable.kubeconfig));
@@ -89,7 +89,7 @@ fn finish(command: &Command<'_>, request: InitRequest, mut joinable: Joinable) -
             if command.output == Output::Text {
                 render::print(&text);
             }
-            // The report says that it failed, and nevertheless how others join.
+            // The report of the failure still includes the data for joining.
             report.as_object_mut().map(|fields| fields.remove("result"));
             failure.came_to = report;
             Err(failure)
@@ -148,7 +148,7 @@ fn network(flags: &Flags) -> Option<Source> {
     named.filter(|name| !name.is_empty()).map(Source::parse)
 }
 
-/// What flags say about this node.
+/// The node's configuration from the flags.
 fn node(flags: &Flags) -> Result<InitConfiguration, Failure> {
     let mut init = InitConfiguration::default();
     init.set_defaults();
@@ -176,7 +176,7 @@ fn node(flags: &Flags) -> Result<InitConfiguration, Failure> {
     Ok(init)
 }
 
-/// What flags say about the cluster.
+/// The cluster's configuration from the flags.
 fn cluster(command: &Command<'_>) -> Result<ClusterConfiguration, Failure> {
     let flags = &command.invocation.flags;
     let mut cluster = ClusterConfiguration::default();

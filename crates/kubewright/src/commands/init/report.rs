@@ -1,4 +1,4 @@
-//! What `init` says at its end.
+//! The closing messages of `init`.
 
 use kubeadm::init::{Joinable, ShownKey};
 use kubeadm::{CalledAs, Difference};
@@ -7,14 +7,14 @@ use serde_json::{Value, json};
 use crate::cli::program;
 use crate::commands::join_command::JoinCommand;
 
-/// As `kubewright`, a second run of a finished `init` changes nothing.
+/// Printed if `kubewright init` is run again after it has finished.
 pub const ALREADY_DONE: &str =
     "This host already runs a control plane with this configuration; nothing was changed.\n";
 
-/// What the last lines point to.
+/// The last line of `kubewright init`.
 pub const NEXT: &str = "\nWhat usually follows, such as backups and upgrades: kubewright help next\n";
 
-/// The same for machines. A token is shown where it is the result.
+/// The JSON report. It includes the tokens, because they are part of the result.
 pub fn joinable_json(joinable: &Joinable) -> Value {
     let tokens: Vec<&str> = joinable.tokens.iter().flatten().map(|token| token.expose().as_str()).collect();
     json!({
@@ -27,7 +27,7 @@ pub fn joinable_json(joinable: &Joinable) -> Value {
     })
 }
 
-/// The closing text, once for each token as the reference does.
+/// The closing text, repeated for each token as kubeadm does.
 pub fn joinable(called_as: CalledAs, joinable: &Joinable) -> String {
     let Joinable { cluster, hardened, .. } = joinable;
     let tokens = joinable.tokens.iter().map(|token| token.as_ref().map(|token| token.expose().as_str()));
@@ -36,7 +36,7 @@ pub fn joinable(called_as: CalledAs, joinable: &Joinable) -> String {
         .collect()
 }
 
-/// What the reference's closing text leaves out: how much the file may do that it tells everyone to copy.
+/// Warns that the kubeconfig gives full access. kubeadm's closing text recommends copying the file without saying so.
 pub fn about_administrator(joinable: &Joinable) -> String {
     format!(
         "\n{} gives full access to the cluster: use it only when necessary, and do not share it.\n\
@@ -63,7 +63,7 @@ fn closing(joinable: &Joinable, command: JoinCommand<'_>) -> String {
     )
 }
 
-/// As `kubewright`, only a cluster that has no network is said to need one.
+/// The advice to install a Pod network. `kubewright` omits it if the cluster has one.
 fn network(joinable: &Joinable, called_as: CalledAs) -> &'static str {
     if !called_as.does(Difference::NamesNextSteps) {
         "You should now deploy a pod network to the cluster.\n\

@@ -17,15 +17,15 @@ use crate::cli::names;
 use crate::render::table;
 
 /// How long `init --network` waits for the network.
-const PATIENCE: Duration = Duration::from_secs(300);
+const NETWORK_READY_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// What a cluster has got.
+/// The result of applying a network, as text and as JSON.
 pub struct Outcome {
     pub text: String,
     pub json: Value,
 }
 
-/// Runs a command of the group.
+/// Dispatches the subcommands of `network`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     match command.invocation.command.as_slice() {
         ["network", "apply"] => run_apply(command),
@@ -53,10 +53,13 @@ fn run_apply(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Gives the cluster that `init` has made its network.
+/// Installs the Pod network for `init --network`.
 pub fn after_init(command: &Command<'_>, source: Source, kubeconfig: &Path) -> Result<Outcome, Failure> {
     let kubeconfig = kubeconfig.into();
-    outcome(command, &ApplyRequest { source, kubeconfig, takes_over: false, limit: PATIENCE, dry_run: false })
+    outcome(
+        command,
+        &ApplyRequest { source, kubeconfig, takes_over: false, limit: NETWORK_READY_TIMEOUT, dry_run: false },
+    )
 }
 
 fn outcome(command: &Command<'_>, request: &ApplyRequest) -> Result<Outcome, Failure> {
@@ -108,7 +111,7 @@ fn left_out(status: &NetworkStatus) -> impl Iterator<Item = (&str, String)> {
     })
 }
 
-/// That of the flag, or the one that is found as kubectl finds it.
+/// The value of `--kubeconfig`, or else the file that kubectl would use.
 fn kubeconfig(command: &Command<'_>) -> PathBuf {
     match command.invocation.flags.string(names::KUBECONFIG) {
         "" => find_kubeconfig(command.context.host, command.context.environment),

@@ -10,7 +10,7 @@ use crate::render;
 use crate::render::document::Document;
 use crate::render::table;
 
-/// Shows it, and fails if it does not work.
+/// Prints the network's status, and fails if the network does not work.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let patience = command.invocation.flags.duration(names::WAIT).or_zero();

@@ -10,7 +10,7 @@ use crate::commands::{Command, Failure, wait};
 use crate::render::document::Document;
 use crate::render::{self, size, table};
 
-/// Looks at this machine and says what it found. The exit status says who has to act.
+/// Checks this machine and prints the facts. The exit status shows whether `node prepare` or the user has to act.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let flags = &command.invocation.flags;

@@ -20,7 +20,7 @@ use crate::cli::{Flags, names};
 
 const DRIVERS: [CgroupDriver; 2] = [CgroupDriver::Systemd, CgroupDriver::Cgroupfs];
 
-/// Runs a command of the group.
+/// Dispatches the subcommands of `node`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     match command.invocation.command.as_slice() {
         ["node", "check"] => check::run(command),
@@ -59,12 +59,12 @@ fn run_unprepare(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The node that was named.
+/// The node name from the command line.
 fn named(command: &Command<'_>) -> Result<String, Failure> {
     let verb = command.invocation.command.last().copied().unwrap_or_default();
     let help = format!("add its name: kubewright node {verb} NODE; kubectl get nodes lists the nodes");
     let missing = || Failure::invalid(Code("node.unknown"), "no node was given", Some(help));
-    // A variable of a script may not be set.
+    // An empty name probably comes from an unset variable in a script.
     let name = command.invocation.positionals.first().filter(|name| !name.is_empty());
     name.cloned().ok_or_else(missing)
 }

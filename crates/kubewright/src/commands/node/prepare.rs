@@ -1,4 +1,4 @@
-//! `node prepare`: a plain machine becomes one that can be a node.
+//! `node prepare`: installs and configures what a machine needs to become a node.
 
 use std::path::PathBuf;
 
@@ -11,17 +11,17 @@ use serde_json::{Value, json};
 use crate::cli::names::{self, Name};
 use crate::commands::{Command, Failure, bundle, wait};
 
-/// What means something only with packages.
+/// The flags that require `--packages`.
 const OF_PACKAGES: [Name<str>; 2] = [names::REPOSITORY, names::REPOSITORY_KEY];
 
-/// The last words of a dry run.
+/// The closing message of a dry run.
 pub(super) const NOTHING_CHANGED: &str = "\nNothing was changed.\n";
 
-/// Prepares this machine, and says what it came to.
+/// Prepares this machine and prints the result.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let given = |name: Name<str>| Some(flags.string(name).to_owned()).filter(|value| !value.is_empty());
-    // Nothing is downloaded for what is refused anyway.
+    // Validate `--bin-dir` first, so that nothing is downloaded for an invalid command line.
     let programs = programs(flags.string(names::BIN_DIR))?;
     let request = PrepareRequest {
         source: source(command)?,
@@ -69,14 +69,15 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Whether `init` and `join` can follow, and what a person has to change before.
+/// The message that says whether `init` and `join` can run now, or what the user has to change first.
 fn verdict(software: &str, obstacles: &[Obstacle]) -> String {
     let line = |Obstacle { message, help, .. }: &Obstacle| {
         let help = help.as_ref().map(|help| format!("    help: {help}\n")).unwrap_or_default();
         format!("  {message}\n{help}")
     };
     let lines: String = obstacles.iter().map(line).collect();
-    // Those of `init`, and of them those of `join` on a worker node; `None`: flags are not enough.
+    // The flags that work around the selected obstacles: all for `init`, fewer for `join` on a worker node. `None` means
+    // that flags are not enough.
     let flags = |of: &dyn Fn(&&Obstacle) -> bool| {
         let flags = obstacles.iter().filter(of).map(|it| it.flags.as_deref());
         flags.map(|flags| Some(format!(" {}", flags?))).collect::<Option<String>>()
@@ -151,7 +152,7 @@ fn usage(message: &str, help: &str) -> Failure {
     Failure::invalid(Code("node.prepare-usage"), message, Some(help.to_owned()))
 }
 
-/// Where programs are to go, if somebody has chosen a directory.
+/// Validates `--bin-dir`. Returns `None` if it was not given.
 fn programs(directory: &str) -> Result<Option<PathBuf>, Failure> {
     match directory {
         "" => Ok(None),

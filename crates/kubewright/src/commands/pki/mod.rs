@@ -1,4 +1,4 @@
-//! `pki`: certificates that people make themselves.
+//! `pki`: certificates that users create themselves.
 
 mod plan;
 mod verify;
@@ -9,7 +9,7 @@ use super::{Command, Failure};
 use crate::cli::Flags;
 use crate::cli::names;
 
-/// Runs a command of the group.
+/// Dispatches the subcommands of `pki`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     match command.invocation.command.as_slice() {
         ["pki", "plan"] => plan::run(command),
@@ -18,7 +18,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
 }
 
-/// Which configuration flags mean.
+/// The configuration that the flags select.
 fn request(flags: &Flags) -> CertsRequest {
     CertsRequest {
         config: Some(flags.string(names::CONFIG)).filter(|path| !path.is_empty()).map(Into::into),

@@ -10,7 +10,6 @@ use crate::commands::{Command, Failure, wait};
 use crate::render::document::Document;
 use crate::render::{self, human_duration, table};
 
-/// Prints the list.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let request = request(&command.invocation.flags);
@@ -50,7 +49,7 @@ fn or_dash(texts: &[String]) -> String {
     if texts.is_empty() { "-".into() } else { texts.join(", ") }
 }
 
-/// Nobody looks at the names of a CA.
+/// The certificate's alternative names. A CA's are omitted, because nothing checks them.
 fn names(certificate: &PlannedCertificate) -> Vec<String> {
     if certificate.authority.is_none() {
         return Vec::new();
@@ -59,7 +58,7 @@ fn names(certificate: &PlannedCertificate) -> Vec<String> {
     certificate.identity.dns_names.iter().cloned().chain(addresses).collect()
 }
 
-/// Each component once, with all that it is told.
+/// Lists each component once, with all its arguments that name the file.
 fn read_by(readers: &[Reader]) -> Vec<String> {
     let mut shown: Vec<(&str, Vec<&str>)> = Vec::new();
     for Reader { component, argument } in readers {

@@ -1,4 +1,4 @@
-//! `pki verify`: how certificates that somebody has made differ from those that are needed.
+//! `pki verify`: compares the user's certificates with those that the configuration needs.
 
 use host::diagnostic::ExitStatus;
 use host::{Code, Diagnostic};
@@ -10,7 +10,7 @@ use crate::commands::{Command, Failure, wait};
 use crate::render::document::Document;
 use crate::render::{self, table};
 
-/// Prints every difference. The exit status says what the worst one means.
+/// Prints every difference. The worst one determines the exit status.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let request = VerifyRequest {

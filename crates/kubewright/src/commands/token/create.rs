@@ -1,4 +1,4 @@
-//! `token create`: makes a bootstrap token and prints it, or the command that joins a node with it.
+//! `token create`: creates a bootstrap token and prints it, or the command that joins a node with it.
 
 use std::path::PathBuf;
 
@@ -17,7 +17,6 @@ use crate::commands::join_command::{JoinCommand, on_one_line};
 use crate::commands::{Command, Failure, wait};
 use crate::render;
 
-/// Makes the token.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let typed: Vec<&str> = flags.typed().collect();
@@ -25,7 +24,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let token = described(flags, command.invocation.positionals.first())?;
     let wanted = if flags.bool(names::PRINT_JOIN_COMMAND) { Wanted::JoinCommand } else { Wanted::Token };
     let key = Some(flags.string(names::CERTIFICATE_KEY)).filter(|key| !key.is_empty());
-    // DIFFERS: the reference says so after it has made the token.
+    // DIFFERS: kubeadm reports this error only after it has created the token.
     if key.is_some() && wanted == Wanted::Token {
         let message = "cannot use --certificate-key without --print-join-command";
         let help = "add --print-join-command, or omit --certificate-key";

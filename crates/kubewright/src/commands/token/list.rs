@@ -1,4 +1,4 @@
-//! `token list`: which bootstrap tokens there are.
+//! `token list`: lists the bootstrap tokens.
 
 use cluster::api::internal::BootstrapToken;
 use jiff::Timestamp;
@@ -14,7 +14,6 @@ use crate::render::{human_duration, table};
 
 const HEADER: &str = "TOKEN\tTTL\tEXPIRES\tUSAGES\tDESCRIPTION\tEXTRA GROUPS\n";
 
-/// Lists the tokens.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let listed = wait(list(command.context, &access(command)))?.map_err(|e| failure(command, &e))?;
@@ -22,7 +21,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     for token in listed {
         match (token, command.context.does(Difference::UsesOwnWords)) {
             (Ok(token), _) => tokens.push(token),
-            // The reference ends no line here.
+            // kubeadm prints no newline here.
             (Err(e), false) => render::print_error(&e.to_string()),
             (Err(e), true) => render::print_error(&format!("warning: {e}\n")),
         }
@@ -34,7 +33,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Every token is a table of its own, as with the reference: columns of different tokens need not align.
+/// As in kubeadm, each token is aligned as a separate table, so the columns of different tokens may not line up.
 fn text(tokens: &[BootstrapToken], now: Timestamp) -> String {
     let headers = std::iter::once(HEADER).chain(std::iter::repeat(""));
     tokens
@@ -59,7 +58,7 @@ fn row(token: &BootstrapToken, now: Timestamp) -> String {
     )
 }
 
-/// What is empty is left out.
+/// A token in machine-readable output. Empty fields are omitted.
 fn document(token: &BootstrapToken) -> Document {
     let mut fields = vec![("token", Document::text(token.token.expose()))];
     let mut add = |name, value: Option<Document>| fields.extend(value.map(|value| (name, value)));
@@ -72,7 +71,7 @@ fn document(token: &BootstrapToken) -> Document {
     Document::kind("BootstrapToken", fields)
 }
 
-// DIFFERS: the reference shows the time zone that somebody else may have written into the Secret; here it is UTC.
+// DIFFERS: kubeadm keeps the time zone that another tool may have written into the Secret. Kubewright prints UTC.
 fn rfc3339(time: Timestamp) -> String {
     time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
@@ -94,7 +93,7 @@ mod tests {
         token
     }
 
-    /// Printed by the reference for the same Secrets.
+    /// The expected text was printed by kubeadm for the same Secrets.
     #[test]
     fn tokens_are_shown_as_the_reference_shows_them() {
         let tokens = [

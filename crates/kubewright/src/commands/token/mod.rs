@@ -1,6 +1,6 @@
 //! `token`: bootstrap tokens.
 //!
-//! Answers to upstream `cmd/kubeadm/app/cmd/token.go`.
+//! Corresponds to upstream's `cmd/kubeadm/app/cmd/token.go`.
 
 mod create;
 mod list;
@@ -16,7 +16,7 @@ use super::{Command, Failure, wait};
 use crate::cli::names;
 use crate::render;
 
-/// Runs a command of the group.
+/// Dispatches the subcommands of `token`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     match command.invocation.command.as_slice() {
         ["token", "create"] => create::run(command),
@@ -27,7 +27,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
 }
 
-/// The way to the cluster that flags and the environment name.
+/// The kubeconfig and the dry-run mode, from the flags and the environment.
 fn access(command: &Command<'_>) -> Access {
     let flags = &command.invocation.flags;
     let kubeconfig = match flags.string(names::KUBECONFIG) {
@@ -37,7 +37,8 @@ fn access(command: &Command<'_>) -> Access {
     Access { kubeconfig, mode: if flags.bool(names::DRY_RUN) { Mode::DryRun } else { Mode::Real } }
 }
 
-/// As `kubewright`, whoever named no kubeconfig learns that there is none, and not only that the first place has none.
+/// Converts an error. If `kubewright` searched for a kubeconfig and found none, the message names both locations, not only
+/// the first.
 fn failure(command: &Command<'_>, error: &TokenError) -> Failure {
     let failure = Failure::of(error);
     let is_searched = command.invocation.flags.string(names::KUBECONFIG).is_empty();
@@ -56,7 +57,7 @@ fn run_generate() -> Result<(), Failure> {
     Ok(())
 }
 
-// DIFFERS: all arguments are read before the first token is deleted; the reference stops at a malformed one half-way.
+// DIFFERS: all arguments are parsed before the first token is deleted. kubeadm stops halfway at a malformed one.
 fn run_delete(command: &Command<'_>) -> Result<(), Failure> {
     let arguments = &command.invocation.positionals;
     if arguments.is_empty() {

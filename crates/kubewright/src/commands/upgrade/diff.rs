@@ -12,7 +12,6 @@ use crate::cli::names;
 use crate::commands::{Command, Failure, wait};
 use crate::render;
 
-/// Shows how static Pods would change.
 pub fn run(command: &Command<'_>, typed: &[&str]) -> Result<(), Failure> {
     validate_mixed_arguments(typed).map_err(|e| Failure::of(&e))?;
     let flags = &command.invocation.flags;
@@ -32,7 +31,7 @@ pub fn run(command: &Command<'_>, typed: &[&str]) -> Result<(), Failure> {
 fn unified(diff: &ManifestDiff) -> String {
     let lines = |text| str::split_inclusive(text, '\n').collect::<Vec<_>>();
     let (old, new) = (&lines(&diff.current)[..], &lines(&diff.new)[..]);
-    // The library's own output brings four further algorithms into the program.
+    // Call Myers directly: the library's own unified output would link four more algorithms into the program.
     let mut changes = Compact::new(Replace::new(Capture::new()), old, new);
     let Ok(()) = myers::diff(&mut changes, old, 0..old.len(), new, 0..new.len());
     let changes = changes.into_inner().into_inner().into_ops();
@@ -52,7 +51,7 @@ fn unified(diff: &ManifestDiff) -> String {
     text
 }
 
-/// Lines as the header of a hunk counts them.
+/// Formats a line range for the header of a hunk.
 fn span(lines: Range<usize>) -> String {
     match lines.len() {
         0 => format!("{},0", lines.start),

@@ -24,7 +24,7 @@ use crate::cli::{self, Edition, Flags, Parsed};
 
 const DRY_RUN: &str = "[upgrade/successful] Finished dryrunning successfully!\n";
 
-/// Runs one of them.
+/// Dispatches the subcommands of `upgrade`.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let typed: Vec<&str> = command.invocation.flags.typed().collect();
     match command.invocation.command.as_slice() {
@@ -80,7 +80,7 @@ fn upgrade(command: &Command<'_>, scope: Scope, typed: &[&str]) -> Result<(), Fa
     Ok(())
 }
 
-/// The proxy to the API servers becomes that of this release. Without that, the earlier one goes on.
+/// Upgrades the node's API server proxy to this release. If that fails, the earlier proxy keeps running.
 fn renew_proxy(command: &Command<'_>) -> Result<(), Failure> {
     if let Err(error) = wait(proxy::renew(command.context))? {
         let reason = Diagnostic::of(&error).one_line();
@@ -90,7 +90,7 @@ fn renew_proxy(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Waits for an upgrade that is under way, and takes back or finishes one that was interrupted.
+/// Waits for a running upgrade, and rolls back or finishes an interrupted one.
 fn settle(command: &Command<'_>) -> Result<(), Failure> {
     let words = match wait(kubeadm::upgrade::settle(command.context))?.map_err(|e| Failure::of(&e))? {
         Settled::GoOn(words) => words,
@@ -99,7 +99,7 @@ fn settle(command: &Command<'_>) -> Result<(), Failure> {
             return Ok(());
         }
     };
-    // Nobody is there to be asked.
+    // This runs unattended, so `upgrade apply` must not prompt.
     let asks = words.iter().any(|word| word == "apply");
     let words = words.into_iter().chain(asks.then(|| "--yes".to_owned()));
     let words: Vec<OsString> = words.map(Into::into).collect();
@@ -113,7 +113,7 @@ fn settle(command: &Command<'_>) -> Result<(), Failure> {
     }
 }
 
-/// Tells how an interrupted upgrade stands.
+/// Prints the outcome of settling an interrupted upgrade.
 pub fn tell_settled(command: &Command<'_>, settled: &Settled) {
     let (text, result) = match settled {
         Settled::TakenBack(version) => (
@@ -127,7 +127,7 @@ pub fn tell_settled(command: &Command<'_>, settled: &Settled) {
     command.report(&text, json!({ "result": result }));
 }
 
-/// What is done around the upgrade of a node.
+/// The additional steps of `upgrade node`: draining the node and installing a bundle.
 fn care(scope: Scope, flags: &Flags) -> Result<Care, Failure> {
     if scope == Scope::Cluster || !flags.defines(names::DRAIN) {
         return Ok(Care::default());
@@ -141,7 +141,7 @@ fn care(scope: Scope, flags: &Flags) -> Result<Care, Failure> {
     })
 }
 
-/// What all of them can be told.
+/// The options that `upgrade apply`, `node` and `plan` share.
 fn common(command: &Command<'_>) -> CommonRequest {
     let flags = &command.invocation.flags;
     let switch = |name: Name<bool>| flags.changed(name).then(|| flags.bool(name));

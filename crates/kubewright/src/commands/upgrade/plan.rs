@@ -1,4 +1,4 @@
-//! `upgrade plan`: to which versions the cluster can go.
+//! `upgrade plan`: the versions that the cluster can be upgraded to.
 
 use cluster::api::validate_mixed_arguments;
 use cluster::api::version::KubernetesVersion;
@@ -26,7 +26,6 @@ upgrade to is denoted in the \"PREFERRED VERSION\" column.
 
 ";
 
-/// Shows to which versions the cluster can go.
 pub fn run(command: &Command<'_>, typed: &[&str]) -> Result<(), Failure> {
     let format = format(command)?;
     validate_mixed_arguments(typed).map_err(|e| Failure::of(&e))?;
@@ -51,7 +50,7 @@ pub fn run(command: &Command<'_>, typed: &[&str]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The reference has no phases here, which it would name.
+/// Converts an error. kubeadm's `upgrade plan` has no phases, so its message names none.
 fn refusal(error: &UpgradeError) -> Failure {
     let reference_text = match error {
         UpgradeError::Preflight(e) => e.to_string(),
@@ -60,7 +59,7 @@ fn refusal(error: &UpgradeError) -> Failure {
     Failure { reference_text, ..failure(error) }
 }
 
-/// What is in the way, and from when on there is no return.
+/// Lists the problems that block the upgrade, and explains the point of no return.
 fn gates(target: &Target) -> String {
     let Target { version, from, gates } = target;
     let there = if from == version {
@@ -123,7 +122,7 @@ fn upgrade(upgrade: &PossibleUpgrade, program: &str) -> String {
     text + LINE
 }
 
-/// The flag that a version needs which is no release.
+/// The flag that an upgrade to a pre-release version requires.
 fn unstable_flag(version: &str) -> &'static str {
     match version.parse::<KubernetesVersion>() {
         Ok(version) if version.pre_release.starts_with("rc") => " --allow-release-candidate-upgrades",
@@ -202,7 +201,7 @@ mod tests {
             assert!(!text.contains(&format!("{other} upgrade")), "{text}");
             text
         };
-        // Only the reference has to be replaced by its next release first.
+        // Only kubeadm has to be updated to its next release first.
         assert!(check(KUBEADM, KUBEWRIGHT).contains("you have to update kubeadm to v1.37.1"));
         assert!(!check(KUBEWRIGHT, KUBEADM).contains("update kubeadm"));
     }

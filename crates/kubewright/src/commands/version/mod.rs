@@ -1,6 +1,6 @@
-//! `version`: which kubeadm this is, and under its own name also which Kubewright.
+//! `version`: prints the kubeadm release, and under the name `kubewright` also Kubewright's version.
 //!
-//! Answers to upstream `cmd/kubeadm/app/cmd/version.go`.
+//! Corresponds to upstream's `cmd/kubeadm/app/cmd/version.go`.
 
 mod sbom;
 
@@ -18,10 +18,10 @@ use crate::render::document::Document;
 /// This program's own version.
 const OWN_VERSION: &str = concat!("v", env!("CARGO_PKG_VERSION"));
 
-/// What is known of how the program was built, under the names that `version.Info` has for it.
+/// The build information, with the field names of `version.Info`.
 ///
-/// DIFFERS: where the reference describes its own build, this describes ours. The language is given in the place of
-/// Go's, and what the build was not told is empty.
+/// DIFFERS: these fields describe Kubewright's build, not kubeadm's. `go_version` holds the Rust version, and a value that
+/// the build did not set is empty.
 struct Build {
     git_commit: &'static str,
     git_tree_state: &'static str,
@@ -42,7 +42,7 @@ fn build() -> Build {
     }
 }
 
-/// Prints the version. An installed kubelet decides which clusters are made, not what the program is.
+/// Prints the version. An installed kubelet selects the release of new clusters, but does not change the version printed here.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     // kubeadm has no such flag.
     if command.context.does(Difference::ShowsOwnVersion) && command.invocation.flags.bool(names::SBOM) {
@@ -103,8 +103,8 @@ fn document(called_as: CalledAs, release: &Release, build: &Build) -> Document {
     Document::Object(own.into_iter().chain([("clientVersion", info)]).collect())
 }
 
-/// Go's names, the keys in documents, and the values. Those of emulated versions are for servers: empty, and then
-/// left out of documents.
+/// Each field's Go name, key in documents, and value. The emulation and compatibility versions apply only to servers, so
+/// they are empty, and documents omit them.
 fn fields(release: &Release, build: &Build) -> [(&'static str, &'static str, String); 13] {
     let own = str::to_owned;
     [
@@ -128,7 +128,7 @@ fn fields(release: &Release, build: &Build) -> [(&'static str, &'static str, Str
 mod tests {
     use super::*;
 
-    /// How the reference describes itself.
+    /// kubeadm's build information.
     fn reference() -> Build {
         Build {
             git_commit: "$Format:%H$",

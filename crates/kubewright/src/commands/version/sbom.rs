@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 /// Name, version, SHA-256 and license of each package that is linked into a program for Linux. `cargo xtask docs` writes it.
 const LINKED: &str = include_str!("linked.tsv");
 
-/// The document, complete with its line end.
+/// The document, including its final newline.
 pub fn document() -> String {
     let own = component("application", env!("CARGO_PKG_NAME"), env!("CARGO_PKG_VERSION"), "Apache-2.0");
     let document = json!({
