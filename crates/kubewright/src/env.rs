@@ -7,21 +7,20 @@ use kubeadm::{Clock, Environment};
 
 use crate::cli::kube_up;
 
-/// What the program was given by its surroundings.
+/// The environment variables that the program uses.
 #[derive(Clone, Debug)]
 pub struct Surroundings {
-    /// What the operations need.
+    /// The variables that operations read.
     pub environment: Environment,
     /// `PATH`.
     pub search_path: Option<String>,
-    /// `KUBEWRIGHT_KUBEADM_VERSION`: which kubeadm to be, unless the command line says it.
+    /// `KUBEWRIGHT_KUBEADM_VERSION`: the kubeadm release to act as, unless the command line names one.
     pub kubeadm_version: Option<String>,
-    /// Variables of `kube-up.sh`, as set.
+    /// The variables of `kube-up.sh` that are set.
     pub kube_up: Vec<(String, String)>,
 }
 
 impl Surroundings {
-    /// Reads everything once.
     pub fn read() -> Self {
         let variable = |name: &str| {
             #[allow(clippy::disallowed_methods, reason = "this is the only reader")]
@@ -48,14 +47,14 @@ impl Surroundings {
     }
 }
 
-/// A variable that a file of another tool names.
+/// Reads a variable that another tool's file refers to.
 pub fn variable(name: &str) -> Option<String> {
     #[allow(clippy::disallowed_methods, reason = "this is the only reader")]
     std::env::var(name).ok()
 }
 
-/// Where campaigns want mutations traced (`KUBEWRIGHT_TRACE`), where to die (`KUBEWRIGHT_KILL`), and where to wait (`KUBEWRIGHT_PAUSE`)
-/// until the file beside the trace is gone.
+/// Sets up failpoints for campaigns. `KUBEWRIGHT_TRACE` is the file in which mutations are traced, and `KUBEWRIGHT_KILL` the
+/// point at which the process dies. `KUBEWRIGHT_PAUSE` is the point at which it waits until `<trace>.paused` is removed.
 #[cfg(feature = "failpoints")]
 pub fn arm_failpoints() -> Result<(), String> {
     use host::mutation::failpoints;

@@ -1,6 +1,6 @@
 //! Kubewright: a drop-in `kubeadm`, and the cluster life cycle that kubeadm leaves to people.
 //!
-//! The only crate that knows argv, the terminal and the environment: parse, run, show, exit.
+//! This is the only crate that knows argv, the terminal and the environment. It parses, runs, prints and exits.
 
 #![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
 
@@ -37,7 +37,7 @@ fn main() -> ExitCode {
     let surroundings = Surroundings::read();
     let mut host = LocalHost::new(surroundings.search_path.as_deref());
     if called_as.does(Difference::SearchesOptBin) {
-        // `node prepare` installs programs there if it has to, and `sudo` may not look for any.
+        // `node prepare` installs programs there if it has to, and the `PATH` of `sudo` may lack that directory.
         host = host.also_searching(layout::APART);
     }
     let asked = Asked {
