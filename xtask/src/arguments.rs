@@ -1,28 +1,27 @@
-//! Owns the syntax of the command line. Pure.
+//! Parses the command line. Has no side effects.
 
 use crate::error::Error;
 
 /// A flag of a command.
 #[derive(Debug)]
 pub struct Flag {
-    /// Its name, with the dashes.
+    /// The name, including the dashes.
     pub name: &'static str,
-    /// What its value stands for; none if it takes no value.
+    /// The placeholder for its value in help, or `None` if it takes no value.
     pub value: Option<&'static str>,
-    /// What it does.
     pub help: &'static str,
 }
 
-/// What was typed after the command's name.
+/// The arguments that follow the command's name.
 #[derive(Debug)]
 pub struct Arguments {
     flags: Vec<(&'static Flag, String)>,
-    /// The words that are no flags.
+    /// The positional arguments.
     pub words: Vec<String>,
 }
 
 impl Arguments {
-    /// Sorts words into flags, as `--flag value` or `--flag=value`, and others.
+    /// Splits the words into flags (`--flag value` or `--flag=value`) and positional arguments.
     pub fn parse(
         mut words: impl Iterator<Item = String>,
         known: &'static [Flag],
@@ -66,7 +65,7 @@ impl Arguments {
         text.parse().map_err(|_| Error::NoNumber { flag: name, value: text.to_owned() })
     }
 
-    /// What was typed, without one of the flags. What a file is called on this machine is left out, too.
+    /// The arguments without the flag `left_out`. Local paths are replaced by the placeholders `FILE` and `PATH`.
     pub fn retyped(&self, left_out: &str) -> Vec<String> {
         let given = self.flags.iter().filter(|(flag, _)| flag.name != left_out);
         let flags = given.flat_map(|(flag, value)| {
@@ -81,7 +80,7 @@ impl Arguments {
     }
 }
 
-/// Whether a command's help is wanted. Behind `--`, flags belong to somebody else.
+/// Whether the words ask for help. Flags after `--` belong to another program.
 pub fn ask_for_help(words: &[String]) -> bool {
     let own = words.iter().take_while(|word| *word != "--");
     own.into_iter().any(|word| matches!(word.as_str(), "--help" | "-h"))

@@ -1,4 +1,4 @@
-//! Owns what a command is: its usage, its help, and the function that it runs.
+//! A command of `cargo xtask`: its usage, its help, and the function that it runs.
 
 use std::fmt::Write as _;
 use std::process::ExitCode;
@@ -6,26 +6,24 @@ use std::process::ExitCode;
 use crate::arguments::{Arguments, Flag, ask_for_help};
 use crate::error::Error;
 
-/// How a command ends.
 pub type Outcome = Result<ExitCode, Error>;
 
 /// What a command runs.
 enum Action {
     /// Takes flags from this table, and words if the usage shows some.
     Parsed(&'static [Flag], fn(Arguments) -> Outcome),
-    /// Takes the arguments as they were typed, and answers `--help` itself.
+    /// Takes the unparsed arguments, and handles `--help` itself.
     Typed(fn(&Command, &[String]) -> Outcome),
 }
 
 /// A command of `cargo xtask`, or a campaign.
 pub struct Command {
-    /// What is typed before the name: nothing, or `campaign`.
+    /// The word before the name: nothing, or `campaign`.
     prefix: &'static str,
-    /// Its name.
     pub name: &'static str,
-    /// What it does; what a campaign shows.
+    /// What the command does, or what a campaign demonstrates.
     pub about: &'static str,
-    /// The words that it takes, for its usage.
+    /// The positional arguments, as the usage line shows them.
     words: &'static str,
     /// The arguments of an example.
     example: &'static str,
@@ -56,12 +54,12 @@ impl Command {
         Self { prefix, name, about: "", words: "", example: "", time: "", results: "", action }
     }
 
-    /// Adds what it does, or what a campaign shows.
+    /// Sets the description.
     pub const fn about(self, about: &'static str) -> Self {
         Self { about, ..self }
     }
 
-    /// Adds the words that it takes.
+    /// Sets the positional arguments of the usage line.
     pub const fn takes(self, words: &'static str) -> Self {
         Self { words, ..self }
     }
@@ -81,7 +79,7 @@ impl Command {
         Self { results, ..self }
     }
 
-    /// Runs it, or prints its help.
+    /// Runs the command, or prints its help.
     pub fn run(&self, line: &[String]) -> Outcome {
         match self.action {
             Action::Typed(run) => run(self, line),
@@ -98,7 +96,7 @@ impl Command {
         }
     }
 
-    /// Its usage, its flags and an example.
+    /// The help text: usage, flags and an example.
     pub fn help(&self) -> String {
         let call = format!("cargo xtask {}{}", self.prefix, self.name);
         let flags = match self.action {

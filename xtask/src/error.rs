@@ -1,4 +1,4 @@
-//! Owns what can go wrong with a chore, and telling it.
+//! The error type of xtask, and how it is printed.
 
 use std::io;
 
@@ -9,7 +9,7 @@ use dev::machine::campaign::CampaignError;
 use dev::machine::promises::PromiseError;
 use dev::machine::{DownError, ExecError, LabError, NameError};
 
-/// A chore that wasn't done.
+/// The reason why a task failed.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the texts say it, and each wrapped error is documented where it is made")]
 pub enum Error {

@@ -1,6 +1,6 @@
-//! Chores of this repository: real clusters to try the program on, and the components that they need.
+//! Development tasks of this repository: real clusters to try the program on, and the components that they need.
 //!
-//! Nothing of this is shipped. Machines and clusters are in the crate `dev`; here are the commands.
+//! None of this is shipped. This crate holds the commands; machines and clusters are implemented in the crate `dev`.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_macros,

@@ -1,11 +1,11 @@
-//! Finding private keys in files. Pure.
+//! Finds private keys in text. Has no side effects.
 
 use std::collections::BTreeSet;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-/// The private keys in a text, be it PEM or a kubeconfig: their base64 without line breaks.
+/// Returns the private keys in PEM text or a kubeconfig, each as base64 without line breaks.
 pub fn find(text: &str) -> BTreeSet<String> {
     let mut keys = pem_keys(text);
     for encoded in text.lines().filter_map(|line| line.trim().strip_prefix("client-key-data: ")) {

@@ -1,19 +1,19 @@
-//! Owns the lines that tell how a chore goes on.
+//! Progress output of a task.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use dev::progress::{MovingLine, Screen};
 
-/// Prints lines with the time since the beginning: what begins and ends on standard output, and the rest on standard
-/// error.
+/// Prints lines prefixed with the elapsed time. `tell` writes to standard output; announcements and the updating status line
+/// go to standard error.
 pub struct Progress {
     begin: Instant,
     moving: Mutex<MovingLine>,
 }
 
 impl Progress {
-    /// Begins.
+    /// Starts the clock.
     pub fn begin() -> Progress {
         Progress { begin: Instant::now(), moving: Mutex::default() }
     }

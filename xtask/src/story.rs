@@ -1,17 +1,16 @@
-//! What a campaign has seen, as rows of a table.
+//! Collects the observations of a campaign as table rows.
 
 use std::fmt::Write as _;
 
 use crate::progress::Progress;
 
-/// Tells each row when it is complete, and keeps it for the document.
+/// Prints each row when it is added, and keeps it for the results page.
 pub struct Story<'a> {
     progress: &'a Progress,
     rows: String,
 }
 
 impl<'a> Story<'a> {
-    /// Begins without a row.
     pub fn begin(progress: &'a Progress) -> Self {
         Self { progress, rows: String::new() }
     }
@@ -22,7 +21,6 @@ impl<'a> Story<'a> {
         let _ = writeln!(self.rows, "| {what} | {seen} |");
     }
 
-    /// All rows.
     pub fn rows(&self) -> &str {
         &self.rows
     }

@@ -1,5 +1,5 @@
-//! `cargo xtask campaign certificates-renew`: certificates that live for minutes stay valid while nobody does anything, also while a node is
-//! off for longer than they live, and while there is no API server.
+//! `cargo xtask campaign certificates-renew`: checks that certificates with a lifetime of minutes stay valid without manual
+//! action, even if a node is off for longer than their lifetime, or no API server runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
@@ -25,13 +25,13 @@ pub const FLAGS: &[Flag] = &[
 ];
 
 const CLUSTER: &str = "certificates-renew";
-const PATIENCE: Duration = Duration::from_secs(600);
-/// Between two looks at all nodes.
-const PAUSE: Duration = Duration::from_secs(2);
+const STEP_TIMEOUT: Duration = Duration::from_secs(600);
+/// The interval between two checks of all nodes.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 const MANIFEST: &str = "/etc/kubernetes/manifests/kube-apiserver.yaml";
 const ASIDE: &str = "/root/kube-apiserver.yaml";
 
-/// Prints the certificates of a node that have expired, and then the serial number of the one with which its API server serves.
+/// Prints a node's expired certificates, and then the serial number of its API server's serving certificate.
 const LOOK: &str = r#"
 cd /etc/kubernetes
 for file in pki/*.crt pki/etcd/*.crt; do
@@ -42,24 +42,24 @@ for file in admin.conf controller-manager.conf scheduler.conf; do
 done
 openssl x509 -serial -noout -in pki/apiserver.crt
 "#;
-/// When the processes that nobody may restart have started.
+/// Prints the start times of the processes that must not restart.
 const STARTED: &str = "ps -o lstart= -C kube-apiserver,etcd";
 
-/// How long everything takes.
+/// The durations of the scenario.
 struct Times {
     /// How long certificates are valid.
     life: Duration,
-    /// Between two runs of the timer.
+    /// The interval of the renewal timer.
     every: Duration,
-    /// Nothing happens.
+    /// The initial period without a fault.
     quiet: Duration,
-    /// A node is off.
+    /// The period in which one node is off.
     off: Duration,
-    /// The node is back.
+    /// The period after that node has returned.
     between: Duration,
-    /// There is no API server.
+    /// The period without an API server.
     away: Duration,
-    /// All is well again.
+    /// The final period without a fault.
     after: Duration,
 }
 
@@ -119,7 +119,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// A cluster as kubeadm makes it, and the one command for it.
+/// Creates a cluster with kubeadm's commands, and schedules renewal on each control-plane node.
 fn make(cluster: &Cluster<'_>, times: &Times) -> Result<(), Error> {
     let period = format!("certificateValidityPeriod: {}s\n", times.life.as_secs());
     cluster.init_with(&add_fields(&cluster.init_config()?, "ClusterConfiguration", &period))?;
@@ -135,7 +135,7 @@ fn make(cluster: &Cluster<'_>, times: &Times) -> Result<(), Error> {
             schedule(machine, times)?;
         }
     }
-    Ok(cluster.wait_for_nodes(PATIENCE)?)
+    Ok(cluster.wait_for_nodes(STEP_TIMEOUT)?)
 }
 
 fn schedule(machine: &Machine, times: &Times) -> Result<(), Error> {
@@ -144,17 +144,18 @@ fn schedule(machine: &Machine, times: &Times) -> Result<(), Error> {
     Ok(())
 }
 
-/// What was seen so far.
+/// The observations so far.
 #[derive(Default)]
 struct Watch {
     /// The serial numbers of API servers' certificates, by node.
     serials: BTreeMap<String, BTreeSet<String>>,
-    /// Requests of the administrator.
+    /// The number of the administrator's requests.
     requests: usize,
 }
 
 impl Watch {
-    /// Looks again and again: all certificates are valid, and the administrator gets an answer unless there is no API server.
+    /// Checks repeatedly that all certificates are valid and, if `asks` is set, that the administrator on that machine gets
+    /// a response.
     fn look_for(
         &mut self,
         duration: Duration,
@@ -177,13 +178,13 @@ impl Watch {
                 expect("the administrator gets an answer", answer.success(), &answer.both())?;
                 self.requests += 1;
             }
-            thread::sleep(PAUSE);
+            thread::sleep(CHECK_INTERVAL);
         }
         Ok(())
     }
 }
 
-/// Ninety minutes in the life of a cluster.
+/// Runs the scenario, which takes ninety minutes without `--short`.
 fn live(cluster: &Cluster<'_>, times: &Times, watch: &mut Watch, story: &mut Story<'_>) -> Result<(), Error> {
     let all: Vec<&Machine> = cluster.machines_of(Role::ControlPlane).collect();
     let first = cluster.first()?;
@@ -197,7 +198,7 @@ fn live(cluster: &Cluster<'_>, times: &Times, watch: &mut Watch, story: &mut Sto
     let begin = Instant::now();
     cluster.claim().start(last).map_err(ClusterError::from)?;
     wait_until_valid(last)?;
-    cluster.wait_for_nodes(PATIENCE)?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
     let back = format!(
         "{:.0} s after its start it had new certificates and was Ready",
         begin.elapsed().as_secs_f64()
@@ -212,13 +213,13 @@ fn live(cluster: &Cluster<'_>, times: &Times, watch: &mut Watch, story: &mut Sto
     all.iter().try_for_each(|machine| put(machine, ASIDE, MANIFEST))?;
     let begin = Instant::now();
     wait_for_api_server(first)?;
-    cluster.wait_for_nodes(PATIENCE)?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
     let back = format!("{:.0} s later all nodes were Ready", begin.elapsed().as_secs_f64());
     story.tell(&format!("no API server for {}", minutes(times.away)), &back);
     watch.look_for(times.after, &all, Some(first))
 }
 
-/// Each certificate was renewed as often as necessary, and everybody uses the new ones.
+/// Checks that certificates were renewed as often as necessary, and that the components use the new ones.
 fn check_end(
     cluster: &Cluster<'_>,
     times: &Times,
@@ -228,7 +229,7 @@ fn check_end(
 ) -> Result<(), Error> {
     let first = cluster.first()?;
     let generations = watch.serials.get(first.name()).map_or(0, BTreeSet::len);
-    // They are renewed when two thirds of their life are over.
+    // Certificates are renewed after two thirds of their lifetime.
     let most = 2 + usize::try_from(lived.as_secs() * 3 / (times.life.as_secs() * 2)).unwrap_or_default();
     let fact = format!("there are 3 to {most} generations");
     expect(&fact, (3..=most).contains(&generations), &generations.to_string())?;
@@ -262,8 +263,8 @@ fn wait_until_valid(machine: &Machine) -> Result<(), Error> {
         if !seen.contains("expired ") {
             return Ok(());
         }
-        expect("the timer renews what has expired", begin.elapsed() < PATIENCE, &seen)?;
-        thread::sleep(PAUSE);
+        expect("the timer renews what has expired", begin.elapsed() < STEP_TIMEOUT, &seen)?;
+        thread::sleep(CHECK_INTERVAL);
     }
 }
 
@@ -275,8 +276,8 @@ fn wait_for_api_server(machine: &Machine) -> Result<(), Error> {
         if answer.success() {
             return Ok(());
         }
-        expect("the API server comes back", begin.elapsed() < PATIENCE, &answer.both())?;
-        thread::sleep(PAUSE);
+        expect("the API server comes back", begin.elapsed() < STEP_TIMEOUT, &answer.both())?;
+        thread::sleep(CHECK_INTERVAL);
     }
 }
 

@@ -1,4 +1,4 @@
-//! `cargo xtask components`: what clusters are made of.
+//! `cargo xtask components`: builds the programs and images that test clusters need.
 
 use std::process::ExitCode;
 

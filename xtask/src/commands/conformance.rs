@@ -1,5 +1,5 @@
-//! `cargo xtask campaign conformance`: upstream's conformance tests on a cluster of the program, and on one of kubeadm. The same ones
-//! have to pass and to fail.
+//! `cargo xtask campaign conformance`: runs upstream's conformance tests on a cluster of Kubewright and on one of kubeadm.
+//! The same tests must pass on both.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -30,9 +30,9 @@ const PROGRAM: &str = "/root/kubewright";
 const BUNDLE: &str = "/root/tests.bundle";
 const RESULTS: &str = "/root/results";
 const ADMIN_CONF: &str = "/etc/kubernetes/admin.conf";
-/// The longest run on two processors.
-const PATIENCE: Duration = Duration::from_secs(12 * 3600);
-/// What is in the cluster and in no namespace.
+/// Allows for the longest run on two processors.
+const CONFORMANCE_RUN_TIMEOUT: Duration = Duration::from_secs(12 * 3600);
+/// Lists the cluster-scoped objects.
 const INVENTORY: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf
 for kind in $(kubectl api-resources --verbs=list,delete --namespaced=false --output=name); do
     kubectl get \"$kind\" --output=name 2>/dev/null
@@ -105,7 +105,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(if is_same { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Tests a cluster from its first machine, and makes sure that nothing is left of it.
+/// Tests a cluster from its first machine, and checks that the tests leave no cluster-scoped objects behind.
 fn test(cluster: &Cluster<'_>, program: &Path, bundle: &Path, chosen: &[&str]) -> Result<Report, Error> {
     let machine = cluster.first()?;
     machine.copy_in(program, PROGRAM, 0o755)?;
@@ -120,14 +120,15 @@ fn test(cluster: &Cluster<'_>, program: &Path, bundle: &Path, chosen: &[&str]) -
         "--timeout=300s",
     ])?;
     let inventory = || -> Result<BTreeSet<String>, Error> {
-        let listed = machine.command(&["sh", "-c", INVENTORY]).timeout(PATIENCE).succeed()?.text();
+        let listed =
+            machine.command(&["sh", "-c", INVENTORY]).timeout(CONFORMANCE_RUN_TIMEOUT).succeed()?.text();
         Ok(listed.lines().map(str::to_owned).collect())
     };
     let before = inventory()?;
     let arguments = ["--kubeconfig", ADMIN_CONF, "--bundle", BUNDLE, "--results", RESULTS];
     let command = [&[PROGRAM, "conformance", "cluster"][..], &arguments, chosen].concat();
-    // Failed tests are compared, whatever the status says.
-    let output = machine.command(&command).timeout(PATIENCE).run()?;
+    // Ignore the exit status: failed tests are part of the comparison.
+    let output = machine.command(&command).timeout(CONFORMANCE_RUN_TIMEOUT).run()?;
     let report = machine.read_file(&format!("{RESULTS}/report.json"));
     let report =
         report.map_err(|_| Error::Scenario { fact: "tests run".into(), found: output.error_text() })?;
@@ -138,7 +139,7 @@ fn test(cluster: &Cluster<'_>, program: &Path, bundle: &Path, chosen: &[&str]) -
         .map_err(|e| Error::Scenario { fact: "report.json is read".into(), found: e.to_string() })
 }
 
-/// The table, and whether both clusters do the same.
+/// Returns the table, and whether the same tests pass on both clusters.
 fn compare(reports: &[(&str, Report)]) -> (String, bool) {
     let mut body = String::from("| cluster of | passed | failed | skipped | time |\n|---|---|---|---|---|\n");
     for (name, report) in reports {
@@ -147,7 +148,7 @@ fn compare(reports: &[(&str, Report)]) -> (String, bool) {
         let counts = [passed.len(), failed.len(), skipped.len()].map(|count| count.to_string()).join(" | ");
         let _ = writeln!(body, "| {name} | {counts} | {minutes} min {seconds} s |");
     }
-    // What became of each test that did not pass everywhere.
+    // The results of each test that did not pass on both clusters.
     let mut others: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for (cluster, report) in reports {
         for test in &report.failed {
@@ -176,7 +177,7 @@ fn compare(reports: &[(&str, Report)]) -> (String, bool) {
     (body, is_same)
 }
 
-/// The begin of a message. Some tests append all fields of their Pods.
+/// The beginning of a message. Some tests append all fields of their Pods.
 fn first_words(message: &str) -> String {
     const WIDTH: usize = 160;
     let line = message.lines().next().unwrap_or_default();

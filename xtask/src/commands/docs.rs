@@ -1,4 +1,4 @@
-//! `cargo xtask docs`: the pages that need no campaign, made anew.
+//! `cargo xtask docs`: regenerates the pages that need no campaign.
 
 use std::process::ExitCode;
 

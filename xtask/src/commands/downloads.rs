@@ -1,7 +1,7 @@
-//! `cargo xtask campaign downloads`: a bundle of what the projects publish, and a node of it.
+//! `cargo xtask campaign downloads`: creates a bundle from published files, and a node from that bundle.
 //!
-//! Their sites are played by a program on this machine, which has our own builds in the places of theirs: no campaign depends on
-//! other people's servers. It is as busy as they are, and has signatures in another place than images.
+//! A local program simulates the projects' servers and serves our own builds, so that no campaign depends on external
+//! servers. Like the real ones, it is sometimes busy, and keeps signatures in a different place than images.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -24,7 +24,7 @@ pub const FLAGS: &[Flag] = &[BUILD];
 
 const CLUSTER: &str = "downloads";
 
-/// Where the other projects have their programs, by our versions.
+/// The download paths of the other projects' programs, with made-up versions.
 const CONTAINERD: &str = "github.com/containerd/containerd/releases/download/v9.9.9/containerd-static-9.9.9-linux-{architecture}.tar.gz";
 const RUNC: &str = "github.com/opencontainers/runc/releases/download/v9.9.9/runc.{architecture}";
 const CNI_PLUGINS: &str = "github.com/containernetworking/plugins/releases/download/v9.9.9/cni-plugins-linux-{architecture}-v9.9.9.tgz";
@@ -71,7 +71,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     expect("both are equal", digest(&first) == digest(&again), &format!("{first}{again}"))?;
     run("a cluster on this machine", &["dev", "up", CLUSTER, "--workers", "0"])?;
     lab.down(&CLUSTER.parse()?)?;
-    // The publisher ends with its input, and the rest works without it.
+    // The publisher exits when its input is closed. The remaining steps must work without it.
     drop(publisher.stdin.take());
     publisher.wait().map_err(failed)?;
     let mut verify = Command::new(&program);
@@ -113,7 +113,7 @@ fn publish(set: &ComponentSet, place: &Path) -> Result<(), Error> {
     set.images.iter().filter(|image| image.of_nodes).try_for_each(|image| publish_image(image, place))
 }
 
-/// Takes configuration and layer out of an archive.
+/// Extracts the configuration and the layer from an image archive.
 fn publish_image(image: &Image, place: &Path) -> Result<(), Error> {
     let failed = |source| Error::File { path: image.archive.clone(), source };
     let (_, name) = image.reference.split_once('/').unwrap_or_default();

@@ -1,4 +1,4 @@
-//! `cargo xtask campaign emulated`: unit tests on a processor that is as unlike this one as any that Kubernetes runs on, emulated by qemu.
+//! `cargo xtask campaign emulated`: runs unit tests under qemu, on the Kubernetes architecture that differs most from this one.
 
 use std::process::{Command, ExitCode};
 
@@ -8,11 +8,11 @@ use crate::error::Error;
 
 pub const FLAGS: &[Flag] = &[];
 
-/// It counts in 32 bits.
+/// A 32-bit architecture.
 const PROCESSOR: &str = "arm";
 /// From Debian's packages qemu-user-static and libc6-armhf-cross.
 const RUNNER: &str = "qemu-arm-static -L /usr/arm-linux-gnueabihf";
-/// What has no system calls of its own, and what makes operations of it.
+/// The packages that make no system calls themselves, and those that build operations from them.
 const PACKAGES: [&str; 6] = ["bundle", "cluster", "kubeadm", "lifecycle", "pki", "yaml"];
 
 pub fn run(_: Arguments) -> Result<ExitCode, Error> {

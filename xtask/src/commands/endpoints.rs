@@ -1,7 +1,9 @@
-//! `cargo xtask campaign endpoints`: a cluster that was made with one control-plane node and without a shared address gets that address
-//! and two further control-plane nodes, loses each of the three for a while, and at last the first one for good. A client reads and
-//! writes all the while. Once with a proxy on every node, and once with a virtual address, for which haproxy and keepalived of the first
-//! release were there before.
+//! `cargo xtask campaign endpoints`: a cluster with one control-plane node and no control-plane endpoint gets an endpoint
+//! and two more control-plane nodes. It loses each of the three for a while, and finally the first one for good. A client
+//! reads and writes throughout.
+//!
+//! The scenario runs once with a proxy on every node, and once with a virtual address that haproxy and keepalived of the
+//! first release provide at first.
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -20,18 +22,18 @@ use crate::story::Story;
 pub const FLAGS: &[Flag] = &[VERSION, WRITE, BUILD];
 
 const CLUSTER: &str = "endpoints";
-const PATIENCE: Duration = Duration::from_secs(600);
+const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// What provides the address.
+/// The kinds of endpoint, with their titles in the results.
 const KINDS: [(Endpoint, &str); 2] =
     [(Endpoint::Local, "With a proxy on every node"), (Endpoint::Virtual, "With a virtual address")];
 
-/// The longest time without an acknowledged write if a machine or an API server fails.
+/// The longest allowed time without an acknowledged write when a machine or an API server fails.
 const OUTAGE: Duration = Duration::from_secs(5);
-/// So many connections are open at once.
+/// The number of connections that are opened at once.
 const CROWD: usize = 3000;
 
-/// What the first release has set up for a virtual address: `tests/stored/README.md` says how its files were made.
+/// The first release's files for a virtual address. `tests/stored/README.md` says how they were made.
 const FORMER: [(&str, &str); 5] = [
     ("/etc/kubewright/haproxy.cfg", include_str!("../../../tests/stored/v1/proxy/haproxy.cfg")),
     ("/etc/kubewright/keepalived.conf", include_str!("../../../tests/stored/v1/proxy/keepalived.conf")),
@@ -45,11 +47,12 @@ const FORMER: [(&str, &str); 5] = [
     ),
     ("/var/lib/kubewright/api-servers.json", include_str!("../../../tests/stored/v1/proxy/api-servers.json")),
 ];
-/// The list of API servers is as fresh as a timer keeps it.
+/// Starts the first release's services, with a current timestamp in the list of API servers, as its timer would keep it.
 const START_FORMER: &str = "sed --in-place s/2026-11-20T12:00:00Z/$(date --utc +%FT%TZ)/ /var/lib/kubewright/api-servers.json && \
     systemctl daemon-reload && systemctl enable --now kubewright-endpoint.service kubewright-endpoint-address.service";
 
-/// Everything on a node that tells where the cluster is. The arguments of etcd are those of its first start, and of no effect since.
+/// Searches a node's configuration and certificates for `$address`. etcd's manifest is skipped, because its arguments for
+/// the first start have no effect afterwards.
 const TRACES: &str = "
 for file in /etc/kubernetes/*.conf /var/lib/kubelet/*.yaml /etc/kubernetes/manifests/kube-*.yaml /etc/kubewright/*; do
     [ -e \"$file\" ] && grep --with-filename --fixed-strings --word-regexp \"$address\" \"$file\"
@@ -92,7 +95,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Lets haproxy and keepalived provide a virtual address, as the first release did. Returns that.
+/// Provides a virtual address with haproxy and keepalived, as the first release did. Returns the endpoint.
 fn provide_formerly(cluster: &Cluster<'_>) -> Result<String, Error> {
     let first = cluster.first()?;
     let shared = first.identity().slot.shared().v4.to_string();
@@ -109,7 +112,7 @@ fn provide_formerly(cluster: &Cluster<'_>) -> Result<String, Error> {
     Ok(format!("{shared}:7443"))
 }
 
-/// Each proxy of the first release becomes that of this one, while the others go on.
+/// Replaces the first release's proxy with this release's, one node at a time.
 fn replace_former(
     cluster: &Cluster<'_>,
     program: &std::path::Path,
@@ -134,7 +137,7 @@ fn replace_former(
     within(writes.outage)
 }
 
-/// From one control-plane node to three.
+/// Grows the cluster from one control-plane node to three. Returns the endpoint.
 fn grow(
     cluster: &Cluster<'_>,
     program: &std::path::Path,
@@ -165,7 +168,7 @@ fn grow(
         cluster.join(machine, &ticket)?;
         story.tell(&format!("`join --control-plane` of {}", machine.name()), &seconds(begin));
     }
-    cluster.wait_for_nodes(PATIENCE)?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
     check_members(cluster, first, 3)?;
     story.tell("all steps above, until all nodes are Ready", &seconds(begin));
     let writes = writer.end(cluster)?;
@@ -180,7 +183,7 @@ fn grow(
     Ok(endpoint)
 }
 
-/// Each control-plane machine loses its power, and comes back.
+/// Cuts the power of each control-plane machine in turn, and starts it again.
 fn lose_each(cluster: &Cluster<'_>, endpoint: &str, story: &mut Story<'_>) -> Result<(), Error> {
     let machines: Vec<&Machine> = cluster.machines_of(Role::ControlPlane).collect();
     for machine in &machines {
@@ -197,7 +200,7 @@ fn lose_each(cluster: &Cluster<'_>, endpoint: &str, story: &mut Story<'_>) -> Re
         let begin = Instant::now();
         cluster.claim().start(machine).map_err(ClusterError::from)?;
         wait_for_members(other, machines.len())?;
-        cluster.wait_for_nodes(PATIENCE)?;
+        cluster.wait_for_nodes(STEP_TIMEOUT)?;
         let back = seconds(begin);
         let writes = writer.stop()?;
         check_refused(&writes.refused)?;
@@ -214,7 +217,7 @@ fn lose_each(cluster: &Cluster<'_>, endpoint: &str, story: &mut Story<'_>) -> Re
     Ok(())
 }
 
-/// The process of an API server stops, and its machine goes on accepting connections for it.
+/// Suspends each API server process in turn, while its machine keeps accepting connections for it.
 fn hang(cluster: &Cluster<'_>, endpoint: &str, story: &mut Story<'_>) -> Result<(), Error> {
     let mut longest = Duration::ZERO;
     for machine in cluster.machines_of(Role::ControlPlane) {
@@ -237,7 +240,7 @@ fn hang(cluster: &Cluster<'_>, endpoint: &str, story: &mut Story<'_>) -> Result<
     within(longest)
 }
 
-/// Each proxy is killed, and systemd starts it again.
+/// Kills each proxy. systemd restarts it.
 fn kill_proxies(cluster: &Cluster<'_>, endpoint: &str, story: &mut Story<'_>) -> Result<(), Error> {
     const KILL: &str = "! systemctl is-active --quiet kubewright-proxy.service || \
                         systemctl kill --signal=SIGKILL kubewright-proxy.service";
@@ -254,15 +257,15 @@ fn kill_proxies(cluster: &Cluster<'_>, endpoint: &str, story: &mut Story<'_>) ->
     within(writes.outage)
 }
 
-/// Many connections are open at once, and say nothing.
+/// Holds many idle connections open at once.
 fn crowd(cluster: &Cluster<'_>, endpoint: &str, story: &mut Story<'_>) -> Result<(), Error> {
     let (host, port) = endpoint.rsplit_once(':').unwrap_or_default();
-    // A shell has one descriptor for each. After ten seconds all of them must still be there.
+    // The shell holds one descriptor for each connection. All of them must still be open after ten seconds.
     let script = format!(
         "ulimit -n 8192; for number in $(seq {CROWD}); do exec {{fd}}<>/dev/tcp/{host}/{port} || exit 1; done; sleep 10; \
          ss --no-header --tcp state established dport = :{port} | wc -l"
     );
-    let count = worker(cluster)?.command(&["bash", "-c", &script]).timeout(PATIENCE).succeed()?.text();
+    let count = worker(cluster)?.command(&["bash", "-c", &script]).timeout(STEP_TIMEOUT).succeed()?.text();
     let is_kept = count.trim().parse::<usize>().is_ok_and(|count| count >= CROWD);
     expect("all connections are kept", is_kept, &count)?;
     let memory = "for pid in $(systemctl show --property=MainPID --value kubewright-proxy.service); do \
@@ -278,7 +281,7 @@ fn crowd(cluster: &Cluster<'_>, endpoint: &str, story: &mut Story<'_>) -> Result
     Ok(())
 }
 
-/// The first control-plane node leaves for good, and nobody remembers it.
+/// Removes the first control-plane node for good, and checks that its address appears nowhere.
 fn leave(cluster: &Cluster<'_>, endpoint: &str, kind: Endpoint, story: &mut Story<'_>) -> Result<(), Error> {
     let (first, worker) = (cluster.first()?, worker(cluster)?);
     let address = first.addresses().v4.to_string();
@@ -286,15 +289,15 @@ fn leave(cluster: &Cluster<'_>, endpoint: &str, kind: Endpoint, story: &mut Stor
     let [second, ..] = staying.as_slice() else { return Ok(()) };
     let mut writer = Writer::begin_on(worker, second, &format!("https://{endpoint}"), Reads::Each)?;
     let begin = Instant::now();
-    first.command(&[KUBEWRIGHT, "reset", "--force"]).timeout(PATIENCE).succeed()?;
+    first.command(&[KUBEWRIGHT, "reset", "--force"]).timeout(STEP_TIMEOUT).succeed()?;
     first.command(&[KUBEWRIGHT, "endpoint", "proxy", "stop"]).succeed()?;
     first.stop()?;
     removed(second, first.name())?;
     for machine in &staying {
-        machine.command(&[KUBEWRIGHT, "endpoint", "forget", &address]).timeout(PATIENCE).succeed()?;
+        machine.command(&[KUBEWRIGHT, "endpoint", "forget", &address]).timeout(STEP_TIMEOUT).succeed()?;
     }
     story.tell("the first control-plane node leaves", &seconds(begin));
-    // The proxy of a worker looks for an API server that is away for another hour.
+    // A worker's proxy keeps a missing API server in its list for another hour.
     let workers = [worker].into_iter().filter(|_| kind == Endpoint::Virtual);
     for machine in staying.iter().copied().chain(workers) {
         let traces = machine.command(&["sh", "-c", TRACES]).env("address", &address).succeed()?.text();
@@ -310,9 +313,9 @@ fn leave(cluster: &Cluster<'_>, endpoint: &str, kind: Endpoint, story: &mut Stor
     Ok(())
 }
 
-/// A node can be removed once it does not report any more.
+/// Retries `node remove`, which succeeds once the node has stopped reporting.
 fn removed(machine: &Machine, node: &str) -> Result<(), Error> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + STEP_TIMEOUT;
     loop {
         let output = machine.command(&[KUBEWRIGHT, "node", "remove", node]).run()?;
         if output.success() {
@@ -330,7 +333,7 @@ fn worker<'a>(cluster: &'a Cluster<'_>) -> Result<&'a Machine, Error> {
 
 fn timed(story: &mut Story<'_>, what: &str, machine: &Machine, arguments: &[&str]) -> Result<(), Error> {
     let begin = Instant::now();
-    machine.command(&[&[KUBEWRIGHT], arguments].concat()).timeout(PATIENCE).succeed()?;
+    machine.command(&[&[KUBEWRIGHT], arguments].concat()).timeout(STEP_TIMEOUT).succeed()?;
     story.tell(what, &seconds(begin));
     Ok(())
 }
@@ -350,9 +353,9 @@ fn check_members(cluster: &Cluster<'_>, machine: &Machine, wanted: usize) -> Res
     expect(&format!("{} has {wanted} voters", cluster.spec().name), voters == wanted, &format!("{members:?}"))
 }
 
-/// Waits until all members answer, as another one sees it.
+/// Waits until `machine` sees all etcd members healthy and voting.
 fn wait_for_members(machine: &Machine, wanted: usize) -> Result<(), Error> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + STEP_TIMEOUT;
     loop {
         let output = machine.command(&[KUBEWRIGHT, "etcd", "status"]).run()?;
         if output.success() && members(machine)?.iter().filter(|member| member.votes()).count() == wanted {

@@ -1,5 +1,6 @@
-//! `cargo xtask campaign external-etcd`: etcd on three machines of its own, by the phases of the documentation and by one command, and
-//! a control plane that uses it, joins, and goes, without touching it.
+//! `cargo xtask campaign external-etcd`: creates etcd on three separate machines, once with the phases from the
+//! documentation and once with `etcd create`. A control plane then uses it, gains a node and is reset, without affecting
+//! etcd.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -19,11 +20,12 @@ use crate::error::Error;
 pub const FLAGS: &[Flag] = &[VERSION, WRITE, BUILD];
 
 const CLUSTER: &str = "external-etcd";
-const PATIENCE: Duration = Duration::from_secs(600);
-/// Where members answer over HTTP, if clients have their port for themselves.
+const STEP_TIMEOUT: Duration = Duration::from_secs(600);
+/// The members' separate port for HTTP requests, if the client port is reserved for clients.
 const HTTP_PORT: u16 = 2382;
 
-/// "Set up a High Availability etcd Cluster with kubeadm", on the first of three hosts, whose names and addresses are arguments.
+/// The steps of "Set up a High Availability etcd Cluster with kubeadm". They run on the first of three hosts, with the
+/// hosts' names and addresses as arguments.
 const PHASES: &str = r#"
 set -eu
 cluster=
@@ -134,12 +136,12 @@ struct Stand<'a> {
 }
 
 impl Stand<'_> {
-    /// The machines of etcd as both ways name them.
+    /// The etcd machines as `NAME=ADDRESS`, which both methods take.
     fn hosts(&self) -> Vec<String> {
         self.etcd.iter().map(|machine| format!("{}={}", machine.name(), machine.addresses().v4)).collect()
     }
 
-    /// `init` and `join` on this etcd, and `reset`, which leaves it alone. Returns how long the first two took, in seconds.
+    /// Runs `init` and `join` on this etcd, and checks that `reset` leaves it alone. Returns the seconds of `init` and `join`.
     fn use_and_leave(&self) -> Result<(f64, f64), Error> {
         let cluster = self.cluster;
         let planes: Vec<&Machine> = cluster.machines_of(Role::ControlPlane).collect();
@@ -152,7 +154,7 @@ impl Stand<'_> {
         ))?;
         let init = begin.elapsed().as_secs_f64();
         let target = format!("root@{}", second.addresses().v4);
-        first.command(&[KUBEWRIGHT, "certs", "copy", &target]).timeout(PATIENCE).succeed()?;
+        first.command(&[KUBEWRIGHT, "certs", "copy", &target]).timeout(STEP_TIMEOUT).succeed()?;
         let ticket = cluster.join_ticket(false)?;
         let begin = Instant::now();
         cluster.write_join_config(second, cluster.discovery_by(&ticket)?, None)?;
@@ -164,7 +166,7 @@ impl Stand<'_> {
         let join = begin.elapsed().as_secs_f64();
         let namespaces = self.count(first, "/registry/namespaces/")?;
         expect("etcd holds the cluster", namespaces >= 4, &namespaces.to_string())?;
-        // What the other one needs to look at etcd goes with `reset`.
+        // Query from an etcd host, because `reset` deletes the client certificates on the control-plane nodes.
         let witness = self.etcd.first().copied().unwrap_or(first);
         for machine in [second, first] {
             cluster.reset(machine)?;
@@ -174,7 +176,7 @@ impl Stand<'_> {
         Ok((init, join))
     }
 
-    /// Counts keys, by a machine that has a client's certificate, and makes sure that all members are well.
+    /// Counts keys from a machine that has a client certificate. Fails unless all members are healthy.
     fn count(&self, machine: &Machine, prefix: &str) -> Result<usize, Error> {
         let endpoints: Vec<String> =
             self.etcd.iter().map(|it| format!("https://{}:2379", it.addresses().v4)).collect();
@@ -188,7 +190,7 @@ impl Stand<'_> {
         Ok(output.text().trim().parse().unwrap_or_default())
     }
 
-    /// What kubelets need on these machines.
+    /// The kubelet settings that these machines need.
     fn kubelet_fields(&self) -> Result<String, Error> {
         let config = self.cluster.init_config()?;
         let document = config.split("---\n").find(|document| document.contains("kind: KubeletConfiguration"));
@@ -197,7 +199,7 @@ impl Stand<'_> {
     }
 
     fn wait_until_well(&self, machine: &Machine) -> Result<(), Error> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + STEP_TIMEOUT;
         loop {
             match self.count(machine, "/") {
                 Ok(_) => return Ok(()),
@@ -222,7 +224,7 @@ fn by_phases(stand: &Stand<'_>) -> Result<(), Error> {
     let hosts = stand.hosts();
     let mut command = vec!["bash", "-c", PHASES, "phases"];
     command.extend(hosts.iter().map(String::as_str));
-    first.command(&command).env("version", stand.cluster.version()).timeout(PATIENCE).succeed()?;
+    first.command(&command).env("version", stand.cluster.version()).timeout(STEP_TIMEOUT).succeed()?;
     // "Copy the certificates from any etcd node to the first control plane node."
     let control_plane = stand.cluster.first()?;
     for path in ETCD_CLIENT_FILES {

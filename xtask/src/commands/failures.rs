@@ -1,4 +1,4 @@
-//! `cargo xtask campaign failures`: hosts with something wrong, and what the first error says of it.
+//! `cargo xtask campaign failures`: injects faults into hosts, and records the first error for each.
 
 use std::fmt::Write as _;
 use std::process::ExitCode;
@@ -17,20 +17,19 @@ use crate::progress::Progress;
 
 pub const FLAGS: &[Flag] = &[WRITE, BUILD];
 
-const PATIENCE: Duration = Duration::from_secs(300);
+const STEP_TIMEOUT: Duration = Duration::from_secs(300);
 const OWN_NAME: &str = "/usr/local/bin/kubewright";
-/// Limits, so that nobody waits for minutes.
+/// Short timeouts, so that a failure does not take minutes.
 const LIMITS: &str =
     "timeouts:\n  controlPlaneComponentHealthCheck: 60s\n  kubeletHealthCheck: 30s\n  discovery: 10s\n";
 
-/// Something that is wrong.
 struct Fault {
     name: &'static str,
-    /// Makes it so, on the machine.
+    /// The shell command that injects the fault on the machine.
     inject: &'static str,
-    /// Changes of the configuration: what is replaced, and by what.
+    /// Replacements in the configuration, as (old text, new text).
     config: &'static [(&'static str, &'static str)],
-    /// What the error must say.
+    /// The words that the error must contain.
     says: &'static [&'static str],
 }
 
@@ -38,7 +37,7 @@ const INIT_KIND: &str = "kind: InitConfiguration\n";
 const CLUSTER_KIND: &str = "kind: ClusterConfiguration\n";
 const KUBELET_KIND: &str = "kind: KubeletConfiguration\n";
 
-/// Faults that `init` meets.
+/// The faults for `init`.
 const OF_INIT: &[Fault] = &[
     Fault {
         name: "A port is in use",
@@ -106,10 +105,10 @@ const OF_INIT: &[Fault] = &[
     },
 ];
 
-/// The one for which the cluster is changed.
+/// The only fault that is injected in the cluster, by deleting the token.
 const ENDED: &str = "The token has expired";
 
-/// Faults that `join` meets: the configuration is changed, and the ticket may be.
+/// The faults for `join`. They change the join configuration, or invalidate the token.
 const OF_JOIN: &[Fault] = &[
     Fault {
         name: "The CA hash belongs to another cluster",
@@ -138,7 +137,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         machine.command(&["ln", "--symbolic", "--force", "/usr/bin/kubeadm", OWN_NAME]).succeed()?;
         machine.command(&["sh", "-c", fault.inject]).succeed()?;
         let begin = Instant::now();
-        let output = machine.command(&["kubewright", verb, "--config", PATH]).timeout(PATIENCE).run()?;
+        let output = machine.command(&["kubewright", verb, "--config", PATH]).timeout(STEP_TIMEOUT).run()?;
         let seconds = begin.elapsed().as_secs_f64();
         let error = output.error_text();
         let missing: Vec<_> = fault.says.iter().filter(|words| !error.contains(**words)).collect();

@@ -1,4 +1,4 @@
-//! `cargo xtask campaign foreign`: hosts with things that are somebody else's, and what `undo` and `reset` make of them.
+//! `cargo xtask campaign foreign`: checks that `undo` and `reset` leave alone the files and mounts that Kubewright did not create.
 
 use std::fmt::Write as _;
 use std::process::ExitCode;
@@ -19,33 +19,33 @@ use crate::progress::Progress;
 
 pub const FLAGS: &[Flag] = &[WRITE, BUILD];
 
-const PATIENCE: Duration = Duration::from_secs(600);
+const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 const OWN_NAME: &str = "/usr/local/bin/kubewright";
-/// Without it there is nothing beside etcd's data.
+/// Without this flag, `init` refuses a file in etcd's data directory.
 const IGNORED: &str = "--ignore-preflight-errors=DirAvailable--var-lib-etcd";
-/// What comes while the cluster runs, and stays.
+/// The name of files that are created while the cluster runs, and must be kept.
 const LATE: &str = "late-canary";
-/// Ends whoever holds a canary open.
+/// Ends the processes that hold a canary open.
 const LET_GO: &str = "pkill --exact sleep";
 
-/// Things that are somebody else's. Files with `canary` in their names are looked at with their content.
+/// Files and mounts that Kubewright did not create. Files with `canary` in their names are compared with their content.
 struct Foreign {
     name: &'static str,
-    /// Puts them there, before `init` or `join`.
+    /// The command that creates them before `init` or `join`.
     place: &'static str,
-    /// Puts them there, or does something to them, while the cluster runs.
+    /// The command that creates or changes them while the cluster runs.
     meanwhile: &'static str,
-    /// Changes of the configuration: what is replaced, and by what.
+    /// Replacements in the configuration, as (old text, new text).
     config: &'static [(&'static str, &'static str)],
-    /// What must be named.
+    /// The words that the output must contain.
     named: &'static [&'static str],
-    /// Frees what kept the command from its end, so that it can be given again.
+    /// If the first run must fail, the command that removes the obstacle, so that a second run succeeds.
     free: Option<&'static str>,
 }
 
 const CLUSTER_KIND: &str = "kind: ClusterConfiguration\n";
 
-/// Beside `init`.
+/// The cases for `init`.
 const OF_INIT: &[Foreign] = &[
     Foreign {
         name: "files beside those of Kubewright",
@@ -117,7 +117,7 @@ const OF_INIT: &[Foreign] = &[
     },
 ];
 
-/// Beside `join` of a worker.
+/// The cases for `join` of a worker.
 const OF_JOIN: &[Foreign] = &[Foreign {
     name: "data of another etcd on a worker",
     place: "mkdir -p -m 700 /var/lib/etcd/member/snap && echo 1 >/var/lib/etcd/member/snap/canary",
@@ -143,7 +143,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         machine.command(&["ln", "--symbolic", "--force", "/usr/bin/kubeadm", OWN_NAME]).succeed()?;
         machine.command(&["sh", "-c", foreign.place]).succeed()?;
         for verb in ["undo", "reset"] {
-            // One that goes wrong does not keep the others from being tried.
+            // Continue with the other cases after an error.
             let faults = take_back(foreign, machine, operation, verb).unwrap_or_else(|e| vec![e.to_string()]);
             failed += usize::from(!faults.is_empty());
             let word = if faults.is_empty() { "unchanged" } else { "**changed**" };
@@ -180,16 +180,16 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Makes the host a node, takes that back, and compares. Returns what is not as it should be.
+/// Runs `init` or `join`, undoes it, and compares the host with its earlier state. Returns the problems.
 fn take_back(
     foreign: &Foreign,
     machine: &Machine,
     operation: &str,
     verb: &str,
 ) -> Result<Vec<String>, Error> {
-    let take_back = || machine.command(&["kubewright", verb, "--force"]).timeout(PATIENCE).run();
+    let take_back = || machine.command(&["kubewright", verb, "--force"]).timeout(STEP_TIMEOUT).run();
     let before = look(machine)?;
-    machine.command(&["kubewright", operation, "--config", PATH, IGNORED]).timeout(PATIENCE).succeed()?;
+    machine.command(&["kubewright", operation, "--config", PATH, IGNORED]).timeout(STEP_TIMEOUT).succeed()?;
     machine.command(&["sh", "-c", foreign.meanwhile]).succeed()?;
     let canaries = canaries(machine)?;
     let output = take_back()?;
@@ -219,7 +219,7 @@ fn unnamed(foreign: &Foreign, output: &Output) -> Vec<String> {
     missing.map(|name| format!("{name} was not named:\n{said}")).collect()
 }
 
-/// The host, and the things that are somebody else's with their content and those who use them.
+/// The host's state, including the canaries with their content and the processes that hold them open.
 fn look(machine: &Machine) -> Result<State, Error> {
     let mut state = canaries(machine)?;
     state.lines.extend(describe(machine)?);

@@ -1,4 +1,4 @@
-//! Programs that chores need and that Go compiles from a published module the first time.
+//! Go programs that xtask needs. Each is compiled from its published module on first use.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -9,20 +9,17 @@ use serde_json::Value;
 use super::packages::answer;
 use crate::error::Error;
 
-/// A program of a module.
+/// A program in a Go module.
 pub struct GoTool {
-    /// The program.
     pub name: &'static str,
-    /// The module.
     pub module: &'static str,
-    /// Its version.
     pub version: &'static str,
-    /// Where the program is in the module.
+    /// The program's package directory in the module.
     pub folder: &'static str,
 }
 
 impl GoTool {
-    /// Returns where the program is.
+    /// Returns the program's path, and compiles it if it is missing.
     pub fn ensure(&self) -> Result<PathBuf, Error> {
         let Self { name, module, version, folder } = self;
         let program = default_cache_dir().join("tools").join(format!("{name}-{version}")).join(name);
@@ -33,7 +30,7 @@ impl GoTool {
         let told =
             answer(Command::new("go").args(["mod", "download", "-json", &format!("{module}@{version}")]))?;
         let downloaded: Value = serde_json::from_str(&told).unwrap_or_default();
-        // It may replace other modules, which counts only where it is built itself.
+        // Build inside the module: its `replace` directives apply only if it is the main module.
         let mut build = Command::new("go");
         build.current_dir(downloaded["Dir"].as_str().unwrap_or_default()).args(["build", "-o"]);
         answer(build.arg(&program).arg(folder))?;

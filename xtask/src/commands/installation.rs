@@ -1,5 +1,5 @@
-//! `cargo xtask campaign installation`: packages on machines that have nothing but a distribution. Two of them become a cluster by what a
-//! person types, and are then what they were.
+//! `cargo xtask campaign installation`: installs the packages on machines that have only a distribution. Two machines become
+//! a cluster with the commands that a user types, and are then restored.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -26,13 +26,13 @@ const PACKAGES: Flag =
     Flag { name: "--packages", value: Some("DIRECTORY"), help: "try these packages (default: make them)" };
 pub const FLAGS: &[Flag] = &[SYSTEM, PACKAGES];
 
-/// A distribution, and how packages come and go there.
+/// A distribution, with its commands for installing and removing packages.
 struct System {
     name: &'static str,
     debian: Debian,
-    /// Makes the machine what it is like before anything is installed.
+    /// The script that sets up the machine's initial state.
     base: &'static str,
-    /// How the names of its packages end.
+    /// The file extension of its packages.
     format: &'static str,
     install: &'static str,
     remove: &'static str,
@@ -55,7 +55,7 @@ const SYSTEMS: [System; 3] = [
         remove: "dpkg --purge kubewright-kubeadm kubewright",
         base: "true",
     },
-    // Debian with RHEL's package manager, which knows nothing of what Debian's has installed.
+    // Debian with RHEL's package manager, which does not know the packages that dpkg has installed.
     System {
         name: "rpm",
         debian: Debian { further: &["rpm"], ..Debian::USUAL },
@@ -70,7 +70,7 @@ const SYSTEMS: [System; 3] = [
 const BUNDLE: &str = "/root/node.bundle";
 const PREPARE: &str = "kubewright node prepare --bundle /root/node.bundle --pod-range 10.244.0.0/24";
 const READY: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; kubectl wait --for=condition=Ready node --all --timeout=300s";
-const PATIENCE: Duration = Duration::from_secs(400);
+const STEP_TIMEOUT: Duration = Duration::from_secs(400);
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
@@ -104,7 +104,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Takes the program out of the archive, as the guide tells it.
+/// Extracts the program from the archive, as the guide describes.
 fn unpack(files: &[PathBuf], directory: &Path) -> Result<PathBuf, Error> {
     let mut tar = Command::new("tar");
     tar.arg("--extract").arg("--directory").arg(directory);
@@ -116,7 +116,7 @@ fn unpack(files: &[PathBuf], directory: &Path) -> Result<PathBuf, Error> {
     Ok(directory.join("kubewright"))
 }
 
-/// Lets the distributions' own judges look at packages.
+/// Checks the packages with lintian and rpmlint.
 fn lint(files: &[PathBuf]) -> Result<(), Error> {
     let description = in_tree("packaging/rpmlint.toml");
     answer(Command::new("lintian").args(["--fail-on", "error"]).args(packages_of(files, "deb")))?;
@@ -127,7 +127,7 @@ fn packages_of<'a>(files: &'a [PathBuf], format: &str) -> Vec<&'a PathBuf> {
     files.iter().filter(|file| file.extension().is_some_and(|found| found == format)).collect()
 }
 
-/// One distribution that is tried.
+/// The test of one distribution.
 struct Installation<'a> {
     lab: &'a Lab,
     system: &'a System,
@@ -162,7 +162,7 @@ impl Installation<'_> {
         let printed = self.step(first, "init", &format!("kubewright init --config {PATH}"))?;
         let join = find_join(&printed);
         expect("init prints how to join", !join.is_empty(), &printed)?;
-        // What the kernel of this machine lacks is the same there.
+        // The second machine shares this host's kernel, which fails the system verification.
         self.step(
             second,
             "what init has printed",
@@ -196,14 +196,14 @@ impl Installation<'_> {
 
     fn step(&self, machine: &Machine, what: &str, script: &str) -> Result<String, Error> {
         let begin = Instant::now();
-        let output = machine.command(&["sh", "-c", script]).timeout(PATIENCE).succeed()?.text();
+        let output = machine.command(&["sh", "-c", script]).timeout(STEP_TIMEOUT).succeed()?.text();
         let (system, machine) = (self.system.name, machine.name());
         self.progress.tell(&format!("{system}, {machine}: {what}: {:.1} s", begin.elapsed().as_secs_f64()));
         Ok(output)
     }
 }
 
-/// The command that joins a worker, as somebody copies it.
+/// Extracts the worker's join command from the output, as a user would copy it.
 pub(super) fn find_join(printed: &str) -> String {
     let lines: Vec<&str> =
         printed.lines().skip_while(|line| !line.starts_with("kubewright join ")).take(2).collect();

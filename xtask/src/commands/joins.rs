@@ -1,5 +1,5 @@
-//! `cargo xtask campaign joins`: four control-plane nodes join in the same moment, again and again, and one of them is killed while its
-//! member of etcd has no vote yet.
+//! `cargo xtask campaign joins`: four control-plane nodes join at the same time, in many rounds. One `join` is killed while
+//! its etcd member is still a learner.
 
 use std::fmt::Write as _;
 use std::process::ExitCode;
@@ -21,17 +21,17 @@ pub const FLAGS: &[Flag] =
 
 const CLUSTER: &str = "joins";
 const CONTROL_PLANES: u8 = 5;
-const PATIENCE: Duration = Duration::from_secs(600);
+const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// What became of a round.
+/// The result of a round.
 struct Round {
-    /// Who was killed.
+    /// The node whose `join` was killed.
     victim: String,
-    /// How long the others took.
+    /// The time until the other nodes had joined.
     others: Duration,
-    /// Whether what it had left was gone by then. If it was the last in turn, nobody came after it.
+    /// Whether the killed node's learner had been removed by then. If that node was the last in turn, no later `join` removed it.
     removed: bool,
-    /// How long the same command then took.
+    /// The time that the repeated `join` took.
     again: Duration,
 }
 
@@ -99,7 +99,7 @@ fn play(cluster: &Cluster<'_>, number: usize) -> Result<Round, Error> {
     let members = cluster.etcd_members()?;
     let all_vote = members.iter().all(EtcdMember::votes) && members.len() == usize::from(CONTROL_PLANES);
     expect("five members vote", all_vote, &format!("{members:?}"))?;
-    cluster.wait_for_nodes(PATIENCE)?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
     let victim = victim.name().to_owned();
     for machine in joining {
         cluster.reset(machine)?;
@@ -107,7 +107,7 @@ fn play(cluster: &Cluster<'_>, number: usize) -> Result<Round, Error> {
     Ok(Round { victim, others, removed, again })
 }
 
-/// Joins, and is killed as soon as the member is announced: its manifest comes right after.
+/// Starts `join`, and kills it when the etcd manifest appears, which is right after the member was added.
 fn join_and_die(cluster: &Cluster<'_>, machine: &Machine, ticket: &JoinTicket) -> Result<(), Error> {
     let discovery = cluster.discovery_by(ticket)?;
     cluster.write_join_config(machine, discovery, ticket.certificate_key.as_deref())?;
@@ -115,6 +115,6 @@ fn join_and_die(cluster: &Cluster<'_>, machine: &Machine, ticket: &JoinTicket) -
         "kubeadm join --config {PATH} & \
          until [ -e /etc/kubernetes/manifests/etcd.yaml ]; do kill -0 $! || exit 1; sleep 0.05; done; kill -9 $!"
     );
-    machine.command(&["sh", "-c", &script]).timeout(PATIENCE).succeed()?;
+    machine.command(&["sh", "-c", &script]).timeout(STEP_TIMEOUT).succeed()?;
     Ok(())
 }

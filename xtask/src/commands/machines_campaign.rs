@@ -1,4 +1,4 @@
-//! `cargo xtask campaign machines`: the proof that nothing is left after a kill.
+//! `cargo xtask campaign machines`: proves that a killed `up` leaves nothing behind that `down` does not remove.
 
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -24,7 +24,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let mut tell = |line: &str| progress.tell(line);
     let lab = open_lab()?;
     let version = arguments.text(VERSION.name).unwrap_or(DEFAULT_VERSION);
-    // Compiling isn't what is to be killed here.
+    // Build the components first, because the build is not what the campaign should kill.
     dev::components::ensure(&lab.dirs().cache, version, &mut &progress)?;
     let end = if arguments.has("--nodes") { "" } else { " --bare" };
     let words = |line: String| line.split(' ').map(str::to_owned).collect::<Vec<_>>();

@@ -1,4 +1,4 @@
-//! `cargo xtask campaign machines-check`: the proof that machines do what is said of them.
+//! `cargo xtask campaign machines-check`: checks that the test machines keep the guarantees in `dev::machine::promises`.
 
 use std::process::ExitCode;
 
@@ -41,7 +41,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// A distribution of virtual machines by its name.
+/// Finds the Debian release for virtual machines by its suite name.
 pub fn debian(suite: &str) -> Result<Debian, Error> {
     let found = DISTRIBUTIONS.into_iter().find(|debian| debian.suite == suite);
     found.ok_or_else(|| Error::NoChoice {

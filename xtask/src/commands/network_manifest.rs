@@ -1,4 +1,4 @@
-//! `cargo xtask network-manifest`: the version of a Pod network's manifest that the program knows.
+//! `cargo xtask network-manifest`: updates the version of a Pod network's manifest that the program knows.
 
 use std::process::{Command, ExitCode};
 
@@ -13,12 +13,12 @@ const DIRECTORY: &str = "crates/kubeadm/src/network/published";
 const MODULE: &str = "github.com/flannel-io/flannel";
 const MANIFEST: &str = "Documentation/kube-flannel.yml";
 
-/// Takes the network, its version, and the file unless it comes from a Go module.
+/// The arguments are the network, its version, and the manifest file unless it comes from a Go module.
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let words: Vec<&str> = arguments.words.iter().map(String::as_str).collect();
     let (network, version, file) = match words[..] {
         ["flannel", version] => {
-            // Go compares what it downloads with the checksums that everybody gets.
+            // Go verifies the download against the public checksum database.
             let module = format!("{MODULE}@{version}");
             let told = answer(Command::new("go").args(["mod", "download", "-json", &module]))?;
             let told: serde_json::Value = serde_json::from_str(&told).unwrap_or_default();
@@ -43,7 +43,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The row of this network gets another version and digest. The version is a part of the address as well.
+/// Replaces the version and digest in the row of this network. The version is also part of the URL.
 fn with_version(row: &str, network: &str, version: &str, digest: &str) -> String {
     match row.split('\t').collect::<Vec<_>>()[..] {
         [name, earlier, _, url] if name == network => {

@@ -1,5 +1,4 @@
-//! `cargo xtask campaign offline`: a machine with nothing but Debian becomes a node by one program and one file, without a network, and
-//! what it was before.
+//! `cargo xtask campaign offline`: a plain Debian machine becomes a node from one bundle, without a network, and is then restored.
 
 use std::path::Path;
 use std::process::{Command, ExitCode};
@@ -20,12 +19,12 @@ use crate::progress::Progress;
 pub const FLAGS: &[Flag] = &[BUILD];
 
 const BUNDLE: &str = "/root/node.bundle";
-/// The program comes out of the bundle, and is where the shell finds it once the machine is prepared.
+/// Extracts the program from the bundle. `node prepare` later installs it in `PATH`.
 const UNPACK: &str = "cd /root && tar --extract --file node.bundle root/usr/bin/kubewright";
 const UNPACKED: &str = "/root/root/usr/bin/kubewright";
 const PROGRAM: &str = "kubewright";
-const PATIENCE: Duration = Duration::from_secs(400);
-/// Counts what this machine, and not one of its Pods, asks any name server.
+const STEP_TIMEOUT: Duration = Duration::from_secs(400);
+/// Counts the DNS queries of the machine itself, not those of its Pods.
 const WATCH: &str = "nft add table inet watch && nft add chain inet watch out '{ type filter hook output priority 0; }' && \
     nft add rule inet watch out udp dport 53 counter && nft add rule inet watch out tcp dport 53 counter";
 const ASKED: &str = "nft list table inet watch | sed -n 's/.*counter packets \\([0-9]*\\).*/\\1/p'; nft delete table inet watch";
@@ -49,7 +48,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// A plain machine becomes a node by a bundle, and what it was before.
+/// Turns a plain machine into a node from a bundle, and restores it.
 pub fn become_node(lab: &Lab, set: &ComponentSet, bundle: &Path, progress: &Progress) -> Result<(), Error> {
     let tell = |line: &str| progress.tell(line);
     let name = "offline".parse()?;
@@ -57,7 +56,7 @@ pub fn become_node(lab: &Lab, set: &ComponentSet, bundle: &Path, progress: &Prog
     let [machine] = &machines[..] else { return Ok(()) };
     let step = |what: &str, command: &[&str]| -> Result<String, Error> {
         let begin = Instant::now();
-        let output = machine.command(command).timeout(PATIENCE).succeed()?.text();
+        let output = machine.command(command).timeout(STEP_TIMEOUT).succeed()?.text();
         tell(&format!("{what}: {:.1} s", begin.elapsed().as_secs_f64()));
         Ok(output)
     };

@@ -1,8 +1,8 @@
-//! `cargo xtask campaign power-cuts`: what is left of manifests and records when the power fails while they are written.
+//! `cargo xtask campaign power-cuts`: checks that manifests and records survive a power loss while they are written.
 //!
-//! They are written to ext4 in a file, and that file is copied at one moment after another: a copy holds what a disk would hold
-//! if the power had failed then. By its options the file system hides nothing: by default it waits for what a program has not
-//! waited for.
+//! They are written to an ext4 image, which is copied at many moments. Each copy holds what a disk would hold after a power
+//! loss at that moment. The mount options turn off ext4's safeguards, which by default flush data that a program has not
+//! synced.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -27,12 +27,12 @@ pub const FLAGS: &[Flag] =
 const OPTIONS: &str = "loop,data=writeback,noauto_da_alloc";
 const IMAGE_SIZE: u64 = 32 << 20;
 
-/// What a copy of the disk holds, as `careful-writer` tells it.
+/// The contents of a copy of the disk, as `careful-writer` reports them.
 #[derive(Deserialize)]
 struct Remains {
-    /// The versions of the manifests; `None`: a part of one.
+    /// The version of each manifest, or `None` for an incomplete one.
     manifests: Vec<Option<u64>>,
-    /// The same of the file that was written without care.
+    /// The version of the control file, which is written without precautions.
     careless: Option<u64>,
     /// The last version that the record says is complete.
     recorded: u64,
@@ -43,7 +43,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
     let scratch = std::env::temp_dir().join(format!("kubewright-power-cuts-{}", std::process::id()));
     let outcome = cut(&progress, &writer, &scratch, arguments.number("--cuts", 100)?);
-    // Mounts are in a namespace of this process, and go with it.
+    // The mounts are in this process's own namespace, and disappear with it.
     let _: std::io::Result<()> = std::fs::remove_dir_all(&scratch);
     outcome
 }
@@ -79,7 +79,7 @@ fn cut(progress: &Progress, program: &Path, scratch: &Path, cuts: u64) -> Result
     }
     let (mut torn, mut between) = (0, 0);
     for number in 0..cuts {
-        // Never the same moment of what the writer does.
+        // Vary the delay, so that each cut hits another moment of the writer's work.
         std::thread::sleep(Duration::from_micros(40_000 + number * 1_370));
         let pid = Pid::from_child(&writer);
         kill_process(pid, Signal::STOP).map_err(|e| failed(scratch)(e.into()))?;
@@ -114,7 +114,7 @@ fn cut(progress: &Progress, program: &Path, scratch: &Path, cuts: u64) -> Result
     Ok(ExitCode::SUCCESS)
 }
 
-/// Keeps the last version that the writer has told.
+/// Tracks the last version that the writer has acknowledged.
 fn listen(writer: &mut Child) -> Arc<AtomicU64> {
     let told = Arc::new(AtomicU64::new(0));
     if let Some(output) = writer.stdout.take() {

@@ -1,4 +1,4 @@
-//! Clusters of several control-plane nodes, with a proxy on every machine that leads to those that work.
+//! Creates clusters of several control-plane nodes, with a proxy to the healthy API servers on every machine.
 
 use std::path::Path;
 use std::time::Duration;
@@ -7,9 +7,9 @@ use dev::cluster::{Cluster, ControlPlaneJoins, Endpoint};
 
 use crate::error::Error;
 
-const PATIENCE: Duration = Duration::from_secs(600);
+const NODE_READY_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Makes the machines a cluster, and returns the address of the proxies.
+/// Bootstraps the cluster, and returns the address of the proxies.
 pub fn bootstrap(cluster: &Cluster<'_>, program: &Path) -> Result<String, Error> {
     let endpoint = cluster.provide_endpoint(program, Endpoint::Local)?;
     let config = cluster.init_config()?;
@@ -22,6 +22,6 @@ pub fn bootstrap(cluster: &Cluster<'_>, program: &Path) -> Result<String, Error>
     };
     let config: String = config.lines().map(set).collect();
     cluster.bootstrap_with(&config, ControlPlaneJoins::OneByOne, &mut |_: &str| {})?;
-    cluster.wait_for_nodes(PATIENCE)?;
+    cluster.wait_for_nodes(NODE_READY_TIMEOUT)?;
     Ok(endpoint)
 }

@@ -1,4 +1,4 @@
-//! `cargo xtask release`: everything that a release consists of, from a clean tag, with a signature that proves itself offline.
+//! `cargo xtask release`: builds all files of a release from a clean tag, with a signature that can be verified offline.
 
 use std::fs;
 use std::path::Path;
@@ -64,7 +64,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Does what users do: they have the public key, and nothing else of whoever signed.
+/// Verifies the signature as users do, with only the public key.
 fn verify(public_key: &Path, signature: &Path, signed: &Path) -> Result<(), Error> {
     let keyring = signature.with_file_name("keyring.gpg");
     let mut import = Command::new("gpg");

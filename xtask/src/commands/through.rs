@@ -1,4 +1,4 @@
-//! `cargo xtask up`, `down`, `exec` and so on: `kubewright dev` of this tree.
+//! `cargo xtask up`, `down`, `exec` and so on: forwards to the `kubewright dev` built from this tree.
 
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
@@ -9,10 +9,10 @@ use crate::arguments::ask_for_help;
 use crate::command::{Command, Outcome};
 use crate::error::Error;
 
-/// Where the program is once it has been built.
 const BUILT: &str = "target/debug/kubewright";
 
-/// Becomes the program, which doesn't return. Only new clusters need it to be as this tree has it now.
+/// Replaces this process with the program, and so does not return on success. Only `up` rebuilds an existing binary, because
+/// only new clusters need the current code.
 pub fn run(command: &Command, line: &[String]) -> Outcome {
     let built = PathBuf::from(BUILT);
     let wants_help = ask_for_help(line);

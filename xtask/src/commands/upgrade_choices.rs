@@ -1,5 +1,5 @@
-//! `cargo xtask campaign upgrade-choices`: a cluster whose administrators have an etcd, a cgroup driver and certificates of their own
-//! choice. It takes a node from a newer program before it is upgraded, and keeps all of them.
+//! `cargo xtask campaign upgrade-choices`: an upgrade must preserve the etcd, the cgroup driver and the certificates that
+//! the administrators chose. Before the upgrade, a node joins with the newer program.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -23,17 +23,17 @@ const FROM: Flag =
 pub const FLAGS: &[Flag] = &[FROM, BUILD, WRITE];
 
 const CLUSTER: &str = "upgrade-choices";
-const PATIENCE: Duration = Duration::from_secs(600);
+const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 const KUBEADM: &str = "/usr/bin/kubeadm";
-/// These machines have cgroups of version 1, to which kubeadm objects.
+/// These machines have cgroup v1, which kubeadm rejects.
 const IGNORED: &str = "--ignore-preflight-errors=SystemVerification";
-/// The runtime makes cgroups itself, as the kubelet's configuration has to say.
+/// Switches the runtime to the cgroupfs driver. The kubelet's configuration must match.
 const CGROUPFS: &str = "sed -i 's/SystemdCgroup = true/SystemdCgroup = false/' /etc/containerd/config.toml && systemctl restart containerd";
-/// What older clusters lack: the right of a newcomer to look for a node of its name.
+/// Removes a permission that older clusters lack: that of a joining node to look for an existing node with its name.
 const FORGET: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; \
     kubectl delete clusterrole/kubeadm:get-nodes clusterrolebinding/kubeadm:get-nodes";
 const CERTIFICATES: &str = "cd /etc/kubernetes && sha256sum $(find pki -name '*.crt') *.conf";
-/// The process of etcd, and since when it runs.
+/// Prints the PID and start time of etcd.
 const ETCD: &str = "ps -o pid=,lstart= -C etcd";
 const DRIVERS: &str = "grep '^cgroupDriver: ' /var/lib/kubelet/config.yaml";
 
@@ -71,7 +71,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Makes the first node, by the kubeadm of the earlier release.
+/// Initializes the first node with the kubeadm of the earlier release.
 fn make<'a>(cluster: &'a Cluster<'_>, program: &Path) -> Result<&'a Machine, Error> {
     let etcd = cluster.provide_etcd(program, None)?;
     for machine in
@@ -84,20 +84,20 @@ fn make<'a>(cluster: &'a Cluster<'_>, program: &Path) -> Result<&'a Machine, Err
     Ok(cluster.first()?)
 }
 
-/// A newer program joins a worker before the control plane is upgraded, once the newcomers' rights are those that it expects.
+/// The newer program joins a worker before the control plane is upgraded, once joining nodes have the permissions it expects.
 fn join_first(cluster: &Cluster<'_>, first: &Machine, story: &mut Story<'_>) -> Result<(), Error> {
     let worker = cluster.machines_of(Role::Worker).next().unwrap_or(first);
     first.command(&["sh", "-c", FORGET]).succeed()?;
     let ticket = cluster.join_ticket(false)?;
     cluster.write_join_config(worker, cluster.discovery_by(&ticket)?, None)?;
     let join = ["kubeadm", "join", "--config", PATH];
-    let refused = worker.command(&join).timeout(PATIENCE).run()?;
+    let refused = worker.command(&join).timeout(STEP_TIMEOUT).run()?;
     let said = refused.error_text();
     let is_named = !refused.success() && said.contains("init phase bootstrap-token");
     expect("join names the phase that gives newcomers their rights", is_named, &said)?;
     first.command(&["kubeadm", "init", "phase", "bootstrap-token", "--config", PATH]).succeed()?;
-    worker.command(&join).timeout(PATIENCE).succeed()?;
-    cluster.wait_for_nodes(PATIENCE)?;
+    worker.command(&join).timeout(STEP_TIMEOUT).succeed()?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
     story.tell(
         "a worker joins with the newer program, and newcomers lack a right",
         "refused with the phase of `init` that grants it; joins after that",
@@ -118,7 +118,7 @@ fn upgrade(
     let before = (shell(first, CERTIFICATES)?, shell(etcd, ETCD)?);
     let apply =
         ["kubeadm", "upgrade", "apply", &later.version, "--yes", "--certificate-renewal=false", IGNORED];
-    first.command(&apply).timeout(PATIENCE).succeed()?;
+    first.command(&apply).timeout(STEP_TIMEOUT).succeed()?;
     let certificates = shell(first, CERTIFICATES)?;
     expect("no certificate is renewed", certificates == before.0, &certificates)?;
     story.tell(
@@ -132,24 +132,24 @@ fn upgrade(
         cluster.machines().iter().filter(|machine| Role::of(&machine.identity().name) != Role::Etcd)
     {
         if machine.name() != first.name() {
-            machine.command(&["kubeadm", "upgrade", "node", IGNORED]).timeout(PATIENCE).succeed()?;
+            machine.command(&["kubeadm", "upgrade", "node", IGNORED]).timeout(STEP_TIMEOUT).succeed()?;
         }
         machine.copy_in(&later.kubelet, "/usr/bin/kubelet", 0o755)?;
         machine.command(&["systemctl", "restart", "kubelet"]).succeed()?;
         let driver = shell(machine, DRIVERS)?;
         expect("the cgroup driver is what it was", driver.trim() == "cgroupDriver: cgroupfs", &driver)?;
     }
-    cluster.wait_for_nodes(PATIENCE)?;
-    cluster.wait_for_pods(&["--namespace", "kube-system"], PATIENCE)?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
+    cluster.wait_for_pods(&["--namespace", "kube-system"], STEP_TIMEOUT)?;
     story.tell("the cgroup driver `cgroupfs`", "stays on every node");
     let host = format!("{}={}", etcd.name(), etcd.addresses().v4);
-    first.command(&[KUBEWRIGHT, "etcd", "upgrade", &host]).timeout(PATIENCE).succeed()?;
+    first.command(&[KUBEWRIGHT, "etcd", "upgrade", &host]).timeout(STEP_TIMEOUT).succeed()?;
     let image = shell(etcd, "grep image: /etc/kubernetes/manifests/etcd.yaml")?;
     let wanted = later.images.iter().find(|image| image.reference.contains("/etcd:"));
     let wanted = wanted.map(|image| image.reference.as_str()).unwrap_or_default();
     expect("etcd has the image of the new version", image.trim().ends_with(wanted), &image)?;
     expect("etcd was restarted", shell(etcd, ETCD)? != process, &process)?;
-    cluster.wait_for_pods(&["--namespace", "kube-system"], PATIENCE)?;
+    cluster.wait_for_pods(&["--namespace", "kube-system"], STEP_TIMEOUT)?;
     story.tell(
         "`etcd upgrade`",
         &format!("{} runs {}", etcd.name(), wanted.rsplit('/').next().unwrap_or_default()),

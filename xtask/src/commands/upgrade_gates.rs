@@ -1,4 +1,5 @@
-//! `cargo xtask campaign upgrade-gates`: clusters with something in the way of an upgrade. It must be named before anything is changed.
+//! `cargo xtask campaign upgrade-gates`: clusters with a problem that stands in the way of an upgrade. The problem must be
+//! reported before anything changes.
 
 use std::fmt::Write as _;
 use std::process::ExitCode;
@@ -21,28 +22,28 @@ pub const FLAGS: &[Flag] = &[
 
 const FROM: &str = "v1.36.3";
 
-/// Whether an upgrade begins all the same.
+/// Whether the upgrade starts despite the problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Verdict {
-    /// It does not, and `plan` says so as well.
+    /// The upgrade is refused, and `plan` predicts that.
     Refused,
-    /// It does not. That is found by trying something, which `plan` does not do.
+    /// The upgrade is refused, but only after trying something that `plan` does not try.
     Tried,
-    /// It does, and what is to be known is told before.
+    /// The upgrade goes ahead after a warning.
     Told,
 }
 
-/// Something in the way.
+/// A problem that stands in the way of an upgrade.
 struct Case {
     name: &'static str,
-    /// Puts it there.
+    /// The script that causes the problem.
     inject: &'static str,
-    /// Takes it away.
+    /// The script that removes the problem.
     repair: &'static str,
-    /// The version that is asked for.
+    /// The target version.
     version: &'static str,
     verdict: Verdict,
-    /// What is said of it.
+    /// Text that the output must contain.
     says: &'static [&'static str],
 }
 
@@ -63,7 +64,7 @@ const NO_EFFECT: &str = "true";
 /// Fills etcd's database up to its limit.
 pub const RAISE_ALARM: &str = "sed -i 's/^    - etcd$/&\\n    - --quota-backend-bytes=1000000/' /etc/kubernetes/manifests/etcd.yaml && \
     until etcdctl alarm list | grep NOSPACE; do head -c 700000 /dev/zero | tr '\\0' x | etcdctl put x; sleep 1; done >&2";
-/// Makes room again.
+/// Frees the space and disarms the alarm.
 pub const LOWER_ALARM: &str = "sed -i '/quota-backend-bytes/d' /etc/kubernetes/manifests/etcd.yaml && sleep 3; until etcdctl del x && etcdctl alarm disarm; do sleep 1; done; \
          until kubectl get --raw /readyz && [ -z \"$(etcdctl alarm list)\" ]; do sleep 1; done";
 
@@ -193,7 +194,7 @@ const CASES: &[Case] = &[
     ),
 ];
 
-/// Everything by which one sees that an upgrade has begun.
+/// Prints a fingerprint of the files that change when an upgrade begins.
 const TOUCHED: &str = "cat /etc/kubernetes/manifests/*.yaml /var/lib/kubelet/config.yaml /etc/kubernetes/*.conf \
     /etc/kubernetes/pki/*.crt | sha256sum; ls /etc/kubernetes";
 
@@ -237,7 +238,7 @@ fn prepared(line: &str) -> String {
     format!("{ENVIRONMENT}\n{line}")
 }
 
-/// What `plan` says of it, which changes nothing.
+/// Runs `plan`, which changes nothing, checks its verdict and returns its output.
 fn plan(stage: &Stage<'_>, case: &Case) -> Result<String, Error> {
     let text = stage.plan(case.version)?.both();
     let is_free = text.contains("Nothing blocks the upgrade");

@@ -1,4 +1,4 @@
-//! Owns a client that writes all the while, and notes which writes were acknowledged.
+//! A client that writes continuously and records which writes were acknowledged.
 
 use std::time::Duration;
 
@@ -10,11 +10,11 @@ use crate::error::Error;
 const LOG: &str = "/root/client.log";
 const ADMIN_CONF: &str = "/etc/kubernetes/admin.conf";
 const KUBECONFIG: &str = "/root/client.conf";
-/// While this file is there, the client writes.
+/// The client writes as long as this file exists.
 const SIGN: &str = "/root/client-runs";
 
-/// Counts in a ConfigMap. A line for each write: its number, the status of the answer, when it came, in milliseconds, and what is
-/// there afterwards, if anybody wants to know.
+/// Increments a counter in a ConfigMap. Logs one line per write: its number, the HTTP status, the time of the response in
+/// milliseconds and, if reads are on, the value read back.
 const SCRIPT: &str = r#"
 cd /root
 for part in certificate-authority client-certificate client-key; do
@@ -35,41 +35,40 @@ while [ -e client-runs ]; do
 done >client.log
 "#;
 
-/// A client that writes.
+/// A running client.
 pub struct Writer {
     machine: Machine,
     running: Running,
 }
 
-/// Whether a client also reads what it has written.
+/// Whether the client reads back what it has written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reads {
     /// After each write.
     Each,
-    /// Never.
     None,
 }
 
-/// What became of its writes.
+/// The results of a client's writes.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Writes {
-    /// The last one that was acknowledged.
+    /// The number of the last acknowledged write.
     pub acknowledged: u64,
     /// The longest time between two acknowledgements.
     pub outage: Duration,
-    /// Answers that no second attempt would have changed.
+    /// The HTTP statuses of failures that a retry would not have fixed.
     pub refused: Vec<String>,
 }
 
 impl Writer {
-    /// Begins to write, on the first control-plane machine.
+    /// Starts the client on the first control-plane machine.
     pub fn begin(cluster: &Cluster<'_>) -> Result<Writer, Error> {
         cluster.kubectl(&["create", "configmap", "clock"])?;
         Self::begin_on(cluster.first()?, cluster.first()?, "", Reads::None)
     }
 
-    /// Begins to write to the ConfigMap `clock`, on any machine, as the administrator that a control-plane machine knows. Without a server
-    /// it is that of the administrator.
+    /// Starts writing to the ConfigMap `clock` from `machine`, with the `admin.conf` of `control_plane`. If `server` is
+    /// empty, the server in that file is used.
     pub fn begin_on(
         machine: &Machine,
         control_plane: &Machine,
@@ -83,7 +82,7 @@ impl Writer {
         Ok(Writer { machine: machine.clone(), running: command.spawn()? })
     }
 
-    /// Ends, and makes sure that the cluster has kept what it acknowledged.
+    /// Stops the client, and checks that the cluster has kept what it acknowledged.
     pub fn end(mut self, cluster: &Cluster<'_>) -> Result<Writes, Error> {
         let writes = self.stop()?;
         let kept =
@@ -92,7 +91,7 @@ impl Writer {
         Ok(writes)
     }
 
-    /// Ends. What was read is what had been acknowledged, or newer.
+    /// Stops the client, and checks that no read returned a value older than the last acknowledged write.
     pub fn stop(&mut self) -> Result<Writes, Error> {
         self.machine.command(&["rm", SIGN]).succeed()?;
         let ended = |source| Error::File { path: LOG.into(), source };
@@ -107,7 +106,7 @@ fn unexpected(found: String) -> Error {
 }
 
 impl Writes {
-    /// Makes sure that the last acknowledged write is there.
+    /// Checks that the stored `number` is not older than the last acknowledged write.
     fn check(&self, number: u64) -> Result<(), Error> {
         if self.acknowledged <= number {
             Ok(())
@@ -126,7 +125,7 @@ fn parse(log: &str) -> Result<Writes, String> {
         let (Ok(number), Ok(time)) = (number.parse(), time.parse()) else { continue };
         match *status {
             "200" => acknowledged.push((number, time)),
-            // Nobody answered, or somebody who asks for patience.
+            // There was no response, or one that a client should retry.
             "000" | "429" | "500" | "502" | "503" | "504" => {}
             other => refused.push(other.to_owned()),
         }

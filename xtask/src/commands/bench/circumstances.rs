@@ -1,4 +1,4 @@
-//! What measurements depend on: the versions of everything that takes part.
+//! Records the versions of all programs and images that affect the measurements.
 
 use std::path::Path;
 use std::process::Command;
@@ -8,7 +8,7 @@ use dev::components::ComponentSet;
 use super::Programs;
 use super::pairs::Arm;
 
-/// Describes them.
+/// Returns the name and version of each.
 pub fn observe(set: &ComponentSet, programs: &Programs) -> Vec<(&'static str, String)> {
     let version = |program: &Path, arguments: &[&str]| {
         let output = Command::new(program).args(arguments).output().ok();
@@ -30,7 +30,7 @@ fn first_line(text: Option<&str>) -> String {
     text.and_then(|text| text.lines().next()).unwrap_or("unknown").trim().to_owned()
 }
 
-/// `containerd github.com/containerd/containerd/v2 v2.4.2 …` is the program's own way to name itself.
+/// Removes the package path from containerd's version, `containerd github.com/containerd/containerd/v2 v2.4.2 …`.
 fn without_package(text: &str) -> String {
     text.split_ascii_whitespace().filter(|word| !word.contains('/')).collect::<Vec<_>>().join(" ")
 }

@@ -1,18 +1,18 @@
-//! The tables that measurements make. Pure.
+//! Renders the measurements as tables. Has no side effects.
 
 use super::PHASE;
 use super::pairs::{Arm, Pair};
 use super::phases;
 use super::statistics::{Ratio, Summary};
 
-/// Where it was measured, and what: names and values.
+/// The conditions of a measurement, as names and values.
 pub type Circumstances = [(&'static str, String)];
 
-/// The reference needs a try every half second; a node that misses the kubelet's try after 3.1 s waits until the
-/// one after 6.3 s.
+/// If `mark-control-plane` takes more seconds than this, the node has missed a registration attempt. kubeadm polls every
+/// half second. A node that misses the kubelet's attempt at 3.1 s waits for the one at 6.3 s.
 const SLOT_MISSED: f64 = 2.0;
 
-/// How a quantity is written.
+/// The unit in which a quantity is printed.
 #[derive(Clone, Copy)]
 enum Unit {
     Seconds,
@@ -32,7 +32,7 @@ impl Unit {
     }
 }
 
-/// A line of the first table.
+/// A row of the first table.
 struct Row {
     measure: &'static str,
     quantity: &'static str,
@@ -145,7 +145,7 @@ fn render_ratio(ratio: &Ratio, count: usize) -> String {
     format!("{:.3} ({low:.3} to {high:.3})", ratio.median)
 }
 
-/// Where the time goes, by what both programs print.
+/// The table of the time per phase, derived from the output of both programs.
 fn render_phases(title: &str, pairs: &[Pair]) -> String {
     let mut text = format!(
         "\n## Where the time of `{title}` goes\n\nMedians in seconds, from a phase's first line to the next one's.\n\n\

@@ -1,4 +1,4 @@
-//! Measuring what needs no cluster: certificates and size.
+//! The measurements that need no cluster: certificates and program size.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -13,7 +13,7 @@ use crate::error::Error;
 const CONFIG: &str = "/root/certs.yaml";
 const DIRECTORY: &str = "/root/certs";
 
-/// `init phase certs all` with keys of an algorithm.
+/// Measures `init phase certs all` with the given key algorithm.
 pub fn certs(
     stand: &Stand<'_>,
     algorithm: &str,
@@ -52,7 +52,7 @@ encryptionAlgorithm: {algorithm}
     })
 }
 
-/// Bytes of the stripped programs, as they are shipped.
+/// The size in bytes of the stripped programs, as they are shipped.
 pub fn size(programs: &Programs) -> Result<Vec<Pair>, Error> {
     let bytes = |arm| -> Result<Sample, Error> {
         let path = programs.of(arm);

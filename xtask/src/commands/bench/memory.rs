@@ -1,15 +1,15 @@
 //! The peak of a process's resident memory, as the kernel counts it.
 //!
-//! The resource usage that a parent gets at the end is of no use: it is the maximum over the process and every
-//! command it ran, and both programs run `kubelet --version`.
+//! The resource usage that the parent gets at exit is of no use here: it is the maximum over the process and every command
+//! that it ran, and both programs run `kubelet --version`.
 
 use std::fs;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-/// The peak in KiB of the first process with this name among another's descendants, watched until it ends; 0 if
-/// it wasn't seen.
+/// Watches the first descendant of `ancestor` with this name until it ends, and returns its peak in KiB. Returns 0 if no
+/// such process was seen.
 pub fn peak_below(ancestor: u32, name: &str, pause: Duration, over: &AtomicBool) -> u64 {
     let mut peak = 0;
     let mut found = None;
@@ -26,13 +26,13 @@ pub fn peak_below(ancestor: u32, name: &str, pause: Duration, over: &AtomicBool)
     peak
 }
 
-/// The peak so far in KiB; none once the process has given its memory back.
+/// The peak so far in KiB, or `None` once the process has released its memory.
 pub fn peak_of(process: u32) -> Option<u64> {
     parse_peak(&fs::read_to_string(format!("/proc/{process}/status")).ok()?)
 }
 
 fn find_below(ancestor: u32, name: &str) -> Option<u32> {
-    // Each thread has children of its own.
+    // The kernel lists children separately for each thread.
     let threads = fs::read_dir(format!("/proc/{ancestor}/task")).ok()?.flatten();
     let lists = threads.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok());
     let children: String = lists.collect();

@@ -1,7 +1,7 @@
-//! `cargo xtask campaign bench`: how fast and small the program is beside the reference.
+//! `cargo xtask campaign bench`: compares the program's speed and size with kubeadm's.
 //!
-//! Measures are data ([`MEASURES`]); each can be run by itself, and what it gave is kept, so that one document tells
-//! of all. Nothing here judges: no test depends on a time.
+//! The measurements are listed in [`MEASURES`]. Each can be run by itself, and its results are stored, so that one document
+//! covers all of them. Nothing here passes or fails: no test depends on a time.
 
 mod circumstances;
 mod document;
@@ -46,7 +46,7 @@ pub const FLAGS: &[Flag] = &[
     Flag { name: "--render", value: None, help: "measure nothing, print what was measured before" },
 ];
 
-/// Begins the name of a quantity that is a phase's time.
+/// The prefix of the quantities that are the duration of a phase.
 const PHASE: &str = "phase ";
 
 /// The two programs on the host.
@@ -82,10 +82,10 @@ impl Bench<'_> {
     }
 }
 
-/// Measures so many pairs, telling how it goes.
+/// Measures the given number of pairs and reports its progress.
 type Measuring = fn(&Bench<'_>, usize, &mut dyn FnMut(&str)) -> Result<Vec<Pair>, Error>;
 
-/// Something that is measured.
+/// One benchmark.
 struct Measure {
     name: &'static str,
     pairs: usize,
@@ -168,7 +168,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             tell(measure.name);
             store.keep(measure.name, &(measure.run)(&bench, pairs(measure)?, &mut tell)?)
         });
-        // Machines that nobody looks after load the processors that others measure with.
+        // Remove the machines even after a failure: left running, they would disturb other measurements on this host.
         stand.remove()?;
         measured?;
     }
@@ -183,7 +183,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The measures with these names; all if there are none.
+/// The benchmarks with these names, or all of them if `names` is empty.
 fn choose(names: &[String]) -> Result<Vec<&'static Measure>, Error> {
     if names.is_empty() {
         return Ok(MEASURES.iter().collect());

@@ -1,4 +1,4 @@
-//! Measuring `init` and `join`: each run from a machine after `reset`, and with the same end.
+//! Measures `init` and `join`. Each run starts on a machine that was reset, and must leave the same state.
 
 use std::time::Instant;
 
@@ -24,7 +24,7 @@ pub fn init(stand: &Stand<'_>, pairs: usize, tell: &mut dyn FnMut(&str)) -> Resu
     })
 }
 
-/// `join` of a worker the moment `init` by the same program has ended.
+/// `join` of a worker immediately after `init` by the same program.
 pub fn early_join(stand: &Stand<'_>, pairs: usize, tell: &mut dyn FnMut(&str)) -> Result<Vec<Pair>, Error> {
     let mut expected = Expected::default();
     measure(pairs, tell, |arm| {
@@ -38,13 +38,13 @@ pub fn early_join(stand: &Stand<'_>, pairs: usize, tell: &mut dyn FnMut(&str)) -
     })
 }
 
-/// `join` of a worker to a cluster at rest, which the reference has made.
+/// `join` of a worker to an idle cluster that kubeadm has created.
 pub fn join(stand: &Stand<'_>, pairs: usize, tell: &mut dyn FnMut(&str)) -> Result<Vec<Pair>, Error> {
     stand.write_ticket(&stand.init(Arm::Reference)?)?;
     join_at_rest(stand, &stand.worker, pairs, tell)
 }
 
-/// The same of a further control-plane node.
+/// `join` of a control-plane node to an idle cluster that kubeadm has created.
 pub fn control_plane_join(
     stand: &Stand<'_>,
     pairs: usize,
@@ -61,7 +61,7 @@ fn join_at_rest(
     pairs: usize,
     tell: &mut dyn FnMut(&str),
 ) -> Result<Vec<Pair>, Error> {
-    // Its first look waits until the control plane has come to rest.
+    // The first `check` waits until the control plane has settled.
     Expected::default().check(stand.cluster(), &stand.control_plane, Arm::Reference, "init")?;
     let mut expected = Expected::default();
     let measured = measure(pairs, tell, |arm| {
@@ -76,8 +76,8 @@ fn join_at_rest(
     Ok(measured)
 }
 
-/// Adds the time from the start until the node is Ready. It is asked for from the end of the command on, so as not
-/// to disturb it: `ready` is when both have come about and kubectl has told so.
+/// Adds `ready`, the time from the start until the command has ended and kubectl has reported the node as Ready. kubectl
+/// starts only after the command, so that it does not disturb the measurement.
 fn with_ready(stand: &Stand<'_>, node: &Machine, run: Run) -> Result<Sample, Error> {
     let ready: Instant = stand.wait_until_ready(node)?;
     let mut sample = run.sample;

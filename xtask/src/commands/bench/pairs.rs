@@ -1,4 +1,4 @@
-//! The two programs, the order in which they take turns, and what is noted of each turn.
+//! The two programs, the order of their runs, and the samples of each run.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,7 +8,7 @@ use crate::error::Error;
 /// One of the two programs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Arm {
-    /// The reference kubeadm.
+    /// The real kubeadm.
     Reference,
     /// The program of this tree, called `kubeadm`.
     Ours,
@@ -29,14 +29,12 @@ pub type Sample = BTreeMap<String, f64>;
 /// Runs of both programs, one right after the other.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Pair {
-    /// The reference's.
     pub reference: Sample,
-    /// Ours.
     pub ours: Sample,
 }
 
-/// Measures pairs in the order A-B-B-A, so that what drifts meets both alike. A first run of each isn't counted:
-/// it finds caches cold, and shows what the end state is to be.
+/// Measures pairs in the order A-B-B-A, so that drift affects both programs equally. The first run of each is not counted:
+/// it warms the caches and establishes the expected end state.
 pub fn measure(
     pairs: usize,
     tell: &mut dyn FnMut(&str),
@@ -65,7 +63,7 @@ fn order(number: usize) -> [Arm; 2] {
     if number.is_multiple_of(2) { [Arm::Reference, Arm::Ours] } else { [Arm::Ours, Arm::Reference] }
 }
 
-/// The totals of a pair; phases are for the document.
+/// The totals of a pair. Phase times appear only in the document.
 fn describe(pair: &Pair) -> String {
     let totals = pair.reference.iter().filter(|(name, _)| !name.starts_with(super::PHASE));
     let both = totals.filter_map(|(name, reference)| {

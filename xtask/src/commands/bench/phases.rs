@@ -1,15 +1,15 @@
-//! How long each phase took, told by when its first line came. Both programs print the same lines, so one reading
-//! serves both.
+//! Derives the duration of each phase from the time of its first line of output. Both programs print the same lines, so one
+//! parser serves both.
 
 use std::time::Duration;
 
 use super::PHASE;
 use super::pairs::Sample;
 
-/// What a line in brackets belongs to, in the order of execution.
+/// Each phase with the `[labels]` of its lines, in the order of execution.
 ///
-/// The reference waits for an API server that answers before it says that it waits for the control plane, so what
-/// follows the kubelet's start is one phase here.
+/// kubeadm waits for the API server to respond before it prints that it is waiting for the control plane, so everything
+/// between the kubelet's start and a healthy control plane is one phase here.
 const PHASES: &[(&str, &[&str])] = &[
     ("preflight", &["init", "preflight"]),
     ("certs", &["certs"]),
@@ -23,7 +23,7 @@ const PHASES: &[(&str, &[&str])] = &[
     ("kubelet-finalize", &["kubelet-finalize"]),
     ("addons", &["addons"]),
 ];
-/// From this line on the kubelet is waited for.
+/// The line after which the program waits for the kubelet.
 const KUBELET_STARTS: &str = "[kubelet-start] Starting the kubelet";
 const WAITING: &str = "wait-control-plane";
 
@@ -32,15 +32,15 @@ pub fn names() -> impl Iterator<Item = &'static str> {
     PHASES.iter().map(|(name, _)| *name)
 }
 
-/// The seconds of each phase, from lines and when they came after the start. What precedes the first line belongs
-/// to the first phase.
+/// The seconds of each phase, from lines with their times since the start. The time before the first line counts towards the
+/// first phase.
 pub fn durations(lines: &[(Duration, String)], end: Duration) -> Sample {
     let mut sample = Sample::new();
     let mut current: Option<(usize, Duration)> = None;
     for (time, line) in lines {
         let Some(phase) = phase_of(line) else { continue };
         match current {
-            // Phases don't turn back: `join` says once more that it is about the kubelet's start.
+            // Never return to an earlier phase: `join` prints `[kubelet-start]` again later.
             Some((running, _)) if phase <= running => {}
             Some((running, begin)) => {
                 add(&mut sample, running, time.saturating_sub(begin));
@@ -61,7 +61,7 @@ fn add(sample: &mut Sample, phase: usize, time: Duration) {
     }
 }
 
-/// The place of a line's phase in the table.
+/// The index of a line's phase in `PHASES`.
 fn phase_of(line: &str) -> Option<usize> {
     let label = line.strip_prefix('[')?.split(']').next()?;
     let label = if line.starts_with(KUBELET_STARTS) { WAITING } else { label };

@@ -1,4 +1,4 @@
-//! The machines that are measured on, with both programs installed, and bringing them back to where they began.
+//! The machines for the benchmarks, with both programs installed, and their reset between runs.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -18,34 +18,33 @@ use super::timed::{self, Run};
 use crate::error::Error;
 
 const CLUSTER: &str = "bench";
-const PATIENCE: Duration = Duration::from_secs(120);
-const PAUSE: Duration = Duration::from_millis(100);
+const STEP_TIMEOUT: Duration = Duration::from_secs(120);
+const CONTAINER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// What shows that nothing of an earlier round runs.
+/// Lists containers, to verify that none is left from an earlier round.
 const CONTAINERS: &[&str] = &["ctr", "--namespace", "k8s.io", "containers", "list", "--quiet"];
 
-/// Prints what the node's condition Ready is, whenever the node changes.
+/// Prints the status of the node's Ready condition whenever the node changes.
 const READY: &str = r#"jsonpath={.status.conditions[?(@.type=="Ready")].status}{"\n"}"#;
 
 /// Machines for two control-plane nodes and a worker.
 pub struct Stand<'lab> {
     lab: &'lab Lab,
     cluster: Cluster<'lab>,
-    /// Becomes the control plane.
+    /// The first control-plane node.
     pub control_plane: Machine,
-    /// Becomes a further node of it.
+    /// The second control-plane node.
     pub further: Machine,
-    /// Becomes the worker.
     pub worker: Machine,
 }
 
-/// Where a program is on the machines. Both are called `kubeadm`, since the name decides how ours behaves.
+/// A program's path on the machines. Both are called `kubeadm`, because the name selects Kubewright's behaviour.
 pub fn program(arm: Arm) -> String {
     format!("/opt/{arm}/kubeadm")
 }
 
 impl<'lab> Stand<'lab> {
-    /// Makes the machines.
+    /// Creates the machines and installs both programs.
     pub fn prepare(
         lab: &'lab Lab,
         set: &ComponentSet,
@@ -64,7 +63,6 @@ impl<'lab> Stand<'lab> {
         Ok(Stand { lab, cluster, control_plane, further, worker })
     }
 
-    /// Removes the machines.
     pub fn remove(self) -> Result<(), Error> {
         let (lab, name) = (self.lab, self.cluster.spec().name.clone());
         drop(self);
@@ -72,12 +70,11 @@ impl<'lab> Stand<'lab> {
         Ok(())
     }
 
-    /// The cluster of the machines.
     pub fn cluster(&self) -> &Cluster<'lab> {
         &self.cluster
     }
 
-    /// Makes a control plane.
+    /// Runs and measures `init`.
     pub fn init(&self, arm: Arm) -> Result<Run, Error> {
         let config = self.cluster.init_config()?;
         self.control_plane.write_file(PATH, config.as_bytes(), 0o600)?;
@@ -92,19 +89,19 @@ impl<'lab> Stand<'lab> {
         Ok(self.cluster.write_join_config(&self.worker, discovery, None)?)
     }
 
-    /// Writes what the further control-plane node needs to join.
+    /// Writes the join configuration of the second control-plane node.
     pub fn write_control_plane_ticket(&self) -> Result<(), Error> {
         let ticket = self.cluster.join_ticket(true)?;
         let discovery = self.cluster.discovery_by(&ticket)?;
         Ok(self.cluster.write_join_config(&self.further, discovery, ticket.certificate_key.as_deref())?)
     }
 
-    /// Joins a machine.
+    /// Runs and measures `join`.
     pub fn join(&self, machine: &Machine, arm: Arm) -> Result<Run, Error> {
         timed::run(machine, arm, &["join", "--config", PATH])
     }
 
-    /// Waits for a node, and returns when kubectl told that it is Ready.
+    /// Waits for a node, and returns the instant at which kubectl reported it as Ready.
     pub fn wait_until_ready(&self, node: &Machine) -> Result<Instant, Error> {
         let selector = format!("metadata.name={}", node.name());
         let command = [
@@ -125,19 +122,18 @@ impl<'lab> Stand<'lab> {
             thread::spawn(move || {
                 let mut lines = BufReader::new(stdout).lines().map_while(Result::ok);
                 if lines.any(|line| line == "True") {
-                    // Nobody listens any more once the deadline has passed.
+                    // The receiver is gone after a timeout.
                     _ = sender.send(Instant::now());
                 }
             });
         }
-        let ready = receiver.recv_timeout(PATIENCE);
+        let ready = receiver.recv_timeout(STEP_TIMEOUT);
         watching.kill().map_err(failed)?;
-        let late = |_| BenchError::NotReady { node: node.name().to_owned(), seconds: PATIENCE.as_secs() };
+        let late = |_| BenchError::NotReady { node: node.name().to_owned(), seconds: STEP_TIMEOUT.as_secs() };
         Ok(ready.map_err(late)?)
     }
 
-    /// Forgets a machine's node and its Pods. Left to itself, the control plane takes 40 s to find out that these
-    /// have no node any more.
+    /// Deletes a machine's Node and its Pods. Otherwise the control plane takes 40 s to notice that the Pods have no node.
     pub fn forget(&self, machine: &Machine) -> Result<(), Error> {
         let name = machine.name();
         self.cluster.kubectl(&["delete", "node", name])?;
@@ -149,8 +145,8 @@ impl<'lab> Stand<'lab> {
 
     /// Undoes `init` or `join`, and makes sure that no container is left.
     pub fn reset(&self, machine: &Machine, arm: Arm) -> Result<(), Error> {
-        machine.command(&[&program(arm), "reset", "--force"]).timeout(PATIENCE).succeed()?;
-        let deadline = Instant::now() + PATIENCE;
+        machine.command(&[&program(arm), "reset", "--force"]).timeout(STEP_TIMEOUT).succeed()?;
+        let deadline = Instant::now() + STEP_TIMEOUT;
         loop {
             let left = machine.command(CONTAINERS).succeed()?.text();
             if left.is_empty() {
@@ -159,7 +155,7 @@ impl<'lab> Stand<'lab> {
             if Instant::now() > deadline {
                 return Err(BenchError::Left { arm, machine: machine.name().to_owned(), left }.into());
             }
-            thread::sleep(PAUSE);
+            thread::sleep(CONTAINER_POLL_INTERVAL);
         }
     }
 }

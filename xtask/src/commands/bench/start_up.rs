@@ -1,6 +1,6 @@
-//! Measuring commands that are over as soon as they have begun, so that the program's start is most of them.
+//! Measures commands so short that the program's start-up is most of their time.
 //!
-//! They change nothing outside a directory of their own, so they need no machine.
+//! They change nothing outside their own directory, so they need no machine.
 
 use std::fs;
 use std::os::unix::process::CommandExt;
@@ -12,22 +12,22 @@ use super::pairs::{Arm, Pair, Sample, measure};
 use super::{BenchError, Programs, memory};
 use crate::error::Error;
 
-/// Starts that make one sample: a single one is as short as the scheduler's whims.
+/// The number of starts in one sample. A single start is so short that scheduling noise dominates it.
 const STARTS: u32 = 10;
 const CONFIG: &str = "kubeadm.yaml";
 const PKI: &str = "pki";
 
-/// A command, by the words that follow the program's name. They are run beside [`CONFIG`] and [`PKI`].
+/// The arguments of a command. It runs in the directory that holds [`CONFIG`] and [`PKI`].
 #[derive(Clone, Copy, Debug)]
 pub struct StartUp(pub &'static [&'static str]);
 
-/// What the commands read.
+/// The temporary directory with the commands' input files.
 struct Place {
     directory: PathBuf,
 }
 
 impl Place {
-    /// Writes a configuration, and makes certificates for it.
+    /// Writes a configuration and generates its certificates.
     fn prepare(programs: &Programs, version: &str) -> Result<Self, Error> {
         let directory = std::env::temp_dir().join(format!("kubewright-bench-{}", std::process::id()));
         let place = Self { directory };
@@ -54,7 +54,7 @@ impl Place {
         command
     }
 
-    /// Looks without a pause, because it is over in a few milliseconds.
+    /// The peak memory of one run. Polls without sleeping, because the run lasts only a few milliseconds.
     fn peak_of(&self, program: &Path, start_up: StartUp) -> Result<u64, Error> {
         let failed = |source| BenchError::Io { what: describe(start_up), source };
         let mut child = self.command(program, start_up).spawn().map_err(failed)?;
@@ -69,12 +69,12 @@ impl Place {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        // Left in the directory for temporary files, it harms nobody.
+        // A leftover in the temporary directory is harmless.
         _ = fs::remove_dir_all(&self.directory);
     }
 }
 
-/// A command from the parent's call to the end.
+/// Measures a command from its spawn to its exit.
 pub fn start_up(
     programs: &Programs,
     version: &str,

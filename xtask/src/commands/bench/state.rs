@@ -1,7 +1,7 @@
-//! What a run leaves behind, and whether it is what the reference's first run left.
+//! Checks that a run leaves the same state as kubeadm's first run.
 //!
-//! Names of files and objects, modes, and the contents that hold no key and no date; the differential tests compare
-//! everything. A time counts only if the work behind it was done.
+//! A time counts only if the work was done. This compares the names of files and objects, file modes, and the contents that
+//! have no key and no date. The differential tests compare everything.
 
 use std::collections::BTreeSet;
 use std::thread;
@@ -14,9 +14,9 @@ use super::BenchError;
 use super::pairs::Arm;
 use crate::error::Error;
 
-/// Controllers and the kubelet complete what kubeadm has begun.
-const PATIENCE: Duration = Duration::from_secs(90);
-const PAUSE: Duration = Duration::from_millis(500);
+/// The time that controllers and the kubelet get to complete what kubeadm has begun.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
+const STATE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 const FILES: &str = r#"
 find /etc/kubernetes /var/lib/kubelet -maxdepth 3 \
@@ -43,7 +43,7 @@ const OBJECTS: &[&str] = &[
 pub struct Expected(Option<BTreeSet<String>>);
 
 impl Expected {
-    /// Waits until the state is as it was after the first run, which must have been given time to settle.
+    /// Waits until the state equals that after the first run. The first call waits for the state to settle, and records it.
     pub fn check(
         &mut self,
         cluster: &Cluster<'_>,
@@ -52,11 +52,11 @@ impl Expected {
         command: &'static str,
     ) -> Result<(), Error> {
         let Some(expected) = &self.0 else {
-            cluster.wait_for_pods(&["--namespace", "kube-system"], PATIENCE)?;
+            cluster.wait_for_pods(&["--namespace", "kube-system"], SETTLE_TIMEOUT)?;
             self.0 = Some(settled(cluster, machine)?);
             return Ok(());
         };
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + SETTLE_TIMEOUT;
         loop {
             let found = observe(cluster, machine)?;
             if found == *expected {
@@ -66,7 +66,7 @@ impl Expected {
                 let differences = describe_differences(expected, &found);
                 return Err(BenchError::State { arm, command, differences }.into());
             }
-            thread::sleep(PAUSE);
+            thread::sleep(STATE_POLL_INTERVAL);
         }
     }
 }
@@ -77,7 +77,7 @@ fn settled(cluster: &Cluster<'_>, machine: &Machine) -> Result<BTreeSet<String>,
     let mut found = observe(cluster, machine)?;
     let mut since = Instant::now();
     while since.elapsed() < QUIET {
-        thread::sleep(PAUSE);
+        thread::sleep(STATE_POLL_INTERVAL);
         let now = observe(cluster, machine)?;
         if now != found {
             (found, since) = (now, Instant::now());
@@ -92,7 +92,7 @@ fn observe(cluster: &Cluster<'_>, machine: &Machine) -> Result<BTreeSet<String>,
     Ok(files.lines().map(str::to_owned).chain(objects.lines().map(mask_object)).collect())
 }
 
-/// Names that are random by design say only their kind.
+/// Masks the random part of a bootstrap token's name.
 fn mask_object(line: &str) -> String {
     let words = line.split_ascii_whitespace().map(|word| match word.strip_prefix("bootstrap-token-") {
         Some(_) => "bootstrap-token-ID",
@@ -101,7 +101,7 @@ fn mask_object(line: &str) -> String {
     words.collect::<Vec<_>>().join(" ")
 }
 
-/// A line for each that is missing (-) or too much (+).
+/// Lists the missing lines with `-` and the surplus ones with `+`.
 pub fn describe_differences(expected: &BTreeSet<String>, found: &BTreeSet<String>) -> String {
     let missing = expected.difference(found).map(|line| format!("- {line}"));
     let further = found.difference(expected).map(|line| format!("+ {line}"));

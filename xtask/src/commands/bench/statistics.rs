@@ -1,25 +1,20 @@
-//! What a series of paired measurements says. Pure.
+//! Statistics of paired measurements. Has no side effects.
 
-/// How often paired ratios are drawn anew for their interval.
+/// The number of bootstrap resamples for the confidence interval of a ratio.
 const RESAMPLES: usize = 2000;
 
-/// A series of values.
+/// The summary of a series of values.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Summary {
-    /// How many there are.
     pub count: usize,
-    /// The middle one.
     pub median: f64,
-    /// Nine of ten are not above it.
     pub p90: f64,
-    /// The smallest.
     pub least: f64,
-    /// The largest.
     pub most: f64,
 }
 
 impl Summary {
-    /// Summarizes values; none if there are none.
+    /// Summarizes the values. Returns `None` if there are none.
     pub fn of(values: &[f64]) -> Option<Summary> {
         let mut sorted = values.to_vec();
         sorted.sort_by(f64::total_cmp);
@@ -33,17 +28,17 @@ impl Summary {
     }
 }
 
-/// Ours divided by the reference's, over pairs that were measured side by side.
+/// Kubewright's value divided by kubeadm's, over pairs that were measured back to back.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Ratio {
-    /// The middle one of the pairs' ratios.
+    /// The median of the pairs' ratios.
     pub median: f64,
-    /// Between these two lie 95 % of the medians of resampled pairs (percentile bootstrap).
+    /// The 95 % confidence interval of the median (percentile bootstrap).
     pub interval: (f64, f64),
 }
 
 impl Ratio {
-    /// The ratio of pairs of (reference, ours); none if there are none, or a reference is 0.
+    /// The ratio of (kubeadm, Kubewright) pairs. Returns `None` if there are no pairs, or if a value of kubeadm is 0.
     pub fn of(pairs: &[(f64, f64)]) -> Option<Ratio> {
         if pairs.iter().any(|(reference, _)| *reference <= 0.0) {
             return None;
@@ -62,14 +57,14 @@ impl Ratio {
     }
 }
 
-/// A quantile of sorted values, between neighbours by their distance.
+/// A quantile of sorted values, with linear interpolation.
 fn quantile(sorted: &[f64], share: f64) -> Option<f64> {
     let place = share * sorted.len().checked_sub(1)? as f64;
     let (below, above) = (sorted.get(place.floor() as usize)?, sorted.get(place.ceil() as usize)?);
     Some(below + (above - below) * place.fract())
 }
 
-/// The same sequence in every run, so that the same measurements give the same document (SplitMix64).
+/// A random generator (SplitMix64) with a fixed seed, so that the same measurements give the same document.
 struct Draw(u64);
 
 impl Draw {

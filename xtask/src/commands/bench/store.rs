@@ -1,4 +1,4 @@
-//! Measurements on disk, so that each measure can be run by itself and all are in one document.
+//! Stores measurements on disk, so that each benchmark can be run by itself and one document still covers all.
 
 use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -28,7 +28,7 @@ impl Store {
         Ok(Store { programs: format!("{:016x}", hasher.finish()) })
     }
 
-    /// Keeps what a measure gave, in place of what it gave before.
+    /// Stores the results of a benchmark, replacing earlier ones.
     pub fn keep(&self, measure: &str, pairs: &[Pair]) -> Result<(), Error> {
         let path = path(measure);
         let failed = |source| file_error(path.clone(), source);
@@ -36,7 +36,7 @@ impl Store {
         fs::write(&path, render(&self.programs, pairs).to_string()).map_err(failed)
     }
 
-    /// What a measure gave, if these programs were measured.
+    /// Loads the results of a benchmark. They are empty unless these programs were measured.
     pub fn load(&self, measure: &str) -> Result<Vec<Pair>, Error> {
         let path = path(measure);
         let text = match fs::read(&path) {
@@ -64,7 +64,7 @@ fn render(programs: &str, pairs: &[Pair]) -> Value {
     json!({"programs": programs, "pairs": pairs})
 }
 
-/// None if it makes no sense; nothing if it is of other programs.
+/// Returns `None` if the value is malformed, and no pairs if it belongs to other programs.
 fn parse(programs: &str, value: &Value) -> Option<Vec<Pair>> {
     if value.get("programs")?.as_str()? != programs {
         return Some(Vec::new());

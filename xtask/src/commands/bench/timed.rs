@@ -1,4 +1,4 @@
-//! Running one command in a machine and noting how long it took, what it cost, and when it said what.
+//! Runs a command in a machine, and records its time, its resource usage, and the time of each line of output.
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::ChildStderr;
@@ -15,24 +15,22 @@ use super::pairs::{Arm, Sample};
 use super::phases;
 use crate::error::Error;
 
-/// Time and processor time come from the shell inside the machine, so the way into it isn't counted.
+/// The shell in the machine measures wall time and processor time, so entering the machine is not counted.
 const SCRIPT: &str =
     r#"exec 3>&2; TIMEFORMAT="%R %U %S"; { time "$@" 2>&3; } 2>/run/bench-times; status=$?; exit $status"#;
 const TIMES: &str = "/run/bench-times";
-/// Peak memory only rises, so a look every few milliseconds misses no more than the last of them.
+/// The interval for polling memory. The peak only rises, so polling misses at most the last few milliseconds.
 const LOOKS: Duration = Duration::from_millis(5);
 
 /// A run that succeeded.
 pub struct Run {
-    /// `exit` and `cpu` in seconds, `memory` in KiB, and the phases that were told on standard output.
+    /// `exit` and `cpu` in seconds, `memory` in KiB, and the durations of the phases that the output shows.
     pub sample: Sample,
-    /// When it ended.
     pub ended: Instant,
-    /// What it wrote to standard output.
     pub stdout: String,
 }
 
-/// Runs a kubeadm to its end; a status other than 0 is an error.
+/// Runs one of the two programs to its end. A status other than 0 is an error.
 pub fn run(machine: &Machine, arm: Arm, arguments: &[&str]) -> Result<Run, Error> {
     let program = super::stand::program(arm);
     let command = [&["bash", "-c", SCRIPT, "bash", &program], arguments].concat();
@@ -73,7 +71,7 @@ pub fn run(machine: &Machine, arm: Arm, arguments: &[&str]) -> Result<Run, Error
 
 /// Wall time and processor time of `time`'s "real user system".
 fn parse_times(text: &str) -> Option<[f64; 2]> {
-    // A command that ended badly has a line of the shell before that.
+    // After a failed command, the shell prints a line of its own before the times.
     let numbers: Option<Vec<f64>> =
         text.lines().last()?.split_ascii_whitespace().map(|word| word.parse().ok()).collect();
     match numbers?.as_slice() {
@@ -84,7 +82,7 @@ fn parse_times(text: &str) -> Option<[f64; 2]> {
 
 fn read_all(mut stream: ChildStderr) -> String {
     let mut text = Vec::new();
-    // What could be read until then is as good an explanation as there is.
+    // If reading fails, use what has been read so far.
     _ = stream.read_to_end(&mut text);
     String::from_utf8_lossy(&text).into_owned()
 }

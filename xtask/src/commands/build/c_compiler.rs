@@ -1,4 +1,4 @@
-//! Owns the C compiler of releases: one for all targets, in one version, so that everybody gets the same programs.
+//! The C compiler for releases: one pinned version of zig for all targets, so that builds are reproducible.
 
 use std::fs;
 use std::io;
@@ -20,8 +20,8 @@ const PIP: [&str; 8] =
 /// The variables that tell cargo, and the build scripts of crates, how to compile and link C for a target.
 pub fn variables(target: &Target) -> Result<Vec<(String, String)>, Error> {
     let zig = ensure()?;
-    // It does not know the names that rustc has for targets, nor some options and libraries of gcc. Left alone it makes code that is
-    // a third larger than gcc's, and finds primes no faster.
+    // zig does not know rustc's target names, nor some of gcc's options and libraries. Without `-Os`, its code is a third
+    // larger than gcc's and finds primes no faster.
     let compiler = format!(
         "for word; do shift; case $word in --target=*|--param=*|-m64|-march=*) ;; -lgcc_s) set -- \"$@\" -lunwind ;;\n\
          *) set -- \"$@\" \"$word\" ;; esac; done\n\
@@ -37,14 +37,14 @@ pub fn variables(target: &Target) -> Result<Vec<(String, String)>, Error> {
         (format!("AR_{triple}"), write_script(&zig.with_file_name("ar"), &archiver)?),
         (format!("CC_{triple}"), compiler.clone()),
     ];
-    // Static programs are linked by rustc alone: `.cargo/config.toml`.
+    // rustc links static programs by itself; see `.cargo/config.toml`.
     if !target.is_static() {
         variables.push((format!("CARGO_TARGET_{}_LINKER", triple.to_uppercase()), compiler));
     }
     Ok(variables)
 }
 
-/// Returns the compiler, which is fetched the first time.
+/// Returns the compiler's path, and downloads it on first use.
 fn ensure() -> Result<PathBuf, Error> {
     let version =
         REQUIREMENTS.lines().find_map(|line| line.split_whitespace().next()?.strip_prefix("ziglang=="));
@@ -59,7 +59,7 @@ fn ensure() -> Result<PathBuf, Error> {
         let path = path.to_owned();
         move |source: io::Error| Error::File { path, source }
     };
-    // pip leaves alone what a run that was killed has left, complete or not.
+    // pip would keep the files of a killed run, even incomplete ones.
     if partial.exists() {
         fs::remove_dir_all(&partial).map_err(failed(&partial))?;
     }
@@ -80,7 +80,7 @@ fn ensure() -> Result<PathBuf, Error> {
 fn write_script(path: &Path, commands: &str) -> Result<String, Error> {
     let failed = |source| Error::File { path: path.to_owned(), source };
     let text = format!("#!/bin/sh\n{commands}");
-    // A build that goes on beside this one may be reading it.
+    // Do not rewrite an unchanged script: a concurrent build may be reading it.
     if fs::read_to_string(path).is_ok_and(|found| found == text) {
         return Ok(path.display().to_string());
     }

@@ -1,4 +1,4 @@
-//! Owns building programs of this tree.
+//! Builds the programs of this repository.
 
 mod c_compiler;
 mod target;
@@ -17,19 +17,19 @@ use crate::error::Error;
 
 const PROGRAM: &str = "kubewright";
 
-/// The build that somebody wants to have tried, or else one of this tree.
+/// The program that `--program` names, or else a new build of this repository.
 pub fn chosen(arguments: &Arguments) -> Result<PathBuf, Error> {
     arguments.text(BUILD.name).map_or_else(|| for_this_machine(&[]), |path| Ok(path.into()))
 }
 
-/// Builds the program as it is released, for this machine, with features that are not for users.
+/// Builds the optimized program for this machine, optionally with features that are only for tests.
 pub fn for_this_machine(features: &[&str]) -> Result<PathBuf, Error> {
     let target = Target::of_this_machine();
     let target = target.ok_or(Error::NoLibrary { triple: std::env::consts::ARCH })?;
     optimized(target, features, &[])
 }
 
-/// Builds the program for a release: it knows its commit.
+/// Builds the program for a release, with its commit embedded.
 pub fn released(target: &Target, commit: &Commit) -> Result<PathBuf, Error> {
     optimized(target, &[], &commit.variables())
 }
@@ -40,7 +40,7 @@ fn optimized(target: &Target, features: &[&str], variables: &[(String, String)])
     let arguments =
         ["--release", "--locked", "--package", PROGRAM, "--target", target.triple, "--features", &features];
     let variables: Vec<_> = variables.iter().cloned().chain(variables_of_c(target)?).collect();
-    // Messages of panics name files. Whoever builds the program, they have the same names.
+    // Panic messages contain source paths. Remap them, so that they are the same on every build machine.
     let names =
         format!("target.{}.rustflags=[\"--remap-path-prefix={}=\"]", target.triple, sources().display());
     build(&[&arguments[..], &["--config", &names]].concat(), &variables, PROGRAM)
@@ -53,13 +53,13 @@ fn sources() -> PathBuf {
     home.unwrap_or_default().join("registry/src/")
 }
 
-/// Builds the program to try it out, in a third of the time.
+/// Builds the program without optimization, in a third of the time.
 pub fn unoptimized() -> Result<PathBuf, Error> {
     build(&["--locked", "--package", PROGRAM], &[], PROGRAM)
 }
 
-/// Builds a program that only chores use. Nobody measures it, so it is made of what unit tests are made of: packages with the features
-/// that the whole workspace asks for.
+/// Builds a helper program of xtask. Its speed does not matter, so it reuses the build of the unit tests: the packages with
+/// the features of the whole workspace.
 pub fn tool(name: &str) -> Result<PathBuf, Error> {
     build(&["--locked", "--workspace", "--example", name], &[], name)
 }
@@ -83,7 +83,7 @@ fn build(arguments: &[&str], variables: &[(String, String)], program: &str) -> R
     built.ok_or_else(|| failed(io::Error::other("cargo doesn't say where the program is")))
 }
 
-/// The program that a message of cargo names, if it names the one looked for.
+/// The path of the executable in a cargo message, if the message is about `program`.
 fn parse_executable(message: &str, program: &str) -> Option<PathBuf> {
     let message: serde_json::Value = serde_json::from_str(message).ok()?;
     let of_program = message.pointer("/target/name")?.as_str()? == program;

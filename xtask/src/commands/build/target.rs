@@ -1,23 +1,22 @@
-//! Owns the table of what the program is built for.
+//! The targets that the program is built for.
 
 use std::process::{Command, Stdio};
 
 use crate::error::Error;
 
-/// A kind of machine.
 #[derive(Debug)]
 pub struct Target {
-    /// Its processor, as Kubernetes calls it.
+    /// The architecture's name in Kubernetes.
     pub processor: &'static str,
-    /// The same for nfpm.
+    /// The architecture's name in nfpm.
     pub package: &'static str,
-    /// What rustc calls it.
+    /// The target's name in rustc.
     pub triple: &'static str,
-    /// What zig calls it, with the oldest version of the C library that the program works with.
+    /// The target's name in zig, with the oldest version of the C library that the program supports.
     pub zig: &'static str,
 }
 
-/// All of them. Programs for musl contain all that they need. The others need the C library of the machine.
+/// Programs for musl are statically linked. The others need the machine's C library.
 pub const TARGETS: [Target; 5] = [
     target("amd64", "amd64", "x86_64-unknown-linux-musl", "x86_64-linux-musl"),
     target("arm64", "arm64", "aarch64-unknown-linux-musl", "aarch64-linux-musl"),
@@ -36,22 +35,20 @@ const fn target(
 }
 
 impl Target {
-    /// That of a processor.
     pub fn find(processor: &str) -> Option<&'static Target> {
         TARGETS.iter().find(|target| target.processor == processor)
     }
 
-    /// That of this machine.
     pub fn of_this_machine() -> Option<&'static Target> {
         TARGETS.iter().find(|target| target.triple.starts_with(std::env::consts::ARCH))
     }
 
-    /// Whether the program has its C library in itself.
+    /// Whether the C library is linked statically.
     pub fn is_static(&self) -> bool {
         self.triple.ends_with("-musl")
     }
 
-    /// Makes sure that rustc has its standard library for it.
+    /// Installs Rust's standard library for the target if it is missing.
     pub fn require_library(&self) -> Result<(), Error> {
         if self.has_library() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! `cargo xtask campaign diagnoses`: does `kubewright doctor` name the fault that somebody has made, and none where there is none?
+//! `cargo xtask campaign diagnoses`: checks that `kubewright doctor` finds an injected fault, and reports none on a healthy cluster.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -31,17 +31,17 @@ const KEEP: Flag = Flag {
 };
 pub const FLAGS: &[Flag] = &[BUILD, KIND, ONLY, KEEP, WRITE];
 
-/// Clusters that are tried at the same time: most of it is waiting.
+/// The number of clusters that are tested at the same time. Most of the time is spent waiting.
 const LANES: usize = 2;
-/// Seconds until most faults show.
+/// The default number of seconds until a fault is visible.
 const USUAL_WAIT: u64 = 20;
-/// How often a healthy cluster is looked at, the first time right when it is made.
+/// The number of diagnoses of a healthy cluster. The first one runs right after its creation.
 const LOOKS: usize = 10;
-const PAUSE: Duration = Duration::from_secs(3);
-/// Signs certificates for other times; faults call it.
+const DIAGNOSIS_INTERVAL: Duration = Duration::from_secs(3);
+/// A script that signs certificates with other validity periods. The faults' scripts call it.
 const AUTHORITY: &str = include_str!("ca.sh");
 
-/// `faults.toml`
+/// The contents of `faults.toml`.
 #[derive(Deserialize)]
 struct Cases {
     fault: Vec<Fault>,
@@ -52,15 +52,15 @@ struct Cases {
 #[derive(Clone, Deserialize)]
 struct Fault {
     name: String,
-    /// The code that has to be named.
+    /// The code that `doctor` must report.
     code: String,
-    /// The machine on which it is made.
+    /// The machine on which the fault is injected.
     #[serde(default = "first")]
     on: String,
-    /// Seconds until it shows.
+    /// The seconds until the fault is visible.
     #[serde(default = "usual")]
     wait: u64,
-    /// A script of the shell.
+    /// The shell script that injects the fault.
     inject: String,
 }
 
@@ -72,7 +72,7 @@ struct Pair {
 #[derive(Deserialize)]
 struct Healthy {
     name: String,
-    /// Of `dev up`.
+    /// The flags for `dev up`.
     flags: String,
 }
 
@@ -84,16 +84,15 @@ fn usual() -> u64 {
     USUAL_WAIT
 }
 
-/// What is tried on a cluster of its own.
+/// A test case. Each gets its own cluster.
 enum Case {
-    /// The first cause has to be this one.
+    /// The fault must be reported as the first cause.
     Single(Fault),
-    /// Both have to be among the causes.
+    /// Both faults must be among the causes.
     Pair(Fault, Fault),
     Healthy(Healthy),
 }
 
-/// What came of a case.
 struct Outcome {
     is_right: bool,
     /// A row of the table.
@@ -173,7 +172,7 @@ fn cases() -> Result<Vec<Case>, Error> {
     Ok(fault.iter().cloned().map(Case::Single).chain(pairs).chain(healthy).collect())
 }
 
-/// A kind of case, with a section of its own on the page of results.
+/// A kind of case. Each has its own section on the page of results.
 struct Kind {
     name: &'static str,
     title: &'static str,
@@ -238,11 +237,11 @@ impl Cluster<'_> {
         }
     }
 
-    /// Makes a cluster with its faults, and waits until they show.
+    /// Creates a cluster, injects the faults, and waits until they are visible.
     fn make(&self, case: &Case) -> Result<(), Error> {
         let faults = match case {
             Case::Single(fault) => vec![fault],
-            // The API server may be gone after the other.
+            // The order matters: the API server may be gone after `other`.
             Case::Pair(one, other) => vec![one, other],
             Case::Healthy(healthy) => {
                 return self.up(&healthy.flags.split_whitespace().collect::<Vec<_>>());
@@ -256,7 +255,7 @@ impl Cluster<'_> {
         Ok(())
     }
 
-    /// Makes a cluster with this machine, and waits until nothing in it is beginning.
+    /// Creates a cluster that includes `machine`, and waits until CoreDNS has rolled out.
     fn begin(&self, machine: &str) -> Result<(), Error> {
         self.up(&["--workers", if machine == "cp1" { "0" } else { "1" }])?;
         self.shell(
@@ -272,7 +271,7 @@ impl Cluster<'_> {
     }
 
     fn down(&self) {
-        // What is left, the next run with this name removes.
+        // If this fails, the next run with the same name removes the rest.
         let _ = Command::new(self.program).args(["dev", "down", &self.name]).output();
     }
 
@@ -289,10 +288,10 @@ impl Cluster<'_> {
         self.shell(&fault.on, &fault.inject).map(drop)
     }
 
-    /// The codes of all errors, the first cause first, and how long that took.
+    /// The codes of all errors, root cause first, and the seconds that the diagnosis took.
     fn diagnose(&self, machine: &str) -> Result<(Vec<String>, f64), Error> {
         let begin = Instant::now();
-        // As people log in, without the kubeconfig that `dev exec` gives them.
+        // Run as after a normal login, without the kubeconfig that `dev exec` sets.
         let (_, text) = self.shell(machine, "unset KUBECONFIG; HOME=/root kubewright doctor -o json")?;
         let seconds = begin.elapsed().as_secs_f64();
         let found: Value = serde_json::from_str(&text).map_err(|e| Error::Scenario {
@@ -306,7 +305,7 @@ impl Cluster<'_> {
 
     fn look_again_and_again(&self, healthy: &Healthy) -> Result<Outcome, Error> {
         self.up(&healthy.flags.split_whitespace().collect::<Vec<_>>())?;
-        // Machines that kubeadm has made nodes do not have it.
+        // Nodes that kubeadm has set up do not have the program.
         let place = format!("{}/cp1:/usr/local/bin/kubewright", self.name);
         super::packages::answer(Command::new(self.program).args(["dev", "cp"]).arg(self.program).arg(place))?;
         self.shell("cp1", "chmod 755 /usr/local/bin/kubewright")?;
@@ -316,7 +315,7 @@ impl Cluster<'_> {
             let (found, seconds) = self.diagnose("cp1")?;
             errors.extend(found);
             longest = longest.max(seconds);
-            thread::sleep(PAUSE);
+            thread::sleep(DIAGNOSIS_INTERVAL);
         }
         let is_right = errors.is_empty();
         Ok(Outcome {

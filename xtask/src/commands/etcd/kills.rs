@@ -1,16 +1,16 @@
-//! `etcd restore`, killed again and again: given once more, it ends as if nothing had been.
+//! Kills `etcd restore` after each of its mutations, and checks that running it again completes the restore.
 
 use std::time::{Duration, Instant};
 
 use dev::machine::{Machine, Output};
 
-use super::{PATIENCE, PROGRAM, Stand};
+use super::{PROGRAM, STEP_TIMEOUT, Stand};
 use crate::commands::test::expect;
 use crate::error::Error;
 
 const SNAPSHOT: &str = "/root/kept.db";
 const TRACE: &str = "/root/trace";
-/// What ends a process by SIGKILL, as shells tell it.
+/// The exit status that shells report for SIGKILL.
 const KILLED: i32 = 128 + 9;
 
 pub fn run(stand: &Stand<'_>, every: usize) -> Result<(), Error> {
@@ -28,7 +28,7 @@ pub fn run(stand: &Stand<'_>, every: usize) -> Result<(), Error> {
         expect("the same command again restores it", again.success(), &again.both())?;
         let begin = Instant::now();
         while let Err(error) = cluster.kubectl(&["get", "configmap", "kept"]) {
-            expect("what was saved is there", begin.elapsed() < PATIENCE, &error.to_string())?;
+            expect("what was saved is there", begin.elapsed() < STEP_TIMEOUT, &error.to_string())?;
             std::thread::sleep(Duration::from_millis(500));
         }
         stand.progress.tell(&format!("killed after {}: restored", mutation.replace('\t', " ")));
@@ -38,7 +38,7 @@ pub fn run(stand: &Stand<'_>, every: usize) -> Result<(), Error> {
 
 fn restore(machine: &Machine, kill_after: Option<usize>) -> Result<Output, Error> {
     let command = machine.command(&[PROGRAM, "etcd", "restore", SNAPSHOT, "--yes", "--force"]);
-    let command = command.env("KUBEWRIGHT_TRACE", TRACE).timeout(PATIENCE);
+    let command = command.env("KUBEWRIGHT_TRACE", TRACE).timeout(STEP_TIMEOUT);
     Ok(match kill_after {
         Some(number) => command.env("KUBEWRIGHT_KILL", &format!("after:{number}")).run()?,
         None => command.run()?,

@@ -1,12 +1,12 @@
-//! Two of three members without their data.
+//! Recovers an etcd cluster after two of its three members have lost their data.
 
 use std::time::Instant;
 
-use super::{PATIENCE, Stand};
+use super::{STEP_TIMEOUT, Stand};
 use crate::commands::test::expect;
 use crate::error::Error;
 
-/// The machine has one etcd.
+/// Deletes the data of the machine's only etcd.
 const WIPE: &str =
     "systemctl stop kubelet; kill -9 $(pidof etcd); rm -r /var/lib/etcd/member; systemctl start kubelet";
 
@@ -28,7 +28,7 @@ pub fn run(stand: &Stand<'_>) -> Result<(), Error> {
     let voters = members.iter().filter(|member| member.votes()).count();
     expect("three members vote", voters == 3, &format!("{members:?}"))?;
     stand.step(first, &["etcd", "status"])?;
-    cluster.wait_for_nodes(PATIENCE)?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
     cluster.kubectl(&["get", "configmap", "kept"])?;
     stand.progress.tell(&format!("from one member to three healthy voters: {seconds:.1} s"));
     Ok(())

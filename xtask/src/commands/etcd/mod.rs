@@ -1,4 +1,4 @@
-//! `cargo xtask campaign etcd`: clusters that are lost, and made again.
+//! `cargo xtask campaign etcd`: destroys etcd clusters and rebuilds them.
 
 mod kills;
 mod leaving;
@@ -36,9 +36,9 @@ pub const FLAGS: &[Flag] = &[
 
 const CLUSTER: &str = "etcd";
 const PROGRAM: &str = "/usr/local/bin/kubewright";
-const PATIENCE: Duration = Duration::from_secs(600);
+const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// What all parts have in common.
+/// The state that all parts of the campaign share.
 struct Stand<'a> {
     lab: &'a Lab,
     set: &'a ComponentSet,
@@ -89,7 +89,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
 }
 
 impl<'a> Stand<'a> {
-    /// Machines with nothing on them but what nodes need, and the program under its own name.
+    /// Creates machines with only the prerequisites of a node, and the program under the name `kubewright`.
     fn machines(&self, control_planes: u8) -> Result<Cluster<'a>, Error> {
         let spec = ClusterSpec {
             control_planes,
@@ -103,18 +103,18 @@ impl<'a> Stand<'a> {
         Ok(cluster)
     }
 
-    /// A cluster that works.
+    /// Creates a working cluster.
     fn cluster(&self, control_planes: u8) -> Result<Cluster<'a>, Error> {
         let cluster = self.machines(control_planes)?;
         cluster.bootstrap(ControlPlaneJoins::OneByOne, &mut |_: &str| {})?;
-        cluster.wait_for_nodes(PATIENCE)?;
+        cluster.wait_for_nodes(STEP_TIMEOUT)?;
         Ok(cluster)
     }
 
-    /// Runs the program on a machine, and tells how long it took.
+    /// Runs the program on a machine, and prints how long it took.
     fn step(&self, machine: &Machine, arguments: &[&str]) -> Result<String, Error> {
         let begin = Instant::now();
-        let output = machine.command(&[&[PROGRAM], arguments].concat()).timeout(PATIENCE).succeed()?;
+        let output = machine.command(&[&[PROGRAM], arguments].concat()).timeout(STEP_TIMEOUT).succeed()?;
         let line = arguments.join(" ");
         self.progress.tell(&format!("{machine}: {line}: {:.1} s", begin.elapsed().as_secs_f64()));
         Ok(output.text())

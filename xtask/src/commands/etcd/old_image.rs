@@ -1,16 +1,16 @@
-//! Restores where the image of etcd lacks `etcdutl`, as those do that Kubernetes itself has built.
+//! Tests `etcd restore` with an etcd image that lacks `etcdutl`, as the images that Kubernetes itself built do.
 
-use super::{PATIENCE, Stand};
+use super::{STEP_TIMEOUT, Stand};
 use crate::commands::test::expect;
 use crate::error::Error;
 
-/// A release with etcd 3.6: all images of later series have the program.
+/// A release with etcd 3.6. All images of later series include `etcdutl`.
 pub const VERSION: &str = "v1.36.3";
 
 const SNAPSHOT: &str = "/root/etcd.db";
-/// The image of etcd that the node uses.
+/// Prints the node's etcd image.
 const IMAGE: &str = "sed -n 's/^ *image: //p' /etc/kubernetes/manifests/etcd.yaml";
-/// Lets the node use an image with nothing but its etcd, under the name of the last one without the other program.
+/// Switches the node to an image that contains only its etcd, named like the last image without `etcdutl`.
 const REPLACE: &str = r#"
     image=registry.k8s.io/etcd:3.6.4-0
     manifest=/etc/kubernetes/manifests/etcd.yaml
@@ -32,14 +32,14 @@ END
     until [ "$(pidof etcd)" != "$running" ] && kubectl --kubeconfig /etc/kubernetes/admin.conf get --raw /readyz; do
         sleep 1
     done"#;
-/// Leaves only another image with the program, and then only the program of the machine.
+/// Hides the machine's `etcdutl`, so that only another image has one. Later that image is removed and the program is put back.
 const HIDE_PROGRAM: &str = "mv /usr/local/bin/etcdutl /root/etcdutl";
 const SHOW_PROGRAM: &str = "mv /root/etcdutl /usr/local/bin/etcdutl";
 
 pub fn run(stand: &Stand<'_>) -> Result<(), Error> {
     let cluster = stand.cluster(1)?;
     let machine = cluster.first()?;
-    let shell = |script: &str| machine.command(&["sh", "-ec", script]).timeout(PATIENCE).succeed();
+    let shell = |script: &str| machine.command(&["sh", "-ec", script]).timeout(STEP_TIMEOUT).succeed();
     cluster.kubectl(&["create", "configmap", "kept"])?;
     stand.step(machine, &["etcd", "snapshot", "save", SNAPSHOT])?;
     let complete = shell(IMAGE)?.text();
@@ -49,7 +49,7 @@ pub fn run(stand: &Stand<'_>) -> Result<(), Error> {
         shell(script)?;
         cluster.kubectl(&["create", "configmap", "lost"])?;
         stand.step(machine, &["etcd", "restore", SNAPSHOT, "--force", "--yes"])?;
-        cluster.wait_for_nodes(PATIENCE)?;
+        cluster.wait_for_nodes(STEP_TIMEOUT)?;
         let found = cluster.kubectl(&["get", "configmaps", "--output", "name"])?.text();
         let is_restored = found.contains("configmap/kept") && !found.contains("configmap/lost");
         expect("the cluster is that of the snapshot", is_restored, &found)?;

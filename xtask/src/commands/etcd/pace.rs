@@ -1,27 +1,27 @@
-//! How long a snapshot takes, beside `etcdctl`, and to restore it, beside `etcdutl`.
+//! Compares the time to save a snapshot with `etcdctl`, and the time to restore it with `etcdutl`.
 
 use std::time::Instant;
 
 use dev::machine::Machine;
 
-use super::{PATIENCE, PROGRAM, Stand};
+use super::{PROGRAM, STEP_TIMEOUT, Stand};
 use crate::commands::bench::pairs::{self, Arm, Sample};
 use crate::commands::bench::statistics::Ratio;
 use crate::commands::test::expect;
 use crate::error::Error;
 
-/// Sizes of what is stored, in megabytes.
+/// The amounts of stored data, in megabytes.
 const SIZES: [usize; 2] = [100, 1000];
 const ETCDCTL: &str = "cd /etc/kubernetes/pki/etcd && exec etcdctl --endpoints https://127.0.0.1:2379 --cacert ca.crt \
                        --cert healthcheck-client.crt --key healthcheck-client.key";
 
-/// Kills a run half-way, and lists what has the name then.
+/// Kills a run halfway, and lists the snapshot if it exists under its final name.
 const KILLED: &str = "cd /root; kubewright etcd snapshot save killed.db & while ! ls .killed.db* 2>/dev/null >&2; do :; done; \
                       kill -9 $!; ls killed.db 2>/dev/null; true";
 
 const KEY: &str = "/root/key";
 const TIME: &str = "time";
-/// As if nothing had been restored.
+/// Deletes everything that a restore has written.
 const FORGET: &str = "rm -rf /var/lib/etcd /etc/kubernetes/pki /etc/kubernetes/restored-cluster.yaml";
 
 pub fn run(stand: &Stand<'_>, count: usize) -> Result<(), Error> {
@@ -36,12 +36,12 @@ pub fn run(stand: &Stand<'_>, count: usize) -> Result<(), Error> {
              pace/$number) <value >/dev/null || exit; done",
             size - 1
         );
-        machine.command(&["sh", "-c", &fill]).timeout(PATIENCE).succeed()?;
+        machine.command(&["sh", "-c", &fill]).timeout(STEP_TIMEOUT).succeed()?;
         stored = size;
         compare(stand, count, &format!("{size} MB: saved in"), "etcdctl", |arm| save(machine, arm))?;
         stand.step(machine, &["etcd", "snapshot", "save", &kept(size), "--with-pki", "--key-file", KEY])?;
     }
-    let killed = machine.command(&["sh", "-c", KILLED]).timeout(PATIENCE).succeed()?.text();
+    let killed = machine.command(&["sh", "-c", KILLED]).timeout(STEP_TIMEOUT).succeed()?.text();
     expect("a killed run leaves no snapshot under its name", killed.trim().is_empty(), &killed)?;
     cluster.reset(machine)?;
     for size in SIZES {
@@ -79,7 +79,7 @@ fn save(machine: &Machine, arm: Arm) -> Result<Sample, Error> {
     timed(machine, &command, "rm /root/snapshot.db")
 }
 
-/// The reference makes nothing but the data.
+/// Measures one restore. `etcdutl` restores only the data.
 fn restore(machine: &Machine, arm: Arm, snapshot: &str) -> Result<Sample, Error> {
     let command = match arm {
         Arm::Reference => format!("exec etcdutl snapshot restore {snapshot} --data-dir /var/lib/etcd"),
@@ -89,10 +89,10 @@ fn restore(machine: &Machine, arm: Arm, snapshot: &str) -> Result<Sample, Error>
     timed(machine, &command, FORGET)
 }
 
-/// Runs a line of shell, and one that tidies up.
+/// Measures a shell command, and then runs `afterwards` to clean up.
 fn timed(machine: &Machine, command: &str, afterwards: &str) -> Result<Sample, Error> {
     let begin = Instant::now();
-    machine.command(&["sh", "-c", command]).timeout(PATIENCE).succeed()?;
+    machine.command(&["sh", "-c", command]).timeout(STEP_TIMEOUT).succeed()?;
     let took = begin.elapsed().as_secs_f64();
     machine.command(&["sh", "-c", afterwards]).succeed()?;
     Ok(Sample::from([(TIME.to_owned(), took)]))

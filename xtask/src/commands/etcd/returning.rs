@@ -1,15 +1,15 @@
-//! Members that come back while somebody is asked whether they are to be given up.
+//! Checks that `etcd recover` and `etcd restore` refuse if the lost members return while the confirmation prompt is open.
 
 use std::io::Write as _;
 use std::time::{Duration, Instant};
 
 use dev::machine::Machine;
 
-use super::{PATIENCE, PROGRAM, Stand};
+use super::{PROGRAM, STEP_TIMEOUT, Stand};
 use crate::commands::test::expect;
 use crate::error::Error;
 
-/// The machine has one etcd.
+/// Stops the kubelet and the machine's only etcd.
 const STOP: &str = "systemctl stop kubelet; kill -9 $(pidof etcd)";
 const TOLD: &str = "/run/told";
 const SNAPSHOT: &str = "/root/earlier.db";
@@ -43,7 +43,7 @@ pub fn run(stand: &Stand<'_>) -> Result<(), Error> {
         expect("three members vote", voters == 3, &voters.to_string())?;
         let copies = first.command(&["sh", "-c", COPIES]).succeed()?.text();
         expect("nothing is left", copies.is_empty(), &copies)?;
-        cluster.wait_for_nodes(PATIENCE)?;
+        cluster.wait_for_nodes(STEP_TIMEOUT)?;
         stand.progress.tell(&format!("etcd {word}: members came back meanwhile, and it was refused"));
     }
     Ok(())
@@ -57,7 +57,7 @@ fn wait_for(machine: &Machine, command: &str) -> Result<(), Error> {
         if output.success() {
             return Ok(());
         }
-        expect(command, begin.elapsed() < PATIENCE, &output.both())?;
+        expect(command, begin.elapsed() < STEP_TIMEOUT, &output.both())?;
         std::thread::sleep(Duration::from_millis(500));
     }
 }

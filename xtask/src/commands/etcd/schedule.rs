@@ -1,26 +1,26 @@
-//! Snapshots by a timer that was begun by a program which is gone after the next boot.
+//! Checks that scheduled snapshots work after a reboot, although the program that scheduled them was deleted.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use dev::cluster::ClusterError;
 
-use super::{PATIENCE, Stand};
+use super::{STEP_TIMEOUT, Stand};
 use crate::commands::test::expect;
 use crate::error::Error;
 
 const STARTED_FROM: &str = "/tmp/kubewright";
 const COPY: &str = "/usr/local/lib/kubewright";
-/// A name in which systemd would find a variable, a specifier and three words.
+/// A name that systemd would read as a variable, a specifier and three words unless it is escaped.
 const DIRECTORY: &str = "/srv/my 100%h $HOME";
 
 pub fn run(stand: &Stand<'_>) -> Result<(), Error> {
     let cluster = stand.cluster(1)?;
     let machine = cluster.first()?;
-    let shell = |line: &str| machine.command(&["sh", "-c", line]).timeout(PATIENCE).run();
+    let shell = |line: &str| machine.command(&["sh", "-c", line]).timeout(STEP_TIMEOUT).run();
     machine.copy_in(stand.program, STARTED_FROM, 0o755)?;
     let words = [STARTED_FROM, "etcd", "snapshot", "schedule", "--every", "24h", "--directory", DIRECTORY];
-    machine.command(&words).timeout(PATIENCE).succeed()?;
+    machine.command(&words).timeout(STEP_TIMEOUT).succeed()?;
     shell("rm --recursive --force /tmp/*")?;
     machine.stop()?;
     cluster.claim().start(machine).map_err(ClusterError::from)?;
@@ -31,7 +31,7 @@ pub fn run(stand: &Stand<'_>) -> Result<(), Error> {
             break format!("{DIRECTORY}/{name}");
         }
         let said = || shell("journalctl --unit kubewright-etcd-snapshot").map(|output| output.text());
-        if begin.elapsed() > PATIENCE {
+        if begin.elapsed() > STEP_TIMEOUT {
             return expect("a snapshot is taken after the boot", false, &said()?);
         }
         sleep(Duration::from_secs(1));

@@ -1,4 +1,4 @@
-//! A cluster whose machines are all gone, made again from three files.
+//! Rebuilds a cluster from three files after all its machines are lost.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,14 +7,14 @@ use std::time::Instant;
 use dev::cluster::Cluster;
 use dev::cluster::kubeadm_config::PATH;
 
-use super::{CLUSTER, PATIENCE, PROGRAM, Stand};
+use super::{CLUSTER, PROGRAM, STEP_TIMEOUT, Stand};
 use crate::commands::test::expect;
 use crate::error::Error;
 
 const SNAPSHOT: &str = "/root/etcd.db";
 const KEYS: &str = "/root/etcd.db.pki";
 const KEY: &str = "/root/key";
-/// What people have made, and what only the first cluster could make.
+/// Lists the UIDs of users' objects and of built-in ones. Only the original cluster can have assigned them.
 const UIDS: [&str; 5] = [
     "get",
     "configmaps,secrets,serviceaccounts,namespaces,clusterroles",
@@ -23,22 +23,22 @@ const UIDS: [&str; 5] = [
     "jsonpath={range .items[*]}{.kind}/{.metadata.namespace}/{.metadata.name} {.metadata.uid}{\"\\n\"}{end}",
 ];
 
-/// What people choose for a cluster that is to last.
+/// A data directory for etcd, as users choose one for a long-lived cluster.
 const CHOSEN: &str = "kind: ClusterConfiguration\netcd: {local: {dataDir: /srv/etcd}}\n";
 
-/// A cluster as it is by default.
+/// Tests a cluster with default settings.
 pub fn run(stand: &Stand<'_>) -> Result<(), Error> {
     make_again(stand, stand.cluster(1)?, &[])
 }
 
-/// One with `--hardened`, whose etcd keeps its data elsewhere, and whose snapshot is encrypted.
+/// Tests a cluster with `--hardened`, another data directory for etcd, and an encrypted snapshot.
 pub fn run_hardened(stand: &Stand<'_>) -> Result<(), Error> {
     let cluster = stand.machines(1)?;
     let config = cluster.init_config()?.replacen("kind: ClusterConfiguration\n", CHOSEN, 1);
     let machine = cluster.first()?;
     machine.write_file(PATH, config.as_bytes(), 0o600)?;
     stand.step(machine, &["init", "--config", PATH, "--hardened"])?;
-    cluster.wait_for_nodes(PATIENCE)?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
     make_again(stand, cluster, &["--encrypt"])
 }
 
@@ -70,11 +70,11 @@ fn make_again(stand: &Stand<'_>, cluster: Cluster<'_>, flags: &[&str]) -> Result
     let told = stand.step(machine, &["etcd", "restore", SNAPSHOT, "--key-file", KEY])?;
     let next = told.lines().find_map(|line| line.trim().strip_prefix("kubewright ")).unwrap_or_default();
     stand.progress.tell(next);
-    // These machines may have cgroups of version 1.
+    // These machines may use cgroup v1.
     let next = format!("{PROGRAM} {next},SystemVerification");
-    machine.command(&["sh", "-c", &next]).timeout(PATIENCE).succeed()?;
-    cluster.wait_for_nodes(PATIENCE)?;
-    cluster.wait_for_pods(&["--namespace", "kube-system"], PATIENCE)?;
+    machine.command(&["sh", "-c", &next]).timeout(STEP_TIMEOUT).succeed()?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
+    cluster.wait_for_pods(&["--namespace", "kube-system"], STEP_TIMEOUT)?;
     let seconds = begin.elapsed().as_secs_f64();
     stand.progress.tell(&format!("from no machine to a cluster that is Ready: {seconds:.1} s"));
     let after = uids(&cluster)?;

@@ -60,12 +60,12 @@ pub fn run(stage: &Stage<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Ansible's modules for Python, to be taken to another machine.
+/// Downloads Ansible's Python modules, for copying to another machine.
 pub fn ensure_modules() -> Result<PathBuf, Error> {
     let directory = default_cache_dir().join("tools").join(format!("ansible-core-{VERSION}-modules"));
     if !directory.join("ansible").exists() {
         let mut pip = Command::new("python3");
-        // That of Debian 12.
+        // Python 3.11 is the version of Debian 12.
         pip.args([
             "-m",
             "pip",
@@ -82,7 +82,7 @@ pub fn ensure_modules() -> Result<PathBuf, Error> {
     Ok(directory)
 }
 
-/// Installs Ansible the first time.
+/// Returns the path of `ansible-playbook`, and installs it on first use.
 fn ensure() -> Result<PathBuf, Error> {
     let directory = default_cache_dir().join("tools").join(format!("ansible-core-{VERSION}"));
     let program = directory.join("bin/ansible-playbook");

@@ -8,10 +8,10 @@ use crate::commands::test::expect;
 use crate::documents::{in_tree, read};
 use crate::error::Error;
 
-/// Data comes from this directory, and nobody is asked for more.
+/// Makes cloud-init use only the local seed directory.
 const SETTINGS: &str = "datasource_list: [NoCloud]\nnetwork: {config: disabled}\nlocale: false\n";
 const SEED: &str = "/var/lib/cloud/seed/nocloud";
-/// What the units of cloud-init do at boot, one after the other whatever the one before has come to.
+/// Runs the stages of cloud-init as its units do at boot: each one even if the previous one has failed.
 const BOOT: &str = "cloud-init init --local; cloud-init init; cloud-init modules --mode config; \
                     cloud-init modules --mode final";
 const AGAIN: &str = "cloud-init single --name scripts-user --frequency always";
@@ -46,7 +46,7 @@ pub fn run(stage: &Stage<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Boots a machine for the first time, as far as cloud-init goes.
+/// Runs cloud-init as on a machine's first boot.
 fn boot(stage: &Stage<'_>, machine: &Machine, user_data: &str) -> Result<(), Error> {
     let identity = format!("instance-id: {name}\nlocal-hostname: {name}\n", name = machine.name());
     machine.write_file("/etc/cloud/cloud.cfg.d/99-seed.cfg", SETTINGS.as_bytes(), 0o644)?;
@@ -54,8 +54,8 @@ fn boot(stage: &Stage<'_>, machine: &Machine, user_data: &str) -> Result<(), Err
     machine.write_file(&format!("{SEED}/user-data"), adapt(&stage.complete(user_data)).as_bytes(), 0o600)?;
     let schema = format!("cloud-init schema --config-file {SEED}/user-data");
     stage.step(machine, "the user data is valid", &schema)?;
-    // It says in a file what went wrong, and in its status only whether.
-    let status = machine.command(&["sh", "-c", BOOT]).timeout(super::stage::PATIENCE).run()?;
+    // The exit status only shows whether cloud-init failed. The errors are in its result file.
+    let status = machine.command(&["sh", "-c", BOOT]).timeout(super::stage::STEP_TIMEOUT).run()?;
     let result: Value = serde_json::from_slice(&machine.read_file(RESULT)?).unwrap_or_default();
     let is_good = status.success() && result["v1"]["errors"].as_array().is_some_and(Vec::is_empty);
     expect("cloud-init reports no errors", is_good, &format!("{result}\n{}", log(machine)?))?;
@@ -67,7 +67,7 @@ fn log(machine: &Machine) -> Result<String, Error> {
     Ok(String::from_utf8_lossy(&machine.read_file(LOG)?).into_owned())
 }
 
-/// The same with what only these machines need.
+/// Adds the flags that only the test machines need to the user data.
 fn adapt(user_data: &str) -> String {
     let lines = user_data.lines().map(|line| match line.trim_start() {
         "kubewright node prepare" => format!("{line} {PREPARE}\n"),

@@ -1,6 +1,7 @@
-//! `cargo xtask campaign examples`: what `examples/` has makes clusters of plain machines, and changes nothing when it runs again.
+//! `cargo xtask campaign examples`: checks that the files in `examples/` create clusters from plain machines, and change
+//! nothing in a second run.
 //!
-//! The files run as they are, but for what people set in them, and for what these machines need and others do not.
+//! The files run unchanged, except for the values that users have to set and the flags that only the test machines need.
 
 pub mod ansible;
 mod cloud_init;
@@ -20,7 +21,7 @@ const ONLY: Flag =
     Flag { name: "--only", value: Some("NAME"), help: "terraform, cloud-init or ansible (default: all)" };
 pub const FLAGS: &[Flag] = &[ONLY, BUILD];
 
-/// What is run, by its name.
+/// An example's name and its test.
 type Example = (&'static str, fn(&Stage<'_>) -> Result<(), Error>);
 const EXAMPLES: [Example; 3] =
     [("terraform", terraform::run), ("cloud-init", cloud_init::run), ("ansible", ansible::run)];

@@ -1,4 +1,4 @@
-//! Machines with nothing but Debian, which find a release of the program where the examples look for it.
+//! Plain Debian machines that can download a release of the program from where the examples expect it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,18 +16,18 @@ use crate::error::Error;
 use crate::progress::Progress;
 
 const CLUSTER: &str = "examples";
-pub const PATIENCE: Duration = Duration::from_secs(600);
+pub const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Where each machine has what the servers of the projects would give it.
+/// Each machine has a local bundle instead of the projects' download servers.
 pub const PREPARE: &str = "--bundle /root/node.bundle";
-/// What the kernel of this machine lacks, and what the kubelets are told about it.
+/// Ignores what this machine's kernel lacks. The kubelets are configured for that.
 pub const JOIN: &str = "--ignore-preflight-errors SystemVerification";
 
-/// dpkg alone does not mind the order in which packages need each other.
+/// Installs with apt, because dpkg alone does not order packages by their dependencies.
 const INSTALL: &str = "export DEBIAN_FRONTEND=noninteractive; \
     apt-get install --assume-yes --quiet --no-install-recommends /srv/packages/*.deb";
 
-/// Plays the site with the archive for its own machine alone.
+/// Simulates the download site of the archive, for the local machine only.
 const SITE: &str = r#"set -eu
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=files.example.com \
     -addext subjectAltName=DNS:files.example.com -keyout /srv/key.pem -out /usr/local/share/ca-certificates/site.crt 2>/dev/null
@@ -43,24 +43,24 @@ server.socket = tls.wrap_socket(server.socket, server_side=True)
 server.serve_forever()
 "#;
 
-/// What all examples begin with.
+/// The setup that all examples share.
 pub struct Stage<'a> {
     lab: &'a Lab,
     set: &'a ComponentSet,
     progress: &'a Progress,
-    /// cloud-init with all that it needs. It brings Python, which Ansible needs.
+    /// The packages of cloud-init and its dependencies. They include Python, which Ansible needs.
     packages: PathBuf,
-    /// A directory for files that go at the end.
+    /// A directory for files that are deleted at the end.
     pub work: PathBuf,
     bundle: PathBuf,
-    /// What is released for these machines.
+    /// The release archive for these machines.
     pub archive: PathBuf,
-    /// What people have to set in the user data: the address of the archive, and its digest.
+    /// The values that users have to set in the user data: the archive's URL and its digest.
     pub download: [(&'static str, String); 2],
 }
 
 impl<'a> Stage<'a> {
-    /// Makes a release of the program, and a bundle that also has the images of the Pod network.
+    /// Creates a release archive of the program, and a bundle that includes the images of the Pod network.
     pub fn set(
         lab: &'a Lab,
         set: &'a ComponentSet,
@@ -113,7 +113,7 @@ impl<'a> Stage<'a> {
         fs::remove_dir_all(&contents).map_err(failed)?;
         let packages = work.join("packages");
         fs::create_dir_all(packages.join("partial")).map_err(failed)?;
-        // apt finds out what the machines lack.
+        // Give apt the machines' package status, so that it downloads what they lack.
         let status = format!("Dir::State::status={}/var/lib/dpkg/status", set.rootfs.display());
         let archives = format!("Dir::Cache::archives={}/", packages.display());
         let mut apt = Command::new("apt-get");
@@ -157,7 +157,7 @@ impl<'a> Stage<'a> {
         Ok((claim, machines))
     }
 
-    /// User data in which the download is set.
+    /// Fills in the download's URL and digest in the user data.
     pub fn complete(&self, user_data: &str) -> String {
         let set = |text: String, (name, value): &(&str, String)| {
             text.replace(&format!("{name}=''"), &format!("{name}='{value}'"))
@@ -165,7 +165,7 @@ impl<'a> Stage<'a> {
         self.download.iter().fold(user_data.to_owned(), set)
     }
 
-    /// What `init` needs here.
+    /// The flags that `init` needs on these machines.
     pub fn init() -> String {
         format!("--config {PATH}")
     }
@@ -173,7 +173,7 @@ impl<'a> Stage<'a> {
     /// Runs a script on a machine.
     pub fn step(&self, machine: &Machine, what: &str, script: &str) -> Result<String, Error> {
         let begin = Instant::now();
-        let output = machine.command(&["sh", "-c", script]).timeout(PATIENCE).succeed()?.text();
+        let output = machine.command(&["sh", "-c", script]).timeout(STEP_TIMEOUT).succeed()?.text();
         self.tell(&format!("{}: {what}: {:.1} s", machine.name(), begin.elapsed().as_secs_f64()));
         Ok(output)
     }

@@ -1,4 +1,4 @@
-//! OpenTofu, which reads what Terraform reads, makes the user data of machines.
+//! Generates the machines' user data with OpenTofu, which reads the same modules as Terraform.
 
 use std::process::{Command, Stdio};
 
@@ -21,7 +21,7 @@ pub fn run(stage: &Stage<'_>) -> Result<(), Error> {
     let tofu = |words: &[&str]| {
         let mut command = Command::new(&program);
         command.arg(format!("-chdir={}", module.display())).args(words).env("TF_DATA_DIR", &work);
-        // Neither asks for newer versions, nor minds the settings of whoever runs this.
+        // Do not check for newer versions, and ignore the user's CLI configuration.
         command.env("CHECKPOINT_DISABLE", "1").env_remove("TF_CLI_CONFIG_FILE");
         command
     };

@@ -1,8 +1,8 @@
-//! `cargo xtask campaign families`: machines of several families of distributions become nodes by `node prepare`, and are then what
-//! they were.
+//! `cargo xtask campaign families`: `node prepare` turns machines of several distribution families into nodes, and `node
+//! unprepare` restores them.
 //!
-//! All of them are Debian underneath. What makes the difference is theirs: the package manager with its repositories, the identity, and
-//! whether `/usr` can be written to.
+//! All machines run Debian. They simulate what distinguishes a family: the package manager with its repositories,
+//! `/etc/os-release`, and whether `/usr` is writable.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -34,13 +34,13 @@ pub const FLAGS: &[Flag] = &[FAMILY, BUILD, BUNDLE];
 struct Family {
     name: &'static str,
     debian: Debian,
-    /// Makes the machine one of the family.
+    /// The script that makes the machine look like one of the family.
     base: &'static str,
-    /// Where programs come from.
+    /// The flags of `node prepare` that select the source of the programs.
     source: &'static str,
-    /// How the family knows that an upgrade of the system leaves Kubernetes alone.
+    /// A command that succeeds if a system upgrade would leave Kubernetes alone.
     kept: &'static str,
-    /// What its package manager holds while it works.
+    /// The lock file of the package manager.
     lock: Option<&'static str>,
 }
 
@@ -85,18 +85,18 @@ const FAMILIES: [Family; 3] = [
     },
 ];
 
-/// Where the program is, and so that the shell finds what it installs.
+/// Runs the program, with the directory that it may install to in `PATH`.
 const PROGRAM: &str = "export PATH=$PATH:/opt/bin; /root/kubewright";
-/// What the kernel of this machine lacks, and what the kubelet is told about it.
+/// Ignores what this machine's kernel lacks. The kubelet is configured for that.
 const IGNORED: &str = "--ignore-preflight-errors SystemVerification";
 const READY: &str = "export PATH=$PATH:/opt/bin KUBECONFIG=/etc/kubernetes/admin.conf; \
                      kubectl wait --for=condition=Ready node --all --timeout=300s";
-/// Somebody else changes packages for some seconds: whoever holds the lock of the package manager.
+/// Holds the package manager's lock for some seconds, as a concurrent installation would.
 const BUSY: &str = r#"perl -MFcntl -e '
     open(LOCK, "+>>", $ARGV[0]) or die; my $lock = pack("s s x4 q q l x4", F_WRLCK, 0, 0, 0, 0);
     fcntl(LOCK, F_SETLK, $lock) or die; sleep 8
 ' "$LOCK" & sleep 1; "#;
-/// A registry of the machine's own, which stands before registry.k8s.io.
+/// Runs a local registry as a mirror of registry.k8s.io.
 const REGISTRY: &str = include_str!("registry.sh");
 const REGISTRIES: &str = "\
 registry.k8s.io:
@@ -105,8 +105,8 @@ registry.k8s.io:
   username: nodes
   password: 'it''s: #1'
 ";
-const PATIENCE: Duration = Duration::from_secs(600);
-/// What package managers, podman and cri-dockerd know and keep for themselves.
+const STEP_TIMEOUT: Duration = Duration::from_secs(600);
+/// The state directories of package managers, podman and cri-dockerd, below `/var/lib`.
 const BOOKS: [&str; 7] =
     ["apt", "containers/cache", "cri-dockerd", "dnf", "dpkg", "rpm", "systemd/deb-systemd-helper"];
 
@@ -162,7 +162,7 @@ pub fn make_packages(set: &ComponentSet, work: &Path) -> Result<PathBuf, Error> 
     Ok(packages)
 }
 
-/// One family that is tried.
+/// The test of one family.
 struct Trial<'a> {
     lab: &'a Lab,
     set: &'a ComponentSet,
@@ -236,13 +236,13 @@ impl Trial<'_> {
 
     fn step(&self, machine: &Machine, what: &str, script: &str) -> Result<String, Error> {
         let begin = Instant::now();
-        let output = machine.command(&["sh", "-c", script]).timeout(PATIENCE).succeed()?.text();
+        let output = machine.command(&["sh", "-c", script]).timeout(STEP_TIMEOUT).succeed()?.text();
         self.progress.tell(&format!("{}: {what}: {:.1} s", self.family.name, begin.elapsed().as_secs_f64()));
         Ok(output)
     }
 }
 
-/// What a machine is like, but for the books of its package manager, and what systemd gives services while they run.
+/// Describes a machine's state, without the paths in `BOOKS` and systemd's private directories of running services.
 pub fn describe(machine: &Machine) -> Result<Vec<String>, Error> {
     let is_book = |line: &String| {
         let is_of = |book| line.starts_with(&format!("file ./var/lib/{book}"));

@@ -1,20 +1,19 @@
-//! What goes wrong, as data.
+//! The table of faults that are injected during `join`.
 
 /// Something that goes wrong while a machine joins.
 pub struct Fault {
     pub name: &'static str,
-    /// Who joins.
+    /// The machine that joins.
     pub machine: &'static str,
-    /// The instant: words of the step, or of the mutation, before which it happens.
+    /// The fault is injected before the step or mutation whose name contains these words.
     pub before: &'static str,
-    /// Where it is made to happen.
     pub place: Place,
-    /// Makes it happen.
+    /// The shell command that injects the fault.
     pub inject: &'static str,
     pub end: End,
 }
 
-/// Where a line of shell runs.
+/// Where a shell command runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
     /// On the machine that joins.
@@ -23,18 +22,19 @@ pub enum Place {
     First,
 }
 
-/// What comes of it.
+/// The expected outcome of `join`.
 pub enum End {
-    /// The machine joins all the same.
+    /// The machine joins despite the fault.
     Joined,
-    /// The error says this; once the fault is repaired, where it happened, the same command ends well.
+    /// `join` fails with an error that contains `says`. After `repair` has run where the fault was injected, the same
+    /// command succeeds.
     Failed { says: &'static [&'static str], repair: &'static str },
 }
 
-/// Nothing of this machine reaches an API server or etcd for so long.
+/// Blocks this machine's traffic to API servers and etcd for 15 seconds.
 const CUT: &str = "nft 'table inet fault { chain out { type filter hook output priority 0; tcp dport {6443, 2379} drop; }; }' && \
     { (sleep 15; nft delete table inet fault) >/dev/null 2>&1 </dev/null & }";
-/// Before this, a run has done nothing yet.
+/// The first mutation of a run, before which nothing has been done.
 const BEGIN: &str = "lock";
 const WORKER: &str = "w1";
 const CONTROL_PLANE: &str = "cp2";

@@ -1,11 +1,11 @@
-//! Three control-plane nodes, of which one is down, comes back as an empty machine, or raises an alarm.
+//! Tests a control plane of three nodes in which one is down, returns as an empty machine, or raises an alarm.
 
 use std::time::{Duration, Instant};
 
 use dev::cluster::KUBEWRIGHT;
 use dev::machine::{ExecError, Machine};
 
-use super::{PATIENCE, Stage};
+use super::{STEP_TIMEOUT, Stage};
 use crate::commands::test::expect;
 use crate::commands::upgrade_gates::{LOWER_ALARM, RAISE_ALARM};
 use crate::error::Error;
@@ -13,9 +13,9 @@ use crate::story::Story;
 
 pub const NAME: &str = "members are down";
 
-/// The status of what is refused because it could cost the cluster its data or its majority.
+/// The exit status of a refusal that protects the cluster's data or quorum.
 const UNSAFE: i32 = 7;
-/// The status of what does not begin, because a check failed.
+/// The exit status of a failed preflight check.
 const CHECK_FAILED: i32 = 2;
 const HOST: &str = "cat /etc/kubernetes/manifests/*.yaml /etc/kubernetes/*.conf /var/lib/kubelet/config.yaml | sha256sum; \
     find /etc/kubernetes /var/lib/etcd -maxdepth 2 | sort | sha256sum; systemctl is-active kubelet";
@@ -54,7 +54,7 @@ pub fn meet<'a>(
         story.tell(&format!("cp3 is down, and `{what}` runs on cp2"), &seen);
     }
 
-    // What is no node in the lab's eyes is made anew.
+    // `up` recreates cp3, because the lab has not recorded it as a node.
     drop(stage);
     let stage = up()?;
     let third = stage.cluster.machine("cp3")?;
@@ -65,7 +65,7 @@ pub fn meet<'a>(
         if output.success() {
             break;
         }
-        expect("the name is free once its node is NotReady", begin.elapsed() < PATIENCE, &output.both())?;
+        expect("the name is free once its node is NotReady", begin.elapsed() < STEP_TIMEOUT, &output.both())?;
         std::thread::sleep(Duration::from_secs(2));
     }
     let joined = begin.elapsed().as_secs_f64();
@@ -77,11 +77,11 @@ pub fn meet<'a>(
     Ok(())
 }
 
-/// A command that must change nothing, because cp3 is down.
+/// Runs a command that must be refused without a change, because cp3 is down.
 fn refuse(machine: &Machine, arguments: &[&str], status: i32) -> Result<String, Error> {
     let look = || machine.command(&["sh", "-c", HOST]).run();
     let before = look()?;
-    let output = machine.command(&[&[KUBEWRIGHT], arguments].concat()).timeout(PATIENCE).run()?;
+    let output = machine.command(&[&[KUBEWRIGHT], arguments].concat()).timeout(STEP_TIMEOUT).run()?;
     let text = output.both();
     expect(
         &format!("it is refused with status {status}"),
@@ -95,7 +95,7 @@ fn refuse(machine: &Machine, arguments: &[&str], status: i32) -> Result<String, 
     Ok(format!("`{error}` Nothing was changed"))
 }
 
-/// The database is over its limit: no more writes, but what is there can be saved.
+/// Checks that a snapshot can still be saved while the database exceeds its quota and rejects writes.
 fn raise_alarm(stage: &Stage<'_>) -> Result<String, Error> {
     stage.shell(RAISE_ALARM)?;
     let status = stage.shell("kubewright etcd status || true")?.both();

@@ -1,5 +1,4 @@
-//! `cargo xtask campaign faults`: what goes wrong while nodes join, at the instant at which it hurts most, and while members of etcd
-//! are down.
+//! `cargo xtask campaign faults`: injects faults at the worst moments of `join`, and runs commands while etcd members are down.
 
 mod cases;
 mod members;
@@ -34,13 +33,13 @@ pub const FLAGS: &[Flag] = &[
 ];
 
 const CLUSTER: &str = "faults";
-const PATIENCE: Duration = Duration::from_secs(600);
+const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 const TRACE: &str = "/root/trace";
-/// It is there while a run waits.
+/// This file exists while a run is paused.
 const PAUSED: &str = "/root/trace.paused";
 const ADMINISTRATOR: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 \
     ETCDCTL_CACERT=/etc/kubernetes/pki/etcd/ca.crt ETCDCTL_CERT=/etc/kubernetes/pki/etcd/server.crt ETCDCTL_KEY=/etc/kubernetes/pki/etcd/server.key";
-/// So that nobody waits for minutes.
+/// Short timeouts, so that a failure does not take minutes.
 const LIMITS: &str = "timeouts:\n  etcdAPICall: 40s\n  discovery: 60s\n  tlsBootstrap: 60s\n";
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
@@ -94,18 +93,18 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Machines, the first of which is a control-plane node.
+/// The campaign's machines. The first is a control-plane node.
 pub struct Stage<'a> {
     cluster: Cluster<'a>,
 }
 
 impl Stage<'_> {
-    /// Keeps a machine when others are made anew.
+    /// Records a machine as a node, so that it is kept when the others are recreated.
     fn reached(&self, machine: &Machine) -> Result<(), Error> {
         Ok(self.cluster.claim().reached(machine, Reached::Member).map_err(ClusterError::from)?)
     }
 
-    /// Writes what a machine joins with.
+    /// Writes a machine's join configuration.
     fn prepare(&self, machine: &Machine) -> Result<(), Error> {
         let ticket = self.cluster.join_ticket(true)?;
         let discovery = self.cluster.discovery_by(&ticket)?;
@@ -115,12 +114,11 @@ impl Stage<'_> {
         Ok(())
     }
 
-    /// Makes a machine a node.
     fn join(&self, machine: &Machine) -> Result<Output, Error> {
-        Ok(machine.command(&[KUBEWRIGHT, "join", "--config", PATH]).timeout(PATIENCE).run()?)
+        Ok(machine.command(&[KUBEWRIGHT, "join", "--config", PATH]).timeout(STEP_TIMEOUT).run()?)
     }
 
-    /// The same, and does something before a step or a mutation whose name has these words.
+    /// Runs `join`, and calls `deed` before the step or mutation whose name contains `before`.
     fn join_and(
         &self,
         machine: &Machine,
@@ -129,7 +127,7 @@ impl Stage<'_> {
     ) -> Result<Output, Error> {
         let command = machine.command(&[KUBEWRIGHT, "join", "--config", PATH]);
         let command =
-            command.env("KUBEWRIGHT_TRACE", TRACE).env("KUBEWRIGHT_PAUSE", before).timeout(PATIENCE);
+            command.env("KUBEWRIGHT_TRACE", TRACE).env("KUBEWRIGHT_PAUSE", before).timeout(STEP_TIMEOUT);
         thread::scope(|scope| {
             let join = scope.spawn(|| command.run());
             while !join.is_finished() && !machine.command(&["test", "-e", PAUSED]).run()?.success() {
@@ -144,13 +142,13 @@ impl Stage<'_> {
         })
     }
 
-    /// Runs a line of shell on the first machine, as its administrator.
+    /// Runs a shell command on the first machine, as its administrator.
     fn shell(&self, line: &str) -> Result<Output, Error> {
         let line = format!("{ADMINISTRATOR}\n{line}");
-        Ok(self.cluster.first()?.command(&["sh", "-c", &line]).timeout(PATIENCE).succeed()?)
+        Ok(self.cluster.first()?.command(&["sh", "-c", &line]).timeout(STEP_TIMEOUT).succeed()?)
     }
 
-    /// Waits until a number of members are well, and makes sure that there is no other.
+    /// Checks that etcd has exactly `wanted` members, and that all of them vote and are healthy.
     fn check_members(&self, wanted: usize) -> Result<(), Error> {
         let members = self.cluster.etcd_members()?;
         let all_vote = members.len() == wanted && members.iter().all(EtcdMember::votes);
@@ -159,13 +157,15 @@ impl Stage<'_> {
     }
 }
 
-/// Lets a machine join while something goes wrong, and leave again.
+/// Joins a machine while a fault is injected, and resets it afterwards.
 fn meet(stage: &Stage<'_>, fault: &Fault) -> Result<String, Error> {
     let machine = stage.cluster.machine(fault.machine)?;
     stage.prepare(&machine)?;
     let run = |line: &str| match fault.place {
         Place::First => stage.shell(line).map(drop),
-        Place::Joining => Ok(machine.command(&["bash", "-c", line]).timeout(PATIENCE).succeed().map(drop)?),
+        Place::Joining => {
+            Ok(machine.command(&["bash", "-c", line]).timeout(STEP_TIMEOUT).succeed().map(drop)?)
+        }
     };
     let begin = Instant::now();
     let output = stage.join_and(&machine, fault.before, || run(fault.inject))?;

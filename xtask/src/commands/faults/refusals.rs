@@ -1,5 +1,5 @@
-//! An API server that refuses a third of all writes: too many requests, errors of its own, conflicts. A proxy stands in front of it, and plays
-//! that part.
+//! Tests `join` with an API server that rejects a third of all writes, with throttling, internal errors and conflicts. A
+//! proxy in front of the API server simulates this.
 
 use std::time::Instant;
 
@@ -14,7 +14,7 @@ pub const NAME: &str = "the API server refuses a third of all writes";
 const PORT: u16 = 7443;
 const KUBECONFIG: &str = "/root/discovery.conf";
 
-/// It knows clients by their certificates, and tells the API server who they are as an aggregator does.
+/// The proxy authenticates clients by their certificates, and passes their identity to the API server as an aggregator does.
 const PROXY: &str = r#"
 global
     log stdout format raw local0

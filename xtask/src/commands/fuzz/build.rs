@@ -9,16 +9,16 @@ use serde_json::Value;
 
 use crate::error::Error;
 
-/// What makes a program tell libFuzzer which ways it took and what it compared. The compiler that builds everything
-/// else can do that, so there is no need of another one, nor of `cargo fuzz`.
+/// The flags that report coverage and comparisons to libFuzzer. The stable compiler supports them, so neither another
+/// toolchain nor `cargo fuzz` is needed.
 ///
-/// Memory is not watched by a sanitizer: the readers are safe Rust, and it would hide how much memory they take.
+/// No sanitizer is used: the parsers are safe Rust, and a sanitizer would hide how much memory they take.
 const INSTRUMENTATION: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-level=4 \
                                -Cllvm-args=-sanitizer-coverage-inline-8bit-counters \
                                -Cllvm-args=-sanitizer-coverage-pc-table \
                                -Cllvm-args=-sanitizer-coverage-trace-compares";
 
-/// A target of its own keeps the flags from what runs while building.
+/// The explicit `--target` keeps the instrumentation out of build scripts and procedural macros.
 const ARGUMENTS: [&str; 9] = [
     "build",
     "--release",

@@ -1,4 +1,4 @@
-//! One target at work, and the files that come of it.
+//! Runs one fuzz target, and manages its files.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -7,31 +7,31 @@ use std::process::Command;
 use super::outcome::Outcome;
 use crate::error::Error;
 
-/// What is kept in the repository.
+/// The corpus in the repository.
 const CORPUS: &str = "fuzz/corpus";
-/// What comes of a run: inputs that led somewhere new, inputs that were not survived, and what libFuzzer said.
+/// The output of a run: inputs with new coverage, failing inputs, and libFuzzer's log.
 const WORK: &str = "target/fuzz/work";
 
-/// No reader may need more, whatever it reads: the time for one input in seconds, the memory in MiB.
+/// The limits that a parser must keep for any input: seconds for one input, and memory in MiB.
 const LIMITS: [&str; 2] = ["-timeout=10", "-rss_limit_mb=256"];
-/// Longer inputs say little more. The tests of `crates/hostile` have some of the size that files may have.
+/// Longer inputs find little more. The tests of `crates/hostile` include inputs of the maximum file size.
 const LENGTH: &str = "-max_len=16384";
 
-/// The lines at the end of what libFuzzer says that tell why it stopped.
+/// The number of lines at the end of libFuzzer's log that show why it stopped.
 const LAST_LINES: usize = 40;
 
-/// One target.
+/// A fuzz target with its files.
 pub struct Hunt<'a> {
     program: &'a Path,
     corpus: PathBuf,
     found: PathBuf,
-    /// The beginning of the names of inputs that were not survived.
+    /// The prefix of the files with failing inputs.
     findings: String,
     log: PathBuf,
 }
 
 impl<'a> Hunt<'a> {
-    /// Makes the directories.
+    /// Creates the directories.
     pub fn prepare(name: &str, program: &'a Path) -> Result<Self, Error> {
         let hunt = Self {
             program,
@@ -47,7 +47,7 @@ impl<'a> Hunt<'a> {
         Ok(hunt)
     }
 
-    /// Looks for so many seconds, or until something is found.
+    /// Fuzzes for `seconds` seconds, or until an input fails.
     pub fn run(&self, seconds: u64) -> Result<Outcome, Error> {
         let limit = format!("-max_total_time={seconds}");
         let findings = format!("-artifact_prefix={}", self.findings);
@@ -56,12 +56,12 @@ impl<'a> Hunt<'a> {
         Ok(Outcome::parse(clean, &self.said()?))
     }
 
-    /// Adds the inputs that lead somewhere to where no other in the corpus does.
+    /// Adds the inputs with new coverage to the corpus.
     pub fn keep(&self) -> Result<(), Error> {
         self.fuzzer(&["-merge=1", "-use_counters=0", LENGTH], [&self.corpus, &self.found]).map(drop)
     }
 
-    /// What libFuzzer said last, and how to see it again.
+    /// The end of libFuzzer's log, and the command that reproduces the failure.
     pub fn explain(&self) -> Result<String, Error> {
         let said = self.said()?;
         let lines: Vec<&str> = said.lines().collect();
@@ -74,7 +74,7 @@ impl<'a> Hunt<'a> {
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    /// Runs the program behind everything else that the host does; returns whether it ended well.
+    /// Runs the fuzzer at the lowest priority. Returns whether it succeeded.
     fn fuzzer(&self, flags: &[&str], directories: [&PathBuf; 2]) -> Result<bool, Error> {
         let log = File::create(&self.log).map_err(|source| Error::File { path: self.log.clone(), source })?;
         let mut command = Command::new("nice");

@@ -1,6 +1,6 @@
-//! `cargo xtask campaign fuzz`: the search for an input that some reader does not survive.
+//! `cargo xtask campaign fuzz`: searches for inputs that make a parser fail.
 //!
-//! What is read, and what must hold then, is in `crates/hostile`; `docs/results/fuzzing.md` has the results.
+//! The parsers under test and their invariants are in `crates/hostile`. `docs/results/fuzzing.md` has the results.
 
 mod build;
 mod hunt;

@@ -1,28 +1,27 @@
-//! What libFuzzer says of a run, as a line of a table.
+//! Turns libFuzzer's statistics of a run into a table row.
 
-/// The beginning of the table.
 pub const HEADER: &str = "\
 | reader | inputs | code edges reached | slowest input | peak memory | failures |
 |---|---|---|---|---|---|
 ";
 
-/// What a run came to.
+/// The result of a fuzzing run.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// Every input was survived.
+    /// Whether no input failed.
     pub clean: bool,
-    /// How many there were.
+    /// The number of inputs.
     inputs: u64,
-    /// How many edges between blocks of code they went along.
+    /// The number of control-flow edges that were covered.
     edges: u64,
-    /// The time of the slowest in whole seconds.
+    /// The time of the slowest input, in whole seconds.
     slowest: u64,
-    /// MiB.
+    /// The peak memory in MiB.
     memory: u64,
 }
 
 impl Outcome {
-    /// Reads the statistics at the end of what was said.
+    /// Reads the statistics at the end of libFuzzer's log.
     pub fn parse(clean: bool, said: &str) -> Self {
         let after = |name: &str| {
             let (_, rest) = said.rsplit_once(name)?;
@@ -38,7 +37,7 @@ impl Outcome {
         }
     }
 
-    /// Writes its line.
+    /// Renders the table row.
     pub fn render(&self, name: &str) -> String {
         let Self { inputs, edges, slowest, memory, .. } = self;
         let found = if self.clean { "none" } else { "**found**" };

@@ -1,22 +1,22 @@
-//! What keeps workers from joining is named by `hard-way worker verify`.
+//! Checks that `hard-way worker verify` diagnoses the faults that keep a worker from joining.
 
 use dev::machine::Machine;
 
 use super::super::test::expect;
-use super::{PATIENCE, Trial};
+use super::{STEP_TIMEOUT, Trial};
 use crate::error::Error;
 
 impl Trial<'_> {
-    /// Four things that keep workers from joining, each of which is named.
+    /// Injects four such faults, and expects the right code for each.
     pub fn diagnose(&self, worker: &Machine) -> Result<(), Error> {
         const MANIFEST: &str = "/etc/kubernetes/manifests/kube-apiserver.yaml";
         const KUBECONFIG: &str = "/var/lib/kubelet/kubeconfig";
-        /// Gives the kubelet a certificate for a name ($1) by a CA with this key ($2).
+        /// Gives the kubelet a certificate for the name `$1`, signed by the CA `$2`.
         const RENAME: &str = "openssl req -new -key /root/$(uname -n)/$(uname -n).key -subj /O=system:nodes/CN=$1 | \
             openssl x509 -req -CA $2.crt -CAkey $2.key -days 1 -out /root/other.crt && \
             kubectl --kubeconfig /var/lib/kubelet/kubeconfig config set-credentials system:node:$(uname -n) \
                 --client-certificate /root/other.crt --embed-certs";
-        /// Makes a CA ($1) that is valid for so many days ($2).
+        /// Creates the CA `$1`, valid for `$2` days.
         const AUTHORITY: &str = "openssl genrsa -out $1.key 2048 && openssl req -new -key $1.key -subj /CN=kubernetes \
             -addext basicConstraints=critical,CA:TRUE | openssl x509 -req -signkey $1.key -days $2 \
             -copy_extensions copyall -out $1.crt";
@@ -41,12 +41,12 @@ impl Trial<'_> {
         let edit = |from: &str, to: &str| {
             let edit = format!("s/--authorization-mode={from}$/--authorization-mode={to}/");
             self.first.command(&["sed", "-i", &edit, MANIFEST]).succeed()?;
-            // The old one answers for a while.
+            // Wait for the new process, because the old API server keeps responding for a while.
             let begins = format!(
                 "until pgrep -f 'kube-apiserver .*--authorization-mode={to}( |$)'; do sleep 0.5; done; \
                  until kubectl --kubeconfig /etc/kubernetes/super-admin.conf get --raw /readyz; do sleep 0.5; done"
             );
-            self.first.command(&["sh", "-c", &begins]).timeout(PATIENCE).succeed()
+            self.first.command(&["sh", "-c", &begins]).timeout(STEP_TIMEOUT).succeed()
         };
         edit("Node,RBAC", "RBAC")?;
         self.expect_diagnosis(worker, "hard-way.no-node-authorizer")?;
@@ -57,7 +57,7 @@ impl Trial<'_> {
 
     fn expect_diagnosis(&self, worker: &Machine, code: &str) -> Result<(), Error> {
         let output =
-            worker.command(&["kubewright", "hard-way", "worker", "verify"]).timeout(PATIENCE).run()?;
+            worker.command(&["kubewright", "hard-way", "worker", "verify"]).timeout(STEP_TIMEOUT).run()?;
         let said = output.both();
         expect(code, !output.success() && said.contains(&format!("[{code}]")), &said)?;
         self.progress.tell(&format!("{code} is named"));

@@ -1,5 +1,6 @@
-//! `cargo xtask campaign hard-way`: a control plane with certificates that `openssl` has made gets two workers without kubeadm's help:
-//! one by the program, one by the script that the program shows. Then both are given back. A third one has no systemd.
+//! `cargo xtask campaign hard-way`: a control plane with certificates from `openssl` gets two workers without kubeadm's
+//! help, one through the program and one through the script that the program prints. Then both are removed. A third worker
+//! has no systemd.
 
 mod diagnosed;
 mod openrc;
@@ -25,16 +26,17 @@ const OPENRC: Flag = Flag { name: "--openrc", value: None, help: "only the worke
 pub const FLAGS: &[Flag] = &[VERSION, BUILD, OPENRC];
 
 const CLUSTER: &str = "hardway";
-const PATIENCE: Duration = Duration::from_secs(400);
+const STEP_TIMEOUT: Duration = Duration::from_secs(400);
 const BUNDLE: &str = "/root/node.bundle";
-/// What makes all certificates and kubeconfigs of a control plane with `openssl` and `kubectl`.
+/// The script that creates all certificates and kubeconfigs of a control plane with `openssl` and `kubectl`.
 const BY_HAND: &str = include_str!("../../../../crates/kubeadm/src/certs/tests/testdata/by-hand.sh");
 
 /// kube-proxy runs as a service on these workers.
 const KEEP_PROXY_AWAY: &str =
     r#"{"spec":{"template":{"spec":{"nodeSelector":{"node-role.kubernetes.io/control-plane":""}}}}}"#;
 
-/// Everything that belongs to a worker, the same for each: no name, address, key or date. Certificates are compared by what they say.
+/// Describes a worker's files without names, addresses, keys and dates, so that workers can be compared. Certificates are
+/// compared by their fields.
 const DESCRIBE: &str = r#"
 name=$(uname -n)
 files=$(find /var/lib/kubelet /var/lib/kube-proxy /var/lib/kubernetes -maxdepth 1 -type f ! -name '*_state' | sort)
@@ -86,11 +88,11 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// A worker that is to be made.
+/// A worker to create.
 struct Wanted {
     name: String,
     address: String,
-    /// Where everything is that is made for it.
+    /// The directory with the files that are generated for the worker.
     directory: String,
 }
 
@@ -100,7 +102,7 @@ impl Wanted {
         Self { address: machine.addresses().v4.to_string(), directory: format!("/root/{name}"), name }
     }
 
-    /// What makes it, on each machine as far as possible there.
+    /// The command that creates the worker. On each machine it runs the steps that are possible there.
     fn command(&self) -> Vec<&str> {
         let all = ["kubewright", "hard-way", "worker", "all", &self.name, "--directory", &self.directory];
         let rest = ["--address", &self.address, "--config", CONFIG, "--bundle", BUNDLE];
@@ -116,15 +118,15 @@ struct Trial<'a> {
 }
 
 impl Trial<'_> {
-    /// Runs a command that must succeed, and tells how long it took.
+    /// Runs a command that must succeed, and prints how long it took.
     fn step(&self, what: &str, machine: &Machine, command: &[&str]) -> Result<String, Error> {
         let begin = Instant::now();
-        let output = machine.command(command).timeout(PATIENCE).succeed()?.text();
+        let output = machine.command(command).timeout(STEP_TIMEOUT).succeed()?.text();
         self.progress.tell(&format!("{what}: {:.1} s", begin.elapsed().as_secs_f64()));
         Ok(output)
     }
 
-    /// The certificates are made by `openssl`, found to be right, and used.
+    /// Creates the certificates with `openssl`, verifies them, and checks that `init` uses them.
     fn control_plane(&self) -> Result<(), Error> {
         let config = self.cluster.init_config()?;
         self.first.write_file(CONFIG, config.as_bytes(), 0o600)?;
@@ -150,7 +152,7 @@ impl Trial<'_> {
         Ok(())
     }
 
-    /// Brings a worker what was made for it, a bundle and its own settings.
+    /// Copies the bundle, and `files` from the control-plane node, to a worker.
     fn bring(&self, worker: &Machine, bundle: &Path, files: &[&str]) -> Result<(), Error> {
         let place = std::env::temp_dir().join(format!("hard-way-{}", std::process::id()));
         for file in files {
@@ -198,7 +200,7 @@ impl Trial<'_> {
     }
 
     fn network(&self) -> Result<(), Error> {
-        self.cluster.wait_for_nodes(PATIENCE)?;
+        self.cluster.wait_for_nodes(STEP_TIMEOUT)?;
         self.progress.tell("all nodes are Ready");
         let mut tell = |line: &str| self.progress.tell(line);
         check_network(self.cluster, &mut tell)?;

@@ -1,4 +1,4 @@
-//! Owns a worker without systemd: the init of System V starts it, and OpenRC runs its services.
+//! Tests a worker without systemd: System V init boots it, and OpenRC runs its services.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use dev::machine::{ExecError, Lab, Machine};
 
 use super::super::kill_campaign::host;
 use super::super::test::expect;
-use super::{PATIENCE, Trial, Wanted};
+use super::{STEP_TIMEOUT, Trial, Wanted};
 use crate::error::Error;
 
-/// The runtime is the administrator's own matter on such a machine.
+/// On such a machine, the administrator has to set up the container runtime.
 const CONTAINERD: &str = "\
 #!/sbin/openrc-run
 supervisor=supervise-daemon
@@ -45,7 +45,7 @@ start_pre() {
         --config=/var/lib/kubelet/config.yaml $KUBELET_KUBEADM_ARGS\"
 }
 ";
-/// A Pod that needs kubelet, runtime and network of the node ($1), with an image ($2).
+/// Runs a Pod with the image `$2` on the node `$1`, which tests its kubelet, container runtime and network.
 const POD: &str = r#"
 export KUBECONFIG=/etc/kubernetes/admin.conf
 until kubectl get node "$1"; do sleep 1; done
@@ -56,7 +56,7 @@ kubectl exec on-openrc -- /agnhost help >/dev/null
 kubectl delete pod on-openrc --now
 "#;
 
-/// A worker is made by the program, survives a power cut, and is made again by the script that the program shows.
+/// Creates a worker with the program, cuts its power, and then recreates it with the script that the program prints.
 pub fn run(
     trial: &Trial<'_>,
     lab: &Lab,
@@ -88,7 +88,7 @@ pub fn run(
     trial.remove(worker, &before)?;
 
     let wanted = Wanted::of(worker);
-    // So the script has something to fetch.
+    // Delete a program, so that the script has something to fetch.
     worker.command(&["rm", &format!("{}/kube-proxy", wanted.directory)]).succeed()?;
     let server = format!("https://{}:6443", trial.first.addresses().v4);
     let script = [wanted.command(), vec!["--show", "--server", &server]].concat();
@@ -146,6 +146,6 @@ fn prepare(trial: &Trial<'_>, set: &ComponentSet, worker: &Machine) -> Result<()
     for image in images {
         import_images(worker, &image.archive).map_err(ClusterError::from)?;
     }
-    let init = worker.command(&["cat", "/proc/1/comm"]).timeout(PATIENCE).succeed()?.text();
+    let init = worker.command(&["cat", "/proc/1/comm"]).timeout(STEP_TIMEOUT).succeed()?.text();
     expect("there is no systemd", init.trim() == "init", &init)
 }

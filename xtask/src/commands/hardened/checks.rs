@@ -1,30 +1,28 @@
-//! The demands of the CIS Kubernetes Benchmark that files and flags can show, by their numbers in 1.12 and 2.0.
+//! The controls of the CIS Kubernetes Benchmark that can be checked from files and flags, with their numbers in 1.12 and 2.0.
 
-/// A demand.
+/// A control of the benchmark.
 pub struct Check {
-    /// Its number.
     pub id: &'static str,
-    /// What must hold.
     pub demand: Demand,
 }
 
 /// What must hold on a machine.
 pub enum Demand {
-    /// A file or directory, if it is there, belongs to somebody and is closed to everybody else.
+    /// A file or directory, if it exists, has this owner and no permissions beyond `mode`.
     File { path: &'static str, owner: &'static str, mode: u32 },
-    /// Every file below a directory whose name ends so.
+    /// No file below `directory` whose name ends with `end` has permissions beyond `mode`.
     Files { directory: &'static str, end: &'static str, mode: u32 },
-    /// An argument of a process has one of these values; `*` is any.
+    /// An argument of a process has one of these values; `*` matches any value.
     Argument { process: &'static str, name: &'static str, values: &'static [&'static str] },
-    /// Words are in the value of an argument.
+    /// The value of an argument contains `word`.
     Contains { process: &'static str, name: &'static str, word: &'static str },
     /// A process does not have an argument.
     Without { process: &'static str, name: &'static str },
-    /// Words are not in the value of an argument.
+    /// The value of an argument does not contain `word`.
     Lacks { process: &'static str, name: &'static str, word: &'static str },
-    /// A line of the kubelet's configuration, apart from space around it.
+    /// The kubelet's configuration has this line, ignoring the space around it.
     Kubelet(&'static str),
-    /// A line that must not be in it.
+    /// The kubelet's configuration does not have this line.
     KubeletLacks(&'static str),
 }
 
@@ -54,7 +52,7 @@ const fn argument(
     check(id, Argument { process, name, values })
 }
 
-/// For control-plane nodes.
+/// The controls for control-plane nodes.
 pub const CONTROL_PLANE: &[Check] = &[
     closed("1.1.1-2", "/etc/kubernetes/manifests/kube-apiserver.yaml"),
     closed("1.1.3-4", "/etc/kubernetes/manifests/kube-controller-manager.yaml"),
@@ -124,7 +122,7 @@ pub const CONTROL_PLANE: &[Check] = &[
     argument("3.2.1", API, "audit-policy-file", GIVEN),
 ];
 
-/// For all nodes.
+/// The controls for all nodes.
 pub const NODE: &[Check] = &[
     closed("4.1.1-2", "/usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf"),
     closed("4.1.1-2", "/usr/lib/systemd/system/kubelet.service"),

@@ -1,4 +1,4 @@
-//! What the credentials of one node are worth: no certificate with which it passes for an API server.
+//! Checks that a node's credentials cannot obtain a certificate with which the node could impersonate an API server.
 
 use std::time::{Duration, Instant};
 
@@ -9,10 +9,10 @@ use super::super::test::expect;
 use crate::error::Error;
 
 /// The timer approves every 20 seconds.
-const PATIENCE: Duration = Duration::from_secs(90);
+const APPROVAL_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Says of its own Node that it is at `$1` and called `kubernetes`, and asks for a certificate of that as well as for an ordinary one.
-/// The kubelet stands still meanwhile, since it would correct its Node.
+/// Adds the address `$1` and the name `kubernetes` to the node's own Node object. Then requests a certificate for them, and
+/// an ordinary one. The kubelet is stopped meanwhile, because it would correct its Node.
 const ASK: &str = r#"set -e
 export KUBECONFIG=/etc/kubernetes/kubelet.conf
 node=$(hostname)
@@ -33,7 +33,7 @@ ask foreign DNS:$node,DNS:kubernetes,IP:$1
 ask ordinary DNS:$node,IP:$2
 "#;
 
-/// A worker asks for the names of an API server, and waits in vain; what it asks for its own name it gets.
+/// Checks that a worker's request for an API server's names is not approved, and that the one for its own name is.
 pub fn wait(cluster: &Cluster<'_>, worker: &Machine) -> Result<(), Error> {
     let first = cluster.first()?;
     let address = |machine: &Machine| machine.identity().addresses().v4.to_string();
@@ -44,7 +44,7 @@ pub fn wait(cluster: &Cluster<'_>, worker: &Machine) -> Result<(), Error> {
         Ok(cluster.kubectl(&state)?.text())
     };
     let begin = Instant::now();
-    while conditions("ordinary")?.is_empty() && begin.elapsed() < PATIENCE {
+    while conditions("ordinary")?.is_empty() && begin.elapsed() < APPROVAL_TIMEOUT {
         std::thread::sleep(Duration::from_secs(1));
     }
     let approved = conditions("ordinary")?;

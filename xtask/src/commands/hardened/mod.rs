@@ -1,4 +1,4 @@
-//! `cargo xtask campaign hardened`: a cluster made with `--hardened`, beside the demands of the CIS benchmark.
+//! `cargo xtask campaign hardened`: checks a cluster that was created with `--hardened` against the CIS benchmark.
 
 mod checks;
 mod foreign_names;
@@ -27,7 +27,7 @@ pub const FLAGS: &[Flag] = &[
     Flag { name: "--from", value: Some("VERSION"), help: "make a cluster of this release, and upgrade it" },
 ];
 
-const PATIENCE: Duration = Duration::from_secs(400);
+const STEP_TIMEOUT: Duration = Duration::from_secs(400);
 const OWN_NAME: &str = "/usr/local/bin/kubewright";
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
@@ -52,12 +52,12 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     }
     let before = cluster.machines().iter().map(look).collect::<Result<Vec<_>, _>>()?;
     make_nodes(&cluster, hardened)?;
-    cluster.wait_for_nodes(PATIENCE)?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
     if earlier.is_some() {
         upgrade(&cluster, &set)?;
         tell(&format!("upgraded to {}", set.version));
     }
-    cluster.wait_for_pods(&["--namespace", "kube-system", "--selector", "tier"], PATIENCE)?;
+    cluster.wait_for_pods(&["--namespace", "kube-system", "--selector", "tier"], STEP_TIMEOUT)?;
     let mut failed = Vec::new();
     let mut count = 0;
     for machine in cluster.machines() {
@@ -85,11 +85,11 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     {
         renew(machine)?;
     }
-    cluster.wait_for_nodes(PATIENCE)?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
     tell("etcd serves with renewed certificates");
     for (machine, before) in cluster.machines().iter().zip(&before).rev() {
         let reset = ["kubewright", "reset", "--force", "--cleanup-tmp-dir"];
-        machine.command(&reset).timeout(PATIENCE).succeed()?;
+        machine.command(&reset).timeout(STEP_TIMEOUT).succeed()?;
         let differences = look(machine)?.differences(before);
         expect("a reset leaves nothing", differences.is_empty(), &differences.join("\n"))?;
     }
@@ -103,7 +103,7 @@ fn make_nodes(cluster: &Cluster<'_>, hardened: &[&str]) -> Result<(), Error> {
     let first = cluster.first()?;
     let run = |machine: &Machine, verb: &str| {
         let command = [&["kubewright", verb, "--config", PATH], hardened].concat();
-        machine.command(&command).timeout(PATIENCE).succeed()
+        machine.command(&command).timeout(STEP_TIMEOUT).succeed()
     };
     first.write_file(PATH, cluster.init_config()?.as_bytes(), 0o600)?;
     run(first, "init")?;
@@ -116,9 +116,9 @@ fn make_nodes(cluster: &Cluster<'_>, hardened: &[&str]) -> Result<(), Error> {
     Ok(())
 }
 
-/// Makes a cluster one of another release, node by node.
+/// Upgrades the cluster to another release, node by node.
 fn upgrade(cluster: &Cluster<'_>, to: &ComponentSet) -> Result<(), Error> {
-    /// These machines have cgroups of version 1, to which kubeadm objects.
+    /// These machines use cgroup v1, which kubeadm rejects.
     const IGNORED: &str = "--ignore-preflight-errors=SystemVerification";
     let first = cluster.first()?.name();
     for machine in cluster.machines() {
@@ -127,18 +127,18 @@ fn upgrade(cluster: &Cluster<'_>, to: &ComponentSet) -> Result<(), Error> {
         } else {
             &["kubewright", "upgrade", "node", IGNORED]
         };
-        machine.command(command).timeout(PATIENCE).succeed()?;
+        machine.command(command).timeout(STEP_TIMEOUT).succeed()?;
         machine.copy_in(&to.kubelet, "/usr/bin/kubelet", 0o755)?;
         machine.command(&["systemctl", "restart", "kubelet"]).succeed()?;
     }
-    Ok(cluster.wait_for_nodes(PATIENCE)?)
+    Ok(cluster.wait_for_nodes(STEP_TIMEOUT)?)
 }
 
 fn look(machine: &Machine) -> Result<State, Error> {
     Ok(State { lines: describe(machine)? })
 }
 
-/// Renews all certificates of a node, and makes sure that etcd uses its own.
+/// Renews all certificates of a node, and checks that etcd serves its new one.
 fn renew(machine: &Machine) -> Result<(), Error> {
     const SERVED: &str =
         "openssl s_client -connect 127.0.0.1:2379 </dev/null 2>/dev/null | openssl x509 -noout -fingerprint";
@@ -146,12 +146,12 @@ fn renew(machine: &Machine) -> Result<(), Error> {
     let fingerprint =
         |command: &str| Ok::<_, Error>(machine.command(&["sh", "-c", command]).succeed()?.text());
     let former = fingerprint(STORED)?;
-    machine.command(&["kubewright", "certs", "renew", "all"]).timeout(PATIENCE).succeed()?;
+    machine.command(&["kubewright", "certs", "renew", "all"]).timeout(STEP_TIMEOUT).succeed()?;
     let (stored, served) = (fingerprint(STORED)?, fingerprint(SERVED)?);
     expect("etcd serves with its new certificate", stored == served && stored != former, &served)
 }
 
-/// What is wrong, if anything is.
+/// Checks a demand on a machine. Returns the violation, if there is one.
 fn judge(machine: &Machine, demand: &Demand) -> Result<Option<String>, Error> {
     let said = |words: &[&str]| -> Result<String, Error> { Ok(machine.command(words).run()?.text()) };
     Ok(match demand {
@@ -195,7 +195,7 @@ fn judge(machine: &Machine, demand: &Demand) -> Result<Option<String>, Error> {
     })
 }
 
-/// The kernel keeps no more of a name.
+/// Truncates a process name to the 15 bytes that the kernel keeps.
 fn short(process: &str) -> &str {
     process.get(..15).unwrap_or(process)
 }
@@ -210,11 +210,11 @@ fn kubelet_has(machine: &Machine, line: &str) -> Result<bool, Error> {
     Ok(String::from_utf8_lossy(&config).lines().any(|found| found.trim() == line))
 }
 
-/// Logs come from kubelets, which the API server only asks once it knows them.
+/// Waits until logs from every node can be read. The API server fetches them only from kubelets whose certificates it trusts.
 fn wait_for_certificates(cluster: &Cluster<'_>) -> Result<(), Error> {
     let logs =
         ["logs", "--namespace", "kube-system", "--selector", "k8s-app=kube-proxy", "--tail", "1", "--prefix"];
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + STEP_TIMEOUT;
     loop {
         let answer = cluster.kubectl(&logs);
         let lines = answer.as_ref().map_or(0, |output| output.text().lines().count());

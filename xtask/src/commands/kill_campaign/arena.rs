@@ -1,4 +1,4 @@
-//! Owns the machines on which runs are killed: made anew for each round, or kept as far as the round needs them.
+//! The machines on which runs are killed. They are recreated for each round, except for those that the rounds share.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use dev::machine::{Lab, Machine, MachineCommand, Stage};
 use crate::error::Error;
 
 const CLUSTER: &str = "kills";
-/// A run may take this long on a busy host.
-const PATIENCE: Duration = Duration::from_secs(400);
+/// Long enough for a run on a busy host.
+const RUN_TIMEOUT: Duration = Duration::from_secs(400);
 
-/// What is killed.
+/// The operation that is killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
     /// `init`, which also uploads certificates.
@@ -28,10 +28,9 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// All of them.
     pub const ALL: [Self; 4] = [Self::Init, Self::Join, Self::ControlPlaneJoin, Self::Renew];
 
-    /// Its name.
+    /// The name for `--operation`.
     pub fn name(self) -> &'static str {
         match self {
             Self::Init => "init",
@@ -41,7 +40,7 @@ impl Operation {
         }
     }
 
-    /// What is killed, as a heading.
+    /// The heading in the results.
     pub fn title(self) -> &'static str {
         match self {
             Self::Init => "`init`",
@@ -59,7 +58,7 @@ impl Operation {
         }
     }
 
-    /// The machine on which it runs.
+    /// The machine on which the operation runs.
     fn place(self) -> &'static str {
         match self {
             Self::Init | Self::Renew => "cp1",
@@ -74,20 +73,20 @@ impl Operation {
 pub enum Sequel {
     /// The same command again.
     Again,
-    /// The same, without the record of the first: the position must show in what is really there.
+    /// The same command again, after the record of the first run was deleted. The run must find its position from the actual state.
     AgainWithoutRecord,
     /// `undo`.
     Undo,
 }
 
-/// Where rounds take place.
+/// The machines and settings that all rounds of a campaign share.
 pub struct Arena<'a> {
     lab: &'a Lab,
     set: &'a ComponentSet,
     spec: ClusterSpec,
     operation: Operation,
     sequel: Sequel,
-    /// What joining takes.
+    /// The credentials for `join`.
     ticket: Option<JoinTicket>,
 }
 
@@ -101,7 +100,7 @@ pub struct Round<'a> {
 }
 
 impl<'a> Arena<'a> {
-    /// Prepares what all rounds of an operation have in common: for `join`, a control plane.
+    /// Prepares what all rounds of an operation share: a control plane, unless the operation is `init`.
     pub fn prepare(
         lab: &'a Lab,
         set: &'a ComponentSet,
@@ -126,7 +125,7 @@ impl<'a> Arena<'a> {
         Ok(Self { lab, set, spec, operation, sequel, ticket })
     }
 
-    /// Machines as if nothing had ever been run on them.
+    /// Returns the machines for a round, in their state before the operation.
     pub fn round(&self) -> Result<Round<'a>, Error> {
         let (lab, set, spec) = (self.lab, self.set, &self.spec);
         if self.operation == Operation::Init {
@@ -135,7 +134,7 @@ impl<'a> Arena<'a> {
             machine.write_file(PATH, cluster.init_config()?.as_bytes(), 0o600)?;
             return Ok(Round { cluster, machine, operation: self.operation });
         }
-        // What joins is no member of the cluster in the lab's eyes, so it is made anew.
+        // The lab has not recorded the joining machine as a member, so `up` recreates it.
         let cluster = Cluster::up(lab, set, spec, &mut |_: &str| {})?;
         let machine = cluster.machine(self.operation.place())?;
         if let Some(ticket) = &self.ticket {
@@ -147,12 +146,10 @@ impl<'a> Arena<'a> {
         Ok(Round { cluster, machine, operation: self.operation })
     }
 
-    /// What is killed.
     pub fn operation(&self) -> Operation {
         self.operation
     }
 
-    /// What follows a killed run.
     pub fn sequel(&self) -> Sequel {
         self.sequel
     }
@@ -165,21 +162,20 @@ impl<'a> Arena<'a> {
 }
 
 impl Round<'_> {
-    /// What runs.
     pub fn operation(&self) -> Operation {
         self.operation
     }
 
-    /// Makes the next round possible: etcd must not wait for a member whose machine is gone.
+    /// Resets a joined control-plane node, so that etcd does not wait for a member whose machine is gone in the next round.
     pub fn leave(&self) -> Result<(), Error> {
         if self.operation == Operation::ControlPlaneJoin {
-            self.machine.command(&["kubeadm", "reset", "--force"]).timeout(PATIENCE).succeed()?;
+            self.machine.command(&["kubeadm", "reset", "--force"]).timeout(RUN_TIMEOUT).succeed()?;
         }
         Ok(())
     }
 
-    /// The command that is killed, and given again.
+    /// The command that is killed and then repeated.
     pub fn command(&self) -> MachineCommand<'_> {
-        self.machine.command(self.operation.arguments()).timeout(PATIENCE)
+        self.machine.command(self.operation.arguments()).timeout(RUN_TIMEOUT)
     }
 }

@@ -1,4 +1,4 @@
-//! Owns what a run leaves on a machine's disk: names, kinds, modes, owners, contents without secrets; and its keys.
+//! Describes what a run leaves on a machine's disk: names, types, modes, owners, contents without secrets, and private keys.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,7 +12,7 @@ use crate::private_keys;
 /// A directory that is compared.
 struct Tree {
     path: &'static str,
-    /// What is below such names is the kubelet's own business.
+    /// The directories whose contents belong to the kubelet or etcd, and are not compared.
     not_entered: &'static [&'static str],
 }
 
@@ -35,11 +35,11 @@ const TREES: [Tree; 4] = [
     Tree { path: "/var/lib/etcd", not_entered: &["member"] },
 ];
 
-/// Files that the kubelet writes, or that differ from run to run by their nature: only that they exist is compared.
+/// The suffixes of files that the kubelet writes, or that always differ between runs. Only their existence is compared.
 const OPAQUE: [&str; 2] = ["_state", ".jsonl"];
-/// A key that the kubelet replaces by one of its own as soon as it runs.
+/// The kubelet replaces the key in this file with its own as soon as it runs.
 const REPLACED: &str = "/etc/kubernetes/kubelet.conf";
-/// The mark of a file that was not completed.
+/// The marker in the name of an incomplete temporary file.
 const TEMPORARY: &str = ".kubewright-";
 
 /// Describes the files of a machine, a line each, sorted. `root` is the machine's root directory.
@@ -55,7 +55,7 @@ pub fn describe(root: &Path) -> io::Result<Vec<String>> {
     Ok(lines)
 }
 
-/// The private keys on a machine, but for those in files that were not completed.
+/// The private keys on a machine, except those in temporary files.
 pub fn keys(root: &Path) -> io::Result<BTreeSet<String>> {
     let mut keys = BTreeSet::new();
     for tree in &TREES {
@@ -73,7 +73,7 @@ pub fn keys(root: &Path) -> io::Result<BTreeSet<String>> {
     Ok(keys)
 }
 
-/// What a kubelet leaves that was stopped while it wrote a checkpoint: a dot and a number.
+/// Whether this is the temporary file of a kubelet that was stopped while it wrote a checkpoint. Its name is a dot and a number.
 fn is_cut_checkpoint(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let number = name.strip_prefix('.').unwrap_or_default();

@@ -1,14 +1,14 @@
-//! Owns what a host is like besides what it stores for others: files, mounts, links, rules, processes and cgroups.
+//! Describes the state of a host: files, mounts, network links, firewall rules, processes and cgroups.
 
 use dev::machine::Machine;
 
 use crate::error::Error;
 
-/// A line for each thing.
+/// Prints one line for each item.
 ///
-/// Left out are what the runtime and systemd keep for themselves, logs, records, the chains that a packet filter always has once
-/// somebody has looked at it, and the number that the other end of a link has since the last boot. A kubelet without a configuration
-/// starts and ends again and again.
+/// It omits the state of the container runtime and systemd, logs, records, the built-in chains that appear once the packet
+/// filter has been listed, and the index of a link's peer, which changes at boot. `active` and `activating` count as equal,
+/// because a kubelet without a configuration restarts continuously.
 const DESCRIBE: &str = r#"
 cd / && find . -xdev \( -path ./var/lib/containerd -o -path ./var/lib/kubewright -o -path ./var/log -o -path ./var/cache \
     -o -path ./dev -o -path ./proc -o -path ./sys -o -path ./run -o -path ./tmp -o -path ./root \) -prune \
@@ -25,7 +25,7 @@ systemctl show kubelet --property=UnitFileState
 systemctl is-active kubelet | sed 's/^active$/activating/'
 true"#;
 
-/// Describes a machine, a line for each thing, sorted.
+/// Describes a machine in sorted lines.
 pub fn describe(machine: &Machine) -> Result<Vec<String>, Error> {
     let text = machine.command(&["sh", "-c", DESCRIBE]).succeed()?.text();
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();

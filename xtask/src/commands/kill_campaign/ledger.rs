@@ -1,5 +1,4 @@
-//! Owns the outcomes of a campaign: kept on disk from round to round, so that a campaign goes on where it was ended, and
-//! told where they were not good.
+//! The outcomes of a campaign. They are saved after each round, so that an interrupted campaign resumes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -19,7 +18,7 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// Opens the ledger of a program and an operation. Another program has another one.
+    /// Opens the ledger of a program and an operation. Each build of the program has its own ledger.
     pub fn open(
         directory: &Path,
         program: &Path,
@@ -35,12 +34,12 @@ impl Ledger {
         Ok(Self { path, outcomes })
     }
 
-    /// Whether a point was visited with a good end.
+    /// Whether a point was visited and passed.
     pub fn has_passed(&self, number: usize) -> bool {
         self.outcomes.get(&number).is_some_and(|outcome| outcome.verdict == Verdict::Equal)
     }
 
-    /// Keeps an outcome.
+    /// Saves an outcome.
     pub fn add(&mut self, outcome: Outcome) -> Result<(), Error> {
         let append = || -> io::Result<()> {
             let mut file = fs::OpenOptions::new().create(true).append(true).open(&self.path)?;
@@ -53,14 +52,14 @@ impl Ledger {
         Ok(())
     }
 
-    /// How many points were visited, and how many of them with a good end.
+    /// The number of points that were visited, and the number that passed.
     pub fn tally(&self) -> (usize, usize) {
         let visited = self.outcomes.values().filter(|outcome| outcome.verdict != Verdict::Strayed);
         let equal = self.outcomes.values().filter(|outcome| outcome.verdict == Verdict::Equal);
         (visited.count(), equal.count())
     }
 
-    /// Renders a table of the points that had no good end; nothing if there are none.
+    /// Renders a table of the points that did not pass, or nothing if there are none.
     pub fn render_faults(&self, unbroken: &Unbroken, points: &[Point]) -> String {
         let mut rows = String::new();
         for (number, point) in (1..).zip(points) {

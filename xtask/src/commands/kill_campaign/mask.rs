@@ -1,13 +1,13 @@
-//! Owns hiding what differs between two runs that did the same: keys, certificates, dates, tokens, and what the API
-//! server and controllers add. Pure.
+//! Masks what differs between two equivalent runs: keys, certificates, dates, tokens, and what the API server and
+//! controllers add. Has no side effects.
 
 use serde_json::Value;
 
 const HIDDEN: &str = "<hidden>";
-/// Text without blanks that is as long is a key, a certificate or a digest.
+/// A base64 word of at least this length is taken to be a key, a certificate or a digest.
 const LONG: usize = 60;
 
-/// Fields of objects that the API server, controllers or the time of day decide.
+/// The fields that the API server, controllers or the clock determine.
 const DECIDED_ELSEWHERE: [&str; 15] = [
     "/status",
     "/metadata/uid",
@@ -41,7 +41,7 @@ pub fn text(text: &str) -> String {
 }
 
 fn word(word: &str) -> String {
-    /// Members of etcd, which lists them by numbers that it draws.
+    /// etcd lists its members in the order of their random IDs, so they are sorted here.
     const MEMBERS: &str = "--initial-cluster=";
     if let Some(members) = word.strip_prefix(MEMBERS) {
         let mut members: Vec<&str> = members.split(',').collect();
@@ -58,12 +58,12 @@ pub fn dates(name: &str) -> String {
     name.chars().map(|c| if dated && c.is_ascii_digit() { '0' } else { c }).collect()
 }
 
-/// An object as a run has made it.
+/// Reduces an object to the parts that the run has determined.
 pub fn object(mut object: Value) -> Value {
     for pointer in DECIDED_ELSEWHERE {
         remove(&mut object, pointer);
     }
-    // A controller collects the rules.
+    // A controller fills in the rules of an aggregated ClusterRole.
     if object.get("aggregationRule").is_some() {
         remove(&mut object, "/rules");
     }
@@ -84,7 +84,7 @@ fn remove(value: &mut Value, pointer: &str) {
     }
 }
 
-/// Hides data everywhere, and identifiers of tokens in names.
+/// Masks keys and certificates in all strings, and token IDs in names.
 fn hide(value: &mut Value) {
     match value {
         Value::String(content) => *content = token_name(&text(content)),
@@ -94,7 +94,7 @@ fn hide(value: &mut Value) {
             *fields = entries
                 .map(|(name, mut value)| {
                     hide(&mut value);
-                    // A signature hangs on the token.
+                    // The signature depends on the token.
                     let hidden = name.starts_with("jws-kubeconfig-");
                     (token_name(&name), if hidden { HIDDEN.into() } else { value })
                 })

@@ -1,6 +1,6 @@
-//! `cargo xtask campaign kill`: the proof that a run killed at any point goes on when its command is given again.
+//! `cargo xtask campaign kill`: proves that a run that is killed at any point resumes when the command is repeated.
 //!
-//! The reasons for the way it counts and kills are in `docs/contributing/campaigns.md`.
+//! `docs/contributing/campaigns.md` explains how the points are counted and the runs are killed.
 
 mod arena;
 pub mod files;
@@ -44,7 +44,7 @@ pub const FLAGS: &[Flag] = &[
     WRITE,
 ];
 
-/// A run that does something else than usual before it is killed gets so many further chances.
+/// The number of attempts at a point, if the run deviates from the uninterrupted one before it is killed.
 const ATTEMPTS: usize = 3;
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
@@ -95,7 +95,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let title = format!("{}{how}", operation.title());
     let title = Some(title.as_str());
     publish(&arguments, &Section { page: &INTERRUPTIONS, name: &name, title, command: "kill", body: &body })?;
-    // A part of a campaign is judged by its own points, the whole by all that were counted.
+    // Judge only the chosen points. For a whole campaign, those are all that were counted.
     let all_equal = chosen.iter().all(|number| ledger.has_passed(*number));
     Ok(if all_equal { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
@@ -146,7 +146,7 @@ fn range(arguments: &Arguments, counted: usize) -> Result<RangeInclusive<usize>,
     }
 }
 
-/// Copies the program to where the next build does not replace it.
+/// Copies the program, so that the next build does not replace it.
 fn keep(program: &Path, directory: &Path) -> Result<PathBuf, Error> {
     let kept = directory.join("program");
     let copy = || std::fs::create_dir_all(directory).and_then(|()| std::fs::copy(program, &kept));

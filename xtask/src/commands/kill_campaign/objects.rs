@@ -1,4 +1,4 @@
-//! Owns what a run leaves in a cluster: the objects that it makes, each as one line.
+//! Describes the objects that a run creates in a cluster, one line for each.
 
 use dev::cluster::{Cluster, ClusterError};
 use serde_json::Value;
@@ -9,9 +9,9 @@ use super::mask;
 const WHOLE_KINDS: &str = "nodes,certificatesigningrequests,roles.rbac.authorization.k8s.io,\
                            rolebindings.rbac.authorization.k8s.io,clusterroles.rbac.authorization.k8s.io,\
                            clusterrolebindings.rbac.authorization.k8s.io,deployments.apps,daemonsets.apps";
-/// Kinds that controllers make objects of, some of them late.
+/// The kinds of which controllers also create objects, some of them late.
 const MIXED_KINDS: &str = "configmaps,secrets,serviceaccounts,services";
-/// Those of them that are a run's, by the beginnings of their names.
+/// The name prefixes of the objects of `MIXED_KINDS` that a run creates.
 const OWN: [&str; 8] = [
     "kubeadm-config",
     "kubelet-config",
@@ -32,7 +32,7 @@ pub fn describe(cluster: &Cluster<'_>) -> Result<Vec<String>, ClusterError> {
     Ok(lines)
 }
 
-/// The identifiers of the bootstrap tokens by which nodes may join.
+/// The IDs of the bootstrap tokens with which nodes can join.
 pub fn joining_tokens(cluster: &Cluster<'_>) -> Result<Vec<String>, ClusterError> {
     let selector = "type=bootstrap.kubernetes.io/token";
     let secrets = cluster.list(&["secrets", "--namespace", "kube-system", "--field-selector", selector])?;
@@ -44,7 +44,7 @@ pub fn joining_tokens(cluster: &Cluster<'_>) -> Result<Vec<String>, ClusterError
 fn is_own(object: &Value) -> bool {
     let kind = object["kind"].as_str().unwrap_or_default().to_lowercase();
     if kind == "certificatesigningrequest" {
-        // Others are those by which kubelets renew what they have.
+        // The other CSRs are kubelets' renewals.
         return name(object).starts_with("node-csr-");
     }
     !MIXED_KINDS.contains(&kind) || OWN.iter().any(|own| name(object).starts_with(own))
@@ -57,7 +57,7 @@ fn describe_object(object: Value) -> String {
         let conditions = object.pointer("/status/conditions").and_then(Value::as_array);
         let conditions: Vec<_> = conditions.into_iter().flatten().map(|c| c["type"].to_string()).collect();
         let user = text("/spec/username");
-        // Every token has an identifier of its own.
+        // Drop the token's ID from the user name, because it differs in every run.
         let group = user.as_str().unwrap_or_default().rsplit_once(':').map_or("", |(group, _)| group);
         return format!("{kind} {} {group} {conditions:?}", text("/spec/signerName"));
     }

@@ -1,4 +1,4 @@
-//! Owns one round: a run that is killed at a point, the same command again, and what is there afterwards.
+//! One round of the campaign: kills a run at a point, repeats the command, and compares the resulting state.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -15,57 +15,53 @@ use crate::error::Error;
 
 const TRACE: &str = "/root/trace";
 const RECORDS: &str = "/var/lib/kubewright";
-/// What ends a process by SIGKILL, as shells tell it.
+/// The exit status that shells report for SIGKILL.
 const KILLED: i32 = 128 + 9;
-/// Nodes become ready, and controllers come to rest, within this time.
+/// The timeout for nodes to become Ready and for controllers to settle.
 const SETTLE: Duration = Duration::from_secs(90);
-/// Tells whether the certificates of a control plane fit their keys.
+/// Prints whether each certificate of the control plane matches its key.
 const PAIRS: &str = "cd /etc/kubernetes/pki; for key in *.key etcd/*.key; do name=${key%.key}; test -f $name.crt || continue; \
                      test \"$(openssl x509 -noout -pubkey -in $name.crt)\" = \"$(openssl pkey -pubout -in $key)\" && \
                      echo $name fits || echo $name DOES NOT FIT; done";
-const PAUSE: Duration = Duration::from_millis(300);
+const STATE_POLL_INTERVAL: Duration = Duration::from_millis(300);
 
-/// What a run leaves: lines that two runs with the same effect have in common.
+/// The state after a run, as lines that are equal for two runs with the same effect.
 #[derive(Debug, PartialEq, Eq)]
 pub struct State {
-    /// In any order.
+    /// The order does not matter.
     pub lines: Vec<String>,
 }
 
-/// The step that starts the kubelet, and with it everything else. What a run of `init` did before is on the host alone.
+/// The step that starts the kubelet, and with it everything else. Before this step, `init` has changed only the host.
 const KUBELET_START: &str = "kubelet-start/start";
-/// So many rounds that were killed before that step still go the whole way.
+/// Of the rounds that are killed before `KUBELET_START`, those whose number is a multiple of this still run to the end.
 const WHOLE_WAY: usize = 10;
 
-/// An unbroken run.
+/// An uninterrupted run.
 pub struct Unbroken {
-    /// What it changed.
     pub trace: Vec<Mutation>,
-    /// What it left.
     pub state: State,
-    /// What was on the host when it was about to start the kubelet, if that was its first effect outside the host.
+    /// The host's files just before the kubelet starts, if that is the run's first effect outside the host.
     on_the_way: Option<State>,
-    /// How long it took.
     pub took: Duration,
 }
 
 /// How a round ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Verdict {
-    /// As an unbroken run does.
+    /// The result equals that of an uninterrupted run.
     Equal,
-    /// Something is different; what.
+    /// The result differs in these ways.
     Different(Vec<String>),
-    /// The run did something else before it was killed, so the point was not visited.
+    /// The run deviated from the uninterrupted one before it was killed, so the point was not visited.
     Strayed,
 }
 
-/// A round that took place.
+/// The result of a round.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Outcome {
     /// Number of the point, from 1.
     pub number: usize,
-    /// How it ended.
     pub verdict: Verdict,
     /// How long the second run took, in seconds.
     pub resumed: f64,
@@ -88,10 +84,10 @@ pub fn run_unbroken(arena: &Arena<'_>) -> Result<Unbroken, Error> {
     let trace = read_trace(&round)?;
     round.cluster.wait_for_nodes(SETTLE)?;
     let mut state = observe(&round)?;
-    // Come to rest is what looks the same twice.
+    // The state has settled when two observations are equal.
     let deadline = Instant::now() + SETTLE;
     loop {
-        std::thread::sleep(PAUSE * 10);
+        std::thread::sleep(STATE_POLL_INTERVAL * 10);
         let next = observe(&round)?;
         if next == state || Instant::now() > deadline {
             round.leave()?;
@@ -101,7 +97,7 @@ pub fn run_unbroken(arena: &Arena<'_>) -> Result<Unbroken, Error> {
     }
 }
 
-/// Kills a run at a point, gives the command again, and compares.
+/// Kills a run at a point, repeats the command, and compares.
 pub fn run(arena: &Arena<'_>, unbroken: &Unbroken, number: usize, point: Point) -> Result<Outcome, Error> {
     let round = arena.round()?;
     let outcome = kill_and_repeat(arena, &round, unbroken, number, point)?;
@@ -152,7 +148,7 @@ fn kill_and_repeat(
     let mut faults: Vec<_> = judge_output(round.operation(), &output, complete).into_iter().collect();
     if faults.is_empty() {
         faults.extend(compare(round, &unbroken.state)?);
-        // Renewing anew means new keys.
+        // A repeated renewal generates new keys.
         if round.operation() != Operation::Renew {
             faults.extend(lost_keys(&keys, &files::keys(&root).map_err(failed(&root))?));
         }
@@ -164,9 +160,9 @@ fn kill_and_repeat(
     Ok(Outcome { number, verdict, resumed })
 }
 
-/// Takes back what a killed run has done, and compares the host with what it was before.
+/// Undoes a killed run, and compares the host with its earlier state.
 fn undo(round: &Round<'_>, number: usize, before: &State) -> Result<Outcome, Error> {
-    /// What is said where the run had not begun to change anything.
+    /// The error code if the run had not changed anything yet.
     const NOTHING: &str = "reset.nothing-to-undo";
     const OWN_NAME: &str = "/usr/local/bin/kubewright";
     round.machine.command(&["ln", "--symbolic", "/usr/bin/kubeadm", OWN_NAME]).succeed()?;
@@ -184,8 +180,8 @@ fn undo(round: &Round<'_>, number: usize, before: &State) -> Result<Outcome, Err
 }
 
 impl Unbroken {
-    /// What must be on the host when the kubelet is about to be started, if a round can be judged by that: up to there a
-    /// run sees nothing but the host, so from the same state it goes on in the same way.
+    /// The expected files just before the kubelet starts, if they are enough to judge this round. Up to that step a run sees
+    /// only the host, so from the same state it continues in the same way.
     fn on_the_way(&self, number: usize, point: Point) -> Option<&State> {
         let start = self.trace.iter().position(|mutation| mutation.step == KUBELET_START)?;
         let is_before = point.mutation <= start && !number.is_multiple_of(WHOLE_WAY);
@@ -204,7 +200,8 @@ fn judge_stop(output: &Output) -> Option<String> {
     (output.status != KILLED).then(text)
 }
 
-/// A run that had only its report left to print is complete; given again, it is refused as the reference refuses it.
+/// Judges the repeated run. If the killed run had only its report left to print, it was complete, and the repetition is
+/// refused as kubeadm refuses it.
 fn judge_output(operation: Operation, output: &Output, complete: bool) -> Option<String> {
     match (output.status, complete && operation != Operation::Renew) {
         (0, false) => None,
@@ -217,7 +214,7 @@ fn judge_output(operation: Operation, output: &Output, complete: bool) -> Option
     }
 }
 
-/// Waits until the state is the unbroken run's; what is different when it does not become so.
+/// Waits until the state equals that of the uninterrupted run. Returns the differences that remain after the timeout.
 fn compare(round: &Round<'_>, unbroken: &State) -> Result<Vec<String>, Error> {
     let deadline = Instant::now() + SETTLE / 3;
     if let Err(late) = round.cluster.wait_for_nodes(SETTLE) {
@@ -228,7 +225,7 @@ fn compare(round: &Round<'_>, unbroken: &State) -> Result<Vec<String>, Error> {
         if state == *unbroken || Instant::now() > deadline {
             return Ok(state.differences(unbroken));
         }
-        std::thread::sleep(PAUSE);
+        std::thread::sleep(STATE_POLL_INTERVAL);
     }
 }
 
@@ -250,7 +247,7 @@ fn observe_files(round: &Round<'_>) -> Result<State, Error> {
     Ok(State { lines: without_addresses(round, lines) })
 }
 
-/// Machines that are made anew need not get the addresses that they had.
+/// Masks the machines' addresses, which may change when the machines are recreated.
 fn without_addresses(round: &Round<'_>, mut lines: Vec<String>) -> Vec<String> {
     for machine in round.cluster.machines() {
         let addresses = machine.addresses();
@@ -263,7 +260,7 @@ fn without_addresses(round: &Round<'_>, mut lines: Vec<String>) -> Vec<String> {
 }
 
 impl State {
-    /// Lines with a sign: `-` is only in the unbroken run's, `+` only in this one.
+    /// The differing lines: `-` marks those only in `unbroken`, and `+` those only in this state.
     pub fn differences(&self, unbroken: &State) -> Vec<String> {
         let (here, there) = (count(&self.lines), count(&unbroken.lines));
         let missing = there.difference(&here).map(|(line, _)| format!("- {line}"));
@@ -271,7 +268,7 @@ impl State {
     }
 }
 
-/// Lines with how often they occurred before, so that repeated ones count.
+/// Pairs each line with the number of its earlier occurrences, so that repeated lines count.
 fn count(lines: &[String]) -> BTreeSet<(&str, usize)> {
     let mut counted = BTreeSet::new();
     for line in lines {
@@ -286,7 +283,7 @@ fn lost_keys(before: &BTreeSet<String>, after: &BTreeSet<String>) -> Option<Stri
     (lost > 0).then(|| format!("{lost} of {} keys that the killed run wrote are not in use", before.len()))
 }
 
-/// Whether the token that is shown to people is not the one, and only one, that lets nodes join.
+/// Returns a problem unless the printed token is the only one with which nodes can join.
 fn wrong_token(printed: &str, tokens: &[String]) -> Option<String> {
     let mut words = printed.split_ascii_whitespace();
     words.find(|word| *word == "--token");

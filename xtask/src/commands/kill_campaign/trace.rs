@@ -1,8 +1,8 @@
-//! Owns the trace of a run, and the points at which runs are killed. Pure.
+//! The trace of a run, and the points at which runs are killed. Has no side effects.
 
 use std::fmt;
 
-/// One change of the world, as the program's trace has it.
+/// One change, as the program's trace records it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mutation {
     /// The step it belongs to.
@@ -13,26 +13,23 @@ pub struct Mutation {
     pub what: String,
 }
 
-/// A side of a mutation.
+/// Whether a run is killed right before or right after a mutation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
-    /// Right before it.
     Before,
-    /// Right after it.
     After,
 }
 
 /// An instant at which a run is killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Point {
-    /// The side of the mutation.
     pub side: Side,
-    /// The mutation, from 1.
+    /// The mutation's number, from 1.
     pub mutation: usize,
 }
 
 impl fmt::Display for Point {
-    /// As the program understands it.
+    /// Formats the point as the value of `KUBEWRIGHT_KILL`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let side = match self.side {
             Side::Before => "before",
@@ -42,7 +39,7 @@ impl fmt::Display for Point {
     }
 }
 
-/// Reads a trace: a line for each mutation, its fields separated by tabulators.
+/// Parses a trace: one line for each mutation, with tab-separated fields.
 pub fn parse(text: &str) -> Vec<Mutation> {
     let parse_line = |line: &str| {
         let mut fields = line.splitn(3, '\t').map(|field| mask(field.trim_end()));
@@ -65,7 +62,7 @@ pub fn points(trace: &[Mutation]) -> Vec<Point> {
     points
 }
 
-/// Whether a run that was killed at a point did, up to there, what the unbroken one did.
+/// Whether a killed run made the same mutations as the uninterrupted one, up to the point.
 pub fn is_on_course(unbroken: &[Mutation], killed: &[Mutation], point: Point) -> bool {
     let made = match point.side {
         Side::Before => point.mutation - 1,
@@ -74,7 +71,7 @@ pub fn is_on_course(unbroken: &[Mutation], killed: &[Mutation], point: Point) ->
     killed.len() == made && unbroken.get(..made) == Some(killed)
 }
 
-/// Hides what each run chooses anew: names of tokens and of requests, and dates.
+/// Masks what differs in every run: the names of tokens and CSRs, and dates.
 fn mask(text: &str) -> String {
     const CHOSEN: [&str; 2] = ["bootstrap-token-", "node-csr-"];
     for prefix in CHOSEN {

@@ -1,10 +1,10 @@
-//! What users notice of a version, as `CHANGELOG.md` tells it.
+//! The release notes of each version, from `CHANGELOG.md`.
 
 use std::fmt::Write as _;
 
 use super::Commit;
 
-/// Of a line in the changelog of a package, without its indentation.
+/// The width of a line in a package's changelog, without its indentation.
 const WIDTH: usize = 75;
 
 /// The sections of `CHANGELOG.md`, newest first.
@@ -12,7 +12,7 @@ pub struct Changes(Vec<Version>);
 
 struct Version {
     number: String,
-    /// The section as it stands there.
+    /// The section's text, unchanged.
     text: String,
     /// Each change on one line.
     notes: Vec<String>,
@@ -42,12 +42,12 @@ impl Changes {
         Changes(versions)
     }
 
-    /// What is said of a version.
+    /// The section of a version.
     pub fn of(&self, number: &str) -> Option<&str> {
         self.0.iter().find(|version| version.number == number).map(|version| version.text.trim())
     }
 
-    /// The same for packages, in the form that nfpm reads. JSON is YAML, too.
+    /// The changelog of a version for packages, in nfpm's format. It is written as JSON, which is valid YAML.
     pub fn for_packages(&self, number: &str, commit: &Commit) -> String {
         let version = self.0.iter().find(|version| version.number == number);
         let notes = version.into_iter().flat_map(|version| &version.notes);

@@ -1,24 +1,22 @@
-//! The commit that a release is made from. Its date is that of all files.
+//! The commit that a release is built from. All files of the release get its date.
 
 use std::process::Command;
 
 use super::answer;
 use crate::error::Error;
 
-/// A commit.
 pub struct Commit {
-    /// Its id.
     pub id: String,
-    /// Seconds since 1970.
+    /// The commit time, in seconds since 1970.
     pub time: String,
-    /// The same as `2026-12-20T17:00:00Z`.
+    /// The commit time in the form `2026-12-20T17:00:00Z`.
     pub date: String,
-    /// Nothing else is in the tree than what was committed.
+    /// Whether the working tree has no uncommitted changes.
     pub is_clean: bool,
 }
 
 impl Commit {
-    /// That of this tree.
+    /// The commit that is checked out.
     pub fn current() -> Result<Commit, Error> {
         let git = |arguments: &[&str]| {
             answer(Command::new("git").env("TZ", "UTC").args(arguments)).map(|text| text.trim().to_owned())
@@ -32,7 +30,7 @@ impl Commit {
         })
     }
 
-    /// What `version` tells of a build, by the variables that it is compiled with.
+    /// The environment variables that embed the commit in the build, for `version` to print.
     pub fn variables(&self) -> [(String, String); 3] {
         let state = if self.is_clean { "clean" } else { "dirty" };
         [("GIT_COMMIT", self.id.as_str()), ("GIT_TREE_STATE", state), ("BUILD_DATE", &self.date)]

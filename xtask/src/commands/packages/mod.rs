@@ -1,6 +1,6 @@
-//! `cargo xtask packages`: what people install: deb, rpm and an archive for each kind of machine, and a list of digests.
+//! `cargo xtask packages`: builds a deb, an rpm and an archive for each architecture, and a list of digests.
 //!
-//! The same commit gives the same files, byte for byte, whoever makes them and wherever.
+//! The build is reproducible: the same commit gives the same files, byte for byte, on any machine.
 
 mod changes;
 mod commit;
@@ -36,7 +36,7 @@ pub const FLAGS: &[Flag] = &[PROCESSOR];
 const PLACE: &str = "target/packages";
 /// The version of the program.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
-/// The digests of all other files.
+/// The file with the digests of all other files.
 pub const DIGESTS: &str = "SHA256SUMS";
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
@@ -59,9 +59,9 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Makes all files of a release for these machines, and returns where they are.
+/// Builds all files of a release for these targets, and returns their paths.
 pub fn make(targets: &[&Target], progress: &Progress) -> Result<Vec<PathBuf>, Error> {
-    // Links in packages have the modes that this process gives them.
+    // The modes of links in packages depend on this process's umask.
     rustix::process::umask(Mode::from_raw_mode(0o022));
     let commit = Commit::current()?;
     let changes = Changes::parse(&read(&in_tree("CHANGELOG.md"))?);
@@ -96,7 +96,7 @@ pub fn make(targets: &[&Target], progress: &Progress) -> Result<Vec<PathBuf>, Er
     files_in(&results)
 }
 
-/// The files in a directory, by name.
+/// The files in a directory, sorted by name.
 pub fn files_in(directory: &Path) -> Result<Vec<PathBuf>, Error> {
     let failed = |source| Error::File { path: directory.to_owned(), source };
     let mut files: Vec<PathBuf> =

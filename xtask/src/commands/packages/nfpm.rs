@@ -1,4 +1,4 @@
-//! nfpm, which makes deb and rpm from one description.
+//! Runs nfpm, which builds deb and rpm packages from one description.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -16,30 +16,29 @@ const NFPM: GoTool = GoTool {
     folder: "./cmd/nfpm",
 };
 
-/// What packages are made for.
+/// A package format.
 #[derive(Clone, Copy)]
 pub enum Format {
-    /// Debian, Ubuntu and their kin.
+    /// For Debian, Ubuntu and their derivatives.
     Deb,
-    /// Fedora, RHEL, SUSE and their kin.
+    /// For Fedora, RHEL, SUSE and their derivatives.
     Rpm,
 }
 
-/// The program.
+/// The path of the nfpm program.
 pub struct Nfpm(PathBuf);
 
 impl Nfpm {
-    /// Returns the program, which is compiled the first time.
+    /// Returns the program, and compiles it on first use.
     pub fn ensure() -> Result<Nfpm, Error> {
         Ok(Nfpm(NFPM.ensure()?))
     }
 
-    /// Where it is.
     pub fn path(&self) -> &Path {
         &self.0
     }
 
-    /// Makes a package of what is described below `packaging/`.
+    /// Builds a package from a description in `packaging/`.
     pub fn package(
         &self,
         stage: &Stage,

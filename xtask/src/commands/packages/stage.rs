@@ -1,4 +1,4 @@
-//! The directory with all that packages contain, under the names that `packaging/*.yaml` have for it.
+//! The staging directory with the packages' contents, under the names that `packaging/*.yaml` use.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use crate::documents::{in_tree, read, write};
 use crate::error::Error;
 
 const PROGRAM: &str = "kubewright";
-/// The names of the program, and the shells for which it completes command lines under them.
+/// The program's names, each with the shells that get a completion script.
 const NAMES: [(&str, &[&str]); 2] = [("kubewright", &["bash", "fish", "zsh"]), ("kubeadm", &["bash", "zsh"])];
 const COPIED: [&str; 6] = [
     "LICENSE",
@@ -19,15 +19,14 @@ const COPIED: [&str; 6] = [
     "packaging/reload-systemd",
     DROP_IN,
 ];
-/// How systemd starts a kubelet. Packages of both families have it, with the place that each has for users' settings.
+/// The systemd drop-in for the kubelet. Both package formats ship it, each with its own directory for the user's settings.
 const DROP_IN: &str = "crates/dev/src/components/node_layer/10-kubeadm.conf";
 const SETTINGS: [(&str, &str); 2] = [("deb", "/etc/default/"), ("rpm", "/etc/sysconfig/")];
 
-/// The directory.
 pub struct Stage(pub PathBuf);
 
 impl Stage {
-    /// Puts everything there but the program, which writes its own pages.
+    /// Stages everything except the target's program. `program` generates the manual pages and completion scripts.
     pub fn make(
         directory: &Path,
         program: &Path,
@@ -40,7 +39,7 @@ impl Stage {
             let pages = directory.join("man").join(name);
             answer(Command::new(program).args(["man", "--name", name]).arg(&pages))?;
             answer(Command::new("sh").current_dir(&pages).args(["-c", "gzip --best --no-name *"]))?;
-            // The program is what it is called.
+            // The program's behaviour depends on its file name.
             let called = directory.join(name);
             fs::copy(program, &called).map_err(|source| Error::File { path: called.clone(), source })?;
             for shell in shells {
@@ -61,14 +60,14 @@ impl Stage {
         Ok(stage)
     }
 
-    /// Takes the program for one kind of machine in the place of that for another.
+    /// Replaces the staged program with the one for the next target.
     pub fn take_program(&self, program: &Path) -> Result<(), Error> {
         let target = self.0.join(PROGRAM);
         fs::copy(program, &target).map_err(|source| Error::File { path: target, source })?;
         self.open()
     }
 
-    /// Lets everybody read everything: files have the modes that they have for whoever makes packages.
+    /// Makes everything readable for all, so that the modes do not depend on the user who builds the packages.
     fn open(&self) -> Result<(), Error> {
         answer(Command::new("chmod").args(["--recursive", "u=rwX,go=rX"]).arg(&self.0)).map(drop)
     }

@@ -1,4 +1,4 @@
-//! `cargo xtask campaign pod-network`: `init --network` gives clusters of two nodes the real Flannel, whose programs are compiled here.
+//! `cargo xtask campaign pod-network`: `init --network` installs the real Flannel, compiled here, on clusters of two nodes.
 
 mod plain;
 
@@ -19,20 +19,20 @@ use crate::error::Error;
 pub const FLAGS: &[Flag] = &[VERSION, BUILD];
 
 const CLUSTER: &str = "pod-network";
-const PATIENCE: Duration = Duration::from_secs(400);
+const STEP_TIMEOUT: Duration = Duration::from_secs(400);
 
-/// A network, and the addresses of the cluster's Pods. The switch between the machines has no way to ranges that are given here, so
-/// that only the network can bring packets there.
+/// Each case is a network, the IP families and the Pod ranges. The switch between the machines has no route to these ranges,
+/// so only the network plugin can deliver packets there.
 const CASES: [(&str, IpFamilies, Option<&str>); 3] = [
     ("flannel", IpFamilies::Ipv4, None),
     ("flannel", IpFamilies::DualStack, Some("10.42.0.0/16,fd42::/48")),
     ("flannel-host-gw", IpFamilies::Ipv4, Some("10.42.0.0/16")),
 ];
 
-/// Machines of the lab have a network, so that no cluster needs one.
+/// Removes the CNI configuration that the lab's machines have by default.
 const REMOVE_CONFIGURATION: &str = "rm /etc/cni/net.d/*";
 
-/// Looks like a plugin, and is none.
+/// A DaemonSet that looks like a network plugin.
 const SECOND: &str = "apiVersion: apps/v1
 kind: DaemonSet
 metadata: {name: second, namespace: kube-system}
@@ -85,7 +85,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Gives the Pods other ranges, or none, so that the program has to choose.
+/// Replaces the Pod ranges, or removes them so that the program has to choose.
 fn with_ranges(config: &str, ranges: Option<&str>) -> String {
     let lines =
         config.lines().filter_map(|line| match (line.trim_start().starts_with("podSubnet:"), ranges) {
@@ -98,5 +98,5 @@ fn with_ranges(config: &str, ranges: Option<&str>) -> String {
 
 fn run_program(machine: &Machine, arguments: &[&str]) -> Result<String, Error> {
     let command = [&["kubewright"], arguments].concat();
-    Ok(machine.command(&command).timeout(PATIENCE).succeed()?.text())
+    Ok(machine.command(&command).timeout(STEP_TIMEOUT).succeed()?.text())
 }

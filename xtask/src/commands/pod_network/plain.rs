@@ -1,4 +1,4 @@
-//! Two machines with nothing but Debian become a cluster with a network, by what a person types.
+//! Two plain Debian machines become a cluster with a Pod network, using the commands that a user types.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,7 +9,7 @@ use dev::cluster::{ClusterError, IpFamilies, boot_plain, import_images};
 use dev::components::{ComponentSet, Image};
 use dev::machine::{Lab, Machine, Oddities};
 
-use super::{PATIENCE, with_ranges};
+use super::{STEP_TIMEOUT, with_ranges};
 use crate::commands::installation::find_join;
 use crate::commands::packages::answer;
 use crate::commands::test::expect;
@@ -18,10 +18,10 @@ use crate::progress::Progress;
 
 const PREPARE: &str = "cd /root && tar --extract --file node.bundle root/usr/bin/kubewright && \
     root/usr/bin/kubewright node prepare --bundle node.bundle";
-/// The second machine has joined a moment before the cluster knows its node.
+/// Waits for the second Node first, because it appears a moment after `join` has ended.
 const STATUS: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; \
     kubectl wait --for=create node/second --timeout=60s && kubewright network status --wait 5m";
-/// CoreDNS runs on the first machine, since the other one came later.
+/// Prints the address of a CoreDNS Pod. It runs on the first machine, because the second one joined later.
 const DNS_ADDRESS: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf --namespace kube-system get pods \
     --selector k8s-app=kube-dns --output jsonpath='{.items[0].status.podIP}'";
 
@@ -39,7 +39,7 @@ pub fn run(
     let [first, second] = &machines[..] else { return Ok(()) };
     let step = |machine: &Machine, what: &str, script: &str| -> Result<String, Error> {
         let begin = Instant::now();
-        let said = machine.command(&["sh", "-c", script]).timeout(PATIENCE).succeed()?.text();
+        let said = machine.command(&["sh", "-c", script]).timeout(STEP_TIMEOUT).succeed()?.text();
         progress.tell(&format!("plain Debian: {what}: {:.1} s", begin.elapsed().as_secs_f64()));
         Ok(said)
     };
@@ -60,7 +60,7 @@ pub fn run(
     first.write_file(PATH, with_ranges(&config, None).as_bytes(), 0o600)?;
     let init = format!("kubewright init --config {PATH} --network flannel");
     let join = find_join(&step(first, "init --network flannel", &init)?);
-    // What the kernel of this machine lacks is the same there.
+    // The second machine shares this host's kernel, which fails the system verification.
     let join = format!("{join} --ignore-preflight-errors SystemVerification");
     step(second, "what init has printed", &join)?;
     step(first, "network status --wait", STATUS)?;

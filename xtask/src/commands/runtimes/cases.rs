@@ -1,22 +1,22 @@
-//! Machines with a container runtime, as their owners have left them.
+//! The test cases: machines on which a container runtime is already installed.
 
 /// A machine with a runtime.
 pub struct Case {
     /// Its name for `--runtime`.
     pub name: &'static str,
-    /// Packages of Debian that bring it.
+    /// The Debian packages that install the runtime.
     pub packages: &'static [&'static str],
-    /// What Debian has no package for.
+    /// The programs that Debian has no package for.
     pub programs: &'static [&'static str],
-    /// What somebody has done with it.
+    /// The script that configures the runtime as its administrator might have.
     pub base: &'static str,
     /// Succeeds if the runtime is the one that was there before.
     pub is_kept: &'static str,
-    /// The node uses a second runtime.
+    /// Whether the node uses a second runtime.
     pub has_second: bool,
-    /// What the configuration names, because several listen.
+    /// The socket to name in the configuration, if several runtimes are listening.
     pub socket: Option<&'static str>,
-    /// What works on the node.
+    /// The commands that must work on the node.
     pub talk: &'static str,
 }
 
@@ -25,7 +25,7 @@ const CONTAINERD: &str = "test \"$(readlink /proc/$(systemctl show --property Ma
 
 const LOGS: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf --namespace kube-system logs etcd-node | \
                     grep --quiet 'ready to serve client requests'";
-/// A Pod tells what it says, and runs a further program.
+/// Reads a Pod's log, and executes a command in it.
 const TALK: &str = "set -e; export KUBECONFIG=/etc/kubernetes/admin.conf
     kubectl --namespace kube-system logs etcd-node | grep --quiet 'ready to serve client requests'
     kubectl --namespace kube-system exec etcd-node -- etcdctl version";
@@ -41,7 +41,7 @@ pub const CASES: [Case; 6] = [
         socket: None,
         talk: TALK,
     },
-    // Systems that come as an image have the configuration where nobody can write.
+    // Image-based systems keep the configuration in a read-only place.
     Case {
         name: "image",
         packages: &["containerd"],
@@ -57,7 +57,7 @@ pub const CASES: [Case; 6] = [
         socket: None,
         talk: TALK,
     },
-    // Docker's own packages turn off what serves kubelets.
+    // Docker's own packages disable containerd's CRI plugin.
     Case {
         name: "docker",
         packages: &["docker.io"],
@@ -79,7 +79,7 @@ pub const CASES: [Case; 6] = [
         socket: None,
         talk: TALK,
     },
-    // Podman gives it images: both keep them in the same place.
+    // Podman loads the images for CRI-O, because both use the same image store.
     Case {
         name: "cri-o",
         packages: &["netavark", "podman", "runc"],
@@ -95,11 +95,11 @@ pub const CASES: [Case; 6] = [
         packages: &["docker.io"],
         programs: &["cri-dockerd"],
         base: include_str!("cri-dockerd.sh"),
-        // Docker mounts what its containers in the network of the machine share, and keeps it.
+        // Docker leaves a mount behind for the containers in the host's network.
         is_kept: "umount /run/docker/netns/default; systemctl is-active docker cri-docker",
         has_second: false,
         socket: Some("unix:///var/run/cri-dockerd.sock"),
-        // Its addresses for `exec` lack what current kubelets need: `http:`.
+        // `exec` is not tested: cri-dockerd's URLs for it lack the `http:` that current kubelets need.
         talk: LOGS,
     },
 ];

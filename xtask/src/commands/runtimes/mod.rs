@@ -1,4 +1,4 @@
-//! `cargo xtask campaign runtimes`: machines that have a container runtime already become nodes that use it, and are then what they were.
+//! `cargo xtask campaign runtimes`: machines that already have a container runtime become nodes that use it, and are then restored.
 
 mod cases;
 
@@ -29,7 +29,7 @@ const PROGRAMS: Flag = Flag {
 };
 pub const FLAGS: &[Flag] = &[RUNTIME, PROGRAMS, BUILD];
 
-/// Listens where CRI-O does.
+/// The socket of the second runtime, at CRI-O's usual path.
 const SECOND: &str = "unix:///var/run/crio/crio.sock";
 const BEGIN_SECOND: &str = "set -e; cd /root
     printf '[Service]\\nDelegate=yes\\nKillMode=process\\nExecStart=/usr/bin/containerd --address /run/crio/crio.sock \
@@ -44,9 +44,9 @@ const BUNDLE: &str = "/root/node.bundle";
 const READY: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; \
     kubectl wait --for=condition=Ready node --all --timeout=300s && \
     kubectl --namespace kube-system wait --for=condition=Ready pod --all --timeout=300s";
-/// Runs containers where a runtime has no settings for what test machines may not do.
+/// A wrapper for runc, for runtimes that have no settings for the restrictions of the test machines.
 const RUNC: &str = include_str!("runc.pl");
-const PATIENCE: Duration = Duration::from_secs(600);
+const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
@@ -78,13 +78,13 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// One machine that is tried.
+/// The test of one case.
 struct Trial<'a> {
     lab: &'a Lab,
     set: &'a ComponentSet,
     case: &'a Case,
     program: &'a Path,
-    /// Where there are programs that Debian does not have.
+    /// The directory with the programs that Debian has no package for.
     programs: Option<&'a Path>,
     bundle: &'a PathBuf,
     progress: &'a Progress,
@@ -148,7 +148,7 @@ impl Trial<'_> {
         Ok(())
     }
 
-    /// Which of two runtimes is meant, both programs want to be told.
+    /// Checks that both programs refuse to choose between two runtimes, with the same message.
     fn compare_refusals(&self, machine: &Machine, config: &str) -> Result<(), Error> {
         machine.write_file(PATH, with_socket(config, None).as_bytes(), 0o600)?;
         machine.copy_in(&self.set.kubeadm_reference, "/root/reference", 0o755)?;
@@ -158,14 +158,14 @@ impl Trial<'_> {
             let script = format!("{program} init --config {PATH} 2>&1; test $? = 1");
             said.push(self.step(machine, &format!("{program} asks which runtime is meant"), &script)?);
         }
-        // Ours also says where the field is.
+        // Compare only the first line, because Kubewright also prints the field's location.
         let is_same = said[0].lines().next() == said[1].lines().next();
         expect("both say the same", is_same, &said.join("\n"))
     }
 
     fn step(&self, machine: &Machine, what: &str, script: &str) -> Result<String, Error> {
         let begin = Instant::now();
-        let output = machine.command(&["sh", "-c", script]).timeout(PATIENCE).succeed()?.text();
+        let output = machine.command(&["sh", "-c", script]).timeout(STEP_TIMEOUT).succeed()?.text();
         self.progress.tell(&format!("{}: {what}: {:.1} s", self.case.name, begin.elapsed().as_secs_f64()));
         Ok(output)
     }

@@ -1,4 +1,4 @@
-//! Power cuts of a self-hosted control plane, and runs that are killed on their way.
+//! Tests a self-hosted control plane with power cuts, and with runs that are killed.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -7,13 +7,13 @@ use dev::cluster::{Cluster, ClusterError};
 use dev::machine::{ExecError, Machine};
 
 use super::super::test::expect;
-use super::{MANIFESTS, PATIENCE, PIVOT, UNPIVOT, expect_pivoted, pivot};
+use super::{MANIFESTS, PIVOT, STEP_TIMEOUT, UNPIVOT, expect_pivoted, pivot};
 use crate::error::Error;
 use crate::story::Story;
 
-/// How long an API server may be away after a power cut.
+/// The longest allowed downtime of the API server after a power cut.
 const BOOT_LIMIT: Duration = Duration::from_secs(60);
-/// Waits until the service that follows a boot is done.
+/// Waits until the service that runs after a boot has finished.
 const AT_REST: &str = "while systemctl is-active --quiet kubewright-selfhosting; do sleep 0.5; done";
 /// Kills a command as soon as it has printed a line with these words.
 const UNTIL: &str = r#"
@@ -32,7 +32,7 @@ const STEPS: [&str; 6] = [
     "kube-controller-manager: starting",
 ];
 
-/// The power fails at moments that look random, also while the node is pivoted again after the last time.
+/// Cuts the power at pseudo-random moments, also while the node is being pivoted again after the previous cut.
 pub fn by_power_cuts(
     cluster: &Cluster<'_>,
     node: &Machine,
@@ -49,7 +49,7 @@ pub fn by_power_cuts(
         let ready = ["kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf", "get", "--raw", "/readyz"];
         while !node.command(&ready).timeout(Duration::from_secs(5)).run().is_ok_and(|output| output.success())
         {
-            expect("the API server comes back by itself", begin.elapsed() < PATIENCE, &node.console())?;
+            expect("the API server comes back by itself", begin.elapsed() < STEP_TIMEOUT, &node.console())?;
             sleep(Duration::from_millis(200));
         }
         slowest = slowest.max(begin.elapsed());
@@ -61,25 +61,25 @@ pub fn by_power_cuts(
     expect("the API server is back in time", slowest < BOOT_LIMIT, &format!("{slowest:?}"))?;
     let begin = Instant::now();
     while expect_pivoted(node).is_err() {
-        expect("the node is pivoted again", begin.elapsed() < PATIENCE, &node.console())?;
+        expect("the node is pivoted again", begin.elapsed() < STEP_TIMEOUT, &node.console())?;
         sleep(Duration::from_secs(1));
     }
-    node.command(&["sh", "-c", AT_REST]).timeout(PATIENCE).succeed()?;
+    node.command(&["sh", "-c", AT_REST]).timeout(STEP_TIMEOUT).succeed()?;
     Ok(())
 }
 
-/// Runs that are killed at each step go on, or go back.
+/// Kills `pivot` at each step, and checks that it can be resumed or undone.
 pub fn by_kills(node: &Machine, story: &mut Story<'_>) -> Result<(), Error> {
-    node.command(&UNPIVOT).timeout(PATIENCE).succeed()?;
+    node.command(&UNPIVOT).timeout(STEP_TIMEOUT).succeed()?;
     let before = node.command(&MANIFESTS).succeed()?.text();
     for (number, step) in STEPS.into_iter().enumerate() {
         let command = [&["bash", "-c", UNTIL, "until", step], &PIVOT[..]].concat();
-        node.command(&command).timeout(PATIENCE).succeed()?;
+        node.command(&command).timeout(STEP_TIMEOUT).succeed()?;
         if number % 2 == 0 {
             pivot(node)?;
             expect_pivoted(node)?;
         }
-        node.command(&UNPIVOT).timeout(PATIENCE).succeed()?;
+        node.command(&UNPIVOT).timeout(STEP_TIMEOUT).succeed()?;
         let after = node.command(&MANIFESTS).succeed()?.text();
         expect("a killed run can be taken back", before == after, &after)?;
     }

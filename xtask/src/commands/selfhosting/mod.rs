@@ -1,5 +1,5 @@
-//! `cargo xtask campaign selfhosting`: control planes of one and three nodes become DaemonSets and static Pods again, while a client
-//! reads; the power fails, and runs are killed on their way.
+//! `cargo xtask campaign selfhosting`: pivots control planes of one and three nodes to DaemonSets and back while a client
+//! reads. It also cuts the power and kills runs.
 
 mod interrupted;
 mod reader;
@@ -25,12 +25,12 @@ const ONLY: Flag =
 pub const FLAGS: &[Flag] = &[VERSION, BUILD, WRITE, CUTS, ONLY];
 
 const CLUSTER: &str = "selfhosting";
-const PATIENCE: Duration = Duration::from_secs(600);
+const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 const PIVOT: [&str; 5] = [KUBEWRIGHT, "alpha", "selfhosting", "pivot", "--force"];
 const UNPIVOT: [&str; 4] = [KUBEWRIGHT, "alpha", "selfhosting", "unpivot"];
 const MANIFESTS: [&str; 3] = ["sh", "-c", "sha256sum /etc/kubernetes/manifests/*"];
 
-/// Runs a command, and tells when it printed each line.
+/// Runs a command, and prefixes each line of its output with the time.
 const WITH_TIMES: &str =
     r#"set -o pipefail; "$@" | while read -r line; do echo "$(date +%s%3N) $line"; done"#;
 
@@ -44,7 +44,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     if only != 3 {
         let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
         cluster.bootstrap(ControlPlaneJoins::OneByOne, &mut |_: &str| {})?;
-        cluster.wait_for_nodes(PATIENCE)?;
+        cluster.wait_for_nodes(STEP_TIMEOUT)?;
         let node = cluster.first()?;
         node.copy_in(&program, KUBEWRIGHT, 0o755)?;
         wait_in_vain(node, &mut story)?;
@@ -73,7 +73,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// When a run printed a line with these words.
+/// The time at which a run printed a line with these words.
 fn moment(printed: &str, words: &str) -> Result<u64, Error> {
     let line = printed.lines().find(|line| line.contains(words));
     let moment = line.and_then(|line| line.split(' ').next()?.parse().ok());
@@ -82,7 +82,7 @@ fn moment(printed: &str, words: &str) -> Result<u64, Error> {
 
 fn pivot(machine: &Machine) -> Result<String, Error> {
     let command = [&["bash", "-c", WITH_TIMES, "pivot"], &PIVOT[..]].concat();
-    Ok(machine.command(&command).timeout(PATIENCE).succeed()?.text())
+    Ok(machine.command(&command).timeout(STEP_TIMEOUT).succeed()?.text())
 }
 
 /// Makes sure that only etcd is a static Pod.
@@ -91,31 +91,31 @@ fn expect_pivoted(machine: &Machine) -> Result<(), Error> {
     expect("only etcd is a static Pod", manifests.trim() == "etcd.yaml", &manifests)
 }
 
-/// Breaks the scheduler's static Pod, or mends it.
+/// `BREAK` breaks the scheduler's static Pod, and `MEND` repairs it.
 const BREAK: &str = "sed -i 's/^    - kube-scheduler$/&\\n    - --no-such-flag/' /etc/kubernetes/manifests/kube-scheduler.yaml";
 const MEND: &str = "sed -i '/--no-such-flag/d' /etc/kubernetes/manifests/kube-scheduler.yaml";
 
-/// A control plane of which one component is down is waited for, and then left alone.
+/// Checks that `pivot` waits for a component that is down, and then fails without a change.
 fn wait_in_vain(node: &Machine, story: &mut Story<'_>) -> Result<(), Error> {
     node.command(&["sh", "-c", BREAK]).succeed()?;
-    // The kubelet ends the Pod that works before it starts the other one.
+    // The kubelet stops the working Pod before it starts the broken one.
     node.command(&["sh", "-c", "while pgrep -x kube-scheduler; do sleep 0.5; done"])
-        .timeout(PATIENCE)
+        .timeout(STEP_TIMEOUT)
         .succeed()?;
     let before = node.command(&MANIFESTS).succeed()?.text();
-    let refused = node.command(&[&PIVOT[..], &["--timeout", "20s"]].concat()).timeout(PATIENCE).run()?;
+    let refused = node.command(&[&PIVOT[..], &["--timeout", "20s"]].concat()).timeout(STEP_TIMEOUT).run()?;
     let said = refused.both();
     expect("pivot names the scheduler", !refused.success() && said.contains("kube-scheduler"), &said)?;
     let after = node.command(&MANIFESTS).succeed()?.text();
     expect("the manifests are what they were", before == after, &after)?;
     node.command(&["sh", "-c", MEND]).succeed()?;
     let healthy = "until curl -sk --fail https://127.0.0.1:10259/livez; do sleep 0.5; done";
-    node.command(&["sh", "-c", healthy]).timeout(PATIENCE).succeed()?;
+    node.command(&["sh", "-c", healthy]).timeout(STEP_TIMEOUT).succeed()?;
     story.tell("`pivot` while the scheduler does not start", "waits for it, and changes nothing");
     Ok(())
 }
 
-/// One control-plane node, there and back.
+/// Pivots a single control-plane node and back.
 fn alone(cluster: &Cluster<'_>, node: &Machine, story: &mut Story<'_>) -> Result<(), Error> {
     let worker = cluster.machines_of(Role::Worker).next().unwrap_or(node);
     let before = node.command(&MANIFESTS).succeed()?.text();
@@ -145,7 +145,7 @@ fn alone(cluster: &Cluster<'_>, node: &Machine, story: &mut Story<'_>) -> Result
 
     let reader = Reader::begin(worker, node, "")?;
     let begin = Instant::now();
-    node.command(&UNPIVOT).timeout(PATIENCE).succeed()?;
+    node.command(&UNPIVOT).timeout(STEP_TIMEOUT).succeed()?;
     let took = begin.elapsed().as_secs_f64();
     let (_, restart) = failures(&reader.end()?, 0, u64::MAX);
     let after = node.command(&MANIFESTS).succeed()?.text();
@@ -170,7 +170,7 @@ fn three(cluster: &Cluster<'_>, program: &std::path::Path, story: &mut Story<'_>
     }
     let pivoted = begin.elapsed().as_secs_f64();
     for node in &nodes {
-        node.command(&UNPIVOT).timeout(PATIENCE).succeed()?;
+        node.command(&UNPIVOT).timeout(STEP_TIMEOUT).succeed()?;
     }
     let answers = reader.end()?;
     let (failed, _) = failures(&answers, 0, u64::MAX);

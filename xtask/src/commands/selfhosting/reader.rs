@@ -1,11 +1,11 @@
-//! A client that reads all the while, and which of its requests failed.
+//! A client that reads continuously and records which requests failed.
 
 use dev::machine::{Machine, Running};
 
 use crate::error::Error;
 
-/// Reads 20 times a second, each time over a new connection. A line for each request: when it began, in milliseconds, its status, and how
-/// often it was repeated. Who is asked to come again (503) does so, as all clients of Kubernetes.
+/// Reads 20 times a second, each time over a new connection. It logs each request's start in milliseconds, its status, and
+/// the number of retries. After a 503 it retries, as all Kubernetes clients do.
 const READER: &str = r#"
 cd /root
 for part in certificate-authority client-certificate client-key; do
@@ -29,13 +29,13 @@ done >reader.log
 wait
 "#;
 
-/// A client that reads.
+/// A running client.
 pub struct Reader {
     machine: Machine,
     running: Running,
 }
 
-/// When a request began, in milliseconds, the status of its last answer, with 0 for none, and how often it was repeated.
+/// A request's start in milliseconds, the status of its last response (0 for none), and the number of retries.
 pub type Answer = (u64, u16, usize);
 
 impl Reader {
@@ -63,7 +63,7 @@ impl Reader {
     }
 }
 
-/// The requests that failed in a span of time, and how long that went on, in seconds.
+/// The number of failed requests in a time span, and the seconds from the first of them to the last.
 pub fn failures(answers: &[Answer], from: u64, to: u64) -> (usize, f64) {
     let failed = || answers.iter().filter(|(begin, status, _)| (from..to).contains(begin) && *status != 200);
     let (first, last) = (failed().map(|(begin, ..)| *begin).min(), failed().map(|(begin, ..)| *begin).max());

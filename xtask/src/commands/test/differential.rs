@@ -1,4 +1,4 @@
-//! Both programs side by side: the program `acceptance` runs them, and its report is taken over.
+//! Runs the differential tests with the program `acceptance`, and imports its report.
 
 use std::fs;
 use std::path::Path;
@@ -12,22 +12,22 @@ use crate::error::Error;
 
 const PATH: &str = "target/acceptance-report.json";
 
-/// What is compared.
+/// The programs and cases to compare.
 #[derive(Clone, Copy, Debug)]
 pub struct Comparison<'a> {
     /// The program `acceptance`.
     pub comparer: &'a Path,
     /// The program under test.
     pub program: &'a Path,
-    /// The kubeadm that it is to be.
+    /// The kubeadm release that the program acts as.
     pub version: &'a str,
-    /// That kubeadm.
+    /// The real kubeadm of that release.
     pub reference: &'a Path,
-    /// Only cases whose names hold this.
+    /// Only the cases whose names contain this text run.
     pub filter: &'a str,
 }
 
-/// Runs them. Cases of releases other than the default one stand in the report below their version.
+/// Runs the tests. The cases of a release other than the default one are reported below its version.
 pub fn run(comparison: Comparison<'_>, report: &mut Report) -> Result<(), Error> {
     let Comparison { comparer, program, version, reference, filter } = comparison;
     let failed = |source| Error::Build { command: comparer.display().to_string(), source };

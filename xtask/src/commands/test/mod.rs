@@ -1,4 +1,4 @@
-//! `cargo xtask test`: every test, in one run, with a report that machines read.
+//! `cargo xtask test`: runs every test and writes a machine-readable report.
 
 mod differential;
 mod end_to_end;
@@ -43,8 +43,8 @@ pub const FLAGS: &[Flag] = &[
     },
 ];
 
-/// What is compared with each older release: everything about configuration files. `cargo xtask campaign releases` compares the
-/// rest.
+/// Selects the cases that are compared with each older release: those about configuration files. `cargo xtask campaign
+/// releases` compares the rest.
 const OLDER_RELEASES: &str = "files/config/";
 
 const PARTS: [&str; 3] = ["unit", "differential", "end-to-end"];
@@ -62,7 +62,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     components::ensure_host_packages(&mut &progress)?;
     let on_hosts = wanted("differential") || wanted("end-to-end");
     let built = thread::scope(|scope| {
-        // Linking the program keeps one processor busy for minutes. Unit tests have the other one.
+        // Linking the program keeps one processor busy for minutes, so the unit tests run on the other one meanwhile.
         let building = on_hosts.then(|| scope.spawn(|| build_both(&arguments)));
         if wanted("unit") {
             tell("unit and golden tests");
@@ -73,7 +73,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     if let Some((program, comparer)) = built {
         let lab = open_lab()?;
         let set = components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
-        // Machines wait for most of the time, for each other and for time to pass. Comparisons use it.
+        // The end-to-end tests mostly wait, so the comparisons run at the same time.
         let (compared, tried) = thread::scope(|scope| {
             let comparing = scope.spawn(|| {
                 if wanted("differential") {
@@ -100,7 +100,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(if report.failed() == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Gives the program and the reference of each release the same input.
+/// Gives the program and the kubeadm of each release the same input.
 fn compare(
     lab: &Lab,
     set: &ComponentSet,
@@ -142,7 +142,7 @@ fn try_on_machines(
     Ok(report)
 }
 
-/// The program under test, and the one that compares it with the reference.
+/// Builds the program under test and the tool that compares it with kubeadm.
 fn build_both(arguments: &Arguments) -> Result<(PathBuf, PathBuf), Error> {
     Ok((build::chosen(arguments)?, build::tool("acceptance")?))
 }

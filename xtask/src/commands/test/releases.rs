@@ -1,4 +1,4 @@
-//! `cargo xtask campaign releases`: the program as the kubeadm of each release, beside the reference of that release.
+//! `cargo xtask campaign releases`: runs the program as the kubeadm of each release, and compares it with the real one.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -11,7 +11,7 @@ use dev::components::{self, ComponentSet};
 use dev::machine::Lab;
 
 use super::differential::Comparison;
-use super::end_to_end::{EndToEnd, PATIENCE};
+use super::end_to_end::{EndToEnd, STEP_TIMEOUT};
 use super::report::{Outcome, Report};
 use super::{DEFAULT_VERSION, build, differential, open_lab};
 use crate::arguments::{Arguments, Flag};
@@ -29,11 +29,11 @@ pub const FLAGS: &[Flag] = &[
     WRITE,
 ];
 
-/// What runs on machines of each release. The first three make a cluster of two nodes and use it.
+/// The scenarios that run for each release. The first three create a two-node cluster and use it.
 const SCENARIOS: &str = "cluster,network,reset-and-init-again,control-plane-join,control-plane-leave";
 const KUBELET: &str = "/usr/bin/kubelet";
 
-/// Runs everything that is compared for each release, and clusters of each.
+/// Runs all comparisons and the scenarios in `SCENARIOS` for each release.
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
     let tell = |line: &str| progress.tell(line);
@@ -102,8 +102,8 @@ fn older_kubelet(
         worker.write_file(KUBELET, &kubelet, 0o755).map_err(dev::cluster::ClusterError::from)?;
     }
     cluster.bootstrap(ControlPlaneJoins::OneByOne, progress)?;
-    cluster.wait_for_nodes(PATIENCE)?;
-    cluster.wait_for_pods(&["--all-namespaces"], PATIENCE)?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
+    cluster.wait_for_pods(&["--all-namespaces"], STEP_TIMEOUT)?;
     check_network(&cluster, progress)?;
     let versions = ["get", "nodes", "--output", "jsonpath={.items[*].status.nodeInfo.kubeletVersion}"];
     let found = cluster.kubectl(&versions)?.text();

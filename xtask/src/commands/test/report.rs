@@ -1,4 +1,4 @@
-//! What every test came to.
+//! The test report.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,21 +10,19 @@ use crate::error::Error;
 
 const PATH: &str = "target/test-report.json";
 
-/// What every test came to, by its name: `unit:host::files`, `differential:files/ipv6`, `end-to-end:ours/cluster`.
+/// The outcome of every test, by name: `unit:host::files`, `differential:files/ipv6`, `end-to-end:ours/cluster`.
 #[derive(Default)]
 pub struct Report(BTreeMap<String, Outcome>);
 
-/// What a test came to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It passed.
     Passed,
-    /// It failed, and why as far as is known.
+    /// Holds the reason, as far as it is known.
     Failed(String),
 }
 
 impl Report {
-    /// Notes what a test came to, and says so if it failed.
+    /// Records the outcome of a test, and prints it if the test failed.
     pub fn add(&mut self, name: impl Into<String>, outcome: Outcome) {
         let name = name.into();
         if let Outcome::Failed(reason) = &outcome {
@@ -33,7 +31,7 @@ impl Report {
         self.0.insert(name, outcome);
     }
 
-    /// Takes in what others have noted.
+    /// Merges another report into this one.
     pub fn take_in(&mut self, other: Report) {
         self.0.extend(other.0);
     }
@@ -43,29 +41,27 @@ impl Report {
         self.0.get(name) == Some(&Outcome::Passed)
     }
 
-    /// Whether tests whose names begin so ran, and all passed.
+    /// Whether at least one test with this name prefix ran, and all of them passed.
     pub fn have_passed(&self, beginning: &str) -> bool {
         let mut outcomes = self.0.iter().filter(|(name, _)| name.starts_with(beginning)).peekable();
         outcomes.peek().is_some() && outcomes.all(|(_, outcome)| *outcome == Outcome::Passed)
     }
 
-    /// The names of those that failed.
+    /// The names of the failed tests.
     pub fn failures(&self) -> impl Iterator<Item = &str> {
         let failed = self.0.iter().filter(|(_, outcome)| **outcome != Outcome::Passed);
         failed.map(|(name, _)| name.as_str())
     }
 
-    /// How many passed.
     pub fn passed(&self) -> usize {
         self.0.values().filter(|outcome| **outcome == Outcome::Passed).count()
     }
 
-    /// How many failed.
     pub fn failed(&self) -> usize {
         self.0.len() - self.passed()
     }
 
-    /// Writes it for machines.
+    /// Writes the report as JSON.
     pub fn write(&self) -> Result<(), Error> {
         let tests: BTreeMap<&String, Value> = self
             .0

@@ -1,4 +1,4 @@
-//! `tests/requirements.toml`: which tests show which requirement, checked against this run.
+//! Checks `tests/requirements.toml`, which maps each requirement to the tests that cover it, against this run.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,17 +10,17 @@ use super::report::{Outcome, Report};
 use crate::error::Error;
 
 const PATH: &str = "tests/requirements.toml";
-/// At the end of a name it stands for all tests that begin so.
+/// At the end of a test name, matches all tests with that prefix.
 const ANY: char = '*';
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct Requirements {
-    /// Tests by the requirement that they show.
+    /// The tests that cover each requirement.
     shown: BTreeMap<String, Vec<String>>,
-    /// Why nothing shows a requirement.
+    /// For each requirement without a test, the reason.
     not_shown: BTreeMap<String, String>,
-    /// What each says.
+    /// The text of each requirement.
     texts: BTreeMap<String, String>,
 }
 
@@ -54,7 +54,7 @@ fn judge(requirements: &Requirements, report: &Report) -> Vec<(String, Outcome)>
     requirements.shown.iter().map(judge_one).collect()
 }
 
-/// Whether a test, or every test of some beginning, passed.
+/// Whether the named test passed or, for a name that ends in `*`, every test with that prefix.
 fn has_passed(report: &Report, test: &str) -> bool {
     match test.strip_suffix(ANY) {
         Some(beginning) => report.have_passed(beginning),

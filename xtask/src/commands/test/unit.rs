@@ -8,11 +8,11 @@ use crate::error::Error;
 
 const ARGUMENTS: [&str; 4] = ["test", "--workspace", "--locked", "--no-fail-fast"];
 
-/// Runs them and reads what libtest prints.
+/// Runs `cargo test` and parses the output of libtest.
 pub fn run(report: &mut Report) -> Result<(), Error> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let failed = |source| Error::Build { command: format!("cargo {}", ARGUMENTS.join(" ")), source };
-    // Both streams share one pipe, so that the name of a crate stands before its tests.
+    // Both streams share one pipe, so that the name of a crate comes before its tests.
     let (reader, writer) = std::io::pipe().map_err(failed)?;
     let mut child = Command::new(cargo)
         .args(ARGUMENTS)
@@ -40,7 +40,7 @@ pub fn run(report: &mut Report) -> Result<(), Error> {
     Ok(())
 }
 
-/// `Running unittests src/lib.rs (target/debug/deps/host-0123)`, `Doc-tests host`.
+/// Extracts the crate name from `Running unittests src/lib.rs (target/debug/deps/host-0123)` or `Doc-tests host`.
 fn running(line: &str) -> Option<String> {
     let line = line.trim();
     if let Some(name) = line.strip_prefix("Doc-tests ") {
@@ -50,7 +50,7 @@ fn running(line: &str) -> Option<String> {
     Some(file.rsplit_once('-').map_or(file, |(name, _)| name).to_owned())
 }
 
-/// `test tests::name ... ok`. Ignored tests count as absent.
+/// Parses `test tests::name ... ok`. Ignored tests count as absent.
 fn result(line: &str) -> Option<(&str, bool)> {
     let (name, outcome) = line.strip_prefix("test ")?.split_once(" ... ")?;
     match outcome.trim() {

@@ -1,7 +1,7 @@
-//! `cargo xtask campaign thin-hosts`: a hundred hosts that have only an SSH server are looked at and compared, and some of them are
-//! hostile.
+//! `cargo xtask campaign thin-hosts`: runs `cluster plan` against a hundred hosts that have only an SSH server, and against
+//! some that are broken on purpose.
 //!
-//! All of them are in one machine, and so is whoever looks at them: they go with it.
+//! The hosts and the program that inspects them all run inside one machine, so removing that machine cleans up everything.
 
 mod simulated;
 
@@ -33,24 +33,24 @@ const CONTROL_PLANES: usize = 3;
 /// Ansible needs Python, on the hosts as well.
 const DEBIAN: Debian = Debian { further: &["python3"], ..Debian::USUAL };
 const MODULES: &str = "/usr/local/lib/ansible";
-/// What Ansible is asked for, in place of what is the same for us.
+/// The Ansible commands that are timed as counterparts of ours.
 const ANSIBLE: [(&str, &str); 2] = [
     ("Ansible: facts of all hosts, 50 at once", "--module-name setup"),
     ("Ansible: `true` on all hosts, 50 at once", "--module-name command --args true"),
 ];
-const PATIENCE: Duration = Duration::from_secs(600);
+const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// A host with something wrong, and what is said of it.
+/// A host with one problem, and the message that `plan` must print for it.
 struct Hostile {
     what: &'static str,
-    /// Who logs in.
+    /// The SSH user.
     user: &'static str,
-    /// Makes it so, before its SSH server starts; `$root` is its root directory.
+    /// Causes the problem. Runs before the host's SSH server starts, with `$root` set to the host's root directory.
     script: &'static str,
     says: &'static str,
 }
 
-/// Those on which nothing may be written.
+/// Hosts on which `plan` must not write anything.
 const HOSTILE: [Hostile; 6] = [
     Hostile {
         what: "its host key has changed",
@@ -86,17 +86,17 @@ const HOSTILE: [Hostile; 6] = [
     Hostile { what: "no SSH server", user: "root", script: "exec sleep infinity", says: "cannot connect" },
 ];
 
-/// One that is reached, and does not fit.
+/// A host that is reachable but fails a check.
 const LATE: [Hostile; 1] = [Hostile {
     what: "its clock is an hour late",
     user: "root",
-    // Every shell that is started by its name answers with another time.
+    // Wraps the `sh` on the PATH, so that the clock in its output is an hour behind.
     script: "printf '%s\\n' '#!/bin/sh' '/bin/sh \"$@\" | sed -u \"s/\\\"clock\\\":[0-9]*/\\\"clock\\\":$(($(date +%s) - 3600))/\"' \
                  >$root/usr/local/bin/sh; chmod +x $root/usr/local/bin/sh",
     says: "its clock differs",
 }];
 
-/// Those that others do not reach.
+/// Hosts that the other hosts cannot reach.
 const CUT_OFF: [Hostile; 2] = [
     Hostile {
         what: "a firewall drops what comes to the kubelet",
@@ -113,7 +113,7 @@ const CUT_OFF: [Hostile; 2] = [
     },
 ];
 
-/// What is wrong in one of them hides what is wrong in the next.
+/// The groups are planned separately, because a problem in one hides the problems in the next.
 const GROUPS: [&[Hostile]; 3] = [&HOSTILE, &LATE, &CUT_OFF];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
@@ -174,17 +174,17 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
 
 struct Stage<'a> {
     machine: &'a Machine,
-    /// So many hosts have nothing wrong.
+    /// The number of healthy hosts.
     number: usize,
     progress: &'a Progress,
 }
 
 impl Stage<'_> {
     fn shell(&self, script: &str) -> Result<String, Error> {
-        Ok(self.machine.command(&["sh", "-c", script]).timeout(PATIENCE).succeed()?.text())
+        Ok(self.machine.command(&["sh", "-c", script]).timeout(STEP_TIMEOUT).succeed()?.text())
     }
 
-    /// Makes the hosts, and lets the machine log in to them.
+    /// Creates the hosts, and lets the machine log in to them.
     fn make_hosts(&self) -> Result<(), Error> {
         self.shell(&format!(
             "mkdir -p {PLACE} /root/.ssh && chmod 700 /root/.ssh && cd /root/.ssh && ssh-keygen -q -t ed25519 -N '' -f id_ed25519 && \
@@ -206,7 +206,7 @@ impl Stage<'_> {
         Ok(())
     }
 
-    /// Describes a cluster of these hosts.
+    /// Writes a cluster file for these hosts.
     fn describe(&self, hosts: &[usize], users: &[&str]) -> Result<(), Error> {
         let mut text =
             "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nkubernetesVersion: v1.37.0\nbundle: none\n\
@@ -241,7 +241,7 @@ impl Stage<'_> {
         Ok(begin.elapsed())
     }
 
-    /// Asks Ansible for something on all hosts.
+    /// Runs an Ansible module on all hosts, and returns how long that took.
     fn ansible(&self, module: &str) -> Result<Duration, Error> {
         let hosts = (1..=self.number).map(|host| format!("t{host} ansible_host=10.99.1.{host}\n"));
         self.machine.write_file("/root/inventory.ini", hosts.collect::<String>().as_bytes(), 0o600)?;
@@ -255,7 +255,7 @@ impl Stage<'_> {
         Ok(took)
     }
 
-    /// Plans a cluster with hosts that do not fit, and returns what is said.
+    /// Plans a cluster with broken hosts, checks the message for each, and returns the output.
     fn refuse(&self, first: usize, hostile: &[Hostile]) -> Result<String, Error> {
         let theirs: Vec<usize> = (first..first + hostile.len()).collect();
         let hosts: Vec<usize> = (1..=CONTROL_PLANES).chain(theirs.iter().copied()).collect();
@@ -274,7 +274,7 @@ impl Stage<'_> {
     }
 }
 
-/// What is said of a host. Of two that do not reach each other, one has the line.
+/// Returns the first line that names the host. Two hosts that cannot reach each other share one line.
 fn line_of(said: &str, host: usize) -> Option<&str> {
     let name = format!("t{host}");
     said.lines().find(|line| line.split([' ', ':', ',']).any(|word| word == name))

@@ -1,20 +1,20 @@
-//! Clusters of hosts that do not exist: a program in the place of `ssh` answers for them. What is measured is our own work.
+//! Simulated clusters, in which a fake `ssh` answers for the hosts, so that only Kubewright's own work is measured.
 
 use std::time::{Duration, Instant};
 
 use dev::machine::Machine;
 use serde_json::json;
 
-use super::PATIENCE;
+use super::STEP_TIMEOUT;
 use crate::commands::test::expect;
 use crate::error::Error;
 
-/// How many nodes there are, in turn.
+/// The cluster sizes to measure.
 pub const NUMBERS: [usize; 3] = [100, 250, 500];
 const PLACE: &str = "/root/simulated";
 const CONTROL_PLANES: usize = 3;
 
-/// Adds a host to a cluster with so many nodes, and returns how long that took.
+/// Adds a host to a cluster of `nodes` nodes, and returns how long that took.
 pub fn add_one(machine: &Machine, nodes: usize) -> Result<Duration, Error> {
     let known = (1..=nodes).map(|number| {
         json!({
@@ -44,7 +44,7 @@ pub fn add_one(machine: &Machine, nodes: usize) -> Result<Duration, Error> {
     machine.write_file(&format!("{PLACE}/cluster.yaml"), file.as_bytes(), 0o600)?;
     let begin = Instant::now();
     let apply = format!("PATH={PLACE}:$PATH; kubewright cluster apply --yes {PLACE}/cluster.yaml");
-    let told = machine.command(&["sh", "-c", &apply]).timeout(PATIENCE).succeed()?.text();
+    let told = machine.command(&["sh", "-c", &apply]).timeout(STEP_TIMEOUT).succeed()?.text();
     let took = begin.elapsed();
     expect("one host joins", told.matches("join as a worker node: done").count() == 1, &told)?;
     Ok(took)

@@ -1,21 +1,21 @@
-//! The faults that upgrades meet, as data.
+//! The table of faults that are injected into upgrades.
 
 /// Something that is wrong while an upgrade runs.
 pub struct Fault {
     pub name: &'static str,
-    /// Makes it so, on the machine.
+    /// The script that causes the fault on the machine.
     pub inject: &'static str,
-    /// Takes it back.
+    /// The script that removes the fault.
     pub repair: &'static str,
     /// Flags of the upgrade.
     pub flags: &'static [&'static str],
-    /// What the error says.
+    /// Text that the error must contain.
     pub says: &'static [&'static str],
 }
 
 const PATCHES: &[&str] = &["--patches", "/root/patches"];
 
-/// Each of them ends with the earlier version, without anybody's help.
+/// After each of these faults, the node must end up on the earlier version without manual help.
 pub const FAULTS: &[Fault] = &[
     Fault {
         name: "kube-apiserver exits again and again",

@@ -1,5 +1,5 @@
-//! `cargo xtask campaign upgrade-faults`: upgrades that are killed at every recorded change, and upgrades that fail. Before the point of no
-//! return the earlier version must run again by itself, after it the later one.
+//! `cargo xtask campaign upgrade-faults`: kills upgrades at every recorded change, and makes upgrades fail. Before the point
+//! of no return, the earlier version must come back without help. After it, the later version must.
 
 mod cases;
 pub mod stage;
@@ -39,12 +39,12 @@ pub const FLAGS: &[Flag] = &[
 
 const COMMAND: &str = "upgrade-faults";
 const FROM: &str = "v1.36.3";
-/// What is checked after each fault and each kill.
+/// The report's sentence about what is checked after every fault and kill.
 const ALWAYS: &str = " etcd's revision had not gone back, and no manifest had been missing at any time.";
-/// What ends a process by SIGKILL, as shells tell it.
+/// The exit status that a shell reports for a process killed by SIGKILL.
 const KILLED: i32 = 128 + 9;
 const RECORD: &str = "records/upgrade.jsonl";
-/// When this step is complete, there is no return.
+/// The completion of this step is the point of no return.
 const NO_RETURN: &str = "control-plane/static-pods";
 const AFTER_NO_RETURN: &str = "control-plane/certificates";
 
@@ -90,10 +90,10 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         let what = describe(&trace, number);
         body.push_str(&kill(&mut stage, &format!("after:{number}"), &what, End::Earlier, &tell)?);
     }
-    // Its number varies with what earlier runs have left.
+    // This point is selected by step name, because its number depends on what earlier runs left behind.
     let first = format!("entering:{AFTER_NO_RETURN}");
     body.push_str(&kill(&mut stage, &first, AFTER_NO_RETURN, End::Later, &tell)?);
-    // From here on the cluster has the later version, and what an upgrade does besides can be done again and again.
+    // From here on the cluster runs the later version, and the remaining steps of an upgrade can be repeated.
     let (trace, recorded_there) = unbroken(&mut stage)?;
     for point in recorded_there.into_iter().filter(|number| is_final(&trace, *number)) {
         let what = describe(&trace, point);
@@ -105,7 +105,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Upgrades without a fault. Returns what that did, and the numbers of the mutations by which changes were recorded.
+/// Upgrades without a fault. Returns the trace, and the numbers of the mutations that recorded a change.
 fn unbroken(stage: &mut Stage<'_>) -> Result<(Vec<Mutation>, Vec<usize>), Error> {
     let output = stage.upgrade(None, &[])?;
     expect("an upgrade without a fault ends well", output.success(), &output.both())?;
@@ -115,7 +115,7 @@ fn unbroken(stage: &mut Stage<'_>) -> Result<(Vec<Mutation>, Vec<usize>), Error>
     Ok((trace, recorded))
 }
 
-/// The numbers of the mutations by which changes are recorded, from 1.
+/// The numbers, counted from 1, of the mutations that append to the upgrade record.
 fn recorded(trace: &[Mutation]) -> impl Iterator<Item = usize> {
     let appended = trace.iter().enumerate();
     appended
@@ -123,10 +123,10 @@ fn recorded(trace: &[Mutation]) -> impl Iterator<Item = usize> {
         .map(|(index, _)| index + 1)
 }
 
-/// Whether a mutation comes after the step from which there is no return.
+/// Whether a mutation comes after the point of no return.
 fn is_final(trace: &[Mutation], number: usize) -> bool {
     let last = trace.iter().rposition(|mutation| mutation.step == NO_RETURN);
-    // The last thing that is recorded of that step is that it is complete.
+    // The last mutation of that step records its completion.
     last.is_some_and(|last| number > last)
 }
 
@@ -145,7 +145,7 @@ fn meet(stage: &mut Stage<'_>, fault: &Fault, tell: &dyn Fn(&str)) -> Result<Str
     Ok(format!("| {} | {failed:.1} s | {settled:.1} s |\n", fault.name))
 }
 
-/// What a run was about to do after a mutation.
+/// Describes what a run was about to do after mutation `number`.
 fn describe(trace: &[Mutation], number: usize) -> String {
     let next = trace.get(number);
     next.map(|next| format!("{}: {} {}", next.step, next.kind, next.what)).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! Owns the cluster that is upgraded again and again, and finding out which version runs in it.
+//! The cluster that is upgraded repeatedly, and the check of which version it runs.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -12,15 +12,15 @@ use crate::commands::test::expect;
 use crate::error::Error;
 
 const CLUSTER: &str = "upgrade-faults";
-const PATIENCE: Duration = Duration::from_secs(600);
-const PAUSE: Duration = Duration::from_millis(500);
+const STEP_TIMEOUT: Duration = Duration::from_secs(600);
+const VERSION_POLL_INTERVAL: Duration = Duration::from_millis(500);
 const PROGRAM: &str = "/usr/local/bin/kubewright";
-/// These machines have cgroups of version 1, to which kubeadm objects.
+/// These machines have cgroup v1, which kubeadm rejects.
 const IGNORED: &str = "--ignore-preflight-errors=SystemVerification";
 const TRACE: &str = "/root/trace";
 const GUARD: &str = "/etc/systemd/system/kubewright-upgrade.service";
 const MANIFESTS: &str = "etc/kubernetes/manifests";
-/// The versions of the API server and of the other two, as their Pods have them.
+/// Prints the image and readiness of the API server, controller manager and scheduler Pods.
 const VERSIONS: [&str; 8] = [
     "get",
     "pods",
@@ -32,7 +32,7 @@ const VERSIONS: [&str; 8] = [
     "jsonpath={range .items[*]}{.spec.containers[0].image}={.status.containerStatuses[0].ready} {end}",
 ];
 
-/// A cluster of the earlier version.
+/// A cluster that starts on the earlier version.
 pub struct Stage<'a> {
     cluster: Cluster<'a>,
     machine: Machine,
@@ -41,17 +41,15 @@ pub struct Stage<'a> {
     revision: u64,
 }
 
-/// Where an upgrade ends.
+/// The version that runs after an upgrade attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// The earlier version runs.
     Earlier,
-    /// The later one does.
     Later,
 }
 
 impl<'a> Stage<'a> {
-    /// Makes a cluster with one node.
+    /// Creates a single-node cluster.
     pub fn new(
         lab: &'a Lab,
         earlier: &'a ComponentSet,
@@ -65,8 +63,8 @@ impl<'a> Stage<'a> {
         };
         let cluster = Cluster::up_anew(lab, earlier, &spec, &mut |_: &str| {})?;
         cluster.bootstrap(ControlPlaneJoins::OneByOne, &mut |_: &str| {})?;
-        cluster.wait_for_nodes(PATIENCE)?;
-        cluster.wait_for_pods(&["--namespace", "kube-system"], PATIENCE)?;
+        cluster.wait_for_nodes(STEP_TIMEOUT)?;
+        cluster.wait_for_pods(&["--namespace", "kube-system"], STEP_TIMEOUT)?;
         let machine = cluster.first()?.clone();
         machine.copy_in(program, PROGRAM, 0o755)?;
         cluster.kubectl(&["create", "configmap", "canary"])?;
@@ -76,23 +74,23 @@ impl<'a> Stage<'a> {
         Ok(stage)
     }
 
-    /// Removes it.
+    /// Removes the cluster.
     pub fn close(self, lab: &Lab) -> Result<(), Error> {
         drop(self.cluster);
         lab.down(&CLUSTER.parse()?)?;
         Ok(())
     }
 
-    /// Runs a line of shell on its machine.
+    /// Runs a shell command on the node.
     pub fn shell(&self, line: &str) -> Result<Output, Error> {
-        Ok(self.machine.command(&["sh", "-c", line]).timeout(PATIENCE).succeed()?)
+        Ok(self.machine.command(&["sh", "-c", line]).timeout(STEP_TIMEOUT).succeed()?)
     }
 
-    /// Begins an upgrade, which is killed at a point if one is given.
+    /// Runs an upgrade, and kills it at the point `kill` if one is given.
     pub fn upgrade(&self, kill: Option<&str>, flags: &[&str]) -> Result<Output, Error> {
         let usual = [PROGRAM, "upgrade", "apply", self.later, "--yes", IGNORED];
         let command = [&usual[..], flags].concat();
-        let command = self.machine.command(&command).timeout(PATIENCE).env("KUBEWRIGHT_TRACE", TRACE);
+        let command = self.machine.command(&command).timeout(STEP_TIMEOUT).env("KUBEWRIGHT_TRACE", TRACE);
         let command = match kill {
             Some(point) => command.env("KUBEWRIGHT_KILL", point),
             None => command,
@@ -100,31 +98,30 @@ impl<'a> Stage<'a> {
         Ok(command.run()?)
     }
 
-    /// Asks for a version that may not be had.
+    /// Runs `upgrade apply` for a version that may be refused.
     pub fn upgrade_to(&self, version: &str) -> Result<Output, Error> {
-        // What is in the way may keep Pods from being started as well.
+        // The injected problem may also keep Pods from starting, so the CreateJob check is ignored.
         let command =
             [PROGRAM, "upgrade", "apply", version, "--yes", IGNORED, "--ignore-preflight-errors=CreateJob"];
-        Ok(self.machine.command(&command).timeout(PATIENCE).run()?)
+        Ok(self.machine.command(&command).timeout(STEP_TIMEOUT).run()?)
     }
 
-    /// Asks what is in the way of a version.
+    /// Runs `upgrade plan` for a version.
     pub fn plan(&self, version: &str) -> Result<Output, Error> {
         let command = [PROGRAM, "upgrade", "plan", version, "--ignore-preflight-errors=CreateJob"];
-        Ok(self.machine.command(&command).timeout(PATIENCE).run()?)
+        Ok(self.machine.command(&command).timeout(STEP_TIMEOUT).run()?)
     }
 
-    /// What the last upgrade did, as far as it came.
+    /// The trace of the last upgrade, up to where it stopped.
     pub fn trace(&self) -> Result<String, Error> {
         Ok(String::from_utf8_lossy(&self.machine.read_file(TRACE)?).into_owned())
     }
 
-    /// Watches the manifests.
     pub fn watch(&self) -> Result<Watch, Error> {
         Watch::begin(&self.machine.root()?.join(MANIFESTS))
     }
 
-    /// Waits until nobody looks after an upgrade any more and one version runs. Returns how long that took.
+    /// Waits until the upgrade's guard service is gone and the expected version runs. Returns how long that took.
     pub fn settle(&mut self, end: End) -> Result<Duration, Error> {
         let begin = Instant::now();
         let wanted = match end {
@@ -140,18 +137,18 @@ impl<'a> Stage<'a> {
             if runs && !guarded {
                 break;
             }
-            if begin.elapsed() > PATIENCE {
+            if begin.elapsed() > STEP_TIMEOUT {
                 let found = format!("{found}; guarded: {guarded}");
                 return Err(Error::Scenario { fact: format!("the control plane runs {wanted}"), found });
             }
-            std::thread::sleep(PAUSE);
+            std::thread::sleep(VERSION_POLL_INTERVAL);
         }
         let took = begin.elapsed();
         self.write()?;
         Ok(took)
     }
 
-    /// Writes to the cluster. What etcd counts must have gone on from where it was.
+    /// Writes to the cluster, and checks that etcd's revision has advanced.
     fn write(&mut self) -> Result<(), Error> {
         let data = format!("{{\"data\":{{\"after\":\"{}\"}}}}", self.revision);
         let patch = [

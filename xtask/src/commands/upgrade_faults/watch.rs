@@ -1,4 +1,4 @@
-//! Owns watching a directory of manifests from outside: whether one of them was ever missing.
+//! Watches a manifest directory from outside the machine, to detect whether a manifest was ever missing.
 
 use std::mem::MaybeUninit;
 use std::path::Path;
@@ -8,22 +8,21 @@ use rustix::io::Errno;
 
 use crate::error::Error;
 
-/// Sees what happens in a directory from the moment in which it is made.
+/// Records removals from a directory, starting when the watch is created.
 pub struct Watch {
     queue: rustix::fd::OwnedFd,
 }
 
 impl Watch {
-    /// Watches a directory.
     pub fn begin(directory: &Path) -> Result<Self, Error> {
         let failed = |errno: Errno| Error::File { path: directory.into(), source: errno.into() };
         let queue = inotify::init(CreateFlags::NONBLOCK | CreateFlags::CLOEXEC).map_err(failed)?;
-        // A manifest that another one is moved over is not missing for an instant, and no such event tells of it.
+        // Renaming a file over a manifest never leaves it missing, and raises neither of these events for it.
         inotify::add_watch(&queue, directory, WatchFlags::DELETE | WatchFlags::MOVED_FROM).map_err(failed)?;
         Ok(Self { queue })
     }
 
-    /// The names that were missing since then, if only for an instant.
+    /// The manifests that have been missing since the watch began, however briefly.
     pub fn missing(&self) -> Vec<String> {
         let mut buffer = [MaybeUninit::uninit(); 4096];
         let mut reader = Reader::new(&self.queue, &mut buffer);

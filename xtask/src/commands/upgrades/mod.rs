@@ -1,5 +1,4 @@
-//! `cargo xtask campaign upgrades`: clusters of a release become clusters of the next one, by kubeadm and by this program, while a
-//! client writes.
+//! `cargo xtask campaign upgrades`: upgrades clusters to the next release, with kubeadm and with Kubewright, while a client writes.
 
 mod outcome;
 mod round;
@@ -37,7 +36,7 @@ pub const FLAGS: &[Flag] = &[
     BUILD,
 ];
 
-/// What is measured, and what it is called.
+/// The key of each measurement, and its label in the report.
 const QUANTITIES: [(&str, &str); 4] = [
     ("plan", "`upgrade plan`, to exit"),
     ("apply", "`upgrade apply`, to exit"),

@@ -1,4 +1,5 @@
-//! Owns what an upgrade leaves: files of each machine, objects, and which certificates are new. Both programs must leave the same.
+//! Compares what upgrades leave behind: the files of each machine, the objects, and which certificates are new. Both
+//! programs must leave the same state.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -9,26 +10,26 @@ use crate::commands::bench::state::describe_differences;
 use crate::commands::kill_campaign::{files, objects};
 use crate::error::Error;
 
-/// Where each program keeps what there was before, in its own way.
+/// The directories in which each program keeps its backups, each in its own format.
 const KEPT: [&str; 2] = ["/etc/kubernetes/tmp", "/var/lib/kubewright"];
-/// Certificates and kubeconfigs that are younger than the cluster.
+/// Lists the certificates and kubeconfigs that are newer than the cluster.
 const RENEWED: &str = "cd /etc/kubernetes; for file in $(find . -name '*.crt' -newer /root/certificate-authority); do echo \"$file is new\"; done; \
     find . -maxdepth 1 -name '*.conf' -newer /root/certificate-authority -printf '%p is new\\n'";
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const API_SERVER_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// What the first upgrade has left.
+/// The state that the first upgrade left.
 #[derive(Default)]
 pub struct Outcome(Option<BTreeSet<String>>);
 
 impl Outcome {
-    /// Notes what there is, or compares it with what was noted.
+    /// Records the state on the first call, and compares with that record on later calls.
     pub fn check(&mut self, cluster: &Cluster<'_>) -> Result<(), Error> {
         let begin = Instant::now();
         let found = loop {
             match observe(cluster) {
-                // The new kubelet may start an API server once more.
-                Err(_) if begin.elapsed() < PATIENCE => std::thread::sleep(Duration::from_secs(2)),
+                // The new kubelet may restart the API server.
+                Err(_) if begin.elapsed() < API_SERVER_TIMEOUT => std::thread::sleep(Duration::from_secs(2)),
                 ended => break ended?,
             }
         };
@@ -55,7 +56,7 @@ fn observe(cluster: &Cluster<'_>) -> Result<BTreeSet<String>, Error> {
         );
     }
     let renewed = cluster.first()?.command(&["sh", "-c", RENEWED]).succeed()?.text();
-    // The network is whichever was free.
+    // Replace addresses with machine names, because each cluster gets whichever network is free.
     let named = |line: String| {
         let machines = cluster.machines().iter();
         machines.fold(line, |line, it| line.replace(&it.addresses().v4.to_string(), it.name()))

@@ -1,4 +1,4 @@
-//! Owns one upgrade: a cluster of the earlier release, everything that makes it one of the later release, and what it is then.
+//! One upgrade round: creates a cluster of the earlier release, upgrades it to the later one, and checks the result.
 
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
@@ -14,22 +14,22 @@ use crate::commands::writer::Writer;
 use crate::error::Error;
 
 const CLUSTER: &str = "upgrades";
-const PATIENCE: Duration = Duration::from_secs(600);
+const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 const KUBEADM: &str = "/usr/bin/kubeadm";
 const KUBELET: &str = "/usr/bin/kubelet";
-/// These machines have cgroups of version 1, to which kubeadm objects.
+/// These machines have cgroup v1, which kubeadm rejects.
 const IGNORED: &str = "--ignore-preflight-errors=SystemVerification";
 
-/// Who makes the clusters.
+/// The program that creates the clusters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Maker {
     /// The kubeadm of the earlier release.
     Reference,
-    /// This program.
+    /// Kubewright.
     Ours,
 }
 
-/// What all upgrades have in common.
+/// The setup that all rounds share.
 pub struct Stand<'a> {
     pub lab: &'a Lab,
     pub earlier: &'a ComponentSet,
@@ -37,14 +37,14 @@ pub struct Stand<'a> {
     pub program: &'a Path,
     pub workers: u8,
     pub maker: Maker,
-    /// From which workers get their programs, emptied one after the other, instead of by hand.
+    /// If set, workers are drained one at a time and get their binaries from this bundle instead of by a manual copy.
     pub bundle: Option<PathBuf>,
-    /// What the first upgrade has left.
+    /// The state that the first upgrade left.
     pub outcome: RefCell<Outcome>,
 }
 
 impl Stand<'_> {
-    /// Makes a cluster, upgrades all of it, and makes sure that it works. Returns how long things took, in seconds.
+    /// Creates a cluster, upgrades every node, and checks that it works. Returns the timings in seconds.
     pub fn upgrade(&self, arm: Arm, tell: &mut dyn FnMut(&str)) -> Result<Sample, Error> {
         let spec = ClusterSpec {
             workers: self.workers,
@@ -59,8 +59,8 @@ impl Stand<'_> {
         };
         let cluster = Cluster::up_anew(self.lab, self.earlier, &spec, &mut |_: &str| {})?;
         cluster.bootstrap(ControlPlaneJoins::OneByOne, &mut |_: &str| {})?;
-        cluster.wait_for_nodes(PATIENCE)?;
-        cluster.wait_for_pods(&["--namespace", "kube-system"], PATIENCE)?;
+        cluster.wait_for_nodes(STEP_TIMEOUT)?;
+        cluster.wait_for_pods(&["--namespace", "kube-system"], STEP_TIMEOUT)?;
         let kubeadm = match arm {
             Arm::Reference => &self.later.kubeadm_reference,
             Arm::Ours => self.program,
@@ -97,32 +97,32 @@ impl Stand<'_> {
             machine.command(&["systemctl", "restart", "kubelet"]).succeed()?;
         }
         self.wait_for_version(cluster)?;
-        cluster.wait_for_pods(&["--namespace", "kube-system"], PATIENCE)?;
+        cluster.wait_for_pods(&["--namespace", "kube-system"], STEP_TIMEOUT)?;
         sample.insert("outage".into(), client.end(cluster)?.outage.as_secs_f64());
         Ok(sample)
     }
 
-    /// Empties a worker, replaces its programs, and opens it again, by the one command that does all of it.
+    /// Drains a worker, replaces its binaries and uncordons it, all with one command.
     fn replace_programs(&self, worker: &Machine, bundle: &Path) -> Result<f64, Error> {
         const BUNDLE: &str = "/root/node.bundle";
         worker.copy_in(bundle, BUNDLE, 0o600)?;
         worker.copy_in(self.program, KUBEWRIGHT, 0o755)?;
         let begin = Instant::now();
         let command = [KUBEWRIGHT, "upgrade", "node", "--drain", "--bundle", BUNDLE, IGNORED];
-        worker.command(&command).timeout(PATIENCE).succeed()?;
+        worker.command(&command).timeout(STEP_TIMEOUT).succeed()?;
         Ok(begin.elapsed().as_secs_f64())
     }
 
-    /// Waits until every kubelet says that it is of the later release, and Ready.
+    /// Waits until every kubelet reports the later version and is Ready.
     fn wait_for_version(&self, cluster: &Cluster<'_>) -> Result<(), Error> {
         const VERSIONS: [&str; 4] =
             ["get", "nodes", "--output", "jsonpath={.items[*].status.nodeInfo.kubeletVersion}"];
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + STEP_TIMEOUT;
         loop {
             let found = cluster.kubectl(&VERSIONS).map(|output| output.text()).unwrap_or_default();
             let right = found.split(' ').filter(|version| *version == self.later.version).count();
             if right == cluster.machines().len() {
-                return Ok(cluster.wait_for_nodes(PATIENCE)?);
+                return Ok(cluster.wait_for_nodes(STEP_TIMEOUT)?);
             }
             if Instant::now() > deadline {
                 return Err(Error::Scenario { fact: format!("all nodes run {}", self.later.version), found });
@@ -136,6 +136,6 @@ impl Stand<'_> {
 fn timed(machine: &Machine, arguments: &[&str]) -> Result<f64, Error> {
     let command = [&["kubeadm"], arguments].concat();
     let begin = Instant::now();
-    machine.command(&command).timeout(PATIENCE).succeed()?;
+    machine.command(&command).timeout(STEP_TIMEOUT).succeed()?;
     Ok(begin.elapsed().as_secs_f64())
 }

@@ -1,4 +1,4 @@
-//! Firewalls, which let through what `node check` says that they have to.
+//! Enables firewalls and opens the ports that `node check` asks for.
 
 use dev::machine::Machine;
 use serde_json::Value;
@@ -7,11 +7,11 @@ use super::stage::Stage;
 use crate::commands::test::expect;
 use crate::error::Error;
 
-/// Turns a firewall on, as an administrator who comes by SSH does.
+/// Enables firewalld the way an administrator would over SSH. `UFW` does the same for ufw.
 pub const FIREWALLD: &str = "systemctl enable --quiet --now firewalld";
 pub const UFW: &str = "ufw allow ssh && ufw --force enable";
 
-/// Turns a firewall on, and carries out the commands that `node check` prints for it.
+/// Enables a firewall, and runs the commands that `node check` prints for it.
 pub fn raise(stage: &Stage<'_>, machine: &Machine, firewall: &str, check: &str) -> Result<(), Error> {
     stage.step(machine, "a firewall is on", firewall)?;
     let said = stage.step(machine, "node check", &format!("{check} --output json; test $? = 9"))?;

@@ -1,4 +1,4 @@
-//! A node's life with a user's commands: prepared, made a cluster, joined, used, rebooted, upgraded, and taken back.
+//! The life of a node, driven by a user's commands: prepare, init, join, use, reboot, upgrade, reset and unprepare.
 
 use dev::machine::{Claim, Machine};
 
@@ -10,10 +10,10 @@ use crate::commands::installation::find_join;
 use crate::commands::test::expect;
 use crate::error::Error;
 
-/// The machines' switch knows the way to these Pods.
+/// The machines' virtual switch has routes to this Pod range.
 pub const INIT: &str = "kubewright init --pod-network-cidr 10.244.0.0/16";
 const INIT_WITH_NETWORK: &str = "kubewright init --network flannel";
-/// The machine has no way to the distribution's mirrors.
+/// Points apt at the luggage disk, because the machine cannot reach the distribution's mirrors.
 const REPOSITORY: &str = "rm --force /etc/apt/sources.list.d/*
     echo 'deb [trusted=yes] file:/luggage/packages/distribution /' >/etc/apt/sources.list";
 const PACKAGES: &str = "--packages --repository file:///luggage/packages/kubernetes";
@@ -21,26 +21,26 @@ const CHECK: &str = "/luggage/kubewright node check";
 const READY: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf
     kubectl wait --for=condition=Ready node --all --timeout=900s &&
     kubectl --namespace kube-system wait --for=condition=Ready pod --all --timeout=900s";
-/// CoreDNS answers through its Service, whichever node it is on. kube-proxy may need minutes on an emulated processor.
+/// Waits until CoreDNS answers through its Service, whichever node it runs on. kube-proxy may need minutes on an emulated processor.
 const SERVICE: &str = "end=$(($(date +%s) + 900))
     until curl --silent --fail --max-time 10 http://10.96.0.10:9153/metrics | grep -q coredns_build_info; do
         test $(date +%s) -lt $end || exit 1; sleep 2
     done";
-/// Today's cgroups, and nothing that tells a kubelet to put up with others.
+/// Checks that the machine has cgroup v2, and that the kubelet's configuration does not set `failCgroupV1`.
 const USUAL: &str =
     "test \"$(stat -fc %T /sys/fs/cgroup)\" = cgroup2fs && ! grep -ri failCgroupV1 /var/lib/kubelet/*.yaml";
-/// The container runtime's profile holds for containers that ask for nothing else.
+/// Checks that the runtime's default AppArmor profile applies to containers that request no other.
 const CONFINED: &str = "grep cri-containerd.apparmor.d /proc/$(pidof etcd)/attr/current";
 const IMPORT: &str = "for archive in /luggage/network/*.tar; do
         ctr --namespace k8s.io images import --local $archive || exit
     done";
-/// Drops all addresses and routes of the adapters, and sets them anew.
+/// Drops all addresses and routes of the network interfaces, and configures them again.
 const RENEW: &str = "systemctl restart systemd-networkd
     for link in /sys/class/net/e*; do networkctl reconfigure ${link##*/} || exit; done";
 const VERSIONS: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes --no-headers --output \
                         custom-columns=V:.status.nodeInfo.kubeletVersion";
 
-/// One machine becomes a node, and is what it was: the short form.
+/// The short scenario: one machine becomes a node and is then restored to its original state.
 pub fn one_node(stage: &Stage<'_>) -> Result<(), Error> {
     let (_claim, machines) = stage.boot(&["cp1"], &[Item::Bundle])?;
     let [machine] = &machines[..] else { return Ok(()) };
@@ -55,7 +55,7 @@ pub fn one_node(stage: &Stage<'_>) -> Result<(), Error> {
     swap::is_on(stage, machine)
 }
 
-/// One machine becomes a node by packages.
+/// One machine becomes a node from packages.
 pub fn from_packages(stage: &Stage<'_>) -> Result<(), Error> {
     let (_claim, machines) = stage.boot(&["cp1"], &[Item::Bundle, Item::Packages(stage.debian)])?;
     let [machine] = &machines[..] else { return Ok(()) };
@@ -77,7 +77,7 @@ pub fn from_packages(stage: &Stage<'_>) -> Result<(), Error> {
     take_back(stage, &machines, &[before])
 }
 
-/// Two machines become a cluster by bundles.
+/// Two machines become a cluster from bundles.
 pub fn from_bundle(stage: &Stage<'_>) -> Result<(), Error> {
     let luggage = [Item::EarlierBundle, Item::Bundle, Item::Network];
     let (claim, machines) = stage.boot(&["cp1", "w1"], &luggage)?;
@@ -122,12 +122,12 @@ pub fn prepare(stage: &Stage<'_>, machine: &Machine, from: &str) -> Result<(), E
     stage.step(machine, "node prepare", &format!("kubewright node prepare {from}")).map(drop)
 }
 
-/// How a node is prepared whose Pods are reached without a plugin.
+/// The `node prepare` flags for a node whose Pods are reachable without a network plugin.
 pub fn with_pods(machine: &Machine) -> String {
     format!("--bundle /luggage/node.bundle --pod-range {}", machine.identity().pod_ranges().v4)
 }
 
-/// All nodes and Pods are ready, and each node reaches a Service.
+/// Checks that all nodes and Pods are Ready, and that each node reaches a Service.
 pub fn works(stage: &Stage<'_>, machines: &[Machine]) -> Result<(), Error> {
     if let Some(first) = machines.first() {
         stage.step(first, "nodes and Pods are ready", READY)?;
@@ -148,7 +148,7 @@ fn upgrade(stage: &Stage<'_>, claim: &Claim<'_>, machines: &[Machine]) -> Result
         misfortunes::panic_in_upgrade(stage, claim, first)
     });
     stage.step(first, "upgrade apply", &format!("kubewright upgrade apply --yes {DEFAULT_VERSION}"))?;
-    // Whoever drains a worker from there needs the administrator's credentials.
+    // Draining a worker from the worker itself needs the administrator's credentials.
     let admin = first.read_file("/etc/kubernetes/admin.conf")?;
     worker.write_file("/root/.kube/config", &admin, 0o600)?;
     for machine in machines {

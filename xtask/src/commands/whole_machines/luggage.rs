@@ -1,4 +1,4 @@
-//! Owns the disk with everything that machines without a network need: the program, and bundles.
+//! Builds the "luggage" disk, which holds everything that machines without a network need: the program and the bundles.
 
 use std::fs;
 use std::io;
@@ -16,12 +16,12 @@ use crate::documents::in_tree;
 use crate::error::Error;
 use crate::progress::Progress;
 
-/// What a scenario takes along.
+/// Something that a scenario needs on the disk.
 #[derive(Clone, Copy, Debug)]
 pub enum Item {
     /// `node.bundle`.
     Bundle,
-    /// `earlier.bundle`: that of the minor version before.
+    /// `earlier.bundle`: the bundle of the previous minor version.
     EarlierBundle,
     /// `network`: archives with the images of Flannel.
     Network,
@@ -29,7 +29,7 @@ pub enum Item {
     Packages(Debian),
 }
 
-/// How luggage is made.
+/// Builds luggage disks.
 pub struct Luggage<'a> {
     pub lab: &'a Lab,
     pub program: &'a Path,
@@ -37,7 +37,7 @@ pub struct Luggage<'a> {
 }
 
 impl Luggage<'_> {
-    /// Makes a disk, which machines see as a file system with the label `luggage`.
+    /// Builds a disk image, which machines see as a file system with the label `luggage`.
     pub fn pack(&self, items: &[Item], name: &str) -> Result<PathBuf, Error> {
         let work = self.lab.dirs().state.join("luggage");
         let directory = work.join(name);

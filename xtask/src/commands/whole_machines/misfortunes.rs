@@ -1,4 +1,4 @@
-//! What befalls real machines: a clock without a battery, a full disk, a kernel that panics in the middle of an upgrade.
+//! Failures of real machines: a clock without a battery, a full disk, a kernel panic in the middle of an upgrade.
 
 use std::time::Duration;
 
@@ -11,28 +11,28 @@ use super::stage::Stage;
 use crate::commands::test::expect;
 use crate::error::Error;
 
-/// Where such a clock begins. Services start with it, and then learn the time, as from an NTP server.
+/// The time at which the wrong clock starts. Services start with this time, which is then corrected as an NTP server would.
 const LONG_AGO: &str = "2024-02-29T12:00:00";
 
-/// Takes every free block, those that only root may use as well. Nothing is written into them.
+/// Allocates every free block, including those reserved for root, without writing to them.
 const FILL: &str = "size=$(stat --file-system --format '%f*%S' /); size=$((size)); number=0
     while [ $size -ge 4096 ]; do
         fallocate --length $size /var/fill.$number 2>/dev/null && number=$((number + 1)) || size=$((size / 2))
     done; df --output=avail /";
-/// The exit status says that something is wrong.
+/// Runs `doctor`, whose exit status must report a problem.
 const DIAGNOSE: &str = "kubewright doctor --output json; test $? != 0";
 
 const UPGRADE: &str = "systemd-run --quiet --unit upgrade kubewright upgrade apply --yes";
-/// Waits until the first component has the next version. It may have come from an earlier look.
+/// Waits until a manifest has the new version. The manifest may have changed before this script starts.
 const BEGUN: &str = "until grep --quiet VERSION /etc/kubernetes/manifests/*.yaml; do
         systemctl is-active --quiet upgrade || exit 1; sleep 1
     done";
-/// The answer would not come back.
+/// Triggers the panic in the background, because otherwise the command would never return.
 const PANIC: &str = "(sleep 1; echo c >/proc/sysrq-trigger) >/dev/null 2>&1 &";
-/// The service of an upgrade is there until the upgrade has been taken back or finished.
+/// Waits until the upgrade's service is gone, which means that the upgrade was rolled back or finished.
 const SETTLED: &str = "while systemctl cat kubewright-upgrade >/dev/null 2>&1; do sleep 2; done";
 
-/// Switches a machine off, and on with a clock that is wrong.
+/// Shuts a machine down, and boots it with a clock in the past.
 pub fn reboot_in_the_past(stage: &Stage<'_>, claim: &Claim<'_>, machine: &Machine) -> Result<(), Error> {
     let hardware =
         machine.hardware().map_err(|source| Error::File { path: machine.name().into(), source })?;
@@ -44,7 +44,7 @@ pub fn reboot_in_the_past(stage: &Stage<'_>, claim: &Claim<'_>, machine: &Machin
     Ok(())
 }
 
-/// Fills the disk until `doctor` names it, and frees it.
+/// Fills the disk, checks that `doctor` reports it, and frees the space.
 pub fn fill_the_disk(stage: &Stage<'_>, machine: &Machine) -> Result<(), Error> {
     stage.step(machine, "the disk is full", FILL)?;
     let said = stage.step(machine, "doctor", DIAGNOSE);
@@ -53,7 +53,7 @@ pub fn fill_the_disk(stage: &Stage<'_>, machine: &Machine) -> Result<(), Error> 
     expect("doctor names the full disk", said.contains("doctor.disk-full"), &said)
 }
 
-/// Lets the kernel panic when the first component has been replaced, and switches the machine on again.
+/// Causes a kernel panic once the first component has been replaced, and boots the machine again.
 pub fn panic_in_upgrade(stage: &Stage<'_>, claim: &Claim<'_>, machine: &Machine) -> Result<(), Error> {
     stage.step(machine, "upgrade apply begins", &format!("{UPGRADE} {DEFAULT_VERSION}"))?;
     stage.step(machine, "the first component is replaced", &BEGUN.replace("VERSION", DEFAULT_VERSION))?;

@@ -1,4 +1,5 @@
-//! `cargo xtask campaign whole-machines`: virtual machines with their own kernel, boot loader and cgroup v2 become clusters.
+//! `cargo xtask campaign whole-machines`: creates clusters on virtual machines that have their own kernel, boot loader and
+//! cgroup v2.
 //!
 //! Each scenario is a file; [`SCENARIOS`] lists them.
 
@@ -40,16 +41,16 @@ pub const FLAGS: &[Flag] = &[SUITE, KEEP, BUILD];
 /// The release from which clusters are upgraded.
 const EARLIER_VERSION: &str = "v1.36.3";
 
-/// Something that only machines with a kernel of their own can show.
+/// A test that needs machines with their own kernel.
 struct Scenario {
     name: &'static str,
-    /// What is shown.
+    /// What the scenario demonstrates.
     shows: &'static str,
     suites: Suites,
     run: fn(&Stage<'_>) -> Result<(), Error>,
 }
 
-/// On which releases of Debian a scenario runs.
+/// The Debian releases on which a scenario runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Suites {
     All,
@@ -131,7 +132,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// The scenarios with these names; without any, all.
+/// Returns the scenarios with these names, or all of them if no name is given.
 fn select(names: &[String]) -> Result<Vec<&'static Scenario>, Error> {
     if names.is_empty() {
         return Ok(SCENARIOS.iter().collect());

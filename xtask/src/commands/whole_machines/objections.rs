@@ -1,4 +1,4 @@
-//! What would keep containerd from serving kubelets is refused while everything still runs.
+//! A change that would keep containerd from serving the kubelet must be refused while everything still runs.
 
 use dev::machine::Machine;
 
@@ -6,9 +6,9 @@ use super::stage::Stage;
 use crate::commands::test::expect;
 use crate::error::Error;
 
-/// A file that containerd's configuration imports, as toolkits of GPUs leave one.
+/// A file that containerd's configuration imports, like those that GPU toolkits install.
 const IMPORTED: &str = "/etc/containerd/conf.d/99-test.toml";
-/// The configuration has an import of its own from here on.
+/// Makes containerd's configuration import `conf.d`.
 const IMPORT: &str = "set -e
     mkdir --parents /etc/containerd/conf.d
     cp --archive /etc/containerd/config.toml /root/config.toml
@@ -16,7 +16,7 @@ const IMPORT: &str = "set -e
     sed --in-place '1i imports = [\"/etc/containerd/conf.d/*.toml\"]' /etc/containerd/config.toml";
 const GIVE_BACK: &str =
     "rm --recursive /etc/containerd/conf.d && mv /root/config.toml /etc/containerd/config.toml";
-/// The processes that nothing may end.
+/// Prints the PIDs of the processes that must keep running.
 const RUNNING: &str = "pidof containerd kubelet etcd kube-apiserver";
 
 struct Objection {
@@ -42,7 +42,7 @@ const OBJECTIONS: &[Objection] = &[
     },
 ];
 
-/// Tries each of them on a control-plane node.
+/// Tries each entry of `OBJECTIONS` on a control-plane node.
 pub fn before_anything_stops(stage: &Stage<'_>, node: &Machine) -> Result<(), Error> {
     let running = stage.step(node, "what runs", RUNNING)?;
     stage.step(node, "containerd's configuration imports files", IMPORT)?;

@@ -6,7 +6,7 @@ use super::stage::Stage;
 use crate::commands::families::describe;
 use crate::error::Error;
 
-/// What an administrator of Debian does. The files get their labels before the policy counts.
+/// Enables SELinux as a Debian administrator would. The files are labeled before the policy is enforced.
 const ENFORCE: &str = r#"set -e
     sed --in-place 's/^SELINUX=.*/SELINUX=enforcing/' /etc/selinux/config
     sed --in-place 's/^GRUB_CMDLINE_LINUX_DEFAULT="/&security=selinux selinux=1 /' /etc/default/grub

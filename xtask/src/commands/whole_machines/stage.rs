@@ -1,4 +1,4 @@
-//! Owns what a scenario has to work with: machines that boot, and steps that are told.
+//! The helpers of a scenario: booting machines, and running steps with progress output.
 
 use std::cell::RefCell;
 use std::time::{Duration, Instant};
@@ -14,31 +14,31 @@ use crate::error::Error;
 use crate::progress::Progress;
 
 /// How long a step may take on an emulated processor.
-const PATIENCE: Duration = Duration::from_secs(1800);
+const STEP_TIMEOUT: Duration = Duration::from_secs(1800);
 
-/// Where machines have the luggage, and the program.
+/// Mounts the luggage disk and installs the program from it.
 const UNPACK: &str =
     "mkdir -p /luggage && mount -o ro LABEL=luggage /luggage && cp /luggage/kubewright /usr/local/bin/";
 
-/// What a scenario has to work with.
+/// The environment of a scenario.
 pub struct Stage<'a> {
     pub lab: &'a Lab,
     pub debian: Debian,
     pub luggage: &'a Luggage<'a>,
-    /// The scenario's.
+    /// The name of the scenario.
     pub name: &'a str,
     pub progress: &'a Progress,
-    /// What has failed that others could follow.
+    /// The checks that failed without ending the scenario.
     pub failed: RefCell<Vec<&'static str>>,
 }
 
 impl<'a> Stage<'a> {
-    /// The machines' cluster.
+    /// The name of the test cluster that the machines belong to.
     pub fn cluster(&self) -> Result<ClusterName, Error> {
         Ok(format!("whole-{}", self.name).parse()?)
     }
 
-    /// Boots machines with these names that have the luggage and the program.
+    /// Boots machines with these names, each with the luggage disk mounted and the program installed.
     pub fn boot(&self, names: &[&str], luggage: &[Item]) -> Result<(Claim<'a>, Vec<Machine>), Error> {
         let mut progress = self.progress;
         let luggage = self.luggage.pack(luggage, self.name)?;
@@ -60,12 +60,12 @@ impl<'a> Stage<'a> {
     /// Runs a script in a machine, which has to succeed, and returns what it prints.
     pub fn step(&self, machine: &Machine, what: &str, script: &str) -> Result<String, Error> {
         let begin = Instant::now();
-        let output = machine.command(&["sh", "-c", script]).timeout(PATIENCE).succeed()?.text();
+        let output = machine.command(&["sh", "-c", script]).timeout(STEP_TIMEOUT).succeed()?.text();
         self.progress.tell(&format!("{}: {what}: {:.1} s", machine.name(), begin.elapsed().as_secs_f64()));
         Ok(output)
     }
 
-    /// Does something after which the scenario goes on, whether or not it works.
+    /// Runs a check. A failure is recorded, and the scenario continues.
     pub fn act(&self, what: &'static str, act: impl FnOnce() -> Result<(), Error>) {
         if let Err(error) = act() {
             self.progress.tell(&format!("{what}: failed: {}", in_a_line(&error)));
@@ -73,13 +73,13 @@ impl<'a> Stage<'a> {
         }
     }
 
-    /// Switches a machine off in order and on again.
+    /// Shuts a machine down cleanly and boots it again.
     pub fn reboot(&self, claim: &Claim<'_>, machine: &Machine) -> Result<(), Error> {
         machine.stop()?;
         self.switch_on(claim, machine)
     }
 
-    /// Switches a machine on; one that still runs has a power cut.
+    /// Boots a machine. If it is still running, its power is cut first.
     pub fn switch_on(&self, claim: &Claim<'_>, machine: &Machine) -> Result<(), Error> {
         let begin = Instant::now();
         claim.start(machine).map_err(ClusterError::from)?;

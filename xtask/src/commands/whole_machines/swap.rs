@@ -5,7 +5,7 @@ use dev::machine::Machine;
 use super::stage::Stage;
 use crate::error::Error;
 
-/// Makes the partition and turns it on, as an installer does.
+/// Creates the partition and turns it on, as an installer does.
 const ADD: &str = "set -e
     echo type=swap | sfdisk --quiet --append --force --no-reread /dev/vda
     partx --add --nr 3 /dev/vda; udevadm settle
@@ -13,7 +13,7 @@ const ADD: &str = "set -e
 const LIST: &str =
     r#"echo "UUID=$(blkid --output value --match-tag UUID /dev/vda3) none swap sw 0 0" >>/etc/fstab"#;
 
-/// Who turns the partition on at boot.
+/// What turns the partition on at boot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum By {
     /// An entry of `/etc/fstab`.

@@ -1,5 +1,5 @@
-//! `cargo xtask campaign zones`: a cluster over three zones loses each of them for a while, as `zone status` foretold; and another one
-//! is made, used and removed zone by zone, with the variables that `kube-up.sh` had.
+//! `cargo xtask campaign zones`: a cluster in three zones loses each zone for a while, and must survive as `zone status`
+//! predicted. A second cluster is created, used and removed zone by zone, with the variables of `kube-up.sh`.
 
 mod walk;
 
@@ -28,11 +28,11 @@ pub const FLAGS: &[Flag] = &[VERSION, BUILD, BUNDLE, WRITE];
 
 const CLUSTER: &str = "zones";
 const ZONES: [&str; 3] = ["a", "b", "c"];
-const PATIENCE: Duration = Duration::from_secs(600);
+const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long a zone is cut off.
 const CUT: Duration = Duration::from_secs(45);
-/// How long a client may be without an answer.
-const LIMIT: Duration = Duration::from_secs(10);
+/// The longest time that a client may go without an acknowledged write.
+const MAX_OUTAGE: Duration = Duration::from_secs(10);
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
@@ -58,7 +58,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             CUT.as_secs()
         );
         story.tell(&what, &format!("{:.1} s", outage.as_secs_f64()));
-        expect("clients soon go on", outage < LIMIT, &format!("{outage:?}"))?;
+        expect("clients soon go on", outage < MAX_OUTAGE, &format!("{outage:?}"))?;
     }
     drop(cluster);
     lab.down(&spec.name)?;
@@ -84,7 +84,7 @@ fn in_zone<'a>(cluster: &'a Cluster<'_>, zone: &str) -> Vec<&'a Machine> {
     of(Role::ControlPlane).chain(of(Role::Worker)).collect()
 }
 
-/// Cuts a zone off, while a client in another one writes. Returns the longest time without an answer.
+/// Cuts a zone off while a client in another zone writes. Returns the longest time without an acknowledged write.
 fn lose(cluster: &Cluster<'_>, endpoint: &str, zone: &str, other: &str) -> Result<Duration, Error> {
     let (lost, left) = (in_zone(cluster, zone), in_zone(cluster, other));
     let (Some(witness), Some(client)) = (left.first(), left.last()) else { return Ok(Duration::ZERO) };
@@ -95,7 +95,7 @@ fn lose(cluster: &Cluster<'_>, endpoint: &str, zone: &str, other: &str) -> Resul
         if foretold.trim() == "true" {
             break;
         }
-        expect("the control plane will work without it", begin.elapsed() < PATIENCE, &foretold)?;
+        expect("the control plane will work without it", begin.elapsed() < STEP_TIMEOUT, &foretold)?;
         sleep(Duration::from_secs(2));
     }
     let mut writer = Writer::begin_on(client, witness, &format!("https://{endpoint}"), Reads::Each)?;
@@ -120,7 +120,7 @@ fn lose(cluster: &Cluster<'_>, endpoint: &str, zone: &str, other: &str) -> Resul
     for machine in &lost {
         machine.command(&["nft", "delete table inet zone"]).succeed()?;
     }
-    cluster.wait_for_nodes(PATIENCE)?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
     let writes = writer.stop()?;
     expect("no write is refused for good", writes.refused.is_empty(), &writes.refused.join(" "))?;
     Ok(writes.outage)

@@ -1,4 +1,4 @@
-//! The steps of the documentation for clusters over several zones, on new machines.
+//! Follows the documentation for multi-zone clusters step by step, on new machines.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use crate::commands::test::expect;
 use crate::error::Error;
 use crate::progress::Progress;
 
-/// A disk that people have made themselves.
+/// A manually provisioned volume.
 const DISK: &str = r#"
 apiVersion: v1
 kind: PersistentVolume
@@ -21,7 +21,7 @@ spec:
   storageClassName: manual
   hostPath: {path: /tmp}
 "#;
-/// Three Pods that are alike, and one with the disk.
+/// Three identical Pods, and one that uses the volume.
 const PODS: &str = r#"
 apiVersion: apps/v1
 kind: Deployment
@@ -54,7 +54,7 @@ spec:
     volumeMounts: [{mountPath: /var/www/html, name: data}]
   volumes: [{name: data, persistentVolumeClaim: {claimName: claim1}}]
 "#;
-/// It is on every node.
+/// An image that every node already has.
 const IMAGE: &str = "registry.k8s.io/pause:3.10.2";
 const FIRST: &str = "us-central1-a";
 const OTHERS: [&str; 2] = ["us-central1-b", "us-central1-f"];
@@ -100,7 +100,7 @@ impl Walk<'_> {
     }
 }
 
-/// Makes a cluster zone by zone, uses it, and removes it zone by zone.
+/// Creates a cluster zone by zone, uses it, and removes it zone by zone.
 pub fn walk(program: &Path, bundle: &Path, progress: &Progress) -> Result<(), Error> {
     let place = std::env::temp_dir().join("kubewright-zones");
     let failed = |source| Error::File { path: place.clone(), source };
@@ -128,7 +128,7 @@ pub fn walk(program: &Path, bundle: &Path, progress: &Progress) -> Result<(), Er
     let zone = walk.zones_of("--field-selector metadata.name=mypod")?;
     expect("a Pod is where its disk is", zone.contains(OTHERS[0]), &zone)?;
     progress.tell("Pods are spread over the zones, and one is where its disk is");
-    // Nobody would create it again elsewhere.
+    // Delete the Pod first, because no controller would recreate it elsewhere.
     walk.first("kubectl delete pod mypod")?;
     let refused = walk.command(&["cluster", "down", "--yes"], FIRST).output().map_err(failed)?;
     expect("the zone of the control plane goes last", !refused.status.success(), "it went")?;

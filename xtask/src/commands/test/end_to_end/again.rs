@@ -1,10 +1,10 @@
-//! What `reset` leaves is as good as new, also at the second attempt.
+//! Tests that a machine can be used again after `reset`, also if `reset` needs a second attempt.
 
 use super::ordinary::CONTROL_PLANE;
-use super::stage::{PATIENCE, Stage, expect};
+use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
 
-/// `reset` leaves a machine on which `init` succeeds again, three times, and makes the same files.
+/// After each of three resets, `init` succeeds again. At the end the files are the same as after the first `init`.
 pub fn reset_and_init(stage: &mut Stage<'_>) -> Result<(), Error> {
     const KEPT: &str = "init-after-reset";
     let cluster = stage.cluster;
@@ -20,8 +20,8 @@ pub fn reset_and_init(stage: &mut Stage<'_>) -> Result<(), Error> {
     stage.captures.compare(CONTROL_PLANE, KEPT)
 }
 
-/// A worker leaves and joins again, three times. Without the directory of static Pods, which a worker does not need, the last lines of
-/// its kubelet's log say that something does not exist; they are a part of what systemd tells of the service.
+/// A worker is reset and joins again, three times. Without the static Pod directory, which a worker does not need, its
+/// kubelet logs "does not exist", and these words then appear in the output of `systemctl status`.
 pub fn leave_and_join(stage: &mut Stage<'_>) -> Result<(), Error> {
     const LOGGED: &str =
         "until systemctl status --no-pager kubelet | grep --quiet 'does not exist'; do sleep 0.2; done";
@@ -32,20 +32,20 @@ pub fn leave_and_join(stage: &mut Stage<'_>) -> Result<(), Error> {
         cluster.reset(worker)?;
         stage.run(worker, &["rm", "--recursive", "--force", "/etc/kubernetes/manifests"])?;
         cluster.join(worker, &ticket)?;
-        cluster.wait_for_nodes(PATIENCE)?;
+        cluster.wait_for_nodes(STEP_TIMEOUT)?;
         stage.run(worker, &["sh", "-c", LOGGED])?;
         stage.progress.tell(&format!("{}: round {round} of reset and join done", worker.name()));
     }
-    // The next scenario finds what the kubelet's package has made.
+    // Restore the directory that the kubelet's package creates, for the next scenario.
     stage.run(worker, &["mkdir", "/etc/kubernetes/manifests"]).map(drop)
 }
 
-/// A container runtime that has stopped keeps `reset` from its work, which names it. Once it runs again, a second `reset` does the rest.
+/// If the container runtime is stopped, `reset` names its socket. Once the runtime is running, a second `reset` completes the work.
 pub fn reset_without_runtime(stage: &mut Stage<'_>) -> Result<(), Error> {
     const SOCKET: &str = "containerd.sock";
     let worker = stage.worker()?;
     stage.run(worker, &["systemctl", "stop", "containerd"])?;
-    let output = worker.command(&["kubeadm", "reset", "--force"]).timeout(PATIENCE).run()?;
+    let output = worker.command(&["kubeadm", "reset", "--force"]).timeout(STEP_TIMEOUT).run()?;
     expect("reset names the socket of the runtime", output.both().contains(SOCKET), &output.both())?;
     stage.run(worker, &["systemctl", "start", "containerd"])?;
     stage.cluster.reset(worker)?;

@@ -1,5 +1,5 @@
-//! Files of machines as a program has left them, kept in `target/end-to-end` and compared by meaning: what keys and
-//! certificates say, and nothing that differs between any two runs. The package `acceptance` does the comparing.
+//! Captures the files that a program leaves on machines in `target/end-to-end`. The package `acceptance` compares them by
+//! meaning: it looks at the fields of keys and certificates, and ignores what differs between any two runs.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -15,14 +15,14 @@ use crate::error::Error;
 
 const DIRECTORY: &str = "target/end-to-end";
 
-/// The machines have the reference.
+/// The arm whose machines have the real kubeadm.
 pub const REFERENCE: &str = "reference";
-/// The machines have the program under test.
+/// The arm whose machines have the program under test.
 pub const OURS: &str = "ours";
 
-/// What is kept, and what of it is not: the kubelet's own bookkeeping, which follows the Pods that come and go. While the kubelet writes
-/// such a file, and after it was stopped at that, there is a copy whose name is a dot and a number. tar fails if the kubelet writes
-/// something meanwhile.
+/// Archives the files, without the kubelet's own state, which changes as Pods come and go. That includes its temporary
+/// files, named with a dot and a number, which exist during a write or after an interrupted one. tar is retried, because it
+/// fails if the kubelet writes something meanwhile.
 const PACK: &str = "cd / && tries=0; until tar --create --file /run/kept.tar --sort=name \
     --exclude='var/lib/kubelet/*_state' --exclude='var/lib/kubelet/.[0-9]*' --exclude='var/lib/kubelet/checkpoints/*' \
     --exclude='var/lib/kubelet/device-plugins/*' --exclude='var/lib/kubelet/image_manager/*' \
@@ -31,7 +31,7 @@ const PACK: &str = "cd / && tries=0; until tar --create --file /run/kept.tar --s
     --exclude='var/lib/kubelet/pods-api/*' etc/kubernetes var/lib/kubelet; \
     do tries=$((tries + 1)); [ $tries -lt 10 ] || exit 1; sleep 0.5; done; cat /run/kept.tar && rm /run/kept.tar";
 
-/// Everything that is kept in one run.
+/// The captures of one test run.
 #[derive(Clone, Copy)]
 pub struct Captures<'a> {
     /// The program that the machines have.
@@ -40,7 +40,7 @@ pub struct Captures<'a> {
 }
 
 impl<'a> Captures<'a> {
-    /// Forgets what an earlier run has kept.
+    /// Deletes the captures of an earlier run.
     pub fn begin(comparer: &'a Path) -> Result<Captures<'a>, Error> {
         match fs::remove_dir_all(DIRECTORY) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed(Path::new(DIRECTORY), error)),
@@ -48,16 +48,16 @@ impl<'a> Captures<'a> {
         }
     }
 
-    /// The same, for machines that have this program.
+    /// The captures of one arm.
     pub fn of(self, arm: &'static str) -> Captures<'a> {
         Captures { arm, ..self }
     }
 
-    /// Keeps `/etc/kubernetes` and `/var/lib/kubelet` of a machine.
+    /// Captures `/etc/kubernetes` and `/var/lib/kubelet` of a machine.
     pub fn keep(&self, name: &str, machine: &Machine) -> Result<(), Error> {
         let packed = machine.command(&["sh", "-c", PACK]).succeed().map_err(ClusterError::from)?.stdout;
         let directory = place(self.arm, name);
-        // There are keys in it.
+        // The directory is private because it contains keys.
         fs::DirBuilder::new()
             .recursive(true)
             .mode(0o700)
@@ -66,12 +66,12 @@ impl<'a> Captures<'a> {
         unpack(&packed, &directory).map_err(|source| failed(&directory, source))
     }
 
-    /// Compares what was kept under two names with the same program.
+    /// Compares two captures of this arm.
     pub fn compare(&self, left: &str, right: &str) -> Result<(), Error> {
         self.compare_places(&format!("end-to-end/{right}"), &place(self.arm, left), &place(self.arm, right))
     }
 
-    /// Compares what was kept under a name with either program.
+    /// Compares the two arms' captures of this name.
     pub fn compare_arms(&self, name: &str) -> Result<(), Error> {
         self.compare_places(&format!("end-to-end/{name}"), &place(REFERENCE, name), &place(OURS, name))
     }
@@ -90,7 +90,7 @@ impl<'a> Captures<'a> {
         })
     }
 
-    /// The names under which something was kept with both programs.
+    /// The names of the captures that both arms have.
     pub fn of_both_arms(&self) -> Result<BTreeSet<String>, Error> {
         let (reference, ours) = (names(REFERENCE)?, names(OURS)?);
         Ok(reference.intersection(&ours).cloned().collect())

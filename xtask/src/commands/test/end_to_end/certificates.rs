@@ -1,14 +1,14 @@
-//! What each certificate of a cluster is for.
+//! Tests that each certificate of a cluster is accepted where it should be, and nowhere else.
 
 use std::thread;
 use std::time::{Duration, Instant};
 
 use dev::machine::Machine;
 
-use super::stage::{PATIENCE, Stage, expect};
+use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
 
-/// Asks a server with a certificate, and prints the status: 000 if there is no connection.
+/// Sends a request with a client certificate, and prints the HTTP status, or 000 if the connection fails.
 const ASK: &str = "curl --silent --insecure --max-time 20 --output /dev/null --write-out '%{http_code}' \
                    ${2:+--cert /etc/kubernetes/pki/$2.crt --key /etc/kubernetes/pki/$2.key} \"$1\" || true";
 const KUBELET: &str = "https://127.0.0.1:10250/pods";
@@ -16,8 +16,8 @@ const API_SERVER: &str = "https://127.0.0.1:6443/api/v1/nodes";
 const ETCD: &str = "https://127.0.0.1:2379/health";
 const AGGREGATED: &str = "https://127.0.0.1:4443/apis/aggregated.example.com/v1";
 
-/// Who asks whom, and the answer. The API server knows everybody, if only as somebody without rights; etcd listens to nobody whom its
-/// own authority does not vouch for.
+/// Each server and client certificate with the expected status. The API server responds to every client, if only to deny
+/// access. etcd accepts only connections with a certificate from its own CA.
 const HOPS: [(&str, &str, &str); 16] = [
     (KUBELET, "", "401"),
     (KUBELET, "apiserver-kubelet-client", "200"),
@@ -37,7 +37,7 @@ const HOPS: [(&str, &str, &str); 16] = [
     (AGGREGATED, "front-proxy-client", "200"),
 ];
 
-/// An API server of somebody else, with an authority of its own. It answers whoever comes with a certificate of the front proxy.
+/// Starts an aggregated API server with its own CA. It accepts clients with a certificate from the front proxy's CA.
 const SERVE: &str = "set -e; mkdir --parents /srv/aggregated/apis/aggregated.example.com; cd /srv/aggregated
 echo '{\"kind\":\"APIResourceList\",\"apiVersion\":\"v1\",\"groupVersion\":\"aggregated.example.com/v1\",\"resources\":[]}' >apis/aggregated.example.com/v1
 openssl req -x509 -newkey rsa:2048 -nodes -keyout own.key -out own.crt -subj /CN=aggregated -days 2 \
@@ -73,8 +73,8 @@ pub fn names(stage: &mut Stage<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-/// An aggregated API answers what the API server forwards, also after all certificates were renewed, and every certificate opens
-/// its own doors alone.
+/// An aggregated API responds to forwarded requests, also after all certificates were renewed. Each client certificate is
+/// accepted only by the servers that it is meant for.
 pub fn hops(stage: &mut Stage<'_>) -> Result<(), Error> {
     let first = stage.cluster.first()?;
     stage.run(first, &["sh", "-c", SERVE])?;
@@ -95,7 +95,7 @@ pub fn hops(stage: &mut Stage<'_>) -> Result<(), Error> {
     stage.wait_until_ready()
 }
 
-/// What tells the API server of the other one.
+/// The objects that register the aggregated API server.
 fn aggregated(stage: &Stage<'_>, machine: &Machine) -> Result<String, Error> {
     let ca = stage.run(machine, &["base64", "--wrap=0", "/srv/aggregated/own.crt"])?;
     Ok(format!(
@@ -118,7 +118,7 @@ fn wait_until_forwarded(stage: &Stage<'_>) -> Result<(), Error> {
         if found.contains("APIResourceList") {
             return Ok(());
         }
-        expect("the aggregated API answers", begin.elapsed() < PATIENCE, &found)?;
+        expect("the aggregated API answers", begin.elapsed() < STEP_TIMEOUT, &found)?;
         thread::sleep(Duration::from_secs(1));
     }
 }

@@ -1,4 +1,4 @@
-//! Containers whose cgroups somebody else makes from now on.
+//! Tests switching the cgroup driver of running nodes.
 
 use dev::machine::Machine;
 use serde_json::json;
@@ -6,21 +6,21 @@ use serde_json::json;
 use super::stage::{Stage, expect};
 use crate::error::Error;
 
-/// What the documentation tells people to do on a node, once it is empty.
+/// The manual steps on a drained node, from the Kubernetes documentation.
 const BY_HAND: &str = "systemctl stop kubelet && crictl --runtime-endpoint unix:///run/containerd/containerd.sock rmp --all --force; \
     systemctl stop containerd && \
     sed -i 's/SystemdCgroup = true/SystemdCgroup = false/' /etc/containerd/config.toml && \
     sed -i 's/cgroupDriver: systemd/cgroupDriver: cgroupfs/' /var/lib/kubelet/config.yaml && \
     systemctl start containerd kubelet";
-/// The same for what the cluster keeps for all kubelets.
+/// The manual change of the cluster's kubelet configuration.
 const FOR_ALL: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; \
     kubectl --namespace kube-system get configmap kubelet-config --output yaml | \
     sed 's/cgroupDriver: systemd/cgroupDriver: cgroupfs/' | kubectl replace --filename -";
-/// In which cgroup a Pod runs that every node has.
+/// Prints the cgroup of kube-proxy, which runs on every node.
 const CGROUP: &str =
     "until process=$(pgrep --oldest kube-proxy); do sleep 0.2; done; cat /proc/$process/cgroup";
 
-/// Stands in the place of a network plugin, and like some of them gives back no address without the API server.
+/// A wrapper for a network plugin. Like some real plugins, it cannot release an address without the API server.
 const NEEDY_PLUGIN: &[u8] = br#"#!/bin/bash
 if [ "$CNI_COMMAND" = DEL ] && ! (: > /dev/tcp/127.0.0.1/6443) 2> /dev/null; then
     echo '{"cniVersion": "1.0.0", "code": 11, "msg": "the API server does not answer"}'
@@ -34,7 +34,7 @@ const PLUGIN: &str = "/opt/cni/bin/ptp";
 pub fn migrated(stage: &mut Stage<'_>) -> Result<(), Error> {
     let first = stage.cluster.first()?;
     if !stage.is_reference() {
-        // By hand people end Pods in an order of their own.
+        // Only the program is tested for this, because in the manual procedure the administrator chooses the order of stopping Pods.
         need_the_api_server(stage, first)?;
     }
     for machine in [first, stage.worker()?] {
@@ -56,7 +56,8 @@ pub fn migrated(stage: &mut Stage<'_>) -> Result<(), Error> {
     expect("all nodes take Pods", taking.text().is_empty(), &taking.text())
 }
 
-/// On the control-plane node Pods with an address of their own stay when it is drained, and need the API server to end.
+/// Runs a DaemonSet whose Pods have their own addresses. They stay on the drained control-plane node, and cannot be stopped
+/// without the API server.
 fn need_the_api_server(stage: &Stage<'_>, first: &Machine) -> Result<(), Error> {
     stage.run(first, &["mv", PLUGIN, &format!("{PLUGIN}-itself")])?;
     first.write_file(PLUGIN, NEEDY_PLUGIN, 0o755)?;
@@ -88,7 +89,7 @@ fn by_hand(stage: &Stage<'_>, first: &Machine, machine: &Machine) -> Result<(), 
     }
     stage.cluster.kubectl(&["drain", &name, "--ignore-daemonsets"])?;
     stage.run(machine, &["sh", "-c", BY_HAND])?;
-    stage.cluster.wait_for_nodes(super::PATIENCE)?;
+    stage.cluster.wait_for_nodes(super::STEP_TIMEOUT)?;
     stage.cluster.kubectl(&["uncordon", &name]).map(drop)?;
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Further control planes: they join, leave, and come back in single steps.
+//! Additional control-plane nodes join, leave, and join again phase by phase.
 
 use std::thread;
 
@@ -7,7 +7,7 @@ use dev::cluster::{ControlPlaneJoins, Role};
 use dev::machine::Machine;
 
 use super::phase_tree::leaf_phases;
-use super::stage::{PATIENCE, Stage, expect};
+use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
 
 const JOINED: &str = "second-control-plane";
@@ -23,7 +23,7 @@ pub fn join(stage: &mut Stage<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-/// One after the other leaves etcd with `reset`, and what remains goes on.
+/// The additional nodes leave etcd with `reset`, one at a time, and the remaining cluster keeps working.
 pub fn leave(stage: &mut Stage<'_>) -> Result<(), Error> {
     let cluster = stage.cluster;
     let mut left = cluster.machines_of(Role::ControlPlane).count();
@@ -33,15 +33,15 @@ pub fn leave(stage: &mut Stage<'_>) -> Result<(), Error> {
         expect_voters(stage, left)?;
     }
     let remaining = format!("spec.nodeName={}", cluster.first()?.name());
-    Ok(cluster.wait_for_pods(&["--all-namespaces", "--field-selector", &remaining], PATIENCE)?)
+    Ok(cluster.wait_for_pods(&["--all-namespaces", "--field-selector", &remaining], STEP_TIMEOUT)?)
 }
 
-/// A dry-run tells how another control plane would join, and leaves host and cluster as they are.
+/// A dry run shows how another control-plane node would join, and changes neither host nor cluster.
 pub fn dry_run(stage: &mut Stage<'_>) -> Result<(), Error> {
-    /// Where a dry-run may write is below this directory.
+    /// Checksums the node's files, except below `/etc/kubernetes/tmp`, where a dry run may write.
     const FILES: &str = "find /etc/kubernetes /var/lib/kubelet /var/lib/etcd -type f -not -path '/etc/kubernetes/tmp/*' | \
         xargs --no-run-if-empty sha256sum";
-    /// What it has written there is no part of the node that others compare.
+    /// Removes the dry run's files, so that later comparisons of the node do not see them.
     const TIDY: &str = "cd /etc/kubernetes && rm -rf tmp/kubeadm-join-dryrun* && \
         if [ -d tmp ]; then rmdir --ignore-fail-on-non-empty tmp; fi";
     let cluster = stage.cluster;
@@ -59,7 +59,7 @@ pub fn dry_run(stage: &mut Stage<'_>) -> Result<(), Error> {
     expect_voters(stage, 1)
 }
 
-/// All phases of `join`, one after the other, make the same of a control-plane node as one `join`.
+/// Running all phases of `join` in order gives the same control-plane node as one `join`.
 pub fn join_phase_by_phase(stage: &mut Stage<'_>) -> Result<(), Error> {
     const KEPT: &str = "second-control-plane-phase-by-phase";
     let cluster = stage.cluster;
@@ -84,8 +84,8 @@ pub fn join_phase_by_phase(stage: &mut Stage<'_>) -> Result<(), Error> {
     stage.captures.compare(JOINED, KEPT)
 }
 
-/// Two control-plane nodes join in the same moment. With the reference they come one after the other: it lets them refuse each
-/// other until their time is over.
+/// Two control-plane nodes join at the same time. With kubeadm they join one after the other, because concurrent joins block
+/// each other until they time out.
 pub fn join_at_once(stage: &mut Stage<'_>) -> Result<(), Error> {
     leave(stage)?;
     let cluster = stage.cluster;
@@ -106,7 +106,7 @@ pub fn join_at_once(stage: &mut Stage<'_>) -> Result<(), Error> {
     expect_voters(stage, 3)
 }
 
-/// A control-plane node that is gone for good is taken out of the cluster, which one that is alive is not.
+/// A control-plane node that is gone for good is removed from the cluster. Removing a running one is refused.
 pub fn lose_one(stage: &mut Stage<'_>) -> Result<(), Error> {
     const DIE: &str = "systemctl stop kubelet containerd; pkill -KILL 'containerd-shim|etcd|kube-'; true";
     const REMOVE_MEMBER: &str = "cd /etc/kubernetes/pki/etcd && export ETCDCTL_CACERT=ca.crt ETCDCTL_CERT=server.crt ETCDCTL_KEY=server.key && \
@@ -129,11 +129,11 @@ pub fn lose_one(stage: &mut Stage<'_>) -> Result<(), Error> {
     expect_voters(stage, 2)?;
     let nodes = stage.cluster.kubectl(&["get", "nodes", "--output", "name"])?.text();
     expect("its Node is gone", !nodes.contains(&name), &nodes)?;
-    // Further scenarios take the machine for a new one, and those have a runtime.
+    // Later scenarios treat the machine as a new one, which has a running container runtime.
     stage.run(lost, &["systemctl", "start", "containerd"]).map(drop)
 }
 
-/// All but the first.
+/// All control-plane machines except the first.
 fn further<'a>(stage: &Stage<'a>) -> impl Iterator<Item = &'a Machine> + use<'a> {
     stage.cluster.machines_of(Role::ControlPlane).skip(1)
 }

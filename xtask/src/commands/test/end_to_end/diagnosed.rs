@@ -1,15 +1,15 @@
-//! `doctor` on a cluster that is well, and on one whose container runtime is stopped; what it tells others has no secrets.
+//! Runs `doctor` on a healthy cluster and on one whose container runtime is stopped, and checks that its report has no secrets.
 
 use dev::cluster::ClusterError;
 use dev::machine::Machine;
 use serde_json::Value;
 
-use super::stage::{PATIENCE, Stage, expect};
+use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
 
-/// Every secret has this in it.
+/// The text that every planted secret contains.
 const PLANTED: &str = "hunter2";
-/// Secrets as people and programs write them, in a file of settings and in a log.
+/// Secrets in the forms that users and programs write them. They are planted in a settings file and in logs.
 const SECRETS: [&str; 25] = [
     "--password=hunter2",
     "--etcd-password hunter2",
@@ -55,7 +55,7 @@ pub fn named(stage: &mut Stage<'_>) -> Result<(), Error> {
 }
 
 fn diagnose(machine: &Machine) -> Result<(Value, String), Error> {
-    let output = machine.command(&["kubewright", "doctor", "-o", "json"]).timeout(PATIENCE).run();
+    let output = machine.command(&["kubewright", "doctor", "-o", "json"]).timeout(STEP_TIMEOUT).run();
     let output = output.map_err(ClusterError::from)?;
     let text = output.text();
     let found = serde_json::from_str(&text).map_err(|e| Error::Scenario {
@@ -66,7 +66,7 @@ fn diagnose(machine: &Machine) -> Result<(Value, String), Error> {
 }
 
 fn no_secrets(stage: &Stage<'_>, machine: &Machine) -> Result<(), Error> {
-    // Comments of the file change nothing for the kubelet, whenever it is started again.
+    // Write them as comments, so that they do not affect the kubelet if it restarts.
     let settings: String = SECRETS.iter().map(|secret| format!("# {secret}\n")).collect();
     let log: String =
         SECRETS.iter().map(|secret| format!("2026-01-01T00:00:00Z stderr F {secret}\n")).collect();

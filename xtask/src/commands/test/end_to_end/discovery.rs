@@ -1,4 +1,4 @@
-//! The ways in which a worker learns of the cluster.
+//! Tests each discovery method of `join`.
 
 use std::time::{Duration, Instant};
 
@@ -6,12 +6,12 @@ use dev::cluster::kubeadm_config::{Discovery, PATH};
 use dev::machine::Machine;
 
 use super::ordinary::WORKER;
-use super::stage::{PATIENCE, Stage, expect};
+use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
 
 /// Where a worker finds a kubeconfig for discovery.
 const FILE: &str = "/root/discovery.conf";
-/// Where the control-plane machine has it for others.
+/// The path of the discovery file that the control-plane machine serves.
 const SERVED: &str = "/srv/discovery/discovery.conf";
 const SERVED_PORT: u16 = 8443;
 
@@ -25,8 +25,9 @@ pub fn name_taken(stage: &mut Stage<'_>) -> Result<(), Error> {
     stage.refused(worker, &["kubeadm", "join", "--config", PATH], &reason)
 }
 
-/// With the very command that `token create --print-join-command` prints, beside a proxy that is for other places. Unlike the others it leaves the runtime's
-/// socket to be found, so that its files are compared with those of the other program alone.
+/// Joins with the exact command that `token create --print-join-command` prints, with a proxy set for other destinations.
+/// Unlike the other scenarios, it lets the runtime's socket be detected, so its files are compared only with those of the
+/// other program.
 pub fn token(stage: &mut Stage<'_>) -> Result<(), Error> {
     let cluster = stage.cluster;
     let worker = stage.worker()?;
@@ -39,11 +40,11 @@ pub fn token(stage: &mut Stage<'_>) -> Result<(), Error> {
         command.extend(["--ignore-preflight-errors", "SystemVerification"]);
     }
     stage.run(worker, &command)?;
-    cluster.wait_for_nodes(PATIENCE)?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
     stage.captures.keep("discovery-token", worker)
 }
 
-/// With a token that proves what the API server says, but not who it is.
+/// Joins with a token but no CA hash. This verifies the cluster information, but not the API server's identity.
 pub fn token_unpinned(stage: &mut Stage<'_>) -> Result<(), Error> {
     join(stage, "discovery-token-unpinned", |token, pinned| match pinned {
         Discovery::Token { endpoint, .. } => Discovery::Token { endpoint, token, pin: None },
@@ -51,7 +52,7 @@ pub fn token_unpinned(stage: &mut Stage<'_>) -> Result<(), Error> {
     })
 }
 
-/// With a kubeconfig that has credentials.
+/// Joins with a discovery file that has credentials.
 pub fn file(stage: &mut Stage<'_>) -> Result<(), Error> {
     let (worker, ticket) = (stage.worker()?, stage.cluster.join_ticket(false)?);
     let content = with_credentials(stage, &ticket.token)?;
@@ -59,7 +60,7 @@ pub fn file(stage: &mut Stage<'_>) -> Result<(), Error> {
     join(stage, "discovery-file", |_, _| Discovery::File { location: FILE, token: None })
 }
 
-/// With a kubeconfig that everyone may know, and a token.
+/// Joins with a discovery file without credentials, and a token.
 pub fn file_without_credentials(stage: &mut Stage<'_>) -> Result<(), Error> {
     let worker = stage.worker()?;
     worker.write_file(FILE, cluster_info(stage)?.as_bytes(), 0o644)?;
@@ -69,7 +70,7 @@ pub fn file_without_credentials(stage: &mut Stage<'_>) -> Result<(), Error> {
     })
 }
 
-/// With such a kubeconfig from a web server, which the machine trusts only if the system does.
+/// Joins with a discovery file from an HTTPS server. This works only if the system trusts the server's CA.
 pub fn https(stage: &mut Stage<'_>) -> Result<(), Error> {
     const TRUST: &str = "/usr/local/share/ca-certificates/cluster.crt";
     let cluster = stage.cluster;
@@ -98,7 +99,7 @@ pub fn https(stage: &mut Stage<'_>) -> Result<(), Error> {
     tried
 }
 
-/// Lets the worker leave and join again. The discovery is made of a new token, and of what is usual with it.
+/// Resets the worker and joins it again. `discovery` gets a new token and the default discovery for it.
 fn join(
     stage: &mut Stage<'_>,
     name: &'static str,
@@ -114,9 +115,9 @@ fn join(
     joined(stage, worker, name)
 }
 
-/// However it came to join, a worker is the same.
+/// Checks that the worker has the same files as after an ordinary `join`.
 fn joined(stage: &mut Stage<'_>, worker: &Machine, name: &'static str) -> Result<(), Error> {
-    stage.cluster.wait_for_nodes(PATIENCE)?;
+    stage.cluster.wait_for_nodes(STEP_TIMEOUT)?;
     stage.captures.keep(name, worker)?;
     stage.captures.compare(WORKER, name)
 }

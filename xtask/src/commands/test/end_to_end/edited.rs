@@ -1,4 +1,4 @@
-//! Control planes that were changed by hand before there was a cluster.
+//! Tests `init` with manifests that were edited by hand beforehand.
 
 use dev::cluster::kubeadm_config::{PATH, add_fields};
 
@@ -6,12 +6,12 @@ use super::stage::{Stage, expect};
 use crate::error::Error;
 
 const MANIFESTS: [&str; 3] = ["sh", "-c", "sha256sum /etc/kubernetes/manifests/*"];
-/// `init` leaves these phases out, and takes what is there.
+/// `init` skips these phases, and uses the existing manifests.
 const SKIPPED: &str = "skipPhases: [control-plane, etcd]\n";
-/// Files that are there already are no mistake.
+/// The manifests whose existence the preflight checks must ignore.
 const PRESENT: [&str; 4] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd"];
 
-/// `init` makes a cluster of manifests that were made by its phases and then edited, and leaves them as they are.
+/// `init` creates a cluster from manifests that its phases wrote and that were then edited, and leaves them unchanged.
 pub fn manifests(stage: &mut Stage<'_>) -> Result<(), Error> {
     const EDIT: &str = "sed --in-place 's/^    - kube-apiserver$/&\\n    - --max-requests-inflight=321/' \
                         /etc/kubernetes/manifests/kube-apiserver.yaml";

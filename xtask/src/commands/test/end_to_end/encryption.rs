@@ -1,4 +1,4 @@
-//! Keys of another kind than the usual one.
+//! Tests a key algorithm other than the default.
 
 use dev::cluster::kubeadm_config::{PATH, add_fields};
 
@@ -6,8 +6,7 @@ use super::patches;
 use super::stage::{Stage, expect};
 use crate::error::Error;
 
-/// All keys of a cluster are of the kind that its configuration names. The cluster is made with patches too, which
-/// [`patches::applied`] looks at.
+/// All keys of a cluster use the algorithm in its configuration. The cluster also gets patches, which [`patches::applied`] checks.
 pub fn ecdsa_p384(stage: &mut Stage<'_>) -> Result<(), Error> {
     const KINDS: &str = "for key in $(find /etc/kubernetes/pki -name '*.key'); do \
         openssl pkey -in $key -noout -text | grep --count 'ASN1 OID: secp384r1' >/dev/null || echo $key; done";

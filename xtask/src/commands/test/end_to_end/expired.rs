@@ -6,30 +6,30 @@ use std::time::{Duration, Instant};
 use dev::cluster::kubeadm_config::add_fields;
 use dev::machine::Machine;
 
-use super::stage::{PATIENCE, Stage, expect};
+use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
 
-/// Long enough for `init` on a busy host. What controllers sign for the kubelet is shorter still, so that the kubelet
-/// loses its identity soon after the API server has lost its own.
+/// The lifetime is long enough for `init` on a busy host. The kubelet's certificate is shorter-lived, so that it expires
+/// soon after the API server's.
 const SHORT_LIVED: &str = "certificateValidityPeriod: 120s
 controllerManager:
   extraArgs:
   - name: cluster-signing-duration
     value: 45s
 ";
-/// The certificates by which the control plane and the kubelet are known.
+/// Lists the certificates of the control plane and the kubelet that are still valid, without the CAs.
 const VALID: &str = "cd /etc/kubernetes/pki && for file in *.crt etcd/*.crt /var/lib/kubelet/pki/kubelet-client-current.pem; do \
                      case $file in *ca.crt) continue;; esac; openssl x509 -checkend 0 -noout -in $file >/dev/null && echo $file; done; true";
-/// What a client without any certificate is told of the API server's.
+/// Prints the serial number of the certificate that the API server serves.
 const SERVED: &str =
     "openssl s_client -connect $(hostname):6443 </dev/null 2>/dev/null | openssl x509 -noout -serial";
 const ON_DISK: &str = "openssl x509 -noout -serial -in /etc/kubernetes/pki/apiserver.crt";
-/// Which lines of private keys are in what was printed.
+/// Prints the lines of private keys that appear in the log.
 const LEAKED: &str = "find /etc/kubernetes /var/lib/kubelet/pki -type f | xargs sed -n '/BEGIN.*PRIVATE/,/END.*PRIVATE/p' | \
                       grep --invert-match -e '-----' | grep --fixed-strings --file - /root/renewed.log; true";
 
-/// Everything that `init` made has expired: nobody can talk to the API server, and the kubelet has lost its identity.
-/// Renewed, the cluster is as it was.
+/// All certificates that `init` issued have expired, so neither clients nor the kubelet can reach the API server. After
+/// renewal, the cluster works as before.
 pub fn renewed(stage: &mut Stage<'_>) -> Result<(), Error> {
     let cluster = stage.cluster;
     let first = cluster.first()?;
@@ -63,12 +63,12 @@ fn wait_until_expired(stage: &Stage<'_>, first: &Machine) -> Result<(), Error> {
         if valid.is_empty() {
             return Ok(());
         }
-        expect("all certificates expire", begin.elapsed() < PATIENCE, &valid)?;
+        expect("all certificates expire", begin.elapsed() < STEP_TIMEOUT, &valid)?;
         thread::sleep(Duration::from_secs(1));
     }
 }
 
-/// What the documentation tells people to do: renew, give the kubelet a new identity, and restart the components.
+/// The manual steps from the Kubernetes documentation: renew, give the kubelet a new certificate, and restart the components.
 fn renew_by_hand(stage: &Stage<'_>, first: &Machine) -> Result<(), Error> {
     const KUBELET: &str = "cd /etc/kubernetes && rm /var/lib/kubelet/pki/kubelet-client* && \
         kubeadm kubeconfig user --org system:nodes --client-name system:node:$(hostname) >kubelet.conf && \

@@ -1,5 +1,4 @@
-//! A control plane whose authorities' keys are elsewhere: with their owner, whose part is played here by a directory that
-//! no component but the signer sees.
+//! Tests a control plane with external CAs. A directory that only the signer can see simulates the owner of the CA keys.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -7,13 +6,13 @@ use std::time::{Duration, Instant};
 use dev::cluster::kubeadm_config::{PATH, add_fields};
 use dev::machine::Machine;
 
-use super::stage::{PATIENCE, Stage, expect};
+use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
 
 const OWNER: &str = "/root/owner";
 const ADMIN: [&str; 3] = ["kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf"];
 
-/// `init` works with certificates and kubeconfigs that were made where the keys are, and makes none of its own.
+/// `init` uses certificates and kubeconfigs that were created by the owner of the CA keys, and creates none itself.
 pub fn without_keys(stage: &mut Stage<'_>) -> Result<(), Error> {
     const CHECKSUMS: &str = "cd /etc/kubernetes && find . -name '*.crt' -o -name '*.key' -o -name '*.conf' | \
         sort | xargs sha256sum";
@@ -29,7 +28,7 @@ pub fn without_keys(stage: &mut Stage<'_>) -> Result<(), Error> {
     stage.run(first, &["sh", "-c", TAKE_KEYS])?;
     let before = stage.run(first, &["sh", "-c", CHECKSUMS])?;
     cluster.init_with(&config)?;
-    cluster.wait_for_pods(&["--all-namespaces"], PATIENCE)?;
+    cluster.wait_for_pods(&["--all-namespaces"], STEP_TIMEOUT)?;
     let after = stage.run(first, &["sh", "-c", CHECKSUMS])?;
     let left = |text: &str| {
         text.lines().filter(|line| !line.ends_with("kubelet.conf")).collect::<Vec<_>>().join("\n")
@@ -38,7 +37,7 @@ pub fn without_keys(stage: &mut Stage<'_>) -> Result<(), Error> {
     stage.captures.keep("external-ca", first)
 }
 
-/// Lets kubelets request the certificates with which they serve.
+/// Makes the kubelets request their serving certificates.
 fn with_requests_of_kubelets(config: String) -> String {
     const KIND: &str = "KubeletConfiguration";
     let config = if config.contains(&format!("kind: {KIND}\n")) {
@@ -49,11 +48,10 @@ fn with_requests_of_kubelets(config: String) -> String {
     add_fields(&config, KIND, "serverTLSBootstrap: true\n")
 }
 
-/// A worker joins once somebody signs for the cluster: a controller manager that does nothing else. It signs as well what
-/// kubelets serve with.
+/// A worker can join once a signer runs: a controller manager that only signs. It also signs the kubelets' serving certificates.
 pub fn signer(stage: &mut Stage<'_>) -> Result<(), Error> {
     const MANIFEST: &str = "/etc/kubernetes/manifests/certificate-signer.yaml";
-    /// As the documentation tells it, made from the manifest of the other controller manager.
+    /// Derives the signer's manifest from that of the controller manager, as the documentation describes.
     const BY_HAND: &str = "sed -e 's/\\(component\\|name\\): kube-controller-manager/\\1: certificate-signer/' \
         -e 's|--cluster-signing-cert-file=|&/root/owner/ca.crt|' -e 's|--cluster-signing-key-file=|&/root/owner/ca.key|' \
         -e 's/--controllers=.*/--controllers=csrsigning/' -e 's/--leader-elect=true/--leader-elect=false/' \
@@ -77,7 +75,7 @@ pub fn signer(stage: &mut Stage<'_>) -> Result<(), Error> {
     approve_kubelets(stage, first, worker)
 }
 
-/// The certificates with which kubelets serve are signed by the cluster's CA as soon as somebody has approved that.
+/// Approves the kubelets' CSRs, and checks that the cluster's CA signs their serving certificates.
 fn approve_kubelets(stage: &Stage<'_>, first: &Machine, worker: &Machine) -> Result<(), Error> {
     const APPROVE: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf get csr --output name | \
         xargs kubectl --kubeconfig /etc/kubernetes/admin.conf certificate approve";
@@ -100,22 +98,22 @@ fn approve_kubelets(stage: &Stage<'_>, first: &Machine, worker: &Machine) -> Res
                 break;
             }
             let found = format!("{approved}\n{issuer}");
-            expect("the cluster's CA vouches for every kubelet", begin.elapsed() < PATIENCE, &found)?;
+            expect("the cluster's CA vouches for every kubelet", begin.elapsed() < STEP_TIMEOUT, &found)?;
             thread::sleep(Duration::from_secs(1));
         }
     }
     Ok(())
 }
 
-/// Nobody needs the key of the CA to renew a client certificate: whoever signs for kubelets signs that as well.
+/// A client certificate can be renewed without the CA key, because the signer for kubelets signs it too.
 pub fn renewed_by_signer(stage: &mut Stage<'_>) -> Result<(), Error> {
-    /// Asks, and approves what was asked for.
+    /// Requests the renewal, and approves the CSRs while it waits.
     const RENEW: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; \
         kubewright certs renew controller-manager.conf --use-api & \
         while kill -0 $!; do \
             kubectl get csr --output name | xargs --no-run-if-empty kubectl certificate approve; sleep 0.5; \
         done; wait $!";
-    /// The same with a request that is made and delivered by hand.
+    /// The same renewal with a CSR that is created and submitted by hand.
     const BY_HAND: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf && cd /etc/kubernetes && \
         kubeadm certs generate-csr --config /root/kubeadm.yaml --kubeconfig-dir /root/asked --cert-dir /root/asked/pki && \
         printf '{apiVersion: certificates.k8s.io/v1, kind: CertificateSigningRequest, metadata: {name: by-hand}, spec: \
@@ -138,12 +136,12 @@ pub fn renewed_by_signer(stage: &mut Stage<'_>) -> Result<(), Error> {
     }
     let after = stage.run(first, &["sh", "-c", SERIAL])?;
     expect("the controller manager has a new certificate", before != after, &after)?;
-    Ok(stage.cluster.wait_for_pods(&["--all-namespaces"], PATIENCE)?)
+    Ok(stage.cluster.wait_for_pods(&["--all-namespaces"], STEP_TIMEOUT)?)
 }
 
-/// The owner of the authorities signs successors of all certificates, and the control plane goes on with them.
+/// The owner of the CAs signs renewals of all certificates, and the control plane keeps working with them.
 pub fn renewed(stage: &mut Stage<'_>) -> Result<(), Error> {
-    /// Grants what each certificate is for, as requests don't say.
+    /// Signs the CSRs, and adds each certificate's extended key usage, which the CSRs do not contain.
     const SIGN: &str = "cd /root/requests && for request in $(find . -name '*.csr'); do \
         stem=${request%.csr}; ca=ca; usage=clientAuth; \
         case $stem in \
@@ -171,7 +169,7 @@ pub fn renewed(stage: &mut Stage<'_>) -> Result<(), Error> {
         stage.run(first, &["sh", "-c", SIGN])?;
         stage.run(first, &["kubewright", "certs", "import", "/root/requests"])?;
     }
-    stage.cluster.wait_for_pods(&["--all-namespaces"], PATIENCE)?;
+    stage.cluster.wait_for_pods(&["--all-namespaces"], STEP_TIMEOUT)?;
     let served = stage.run(first, &["sh", "-c", SERVED])?;
     expect("the API server serves the certificate of a hundred days", served.contains("will expire"), &served)
 }

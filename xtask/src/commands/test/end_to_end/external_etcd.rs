@@ -1,4 +1,4 @@
-//! A control plane without an etcd of its own.
+//! Tests a control plane with external etcd.
 
 use dev::cluster::kubeadm_config::add_fields;
 use dev::machine::Machine;
@@ -9,14 +9,14 @@ use crate::error::Error;
 /// Where the machine that runs etcd has its certificates.
 const PKI: &str = "/etc/etcd/pki";
 
-/// What the control plane needs of them, and where it looks for it.
+/// The files that the control plane needs, each with its path there.
 const CLIENT_FILES: [(&str, &str); 3] = [
     ("etcd/ca.crt", "/etc/kubernetes/pki/etcd/ca.crt"),
     ("apiserver-etcd-client.crt", "/etc/kubernetes/pki/apiserver-etcd-client.crt"),
     ("apiserver-etcd-client.key", "/etc/kubernetes/pki/apiserver-etcd-client.key"),
 ];
 
-/// `init` works with an etcd that runs on the worker, beyond the reach of any kubelet; the worker joins as usual.
+/// `init` works with an etcd that runs on the worker, not managed by a kubelet. The worker joins as usual.
 pub fn on_another_machine(stage: &mut Stage<'_>) -> Result<(), Error> {
     let cluster = stage.cluster;
     let (first, worker) = (cluster.first()?, stage.worker()?);
@@ -37,7 +37,7 @@ pub fn on_another_machine(stage: &mut Stage<'_>) -> Result<(), Error> {
     stage.captures.keep("dual-stack-external-etcd", first)
 }
 
-/// Makes its certificates as the documentation of kubeadm says, starts it, and returns where it is.
+/// Creates etcd's certificates as kubeadm's documentation describes, starts etcd, and returns its endpoint.
 fn start_etcd(stage: &Stage<'_>, machine: &Machine) -> Result<String, Error> {
     const CONFIG: &str = "/etc/etcd/kubeadm.yaml";
     const PROGRAM: &str = "/usr/local/bin/etcd";
@@ -66,7 +66,7 @@ fn start_etcd(stage: &Stage<'_>, machine: &Machine) -> Result<String, Error> {
         "--client-cert-auth",
         &format!("--trusted-ca-file={PKI}/etcd/ca.crt"),
     ];
-    // It tells systemd when it is ready.
+    // etcd notifies systemd when it is ready.
     let run = ["systemd-run", "--unit=etcd", "--service-type=notify"];
     stage.run(machine, &[&run[..], &etcd].concat())?;
     Ok(endpoint)

@@ -1,4 +1,4 @@
-//! `init` in single steps.
+//! Runs `init` phase by phase.
 
 use dev::cluster::kubeadm_config::PATH;
 
@@ -7,10 +7,10 @@ use super::phase_tree::leaf_phases;
 use super::stage::{Stage, expect};
 use crate::error::Error;
 
-/// This phase tells what earlier phases of the same run know, so that it can't run alone.
+/// This phase prints results of earlier phases of the same run, so it cannot run alone.
 const DEPENDENT: &str = "show-join-command";
 
-/// All phases of `init`, one after the other, make the same as one `init`.
+/// Running all phases of `init` in order gives the same files as one `init`.
 pub fn one_by_one(stage: &mut Stage<'_>) -> Result<(), Error> {
     const KEPT: &str = "init-phase-by-phase";
     let cluster = stage.cluster;
@@ -34,7 +34,7 @@ pub fn one_by_one(stage: &mut Stage<'_>) -> Result<(), Error> {
     }
     cluster.wait_for_pods(
         &["--namespace", "kube-system", "--selector", "tier=control-plane"],
-        super::stage::PATIENCE,
+        super::stage::STEP_TIMEOUT,
     )?;
     stage.captures.keep(KEPT, first)?;
     stage.captures.compare(CONTROL_PLANE, KEPT)

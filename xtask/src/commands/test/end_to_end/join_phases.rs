@@ -1,17 +1,16 @@
-//! `join` of a worker in single steps.
+//! Runs `join` of a worker phase by phase.
 
 use dev::cluster::kubeadm_config::PATH;
 
 use super::ordinary::WORKER;
 use super::phase_tree::leaf_phases;
-use super::stage::{PATIENCE, Stage, expect};
+use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
 
 const ADMIN_CONF: &str = "/etc/kubernetes/admin.conf";
 
-/// All phases of `join`, one after the other, make the same as one `join`. Some of them are for control-plane nodes and
-/// find their way by the administrator's kubeconfig, which must be there even though they have nothing to do on a
-/// worker.
+/// Running all phases of `join` in order gives the same files as one `join`. The phases for control-plane nodes read
+/// `admin.conf`, so that file must exist even though they do nothing on a worker.
 pub fn one_by_one(stage: &mut Stage<'_>) -> Result<(), Error> {
     const KEPT: &str = "join-phase-by-phase";
     let cluster = stage.cluster;
@@ -33,7 +32,7 @@ pub fn one_by_one(stage: &mut Stage<'_>) -> Result<(), Error> {
         stage.run(worker, &[command.as_slice(), config].concat())?;
     }
     stage.run(worker, &["rm", ADMIN_CONF])?;
-    cluster.wait_for_nodes(PATIENCE)?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
     stage.captures.keep(KEPT, worker)?;
     stage.captures.compare(WORKER, KEPT)
 }

@@ -1,5 +1,5 @@
-//! Real clusters: each scenario with the reference as well, because what fails there is wrong about the scenario. Both programs have
-//! machines of their own and run side by side, since either waits for most of the time.
+//! End-to-end tests on real clusters. Each scenario also runs with kubeadm: if it fails there, the scenario is wrong. The
+//! two programs have separate machines and run in parallel, because both wait most of the time.
 //!
 //! - [`series`]: the table of what runs on which machines;
 //! - [`stage`]: what a scenario has to work with;
@@ -52,21 +52,20 @@ use crate::progress::Progress;
 use captures::{Captures, OURS, REFERENCE};
 use series::{SERIES, Scenario, Series};
 use stage::Stage;
-pub use stage::{PATIENCE, expect};
+pub use stage::{STEP_TIMEOUT, expect};
 
-/// What all runs have in common.
+/// The settings that all scenarios share.
 pub struct EndToEnd<'a> {
-    /// Where machines are.
     pub lab: &'a Lab,
-    /// What they run.
+    /// The components that the machines run.
     pub set: &'a ComponentSet,
     /// The program under test.
     pub program: &'a Path,
     /// The package `acceptance`, which compares files.
     pub comparer: &'a Path,
-    /// How the names of the clusters begin, so that runs side by side don't meet.
+    /// The prefix of the clusters' names, so that parallel runs do not collide.
     pub name: &'a str,
-    /// Only scenarios of these names, between commas, and those that make the clusters for them.
+    /// A comma-separated list of the scenarios to run. Those that create their clusters run too.
     pub only: Option<&'a str>,
 }
 
@@ -115,7 +114,7 @@ impl EndToEnd<'_> {
         let mut report = Report::default();
         let mut tell = |line: &str| progress.tell(&format!("{}: {line}", captures.arm));
         for series in selected {
-            // The next ones have machines of their own.
+            // Continue after an error: each series has its own machines.
             if let Err(error) = self.run_series(series, kubeadm, captures, &mut report, &mut tell) {
                 let name = format!("end-to-end:{}/machines for {}", captures.arm, series.founding.name);
                 report.add(name, Outcome::Failed(in_a_line(&error)));

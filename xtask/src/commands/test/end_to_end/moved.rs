@@ -1,4 +1,4 @@
-//! Clusters whose authority and whose address are somebody else's.
+//! Tests a cluster with an intermediate CA, whose endpoint moves to a load balancer.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use dev::cluster::kubeadm_config::API_PORT;
 use dev::machine::Machine;
 
-use super::stage::{PATIENCE, Stage, expect};
+use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
 
-/// The name by which everybody reaches the API server.
+/// The DNS name of the control-plane endpoint.
 const ENDPOINT: &str = "cluster-endpoint";
-/// A root, and below it the authority of the cluster.
+/// Creates a root CA, and the cluster's CA below it.
 const AUTHORITY: &str = "set -e; mkdir --parents /root/root /etc/kubernetes/pki; cd /root/root
 openssl req -x509 -newkey rsa:2048 -nodes -keyout root.key -out root.crt -subj /CN=root -days 30 \
     -addext basicConstraints=critical,CA:TRUE -addext keyUsage=critical,keyCertSign
@@ -19,11 +19,11 @@ openssl req -newkey rsa:2048 -nodes -keyout /etc/kubernetes/pki/ca.key -subj /CN
 printf 'basicConstraints=critical,CA:TRUE\\nkeyUsage=critical,digitalSignature,keyEncipherment,keyCertSign\\nsubjectAltName=DNS:kubernetes\\n' >extensions
 openssl x509 -req -in ca.csr -CA root.crt -CAkey root.key -CAcreateserial -days 20 -extfile extensions -out ca.crt
 cp ca.crt /etc/kubernetes/pki/ca.crt";
-/// Whether the certificates lead up to the root.
+/// Verifies the certificates' chains up to the root CA.
 const VERIFY: &str = "cd /etc/kubernetes/pki && openssl verify -CAfile /root/root/root.crt -untrusted /root/root/ca.crt \
                       apiserver.crt apiserver-kubelet-client.crt /var/lib/kubelet/pki/kubelet-client-current.pem";
 
-/// `init` signs with an authority that is below another root, and a worker joins, both by a name that a file of hosts knows.
+/// `init` signs with an intermediate CA, and a worker joins. Both use an endpoint name from `/etc/hosts`.
 pub fn below_a_root(stage: &mut Stage<'_>) -> Result<(), Error> {
     let cluster = stage.cluster;
     let (first, worker) = (cluster.first()?, stage.worker()?);
@@ -39,7 +39,7 @@ pub fn below_a_root(stage: &mut Stage<'_>) -> Result<(), Error> {
     stage.run(first, &["sh", "-c", VERIFY]).map(drop)
 }
 
-/// The name becomes that of a load balancer. No certificate has to change, and everybody goes on through it.
+/// The name moves to a load balancer. No certificate has to change, and the clients continue through the load balancer.
 pub fn to_a_balancer(stage: &mut Stage<'_>) -> Result<(), Error> {
     const CHECKSUMS: [&str; 3] = ["sh", "-c", "sha256sum /etc/kubernetes/pki/*.crt"];
     const CLIENTS: [&str; 3] = ["sh", "-c", "ss --no-header --tcp state established 'sport = :6443'"];
@@ -58,11 +58,11 @@ pub fn to_a_balancer(stage: &mut Stage<'_>) -> Result<(), Error> {
     let begin = Instant::now();
     loop {
         let clients = stage.run(worker, &CLIENTS)?;
-        // The kubelet of the control-plane node talks to the API server beside it.
+        // One client is enough: the kubelet of the control-plane node talks to its local API server.
         if !clients.is_empty() {
             break;
         }
-        expect("clients come through the load balancer", begin.elapsed() < PATIENCE, &clients)?;
+        expect("clients come through the load balancer", begin.elapsed() < STEP_TIMEOUT, &clients)?;
         thread::sleep(Duration::from_secs(1));
     }
     stage.wait_until_ready()?;
@@ -70,7 +70,7 @@ pub fn to_a_balancer(stage: &mut Stage<'_>) -> Result<(), Error> {
     expect("no certificate has changed", before == after, &after)
 }
 
-/// Writes into the file of hosts of a machine where the endpoint is.
+/// Points the endpoint's name at `target` in a machine's `/etc/hosts`.
 fn lead_to(stage: &Stage<'_>, machine: &Machine, target: &Machine) -> Result<(), Error> {
     let write = format!(
         "sed '/{ENDPOINT}/d' /etc/hosts >/tmp/hosts; echo '{} {ENDPOINT}' >>/tmp/hosts; cat /tmp/hosts >/etc/hosts",

@@ -1,4 +1,4 @@
-//! Clusters as everyone makes them.
+//! Tests clusters with default settings.
 
 use dev::cluster::ControlPlaneJoins;
 use dev::cluster::scenario::check_network;
@@ -24,7 +24,7 @@ pub fn network(stage: &mut Stage<'_>) -> Result<(), Error> {
     Ok(check_network(stage.cluster, stage.progress)?)
 }
 
-/// Both at once, with addresses of another family.
+/// Creates a cluster and tests its network, with another IP family.
 pub fn cluster_with_network(stage: &mut Stage<'_>) -> Result<(), Error> {
     stage.cluster.bootstrap(ControlPlaneJoins::OneByOne, stage.progress)?;
     stage.wait_until_ready()?;

@@ -1,4 +1,4 @@
-//! What is made for a time, and is gone after it.
+//! Tests the expiry of tokens and kubelet certificates.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use dev::cluster::JoinTicket;
 use dev::cluster::kubeadm_config::{PATH, add_fields};
 
-use super::stage::{PATIENCE, Stage, expect};
+use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
 
 const SIGNED: &str = "could not find a JWS signature in the cluster-info ConfigMap for token ID";
 
-/// A token whose time is over is deleted, and nobody joins with it. One without an end has no date.
+/// An expired token is deleted, and no node can join with it. A token with a TTL of 0 has no expiration date.
 pub fn token(stage: &mut Stage<'_>) -> Result<(), Error> {
     const SECRETS: [&str; 4] = ["--namespace", "kube-system", "get", "secret"];
     let cluster = stage.cluster;
@@ -28,7 +28,7 @@ pub fn token(stage: &mut Stage<'_>) -> Result<(), Error> {
     let date = "jsonpath={.data.expiration}";
     let found = cluster.kubectl(&[&SECRETS[..], &[&secret(&endless), "--output", date]].concat())?.text();
     expect("a token without an end has no date", found.is_empty(), &found)?;
-    let limit = format!("--timeout={}s", PATIENCE.as_secs());
+    let limit = format!("--timeout={}s", STEP_TIMEOUT.as_secs());
     let name = format!("secret/{}", secret(&brief));
     cluster.kubectl(&["--namespace", "kube-system", "wait", "--for=delete", &name, &limit])?;
     cluster.reset(worker)?;
@@ -43,10 +43,10 @@ pub fn token(stage: &mut Stage<'_>) -> Result<(), Error> {
     }
     cluster.join(worker, &endless)?;
     cluster.kubeadm(first, &["token", "delete", &endless.token])?;
-    Ok(cluster.wait_for_nodes(PATIENCE)?)
+    Ok(cluster.wait_for_nodes(STEP_TIMEOUT)?)
 }
 
-/// A cluster whose controllers sign for two minutes: the kubelet asks for a new certificate in time, and gets it.
+/// If the controller manager signs certificates for two minutes, the kubelet rotates its certificate in time.
 pub fn kubelet_certificate(stage: &mut Stage<'_>) -> Result<(), Error> {
     const SHORT: &str =
         "controllerManager:\n  extraArgs:\n  - name: cluster-signing-duration\n    value: 120s\n";
@@ -62,7 +62,7 @@ pub fn kubelet_certificate(stage: &mut Stage<'_>) -> Result<(), Error> {
         if current != before {
             break;
         }
-        expect("the kubelet has a new certificate", begin.elapsed() < PATIENCE, &current)?;
+        expect("the kubelet has a new certificate", begin.elapsed() < STEP_TIMEOUT, &current)?;
         thread::sleep(Duration::from_secs(1));
     }
     stage.wait_until_ready()

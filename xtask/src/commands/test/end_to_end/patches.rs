@@ -1,4 +1,4 @@
-//! Patches of what the program makes.
+//! Tests `--patches`.
 
 use dev::cluster::kubeadm_config::add_fields;
 use dev::machine::Machine;
@@ -19,7 +19,7 @@ const PATCHES: [(&str, &str); 6] = [
     ("kubeproxydaemonset+json.yaml", "- op: add\n  path: /metadata/labels/patched\n  value: json\n"),
 ];
 
-/// Where the patches show: arguments of kubectl, and the value at a place in the object.
+/// The effect of each patch: kubectl's arguments, a JSON pointer, and the expected value.
 const EFFECTS: [(&[&str], &str, &str); 6] = [
     (&["pod/kube-apiserver-cp1"], "/metadata/annotations/patched", "strategic"),
     (&["pod/kube-controller-manager-cp1"], "/metadata/annotations/patched", "merge"),
@@ -42,7 +42,7 @@ pub fn refer_to(config: &str, kind: &str) -> String {
     add_fields(config, kind, &format!("patches:\n  directory: {DIRECTORY}\n"))
 }
 
-/// Everything that was patched runs as patched.
+/// Checks that every patch has taken effect in the cluster.
 pub fn applied(stage: &mut Stage<'_>) -> Result<(), Error> {
     for (what, field, expected) in EFFECTS {
         for object in stage.cluster.list(&[&["--namespace", "kube-system"], what].concat())? {

@@ -1,6 +1,6 @@
-//! The phases of an operation, as the help of the program lists them. Pure.
+//! Reads the phases of an operation from the program's help text. Has no side effects.
 
-/// The phases that have no phases below them, each as words, in the order in which the operation runs them.
+/// Returns the phases without subphases, each as its command words, in the order in which the operation runs them.
 pub fn leaf_phases(help: &str) -> Vec<Vec<&str>> {
     let lines = help.lines().skip_while(|line| *line != "```").skip(1).take_while(|line| *line != "```");
     let mut parent = "";

@@ -1,17 +1,18 @@
-//! What `init` and `join` print at their end, taken at its word.
+//! Runs the commands that `init` prints at the end, and checks the final message of `join`.
 
 use std::fmt::Write as _;
 
-use super::stage::{PATIENCE, Stage, expect};
+use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
 
-/// The commands of these lines are run as they stand. The test is root already, and machines have no sudo.
+/// The printed lines that start with these prefixes are run as printed, minus `sudo`: the test is already root, and the
+/// machines have no sudo.
 const FOR_USERS: [&str; 3] = ["mkdir -p $HOME/.kube", "sudo cp -i ", "sudo chown "];
-/// Machines on a host with cgroup v1 fail this check, which configurations ignore.
+/// Machines on a cgroup v1 host fail this check. The configuration files ignore it, but a printed command needs the flag.
 pub const ODDITY: &str = " --ignore-preflight-errors=SystemVerification";
 
-/// The commands that `init` prints give a user access, and make a worker join; `join` says what it has done, and
-/// nothing of either stays behind as a process.
+/// The commands that `init` prints give a user access and join a worker. `join` reports what it did, and neither command
+/// leaves a process behind.
 pub fn commands(stage: &mut Stage<'_>) -> Result<(), Error> {
     let cluster = stage.cluster;
     let (first, worker) = (cluster.first()?, stage.worker()?);
@@ -28,13 +29,13 @@ pub fn commands(stage: &mut Stage<'_>) -> Result<(), Error> {
         // Writing to a string can't fail.
         let _ = writeln!(script, "{}", line.trim_start_matches("sudo "));
     }
-    // What is left there would be used by later commands, for a cluster that is gone.
+    // Remove the kubeconfig, or later commands would use it after this cluster is gone.
     script.push_str("kubectl get nodes; rm -r $HOME/.kube");
     let nodes = stage.run(first, &["sh", "-c", &script])?;
     expect("a user sees the node", nodes.contains(first.name()), &nodes)?;
     let said = stage.run(worker, &["sh", "-c", &(join_commands(&printed).1 + ODDITY)])?;
     expect("join says what it did", said.contains("This node has joined the cluster:"), &said)?;
-    cluster.wait_for_nodes(PATIENCE)?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
     for machine in [first, worker] {
         let left =
             stage.run(machine, &["sh", "-c", "ps -e -o comm= | grep -E '^kube(adm|wright)' || true"])?;
@@ -43,8 +44,8 @@ pub fn commands(stage: &mut Stage<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-/// The first join command, which is that of control-plane nodes if there are any, and the last: that of workers. Their further lines
-/// are continuations.
+/// Returns the first join command (for control-plane nodes, if one was printed) and the last (for workers), with
+/// continuation lines joined.
 pub fn join_commands(printed: &str) -> (String, String) {
     let command = |place: Option<usize>| {
         let text = place.and_then(|place| printed.get(place..)).unwrap_or_default();

@@ -1,14 +1,14 @@
-//! Machines that are switched off, and on again.
+//! Shuts the machines down and starts them again.
 
 use std::thread;
 use std::time::{Duration, Instant};
 
 use dev::cluster::ClusterError;
 
-use super::stage::{PATIENCE, Stage, expect};
+use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
 
-/// What others have said of nodes: the kubelet must not take it back.
+/// Prints the labels, annotations and taints of the nodes. A restarted kubelet must not revert what others have set there.
 const SAID: [&str; 5] = [
     "get",
     "nodes",
@@ -17,7 +17,7 @@ const SAID: [&str; 5] = [
     "--ignore-not-found",
 ];
 
-/// All nodes are shut down and started: everything runs again by itself, and labels, annotations and taints are what they were.
+/// After all nodes are shut down and started, everything runs again without help, and labels, annotations and taints are unchanged.
 pub fn machines(stage: &mut Stage<'_>) -> Result<(), Error> {
     let cluster = stage.cluster;
     let worker = stage.worker()?;
@@ -31,13 +31,13 @@ pub fn machines(stage: &mut Stage<'_>) -> Result<(), Error> {
         cluster.claim().start(machine).map_err(ClusterError::from)?;
     }
     let begin = Instant::now();
-    // A node that was away has one more taint until it is Ready.
+    // A node that was down has an extra taint until it is Ready.
     loop {
         let found = cluster.kubectl(&SAID).map_or_else(|e| e.to_string(), |output| output.text());
         if found == before {
             break;
         }
-        expect("the nodes are what they were", begin.elapsed() < PATIENCE, &found)?;
+        expect("the nodes are what they were", begin.elapsed() < STEP_TIMEOUT, &found)?;
         thread::sleep(Duration::from_secs(1));
     }
     cluster.kubectl(&["taint", "node", worker.name(), "rack-"])?;

@@ -1,4 +1,4 @@
-//! Secrets, looked for by their values wherever others could read them.
+//! Searches for the values of secrets in every place where others could read them.
 
 use std::collections::BTreeSet;
 
@@ -6,16 +6,16 @@ use dev::cluster::kubeadm_config::{PATH, add_fields};
 use dev::cluster::{ClusterError, JoinTicket};
 use dev::machine::Machine;
 
-use super::stage::{PATIENCE, Stage, expect};
+use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
 use crate::private_keys;
 
-/// Notes the arguments of all processes, as anyone on the machine can see them.
+/// Records the arguments of all processes, which any user of the machine can see.
 const WATCH: &str = "while :; do ps -e -o args=; sleep 0.1; done >/run/arguments";
-/// What is left for others to read: arguments, records and logs. Machines have a journal of their own.
+/// Prints what is left for others to read: process arguments, records and logs. Each machine has its own journal.
 const READABLE: &str = "sort -u /run/arguments; find /var/lib/kubewright /var/log -type f -exec cat {} + 2>/dev/null; \
                         journalctl --no-pager --output cat";
-/// Where private keys are.
+/// Prints the files that hold private keys.
 const KEPT: &str = "find /etc/kubernetes /var/lib/kubelet/pki -type f -exec cat {} +";
 
 /// Tokens, the key of the uploaded certificates and private keys appear in no output, record, log or list of processes.
@@ -33,7 +33,7 @@ pub fn stay_secret(stage: &mut Stage<'_>) -> Result<(), Error> {
     for machine in [first, worker] {
         watches.push(machine.command(&["sh", "-c", WATCH]).spawn()?);
     }
-    // From 8 on the reference logs bodies of requests, and what is in them.
+    // From `--v=8` on, kubeadm logs request bodies, including the secrets in them.
     let verbosity = if stage.captures.arm == "ours" { "--v=10" } else { "--v=7" };
     let silent = ["--upload-certs", "--skip-token-print", "--skip-certificate-key-print", verbosity];
     let init = [&["kubeadm", "init", "--config", PATH], silent.as_slice()].concat();
@@ -60,13 +60,13 @@ pub fn stay_secret(stage: &mut Stage<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Everything that a command says.
+/// Runs a command that must succeed, and returns its stdout and stderr.
 fn say(machine: &Machine, command: &[&str]) -> Result<String, Error> {
-    let output = machine.command(command).timeout(PATIENCE).succeed().map_err(ClusterError::from)?;
+    let output = machine.command(command).timeout(STEP_TIMEOUT).succeed().map_err(ClusterError::from)?;
     Ok(output.both())
 }
 
-/// A part of the second line of a PEM block: the first begins alike in all keys, and lines may be broken.
+/// Returns part of the second line of a PEM block, because the first line starts the same in all keys and a log may wrap lines.
 fn part(key: &str) -> String {
     key.get(64..104).unwrap_or(key).to_owned()
 }

@@ -12,25 +12,21 @@ use crate::error::Error;
 
 /// Scenarios that run one after the other on the same machines.
 pub struct Series {
-    /// How many control-plane machines there are.
     pub control_planes: u8,
-    /// How many workers there are beside the control plane.
     pub workers: u8,
-    /// The families of addresses.
     pub families: IpFamilies,
-    /// It takes so long that it only runs where one of its scenarios is named.
+    /// The series takes so long that it runs only when one of its scenarios is requested by name.
     pub only_if_named: bool,
-    /// Makes the cluster that the others need.
+    /// Creates the cluster that the other scenarios need.
     pub founding: Scenario,
-    /// The others. What one of them breaks, the next one must not need.
+    /// The remaining scenarios. None may depend on something that an earlier one breaks.
     pub others: &'static [Scenario],
 }
 
-/// Something that a program must achieve with real machines.
+/// A test that a program must pass on real machines.
 pub struct Scenario {
-    /// Its name in reports.
+    /// The name used in reports.
     pub name: &'static str,
-    /// Achieves it, or tells what is wrong.
     pub run: fn(&mut Stage<'_>) -> Result<(), Error>,
 }
 
@@ -41,7 +37,7 @@ impl Series {
     }
 }
 
-/// Everything that runs with each program.
+/// The series that run with each program.
 pub const SERIES: &[Series] = &[
     Series {
         control_planes: 1,

@@ -1,18 +1,18 @@
-//! Certificates with which the kubelets of a running cluster serve.
+//! Switches the kubelets of a running cluster to signed serving certificates.
 
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::stage::{PATIENCE, Stage, expect};
+use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
 
-/// What the documentation tells people to do, on a control-plane node and then on each node.
+/// The manual steps from the documentation: this one runs on a control-plane node, then `ON_A_NODE` runs on each node.
 const IN_THE_CLUSTER: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; kubectl --namespace kube-system get configmap kubelet-config --output yaml | \
     sed 's/^    kind: KubeletConfiguration$/&\\n    serverTLSBootstrap: true/' | kubectl replace --filename -";
 const ON_A_NODE: &str =
     "echo 'serverTLSBootstrap: true' >>/var/lib/kubelet/config.yaml && systemctl restart kubelet";
 
-/// A running cluster is switched to signed certificates: each kubelet has asked for one.
+/// After a running cluster is switched to signed serving certificates, each kubelet requests one.
 pub fn switched_on(stage: &mut Stage<'_>) -> Result<(), Error> {
     const REQUESTS: [&str; 6] = [
         "get",
@@ -40,9 +40,9 @@ pub fn switched_on(stage: &mut Stage<'_>) -> Result<(), Error> {
         let asked = cluster.kubectl(&REQUESTS)?.text();
         let mut machines = cluster.machines().iter();
         if machines.all(|machine| asked.contains(&format!("system:node:{}", machine.name()))) {
-            return Ok(cluster.wait_for_nodes(PATIENCE)?);
+            return Ok(cluster.wait_for_nodes(STEP_TIMEOUT)?);
         }
-        expect("every node has asked for a certificate", begin.elapsed() < PATIENCE, &asked)?;
+        expect("every node has asked for a certificate", begin.elapsed() < STEP_TIMEOUT, &asked)?;
         thread::sleep(Duration::from_secs(1));
     }
 }

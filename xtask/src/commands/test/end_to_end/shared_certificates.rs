@@ -1,4 +1,4 @@
-//! The ways in which further control-plane nodes come by the certificates of the first one.
+//! The ways in which additional control-plane nodes get the certificates of the first one.
 
 use std::thread;
 use std::time::Duration;
@@ -8,14 +8,14 @@ use dev::cluster::{JoinTicket, Role};
 use dev::machine::Machine;
 
 use super::printed::{ODDITY, join_commands};
-use super::stage::{PATIENCE, Stage, expect};
+use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
 
 const PKI: &str = "/etc/kubernetes/pki";
-/// So long the second node looks for a first one that is not there.
+/// How long the second node's `join` runs before `init` starts on the first.
 const HEAD_START: Duration = Duration::from_secs(8);
 
-/// A control-plane node joins by the very command that `init --upload-certs` prints for it.
+/// A control-plane node joins with the exact command that `init --upload-certs` prints.
 pub fn printed(stage: &mut Stage<'_>) -> Result<(), Error> {
     let cluster = stage.cluster;
     let [first, second, ..] = nodes(stage)?;
@@ -38,8 +38,8 @@ pub fn printed(stage: &mut Stage<'_>) -> Result<(), Error> {
     expect_control_planes(stage, &[first, second])
 }
 
-/// With the whole directory of certificates, and not just what all nodes share, a node has those of another one: it is told so, and
-/// joins without them.
+/// A node that was given the whole certificate directory, not just the shared files, has another node's certificates. `join`
+/// fails and says so, and succeeds once they are deleted.
 pub fn copied(stage: &mut Stage<'_>) -> Result<(), Error> {
     const SHARED: &str = "cd /etc/kubernetes/pki && find . -type f ! -name 'ca.*' ! -name 'front-proxy-ca.*' ! -name 'sa.*' -delete";
     let cluster = stage.cluster;
@@ -57,7 +57,7 @@ pub fn copied(stage: &mut Stage<'_>) -> Result<(), Error> {
     expect_control_planes(stage, &nodes(stage)?)
 }
 
-/// A control-plane node whose `join` began before the `init` of the first one waits for it, and has the certificates from there.
+/// A control-plane node whose `join` starts before the first node's `init` waits for it, and then downloads the certificates.
 pub fn awaited(stage: &mut Stage<'_>) -> Result<(), Error> {
     let cluster = stage.cluster;
     let [first, second, ..] = nodes(stage)?;
@@ -88,7 +88,7 @@ fn nodes<'a>(stage: &Stage<'a>) -> Result<[&'a Machine; 3], Error> {
     found.try_into().map_err(missing)
 }
 
-/// Makes no machine a node, the first one last.
+/// Resets every machine, the first one last.
 fn reset_all(stage: &Stage<'_>) -> Result<(), Error> {
     for machine in stage.cluster.machines().iter().rev() {
         stage.cluster.kubeadm(machine, &["reset", "--force"])?;
@@ -96,9 +96,9 @@ fn reset_all(stage: &Stage<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Makes sure that these nodes are Ready, and that each has an API server and a member of etcd.
+/// Checks that these nodes are Ready, and that etcd has one voting member for each.
 fn expect_control_planes(stage: &Stage<'_>, machines: &[&Machine]) -> Result<(), Error> {
-    let limit = format!("--timeout={}s", PATIENCE.as_secs());
+    let limit = format!("--timeout={}s", STEP_TIMEOUT.as_secs());
     for machine in machines {
         let node = format!("node/{}", machine.name());
         stage.cluster.kubectl(&["wait", "--for=condition=Ready", &node, &limit])?;

@@ -1,4 +1,4 @@
-//! Machines that nobody watches: started in any order, with a token and an authority that are older than the cluster.
+//! Unattended setup: the machines start in any order, with a token and a CA that were created before the cluster.
 
 use std::thread;
 use std::time::Duration;
@@ -7,16 +7,16 @@ use dev::cluster::JoinTicket;
 use dev::cluster::kubeadm_config::{PATH, add_fields};
 
 use super::ordinary::WORKER;
-use super::stage::{PATIENCE, Stage};
+use super::stage::{STEP_TIMEOUT, Stage};
 use crate::error::Error;
 
-/// So long the worker looks for a control plane that is not there.
+/// How long the worker's `join` runs before `init` starts.
 const HEAD_START: Duration = Duration::from_secs(8);
-/// What the documentation gives for the pin of an authority.
+/// The documented command that computes the public key pin of the CA.
 pub const PIN: &str = "openssl x509 -pubkey -noout -in /etc/kubernetes/pki/ca.crt | openssl pkey -pubin -outform DER | \
                    openssl dgst -sha256 -hex | sed 's/^.* //'";
 
-/// A worker whose `join` began before `init` finds the cluster, and trusts it by the pin of its authority.
+/// A worker whose `join` starts before `init` finds the cluster and verifies it with the CA pin.
 pub fn join_before_init(stage: &mut Stage<'_>) -> Result<(), Error> {
     const KEPT: &str = "join-before-init";
     let cluster = stage.cluster;
@@ -37,7 +37,7 @@ pub fn join_before_init(stage: &mut Stage<'_>) -> Result<(), Error> {
         let joined = joining.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         made.and(joined)
     })?;
-    cluster.wait_for_nodes(PATIENCE)?;
+    cluster.wait_for_nodes(STEP_TIMEOUT)?;
     stage.captures.keep(KEPT, worker)?;
     stage.captures.compare(WORKER, KEPT)
 }
