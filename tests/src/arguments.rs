@@ -1,10 +1,10 @@
-//! Owns the syntax of the command line: flags with one value each. Pure.
+//! Parses the command line: flags with one value each. Has no side effects.
 
 use std::path::PathBuf;
 
 use crate::error::Error;
 
-/// What was typed after the suite's name.
+/// The flags that follow the suite's name.
 #[derive(Debug)]
 pub struct Arguments(Vec<(&'static str, String)>);
 

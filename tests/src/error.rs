@@ -1,4 +1,4 @@
-//! Owns what can keep tests from being run, and telling it. A test that fails is no error of this kind.
+//! The errors that keep tests from running, and how they are printed. A failing test is not such an error.
 
 use std::io;
 use std::path::PathBuf;
@@ -8,7 +8,7 @@ use dev::components::ComponentsError;
 use crate::differential::DataError;
 use crate::sandbox::SandboxError;
 
-/// Tests that weren't run.
+/// The reason why tests could not run.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the texts say it, and each wrapped error is documented where it is made")]
 pub enum Error {

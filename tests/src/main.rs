@@ -1,6 +1,6 @@
-//! Acceptance tests: the program as users get it, against real components and beside the reference.
+//! Acceptance tests: run the program as users get it, against real components and side by side with kubeadm.
 //!
-//! Suites are data (`tests/<suite>/`) and a runner for each kind of suite. Nothing of the program is linked here.
+//! A suite consists of data (`tests/<suite>/`) and a runner for its kind. No code of the program is linked here.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_macros,

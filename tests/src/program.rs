@@ -1,4 +1,4 @@
-//! Owns finding the program under test: built from this tree unless another one is named.
+//! Builds the program under test from this tree, for runs that do not name another one.
 
 use std::io;
 use std::path::PathBuf;
@@ -22,7 +22,7 @@ pub fn build() -> Result<PathBuf, Error> {
     program.ok_or_else(|| failed(io::Error::other("cargo doesn't say where the program is")))
 }
 
-/// The program that a message of cargo names, if it names the one looked for.
+/// Returns the executable in a JSON message of cargo, if the message is about `kubewright`.
 fn parse_executable(message: &str) -> Option<PathBuf> {
     let message: serde_json::Value = serde_json::from_str(message).ok()?;
     let of_program = message.pointer("/target/name")?.as_str()? == "kubewright";

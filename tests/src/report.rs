@@ -1,5 +1,5 @@
-//! Owns the results of tests: a line for each as it ends, a closing line, and a file for machines, in which each test
-//! has its outcome, how long it took, and the first line of what is wrong.
+//! Reports test results: a line as each test ends, a summary line, and a JSON file with each test's outcome, duration and
+//! first problem.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,13 +12,10 @@ use serde_json::json;
 
 use crate::error::Error;
 
-/// What came of a test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
-    /// As it should be.
     Passed,
-    /// Not so.
     Failed,
 }
 
@@ -35,7 +32,7 @@ struct Entry {
 pub struct Report(Mutex<BTreeMap<String, Entry>>);
 
 impl Report {
-    /// Notes the result of a test, and prints it. A test without problems has passed.
+    /// Records and prints the result of a test. A test without problems has passed.
     pub fn add(&self, name: &str, took: Duration, problems: &[String]) {
         let outcome = if problems.is_empty() { Verdict::Passed } else { Verdict::Failed };
         let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -48,7 +45,7 @@ impl Report {
         entries.insert(name.to_owned(), Entry { outcome, seconds, reason: problems.first().cloned() });
     }
 
-    /// Writes the file, prints the closing line, and tells whether all tests passed.
+    /// Writes the file, prints the summary line, and returns whether all tests passed.
     pub fn close(&self, path: &Path) -> Result<Verdict, Error> {
         let entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let failed = entries.values().filter(|entry| entry.outcome == Verdict::Failed).count();

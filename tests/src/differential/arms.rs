@@ -1,4 +1,4 @@
-//! Owns the two programs that are compared, each as a layer of a root file system that has it as `kubeadm`.
+//! Installs the two programs under comparison, each as `kubeadm` in its own root file system layer.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,24 +12,24 @@ use rustix::fs::{CWD, FileType, Mode, makedev, mknodat};
 use super::compare::Side;
 use crate::sandbox::{Network, Plan, SandboxError};
 
-/// Where the reference is in every sandbox, for preparing what both programs then find.
+/// The directory of the real kubeadm in every sandbox. Prepare scripts use it, so that both programs start from the same state.
 pub const REFERENCE_DIRECTORY: &str = "/opt/reference";
-/// With it, the reference would try to talk to a systemd that doesn't run.
+/// This file is hidden in sandboxes, or kubeadm would try to talk to a systemd that is not running.
 const SERVICE_MANAGER: &str = "usr/bin/systemctl";
 
 const HOSTS: &str = "127.0.0.1 localhost\n::1 localhost ip6-localhost\n10.0.0.11 node-1\n";
 
-/// The layers, in a directory of this run.
+/// The layers, in a temporary directory of this run.
 #[derive(Debug)]
 pub struct Arms {
     directory: PathBuf,
     lower: [PathBuf; 2],
-    /// The release of the reference, `v1.37.0`.
+    /// The kubeadm release, such as `v1.37.0`.
     release: String,
 }
 
 impl Arms {
-    /// Lays out the layers.
+    /// Creates the layers.
     pub fn prepare(
         set: &ComponentSet,
         release: &str,
@@ -50,7 +50,7 @@ impl Arms {
             install(program, &self.layer(side).join("usr/local/bin"))?;
         }
         let common = self.common();
-        // No kubelet runs here, but both programs ask for its version, and one of another release fits neither.
+        // No kubelet runs here, but both programs ask for its version, and neither accepts that of another release.
         let kubelet = common.join("usr/local/bin/kubelet");
         fs::create_dir_all(common.join("usr/local/bin"))?;
         fs::write(&kubelet, format!("#!/bin/sh\necho Kubernetes {}\n", self.release))?;
@@ -59,13 +59,13 @@ impl Arms {
         fs::create_dir_all(common.join("etc"))?;
         fs::write(common.join("etc/hosts"), HOSTS)?;
         fs::write(common.join("etc/hostname"), "node-1\n")?;
-        // An overlay takes such a device for the absence of the file in lower layers.
+        // In an overlay, a 0:0 character device (a whiteout) hides the file of the lower layers.
         fs::create_dir_all(common.join("usr/bin"))?;
         let absence = common.join(SERVICE_MANAGER);
         Ok(mknodat(CWD, &absence, FileType::CharacterDevice, Mode::empty(), makedev(0, 0))?)
     }
 
-    /// A plan for one of the programs, with nothing to do yet.
+    /// Returns a plan for one of the programs, with no commands yet.
     pub fn plan(&self, side: Side) -> Plan {
         let own = [self.layer(side), self.common()];
         Plan {
@@ -80,12 +80,12 @@ impl Arms {
         }
     }
 
-    /// The program under test is told which kubeadm it is compared with, whatever a configuration is for.
+    /// Tells the program under test which kubeadm release to act as, whatever version a configuration names.
     pub fn environment(&self) -> BTreeMap<String, String> {
         BTreeMap::from([("KUBEWRIGHT_KUBEADM_VERSION".to_owned(), self.release.clone())])
     }
 
-    /// A directory that sandboxes cover; each has its own view of it.
+    /// The directory that sandboxes mount over. Each sandbox has its own view of it.
     pub fn mount_point(&self) -> PathBuf {
         self.directory.join("mount")
     }
@@ -101,7 +101,7 @@ impl Arms {
 
 impl Drop for Arms {
     fn drop(&mut self) {
-        // Nobody is left to be told, and the directory is one of temporary files.
+        // An error cannot be reported from here, and the directory holds only temporary files.
         let _ = fs::remove_dir_all(&self.directory);
     }
 }

@@ -1,4 +1,4 @@
-//! Owns the cases: configurations and command lines as data, in `tests/differential`.
+//! Loads the test cases, which are configurations and command lines, from `tests/differential`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,10 +13,10 @@ use crate::sandbox::{Network, Seed};
 /// Where the configuration of a case is inside its sandbox.
 pub const CONFIG: &str = "/srv/config.yaml";
 
-/// The version that stands in cases for that of the release.
+/// The version that the cases are written with. It is replaced by the version of the release under test.
 const WRITTEN_FOR: &str = "1.37.0";
 
-/// First lines of documents, each by the word that stands for them in cases.
+/// The shorthands that cases use for the first lines of a configuration document.
 const KINDS: &[(&str, &str)] = &[
     ("@init", "apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration"),
     (
@@ -27,56 +27,39 @@ const KINDS: &[(&str, &str)] = &[
     ("@kube-proxy", "apiVersion: kubeproxy.config.k8s.io/v1alpha1\nkind: KubeProxyConfiguration"),
 ];
 
-/// Data of tests that can't be read.
+/// Test data that cannot be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum DataError {
-    /// A file or directory.
     #[error("can't read {}", path.display())]
-    Read {
-        /// Which one.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
-    /// It is not what it should be.
+    Read { path: PathBuf, source: io::Error },
     #[error("{} is not well-formed", path.display())]
-    Malformed {
-        /// Which one.
-        path: PathBuf,
-        /// Why.
-        source: Box<toml::de::Error>,
-    },
-    /// A pattern in it is none.
+    Malformed { path: PathBuf, source: Box<toml::de::Error> },
+    /// A regular expression in the file is invalid.
     #[error("{} has a malformed pattern", path.display())]
-    Pattern {
-        /// Which one.
-        path: PathBuf,
-        /// Why.
-        source: Box<regex::Error>,
-    },
+    Pattern { path: PathBuf, source: Box<regex::Error> },
 }
 
-/// Something to be done with both programs.
+/// A test that is run with both programs.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Case {
-    /// In its file it is unique; here it has the file's name before it.
+    /// Unique within its file. `load_cases` prefixes it with the file's name.
     pub name: String,
-    /// The minor version of the first release that the case is true of, and of the last.
+    /// `since` and `until` are the first and last minor version that the case applies to.
     #[serde(default)]
     pub since: u64,
     #[serde(default = "forever")]
     pub until: u64,
-    /// A configuration file. A line such as `@cluster` stands for those that begin a document of this kind.
+    /// A configuration file. A line such as `@cluster` expands to the header of a document of that kind.
     #[serde(default)]
     pub config: String,
     /// More files, by absolute path.
     #[serde(default)]
     pub files: BTreeMap<String, String>,
-    /// A shell script that runs before the programs. `kubeadm` is the reference there.
+    /// A shell script that runs before the programs. In it, `kubeadm` is the real kubeadm.
     #[serde(default)]
     pub prepare: String,
-    /// Variables of the programs' environment.
+    /// Environment variables for the programs.
     #[serde(default)]
     pub environment: BTreeMap<String, String>,
     /// What the programs read from standard input.
@@ -85,14 +68,14 @@ pub struct Case {
     /// The addresses of the machine.
     #[serde(default)]
     pub network: Network,
-    /// Instead of the usual ones, command lines.
+    /// Command lines that replace the default ones.
     pub commands: Option<Vec<String>>,
-    /// A script as `prepare`, for those that talk to an API server alone.
+    /// A script like `prepare` that runs only for the tests with an API server.
     #[serde(default)]
     pub object_prepare: String,
-    /// Instead of the usual ones, command lines that talk to an API server.
+    /// Command lines that replace the default ones in the tests with an API server.
     pub object_commands: Option<Vec<String>>,
-    /// Of what is refused: what is wrong shows only after something was written, for both programs.
+    /// For a refusal: both programs find the problem only after they have written something.
     #[serde(default)]
     pub writes: bool,
     /// The node that registers with the API server.
@@ -112,7 +95,7 @@ struct Cases {
     case: Vec<Case>,
 }
 
-/// What is true of all later releases.
+/// The default for `until`: the case applies to all later releases.
 pub const fn forever() -> u64 {
     u64::MAX
 }
@@ -130,7 +113,7 @@ const fn default_port() -> u16 {
 }
 
 impl Case {
-    /// The files that a sandbox needs for it.
+    /// The files that the case needs in its sandbox.
     pub fn seeds(&self) -> Vec<Seed> {
         let config = Seed { path: CONFIG.to_owned(), content: self.config.clone() };
         let files =
@@ -139,7 +122,7 @@ impl Case {
     }
 }
 
-/// Loads all cases of a directory, in the order of files and within them.
+/// Loads the cases of a directory that apply to `release`, ordered by file name and then by position in the file.
 pub fn load_cases(directory: &Path, release: &str) -> Result<Vec<Case>, DataError> {
     let read = |source| DataError::Read { path: directory.to_owned(), source };
     let mut paths = Vec::new();
@@ -168,7 +151,6 @@ pub fn minor_of(release: &str) -> u64 {
     release.split('.').nth(1).and_then(|minor| minor.parse().ok()).unwrap_or_default()
 }
 
-/// Reads a text.
 pub fn read(path: &Path) -> Result<String, DataError> {
     fs::read_to_string(path).map_err(|source| DataError::Read { path: path.to_owned(), source })
 }

@@ -1,8 +1,8 @@
-//! Owns the tests of command lines: those that are recorded as refused are refused by both programs with the same
-//! words, and the help of every command is laid out the same.
+//! Tests of command lines. Both programs must reject the recorded invalid command lines with the same message, and lay out
+//! the help of every command the same way.
 //!
-//! The recordings belong to the program's own tests, which compare them with its tables; that the reference agrees
-//! as well shows that they are true.
+//! The recordings belong to the program's own tests, which compare them with its tables. Running them against kubeadm as
+//! well shows that they are accurate.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -27,18 +27,17 @@ pub struct CommandLines {
     lines: Vec<Vec<String>>,
 }
 
-/// What the recordings say of a command line, as far as it matters here.
+/// The fields of a recorded command line that these tests use.
 #[derive(Deserialize)]
 struct Recorded {
     argv: Vec<String>,
     #[serde(default)]
     error: String,
-    /// Verbosity; from 5 on a stack trace follows, in which programs differ.
+    /// The verbosity. From 5 on, an error is followed by a stack trace, which differs between the programs.
     #[serde(default)]
     v: String,
 }
 
-/// Loads the recordings.
 pub fn load() -> Result<Vec<CommandLines>, DataError> {
     let recorded = read(&Path::new(RECORDINGS).join("command-lines.jsonl"))?;
     let recorded = recorded.lines().filter_map(|line| serde_json::from_str::<Recorded>(line).ok());
@@ -67,7 +66,7 @@ pub fn run(arms: &Arms, side: Side, lines: &CommandLines) -> Result<Documents, S
         if execution.stdout.contains("Usage:\n") {
             execution.stdout = layout(&execution.stdout);
         }
-        // Candidates for completion scripts are listed in the order of a map.
+        // kubeadm lists the shells for completion in map order, which varies.
         execution.stderr = execution.stderr.replace("[zsh bash]", "[bash zsh]");
     }
     let mut documents = documents(&outcome, &Reader::new(&outcome.entries, std::iter::empty()));

@@ -1,4 +1,4 @@
-//! Owns comparing what two programs left, as named texts. Pure.
+//! Compares the results of two programs, given as named texts. Has no side effects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,33 +6,32 @@ use similar::{ChangeTag, TextDiff};
 
 use super::mask::Mask;
 
-/// How many lines of a text are shown.
+/// The maximum number of differing lines that are shown for one text.
 const SHOWN_LINES: usize = 30;
 
-/// What one program left: texts by name.
+/// The results of one program, as texts by name.
 pub type Documents = BTreeMap<String, String>;
 
 /// A line that only one of the programs has.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OddLine {
-    /// The text it is from.
+    /// The name of the text that contains the line.
     pub document: String,
     /// Which program has it.
     pub side: Side,
-    /// The line.
     pub line: String,
 }
 
 /// One of the two programs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Side {
-    /// The reference.
+    /// kubeadm.
     Reference,
     /// The program under test.
     Ours,
 }
 
-/// Lines as in a unified diff, below the names of their texts. Of a text that differs much, only the first lines.
+/// Formats the lines like a unified diff, grouped under the names of their texts, with at most `SHOWN_LINES` for each text.
 pub fn render(odd: &[OddLine]) -> Vec<String> {
     let mut lines = Vec::new();
     for odd in odd.chunk_by(|a, b| a.document == b.document) {
@@ -67,7 +66,7 @@ pub fn compare(mask: &Mask, reference: &Documents, ours: &Documents) -> Vec<OddL
     odd
 }
 
-/// Masked texts by masked names. Names that differ in what is masked alone become one, and their order means nothing.
+/// Masks texts and their names. Texts whose names become equal are grouped and sorted, because their order means nothing.
 fn masked(mask: &Mask, documents: &Documents) -> BTreeMap<String, Vec<String>> {
     let mut masked: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (name, text) in documents {

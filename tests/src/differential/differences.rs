@@ -1,4 +1,4 @@
-//! Owns the intended differences: which lines may differ, and why, in `tests/differential/differences.toml`.
+//! The intended differences, listed in `tests/differential/differences.toml`: which lines may differ, and why.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -33,25 +33,25 @@ struct File {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Listed {
-    /// Names of tests, where `*` stands for anything.
+    /// A pattern of test names, in which `*` matches anything.
     test: String,
-    /// Names of texts, where `*` stands for anything.
+    /// A pattern of text names, in which `*` matches anything.
     document: String,
-    /// Patterns of whole lines that only the reference has.
+    /// Patterns of whole lines that only kubeadm has.
     #[serde(default)]
     reference: Vec<String>,
     /// Patterns of whole lines that only the program under test has.
     #[serde(default)]
     ours: Vec<String>,
-    /// Why. Nothing reads it but people; that it is there is required.
+    /// Why the programs differ. It is required, but only meant for human readers.
     reason: String,
-    /// The minor version of the last release that differs so.
+    /// The last minor version that has this difference.
     #[serde(default = "forever")]
     until: u64,
 }
 
 impl Differences {
-    /// Loads the list.
+    /// Loads the differences that apply to `release`.
     pub fn load(path: &Path, release: &str) -> Result<Self, DataError> {
         let file: File = load(path)?;
         let minor = minor_of(release);
@@ -69,7 +69,7 @@ impl Differences {
         odd.into_iter().filter(|odd| !explains(odd)).collect()
     }
 
-    /// Those that no test has shown.
+    /// Returns a message for each listed difference that occurred in no test.
     pub fn not_occurred(&self) -> Vec<String> {
         let missing = self.0.iter().filter(|difference| !difference.occurred.load(Ordering::Relaxed));
         missing.map(|difference| format!("listed, but it doesn't occur: {}", difference.title)).collect()

@@ -1,4 +1,4 @@
-//! Owns turning what a sandbox tells into texts that can be compared.
+//! Turns the outcome of a sandbox run into texts that can be compared.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -10,17 +10,17 @@ use crate::sandbox::{Entry, EntryKind, Outcome};
 /// The name of the text that lists all files.
 pub const FILES: &str = "files";
 
-/// Whether the periods of certificates are told in relation to when their files were written.
+/// Whether the validity of a certificate is described relative to the time at which its file was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Periods {
-    /// They are: the same run made and wrote them.
+    /// It is, because the same run created and wrote the certificates.
     SinceWritten,
-    /// They aren't.
+    /// The validity is described without the file's time.
     Alone,
 }
 
-/// What a sandbox tells, as texts: the commands' output, a list of files, and the contents of those that the commands
-/// have written.
+/// Returns the outcome of a sandbox run as texts: the output of the commands, a list of files, and the contents of the files
+/// that the commands wrote.
 pub fn documents(outcome: &Outcome, reader: &Reader) -> Documents {
     let mut documents = file_documents(&outcome.entries, reader, Periods::SinceWritten);
     for execution in &outcome.executions {

@@ -1,4 +1,4 @@
-//! Owns the tests of files and output: a dry run and the phases that write, and everything they leave.
+//! Tests of files and output: runs a dry run and the phases that write files, and collects everything they leave.
 
 use super::arms::{Arms, REFERENCE_DIRECTORY};
 use super::case::{CONFIG, Case};
@@ -10,10 +10,10 @@ use crate::sandbox::{self, Namespaces, Outcome, Plan, SandboxError};
 /// Where dry runs write.
 const DRY_RUN_DIRECTORY: (&str, &str) = ("KUBEADM_INIT_DRYRUN_DIR", "/srv/dry-run");
 
-/// What command lines of the shell begin with: conditions of a run, and looking at what it left.
+/// Marks a command line of a case as a shell command. Cases use those to set up conditions and to inspect results.
 const PROMPT: &str = "$ ";
 
-/// What is run for a case that doesn't say anything else. A dry run comes first: it must change nothing.
+/// The default commands of a case. The dry run comes first, because it must change nothing.
 const COMMANDS: &[&str] = &[
     "init --dry-run --ignore-preflight-errors=all",
     "init phase certs all",
@@ -23,7 +23,7 @@ const COMMANDS: &[&str] = &[
     "init phase kubelet-start",
 ];
 
-/// Whether a case has anything to do on a machine without a cluster.
+/// Whether a case has commands to run on a machine without a cluster.
 pub fn has_commands(case: &Case) -> bool {
     case.commands.as_ref().is_none_or(|commands| !commands.is_empty())
 }
@@ -34,7 +34,7 @@ pub fn run(arms: &Arms, side: Side, case: &Case) -> Result<Documents, SandboxErr
     Ok(documents(&outcome, &reader(case, &outcome)))
 }
 
-/// A plan for the commands of a case, or else the usual ones with its configuration.
+/// Returns a plan for the commands of a case or, if it has none of its own, for `usual` with the case's configuration.
 pub fn plan(arms: &Arms, side: Side, case: &Case, usual: &[&str]) -> Plan {
     let usual = || usual.iter().map(|command| format!("{command} --config {CONFIG}")).collect();
     let commands = case.commands.clone().unwrap_or_else(usual);
@@ -53,7 +53,7 @@ pub fn plan(arms: &Arms, side: Side, case: &Case, usual: &[&str]) -> Plan {
     }
 }
 
-/// A command line of `kubeadm`, or of the shell where it begins with a prompt.
+/// Splits a line into a `kubeadm` command, or makes it a shell command if it starts with `PROMPT`.
 pub fn command_line(text: &str) -> Vec<String> {
     if let Some(line) = text.strip_prefix(PROMPT) {
         return ["sh", "-c", line].map(str::to_owned).into();
@@ -61,7 +61,7 @@ pub fn command_line(text: &str) -> Vec<String> {
     std::iter::once("kubeadm").chain(text.split_ascii_whitespace()).map(str::to_owned).collect()
 }
 
-/// A script in which `kubeadm` is the reference.
+/// Wraps a script so that `kubeadm` in it is the real kubeadm.
 pub fn prepare(script: &str) -> String {
     if script.is_empty() { String::new() } else { format!("PATH={REFERENCE_DIRECTORY}:$PATH\n{script}") }
 }

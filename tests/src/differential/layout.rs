@@ -1,6 +1,6 @@
-//! Owns what is compared of help: everything but the words that describe. Pure.
+//! Reduces help text to the part that is compared: everything except the descriptions. Has no side effects.
 
-/// A help text with `~` in place of everything that describes.
+/// Returns the help text with each description replaced by `~`.
 pub fn layout(help: &str) -> String {
     let (description, usage) = match help.find("Usage:\n") {
         Some(at) => help.split_at(at),
@@ -21,7 +21,7 @@ pub fn layout(help: &str) -> String {
         match section {
             "Examples:" => {}
             "Available Commands:" => text.push_str(&without_description(line, " ")),
-            // A path comes first, which has a blank in it.
+            // These lines start with a command path, which itself contains a space.
             "Additional help topics:" => text.push_str(&without_description(line, "  ")),
             "Flags:" | "Global Flags:" => text.push_str(&without_description(line, "   ")),
             _ => text.push_str(&format!("{line}\n")),
@@ -30,12 +30,12 @@ pub fn layout(help: &str) -> String {
     text
 }
 
-/// A line up to where its description begins, which is behind the last of `gap`, with its default.
+/// Replaces the description in a line, which starts after `gap` and any padding, with `~`. The default value is kept.
 fn without_description(line: &str, gap: &str) -> String {
     let indent = line.len() - line.trim_start().len();
     let (margin, content) = line.split_at(indent);
     let Some((name, rest)) = content.split_once(gap).filter(|_| !line.starts_with("Use ")) else {
-        // Without a name it is a description that goes on.
+        // A line without a name continues the previous description.
         let named = content.is_empty() || line.starts_with("Use ");
         return if named { format!("{line}\n") } else { format!("{margin}~{}\n", default_of(content)) };
     };

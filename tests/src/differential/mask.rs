@@ -1,4 +1,4 @@
-//! Owns the mask: what may differ between any two runs, as one list in `tests/differential/mask.toml`.
+//! The mask, listed in `tests/differential/mask.toml`: the values that may differ between any two runs.
 
 use std::path::Path;
 
@@ -24,16 +24,16 @@ struct File {
     field: Vec<Field>,
 }
 
-/// Which release is compared with.
+/// The kubeadm release that the program is compared with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reference {
     /// The one that cases are written for.
     Newest,
-    /// One before.
+    /// An earlier one.
     Older,
 }
 
-/// A pattern of text and what is read in its place.
+/// A text pattern and its replacement.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Text {
@@ -41,12 +41,12 @@ struct Text {
     _what: String,
     pattern: String,
     becomes: String,
-    /// Only when the reference is an older release than the one that cases are written for.
+    /// Applies only when kubeadm is older than the release that the cases are written for.
     #[serde(default)]
     older: bool,
 }
 
-/// A list in a text, its entries between commas, whose order says nothing.
+/// A comma-separated list in a text whose order does not matter.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct List {
@@ -55,7 +55,7 @@ struct List {
     pattern: String,
 }
 
-/// A field of API objects that is left out.
+/// A field of API objects that is not compared.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Field {
@@ -65,7 +65,6 @@ struct Field {
 }
 
 impl Mask {
-    /// Loads the list.
     pub fn load(path: &Path, reference: Reference) -> Result<Self, DataError> {
         let file: File = load(path)?;
         let compile = |pattern: &str| {
@@ -86,7 +85,6 @@ impl Mask {
         })
     }
 
-    /// Masks a text.
     pub fn text(&self, text: &str) -> String {
         let masked = self.texts.iter().fold(text.to_owned(), |text, (pattern, becomes)| {
             pattern.replace_all(&text, becomes.as_str()).into_owned()
@@ -94,7 +92,7 @@ impl Mask {
         self.lists.iter().fold(masked, |text, list| list.replace_all(&text, sorted).into_owned())
     }
 
-    /// Leaves the fields out of an object.
+    /// Removes the masked fields from an object.
     pub fn object(&self, object: &mut Value) {
         for field in &self.fields {
             let Some((name, parents)) = field.split_last() else { continue };
@@ -106,7 +104,7 @@ impl Mask {
     }
 }
 
-/// The entries of a list in one order.
+/// Sorts the entries of a comma-separated list.
 fn sorted(list: &Captures<'_>) -> String {
     let mut entries: Vec<_> = list[0].split(',').collect();
     entries.sort_unstable();

@@ -1,14 +1,14 @@
-//! Owns the differential suite: the program and the reference do the same things in the same surroundings, and all
-//! they leave and say is compared.
+//! The differential suite: the program and kubeadm do the same things in the same environment, and everything they write and
+//! print is compared.
 //!
 //! - [`files`]: certificates, kubeconfigs, manifests, the kubelet's files, and output;
-//! - [`objects`]: what is made in a cluster;
-//! - [`refusals`]: what is refused, and how;
-//! - [`command_lines`]: how command lines are taken, and help;
-//! - [`trees`]: directory trees that others have collected.
+//! - [`objects`]: the objects that are created in a cluster;
+//! - [`refusals`]: the input that is refused, and the messages;
+//! - [`command_lines`]: command line parsing, and help;
+//! - [`trees`]: directory trees that were collected elsewhere.
 //!
-//! What may differ between any two runs is one list (`mask.toml`); where the program differs on purpose is another
-//! (`differences.toml`). A difference that isn't listed fails, and so does a listed one that doesn't occur.
+//! `mask.toml` lists what may differ between any two runs, and `differences.toml` lists where the program differs on
+//! purpose. An unlisted difference fails the suite, and so does a listed one that does not occur.
 
 mod arms;
 mod case;
@@ -49,12 +49,11 @@ pub use trees::{FLAGS as TREE_FLAGS, compare_trees};
 /// The flags of the suite.
 pub const FLAGS: &[&str] = &["--ours", "--release", "--reference", "--filter", "--keep", "--report"];
 
-/// The release that cases are written for. Others read their own version in its place.
+/// The release that the cases are written for. For another release, its version is substituted.
 const VERSION: &str = "v1.37.0";
 const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/differential");
 const REPORT: &str = "target/acceptance-report.json";
 
-/// Runs the suite.
 pub fn run(arguments: &Arguments) -> Result<ExitCode, Error> {
     let begin = Instant::now();
     let data = Path::new(DATA);
@@ -89,7 +88,7 @@ pub fn run(arguments: &Arguments) -> Result<ExitCode, Error> {
         Some(filter) if ran == 0 => return Err(Error::NothingSelected { filter: filter.clone() }),
         Some(_) => {}
         _ if release != VERSION => {}
-        // Only a whole run can tell that a difference occurs nowhere.
+        // Only a full run can show that a difference occurs nowhere.
         None => {
             suite.report.add("differences", Duration::ZERO, &suite.differences.not_occurred());
         }

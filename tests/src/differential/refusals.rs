@@ -1,5 +1,5 @@
-//! Owns the tests of what is refused: bad configurations, flags and files. Both programs give the same reason, and
-//! the program under test has written nothing then.
+//! Tests of refusals: bad configurations, flags and files. Both programs must give the same reason, and the program under
+//! test must not have written anything.
 
 use super::arms::Arms;
 use super::case::Case;
@@ -9,10 +9,10 @@ use super::files::{plan, reader};
 use crate::sandbox::{self, Namespaces, SandboxError};
 
 const COMMANDS: &[&str] = &["init phase certs all"];
-/// Who is at work, for as long as the machine is up.
+/// The program's lock file. It is gone after a reboot, and does not count as a write.
 const LOCK: &str = "/run/kubewright.lock";
 
-/// Runs a case with one of the programs. Besides the texts, tells what is wrong whatever the other program does.
+/// Runs a case with one of the programs. Returns the texts, and the problems that do not depend on the other program's result.
 pub fn run(arms: &Arms, side: Side, case: &Case) -> Result<(Documents, Vec<String>), SandboxError> {
     let outcome = sandbox::run(&plan(arms, side, case, COMMANDS), Namespaces::Own)?;
     let mut problems = Vec::new();
@@ -24,7 +24,7 @@ pub fn run(arms: &Arms, side: Side, case: &Case) -> Result<(Documents, Vec<Strin
         problems.extend(written.map(|entry| format!("refused, but wrote {}", entry.path)));
     }
     let mut documents = documents(&outcome, &reader(case, &outcome));
-    // The story ends where something is refused, and the program under test refuses before it begins to tell.
+    // Stdout is not compared: kubeadm prints progress up to the refusal, and the program under test refuses before it prints any.
     documents.retain(|name, _| !name.ends_with("(stdout)"));
     Ok((documents, problems))
 }

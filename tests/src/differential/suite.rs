@@ -1,4 +1,4 @@
-//! Owns running the tests side by side, and their verdicts.
+//! Runs the tests in parallel and records their verdicts.
 
 use std::fs;
 use std::io;
@@ -21,7 +21,7 @@ use super::{files, objects, refusals};
 use crate::report::Report;
 use crate::sandbox::SandboxError;
 
-/// As many characters as fit a file's name.
+/// The maximum number of characters in the name of a kept file.
 const NAME_LENGTH: usize = 200;
 
 /// What all tests share.
@@ -34,9 +34,8 @@ pub struct Suite {
     pub differences: Differences,
     /// Only tests with this in their names are run.
     pub filter: Option<String>,
-    /// Where to write all that is compared, if anywhere.
+    /// The directory in which to save the compared texts, if any.
     pub keep: Option<PathBuf>,
-    /// The results.
     pub report: Report,
 }
 
@@ -51,7 +50,7 @@ impl Suite {
         })
     }
 
-    /// Runs the tests of what is refused; returns their number.
+    /// Runs the tests of refusals; returns their number.
     pub fn run_refusals(&self, cases: &[Case]) -> usize {
         self.side_by_side(&self.selected("refusals", cases), |test, case| {
             let (reference, mut problems) = refusals::run(&self.arms, Side::Reference, case)?;
@@ -81,20 +80,20 @@ impl Suite {
         self.filter.as_ref().is_none_or(|filter| test.contains(filter.as_str()))
     }
 
-    /// Runs the tests of what is made in a cluster; returns their number.
+    /// Runs the tests of cluster objects; returns their number.
     pub fn run_objects(&self, cases: &[Case], set: &ComponentSet) -> usize {
         let mut tests = self.selected("objects", cases);
         tests.retain(|(_, case)| objects::has_commands(case));
         let tests = objects::in_order(tests);
         let cases: Vec<&Case> = tests.iter().map(|(_, case)| *case).collect();
-        // One thread for each program, so that both clusters are at work at the same time.
+        // One thread for each program, so that both clusters work at the same time.
         let (reference, from_reference) = mpsc::channel();
         let (ours, from_ours) = mpsc::channel();
         thread::scope(|scope| {
             for (side, to) in [(Side::Reference, reference), (Side::Ours, ours)] {
                 let cases = &cases;
                 scope.spawn(move || {
-                    // Nobody stops listening before the end.
+                    // Sending cannot fail, because the receiver listens until the last case.
                     objects::run(&self.arms, side, set, cases, &self.mask, |run| drop(to.send(run)));
                 });
             }
@@ -109,7 +108,7 @@ impl Suite {
         tests.len()
     }
 
-    /// Names and cases that the filter lets through.
+    /// The cases that match the filter, each with its test name.
     fn selected<'a>(&self, part: &str, cases: &'a [Case]) -> Vec<(String, &'a Case)> {
         let named = cases.iter().map(|case| (format!("{part}/{}", case.name), case));
         named.filter(|(test, _)| self.is_selected(test)).collect()
@@ -136,7 +135,7 @@ impl Suite {
         tests.len()
     }
 
-    /// Differences that aren't listed, one a line.
+    /// Returns the differences that are not listed as intended, one per line.
     fn differing(&self, test: &str, reference: &Documents, ours: &Documents) -> Vec<String> {
         let mut problems = Vec::new();
         if let Some(directory) = &self.keep {

@@ -1,5 +1,5 @@
-//! Owns comparing two directory trees that somebody has collected, say from two machines, as the files of a sandbox are
-//! compared.
+//! Compares two directory trees that were collected elsewhere, for example from two machines, in the same way as the files
+//! of a sandbox.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -14,10 +14,9 @@ use crate::arguments::Arguments;
 use crate::error::Error;
 use crate::sandbox::{SandboxError, read_tree};
 
-/// The flags.
 pub const FLAGS: &[&str] = &["--test", "--left", "--right"];
 
-/// Compares them, and prints what only one of them has: `-` the left one, `+` the right one.
+/// Compares the trees, and prints the lines that only one of them has: `-` for the left one, `+` for the right one.
 pub fn compare_trees(arguments: &Arguments) -> Result<ExitCode, Error> {
     let path = |flag| arguments.path(flag).ok_or(Error::NoValue { flag });
     let data = Path::new(DATA);

@@ -1,7 +1,7 @@
-//! Owns the way into a sandbox: one process that makes namespaces, and its child, which is process 1 there.
+//! Enters a sandbox. One process creates the namespaces, and its child is process 1 in them.
 //!
-//! Both are this program again, started with an argument that no user types. Each asks the kernel to be killed
-//! when its parent ends, so nothing is left however a run ends.
+//! Both are this program, started again with a hidden argument. Each asks the kernel to kill it when its parent exits, so
+//! nothing is left behind however a run ends.
 
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
@@ -14,32 +14,25 @@ use rustix::thread::{UnshareFlags, unshare_unsafe};
 use super::plan::{Outcome, Plan};
 use super::{root, tree};
 
-/// Argument of the process that makes namespaces; the next one says which, then comes the helper to be run in them.
+/// The argument for the process that creates namespaces. It is followed by the set of namespaces and the helper to run in them.
 const ENTER: &str = "__enter";
-/// Argument of the helper that carries out a plan.
+/// The argument for the helper that executes a plan.
 const CARRY_OUT: &str = "__carry-out";
 
-/// A sandbox that couldn't be made or used.
+/// A failure to create or use a sandbox.
 #[derive(Debug, thiserror::Error)]
 pub enum SandboxError {
     /// This program can't be started again.
     #[error("the sandbox's process can't be started")]
-    Start {
-        /// Why.
-        source: io::Error,
-    },
-    /// A helper failed; it has told why on standard error.
+    Start { source: io::Error },
+    /// A helper failed, and printed the reason on standard error.
     #[error("the sandbox's process ended with {status}")]
-    Helper {
-        /// How it ended.
-        status: ExitStatus,
-    },
+    Helper { status: ExitStatus },
     /// A system call or command of the helper failed.
     #[error("can't {step}")]
     Step {
         /// What was tried.
         step: String,
-        /// Why.
         source: io::Error,
     },
 }
@@ -55,9 +48,9 @@ pub(super) fn step<T, E: Into<io::Error>>(
 /// Which namespaces a helper gets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Namespaces {
-    /// All: a machine of its own.
+    /// New mount, UTS, PID, network and IPC namespaces, like a separate machine.
     Own,
-    /// Mounts and host name only; it sees the processes and the network of the one that asks.
+    /// New mount and UTS namespaces only. The helper shares the caller's processes and network.
     Guest,
 }
 
@@ -78,7 +71,7 @@ impl Namespaces {
     }
 }
 
-/// Carries out a plan in namespaces of its own.
+/// Executes a plan in new namespaces.
 pub fn run(plan: &Plan, namespaces: Namespaces) -> Result<Outcome, SandboxError> {
     let start = |source| SandboxError::Start { source };
     let mut child = helper(namespaces, CARRY_OUT)?;
@@ -106,7 +99,7 @@ pub fn helper(namespaces: Namespaces, name: &str) -> Result<Child, SandboxError>
     child.map_err(|source| SandboxError::Start { source })
 }
 
-/// Becomes a helper if the first argument says so, and doesn't return then.
+/// Runs a helper if the first argument names one, and in that case does not return.
 pub fn run_hidden_helper_if_asked() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
@@ -119,7 +112,7 @@ pub fn run_hidden_helper_if_asked() {
 
 /// Runs a helper to its end, and exits with its status.
 pub fn become_helper<E: std::error::Error>(helper: impl FnOnce() -> Result<i32, E>) -> ! {
-    // A parent that is gone already closes the pipe from which the helper is about to read.
+    // If the parent has already exited, the helper finds the pipe that it is about to read closed.
     if let Err(error) = set_parent_process_death_signal(Some(Signal::KILL)) {
         eprintln!("sandbox: can't be tied to its parent: {error}");
         std::process::exit(1);
@@ -135,7 +128,7 @@ fn enter(namespaces: &str, helper: &str) -> Result<i32, SandboxError> {
     // SAFETY: file descriptors stay shared, and this process has no other thread.
     step(unsafe { unshare_unsafe(Namespaces::flags(namespaces)) }, || "make namespaces".to_owned())?;
     let program = step(std::env::current_exe(), || "find this program".to_owned())?;
-    // The first child after making a process namespace is the first to be in it.
+    // `unshare` does not move this process into the new PID namespace. Its first child becomes process 1 there.
     let status = step(Command::new(program).arg(helper).status(), || "start the helper".to_owned())?;
     Ok(status.code().unwrap_or(1))
 }

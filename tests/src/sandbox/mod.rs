@@ -1,12 +1,12 @@
-//! Owns running commands where nothing of this host shows, and telling everything they left: fresh namespaces over
-//! a Debian tree, of which only a copy in memory is ever changed.
+//! Runs commands in isolation from this host, and reports everything they leave. A sandbox is a set of new namespaces over a
+//! Debian tree, with all changes kept in memory.
 //!
-//! - [`plan`]: what is to be run, and what came of it;
+//! - [`plan`]: the commands to run, and their results;
 //! - [`enter`]: the processes that lead into the namespaces;
 //! - [`root`]: the mounts, the host name and the network inside;
 //! - [`tree`]: reading what was written.
 //!
-//! All processes of a sandbox die with the one that asked for it, and the mounts and interfaces with them.
+//! All processes of a sandbox die with the process that started it, and its mounts and network interfaces go with them.
 
 mod enter;
 mod plan;

@@ -1,4 +1,4 @@
-//! Owns what the processes of a sandbox tell one another.
+//! The messages that the processes of a sandbox exchange.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -8,21 +8,21 @@ use serde::{Deserialize, Serialize};
 /// What is to be run, and where.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Plan {
-    /// Directories that together are the root file system, the uppermost first.
+    /// The layers of the root file system, the uppermost first.
     pub layers: Vec<PathBuf>,
-    /// A directory of the host, to be covered inside.
+    /// A host directory that is mounted over inside the sandbox.
     pub mount_point: PathBuf,
     /// The addresses of the machine.
     pub network: Network,
-    /// Files to begin with.
+    /// Files that are written before anything runs.
     pub seeds: Vec<Seed>,
-    /// A shell script that runs before the commands; what it says is nobody's business unless it fails.
+    /// A shell script that runs before the commands. Its output is discarded unless it fails.
     pub prepare: String,
-    /// More variables of the commands' environment.
+    /// Additional environment variables for the commands.
     pub environment: BTreeMap<String, String>,
     /// What each of the commands reads from its standard input.
     pub input: String,
-    /// The commands, one after the other whatever becomes of them.
+    /// The commands. They run in order, even after one has failed.
     pub commands: Vec<Vec<String>>,
 }
 
@@ -39,25 +39,24 @@ pub enum Network {
     Ipv6,
     /// As [`Network::DualStack`], but without a default route.
     NoRoute,
-    /// That of the process that asks.
+    /// The network of the calling process.
     Surrounding,
 }
 
-/// A file to begin with.
+/// A file that is written before anything runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seed {
-    /// Where, as an absolute path inside.
+    /// The absolute path inside the sandbox.
     pub path: String,
-    /// What is in it.
     pub content: String,
 }
 
-/// What came of a plan.
+/// The result of a plan.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Outcome {
     /// The commands in their order.
     pub executions: Vec<Execution>,
-    /// All that is different from the layers, by path.
+    /// Everything that differs from the layers, sorted by path.
     pub entries: Vec<Entry>,
 }
 
@@ -66,41 +65,37 @@ pub struct Outcome {
 pub struct Execution {
     /// The command line.
     pub command: String,
-    /// How it ended: a number, or the name of a signal.
+    /// The exit code, or `signal N`.
     pub status: String,
-    /// What it printed.
     pub stdout: String,
-    /// What it printed to standard error.
     pub stderr: String,
 }
 
-/// A file that is not of the layers, or something else in its place.
+/// A file system entry that differs from the layers.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Entry {
-    /// Where, as an absolute path inside.
+    /// The absolute path inside the sandbox.
     pub path: String,
-    /// What it is.
     pub kind: EntryKind,
     /// The permissions.
     pub mode: u32,
-    /// The numbers of owner and group.
+    /// The user ID and group ID.
     pub owner: (u32, u32),
     /// When it was last changed, in seconds since 1970.
     pub modified: i64,
-    /// Whether the commands made or changed it.
+    /// Whether the commands created or changed it.
     pub written: bool,
 }
 
-/// What an entry of a directory is.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EntryKind {
     /// A file with its content.
     File(String),
-    /// A directory that was made, or whose content changed.
+    /// A directory that was created, or whose mode or owner changed.
     Directory,
     /// A symbolic link.
     Link(String),
-    /// Nothing where the layers have something.
+    /// An entry of the layers that was deleted.
     Removed,
     /// A socket and the like.
     Other,

@@ -1,4 +1,4 @@
-//! Owns what is inside a sandbox: the root file system, the host name, the network, and the commands there.
+//! Sets up the inside of a sandbox (root file system, host name and network), and runs commands there.
 
 use std::ffi::CString;
 use std::fs;
@@ -16,7 +16,7 @@ use super::plan::{Execution, Network, Plan};
 
 const HOST_NAME: &str = "node-1";
 const SEARCH_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-/// A command that takes longer hangs.
+/// A command that takes longer is considered hung, and is killed.
 const LIMIT_SECONDS: &str = "120";
 
 const LOOPBACK: &str = "link set lo up\n";
@@ -28,14 +28,14 @@ const IPV6_ROUTE: &str = "route add default via fd00::1\n";
 
 /// The root file system of a sandbox.
 pub struct Root {
-    /// Where it is, as seen from this process.
+    /// The mount point, as seen from this process.
     path: PathBuf,
-    /// Where everything is written that differs from the layers.
+    /// The overlay's upper directory, which receives all changes.
     pub upper: PathBuf,
 }
 
 impl Root {
-    /// Mounts it. The mount namespace must be this process's own.
+    /// Mounts the root file system. This process must have its own mount namespace.
     pub fn mount(plan: &Plan) -> Result<Self, SandboxError> {
         mount_scratch(&plan.mount_point)?;
         step(sethostname(HOST_NAME.as_bytes()), || "set the host name".to_owned())?;
@@ -56,7 +56,7 @@ impl Root {
         Ok(Self { path, upper })
     }
 
-    /// Makes the network, writes the seeds and runs the plan's script.
+    /// Sets up the network, writes the seeds and runs the plan's script.
     pub fn prepare(&self, plan: &Plan) -> Result<(), SandboxError> {
         if let Some(lines) = network(plan.network) {
             feed(self.command("ip").args(["-batch", "-"]), &lines)?;
@@ -84,7 +84,7 @@ impl Root {
         })
     }
 
-    /// A command of the root file system, with a known environment.
+    /// Returns a command that runs chrooted into the root file system, with a fixed environment.
     fn command(&self, program: &str) -> Command {
         let mut command = Command::new("/usr/sbin/chroot");
         command.arg(&self.path).arg(program).env_clear();
@@ -107,7 +107,7 @@ fn output(command: &mut Command, text: &str) -> io::Result<Output> {
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
     if let Some(mut stdin) = child.stdin.take() {
         match stdin.write_all(text.as_bytes()) {
-            // It need not listen.
+            // The command does not have to read its input.
             Err(e) if e.kind() == io::ErrorKind::BrokenPipe => {}
             other => other?,
         }
@@ -115,7 +115,7 @@ fn output(command: &mut Command, text: &str) -> io::Result<Output> {
     child.wait_with_output()
 }
 
-/// Covers a directory with an empty one in memory, which only this process's mount namespace has.
+/// Mounts an empty tmpfs over a directory, visible only in this process's mount namespace.
 pub fn mount_scratch(directory: &Path) -> Result<(), SandboxError> {
     // Nothing that is mounted from here on may show on the host.
     let private = MountPropagationFlags::PRIVATE | MountPropagationFlags::REC;
@@ -123,13 +123,13 @@ pub fn mount_scratch(directory: &Path) -> Result<(), SandboxError> {
     mount_new("tmpfs", directory, "mode=0755")
 }
 
-/// Makes the usual network in this process's network namespace.
+/// Sets up the default network in this process's network namespace.
 pub fn make_network() -> Result<(), SandboxError> {
     let lines = network(Network::default()).unwrap_or_default();
     feed(Command::new("ip").args(["-batch", "-"]), &lines)
 }
 
-/// What `ip` is told.
+/// The input for `ip -batch`, or `None` if the sandbox uses the caller's network.
 fn network(network: Network) -> Option<String> {
     let lines: &[&str] = match network {
         Network::DualStack => &[LOOPBACK, LINK, IPV4, IPV4_ROUTE, IPV6, IPV6_ROUTE],

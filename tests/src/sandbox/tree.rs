@@ -1,4 +1,4 @@
-//! Owns reading what the commands of a sandbox have written, from the upper directory of its overlay.
+//! Reads what the commands of a sandbox have written, from the upper directory of its overlay.
 
 use std::fs;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
@@ -16,7 +16,7 @@ pub fn read(upper: &Path, layers: &[PathBuf]) -> Result<Vec<Entry>, SandboxError
     Ok(entries)
 }
 
-/// Whether a directory is there just because something in it differs.
+/// Whether a directory is in the upper directory only because something inside it differs.
 fn is_only_a_way(entry: &Entry, layers: &[PathBuf]) -> bool {
     let same = |metadata: fs::Metadata| {
         metadata.is_dir()
@@ -64,7 +64,7 @@ fn read_entry(upper: &Path, path: &Path) -> std::io::Result<Entry> {
     } else if file_type.is_symlink() {
         EntryKind::Link(fs::read_link(path)?.display().to_string())
     } else if file_type.is_char_device() && metadata.rdev() == 0 {
-        // This is how an overlay notes that a file of a lower layer is gone.
+        // An overlay records the removal of a lower layer's file as such a device (a whiteout).
         EntryKind::Removed
     } else {
         EntryKind::Other

@@ -1,4 +1,4 @@
-//! Owns telling what a certificate says.
+//! Describes a certificate as text.
 
 use std::fmt::Write;
 use std::net::IpAddr;
@@ -18,17 +18,16 @@ const SUBJECT_KEY_IDENTIFIER: ObjectIdentifier = ObjectIdentifier::new_unwrap("2
 const SUBJECT_ALT_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.17");
 const AUTHORITY_KEY_IDENTIFIER: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.35");
 
-/// Decodes a certificate.
 pub fn parse(block: &Block) -> Option<Certificate> {
     if block.label == "CERTIFICATE" { Certificate::from_der(&block.content).ok() } else { None }
 }
 
-/// So many seconds before it is made does a certificate begin to be valid; nearly, because a file's time comes from a
-/// coarser clock and may lie a little before the certificate's.
+/// How many seconds before its creation a certificate becomes valid. Two seconds are subtracted, because a file's time comes
+/// from a coarser clock and may be slightly earlier than the certificate's.
 const BACKDATE: i64 = 5 * 60 - 2;
 
 impl Reader {
-    /// Tells what a certificate says, in the order in which it says it.
+    /// Describes the fields of a certificate in the order in which they are encoded.
     pub(super) fn describe_certificate(&self, certificate: &Certificate, written: Option<i64>) -> String {
         let tbs = certificate.tbs_certificate();
         let authority = self.signer(certificate);
@@ -64,7 +63,7 @@ impl Reader {
         text
     }
 
-    /// Whose signature a certificate has.
+    /// Finds the known certificate whose key signed this one.
     fn signer(&self, certificate: &Certificate) -> Option<&(Certificate, String)> {
         let message = certificate.tbs_certificate().to_der().ok()?;
         let signature = certificate.signature().raw_bytes();
@@ -92,7 +91,7 @@ impl Reader {
         format!("{}{critical}: {}", extension.extn_id, told.unwrap_or_else(|| hex(value)))
     }
 
-    /// The file of the certificate that has this key identifier.
+    /// Describes a key identifier by the file of the certificate that has it, or in hex if there is none.
     fn whose_identifier(&self, identifier: &[u8]) -> String {
         let of = |certificate: &Certificate| {
             let extensions = certificate.tbs_certificate().extensions().into_iter().flatten();
@@ -110,7 +109,7 @@ impl Reader {
     }
 }
 
-/// A distinguished name for people, and its encoding: the kinds of strings and the order in it matter too.
+/// Formats a distinguished name together with its DER encoding, because the string types and their order matter too.
 fn name(name: &x509_cert::name::Name) -> String {
     format!("{name} ({})", name.to_der().map_or_else(|error| error.to_string(), |der| hex(&der)))
 }
@@ -129,8 +128,8 @@ fn alternative_name(name: &GeneralName) -> String {
     }
 }
 
-/// How long a certificate is valid, in seconds. It begins five minutes before it is made, or, as those in kubeconfigs,
-/// when its authority did, which may be some minutes earlier.
+/// Describes a validity period of `seconds`. A certificate becomes valid five minutes before it is created or, in a
+/// kubeconfig, when its CA did, which may be some minutes earlier.
 fn told_length(seconds: i64) -> String {
     match seconds.rem_euclid(60 * 60) {
         BACKDATE.. => format!("{}h and five minutes or more", seconds.div_euclid(60 * 60)),
@@ -138,8 +137,8 @@ fn told_length(seconds: i64) -> String {
     }
 }
 
-/// Since when a certificate is valid, in seconds before its file was written. One that was made earlier, and only
-/// written now, begins at any time; how long it is valid tells whether it begins too early.
+/// Describes the start of validity, given in seconds before the file was written. A certificate that was created earlier and
+/// only written now can start at any time; the length of its validity shows whether it starts too early.
 fn told_beginning(seconds: i64) -> String {
     match seconds {
         BACKDATE.. => "for five minutes or more when it was written".to_owned(),
@@ -147,7 +146,7 @@ fn told_beginning(seconds: i64) -> String {
     }
 }
 
-/// Whole minutes: the seconds that a run takes don't count.
+/// Rounds down to whole minutes, so that the seconds that a run takes do not count.
 fn minutes(seconds: i64) -> String {
     let minutes = seconds.div_euclid(60);
     format!("{}h{}m", minutes / 60, minutes % 60)

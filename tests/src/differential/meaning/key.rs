@@ -1,4 +1,4 @@
-//! Owns keys: the public half as an identity, and signatures.
+//! Identifies keys by their public half, and verifies signatures.
 
 use aws_lc_rs::digest::{SHA256, digest};
 use aws_lc_rs::signature::{
@@ -12,12 +12,12 @@ use x509_cert::spki::SubjectPublicKeyInfoOwned;
 
 use super::pem::Block;
 
-/// A public key. Two are equal if the keys proper are.
+/// A public key. Two are equal if their raw keys are.
 #[derive(Clone, Debug)]
 pub struct PublicKey {
-    /// The key proper: of RSA the modulus and the exponent, of elliptic curves a point.
+    /// The modulus and exponent for RSA, or the point for an elliptic curve.
     raw: Vec<u8>,
-    /// With its algorithm, as far as known.
+    /// The DER of the SubjectPublicKeyInfo, which includes the algorithm, if it is known.
     info: Option<Vec<u8>>,
 }
 
@@ -28,7 +28,7 @@ impl PartialEq for PublicKey {
 }
 
 impl PublicKey {
-    /// That of a private key.
+    /// The public half of a private key.
     pub fn of_private(block: &Block) -> Option<Self> {
         let der = &block.content;
         let raw = match block.label.as_str() {
@@ -47,12 +47,12 @@ impl PublicKey {
         Some(Self { raw, info: None })
     }
 
-    /// One that stands alone.
+    /// The key in a `PUBLIC KEY` block.
     pub fn of_public(block: &Block) -> Option<Self> {
         Some(Self::of_info(&SubjectPublicKeyInfoOwned::from_der(&block.content).ok()?))
     }
 
-    /// That for which a certificate was made.
+    /// The subject key of a certificate.
     pub fn of_certificate(certificate: &Certificate) -> Self {
         Self::of_info(certificate.tbs_certificate().subject_public_key_info())
     }
@@ -73,13 +73,13 @@ impl PublicKey {
         }
     }
 
-    /// The hash under which joining nodes know it.
+    /// The SHA-256 hash with which joining nodes pin the key.
     pub fn fingerprint(&self) -> String {
         let bytes = self.info.as_deref().unwrap_or(&self.raw);
         digest(&SHA256, bytes).as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// Whether it made a signature.
+    /// Whether `signature` over `message` was made with this key.
     pub fn has_signed(&self, message: &[u8], signature: &[u8]) -> bool {
         let algorithm: &dyn VerificationAlgorithm = match self.kind() {
             "ECDSA P-256" => &ECDSA_P256_SHA256_ASN1,

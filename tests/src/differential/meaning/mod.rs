@@ -1,7 +1,7 @@
-//! Owns reading files by meaning: keys and certificates, wherever they stand in a text, are replaced by what they say.
+//! Makes files comparable by meaning: keys and certificates, wherever they appear in a text, are replaced by descriptions.
 //!
-//! What differs with every run (a serial number, a date) is told as such and left to the mask. What such values have
-//! to do with one another is told too: which key a certificate is for, and whose signature it has.
+//! Values that differ in every run (a serial number, a date) are printed as they are and left to the mask. The relations
+//! between such values are described too: which key a certificate is for, and which key signed it.
 
 mod certificate;
 mod key;
@@ -18,18 +18,18 @@ use key::PublicKey;
 
 /// Everything that is known about the keys of one run.
 pub struct Reader {
-    /// Public halves, each with the first file that has it.
+    /// Public keys, each with the first file that has it.
     keys: Vec<(PublicKey, String)>,
     /// Certificates that may sign others, each with its file.
     authorities: Vec<(Certificate, String)>,
-    /// Keys with which certificates travel, as the commands and configurations of the run show them.
+    /// The keys that encrypt uploaded certificates, as found in the output and configuration of the run.
     transport_keys: Vec<Vec<u8>>,
     base64_text: Regex,
     fingerprint: Regex,
 }
 
 impl Reader {
-    /// Looks for keys and authorities in files, and for transport keys in any text.
+    /// Collects keys and CA certificates from the files, and certificate encryption keys from `texts`.
     pub fn new<'a>(entries: &[Entry], texts: impl Iterator<Item = &'a str>) -> Self {
         let mut reader = Self {
             keys: Vec::new(),
@@ -66,8 +66,8 @@ impl Reader {
         texts.flat_map(|text| pem::blocks(&text)).map(|block| (path.to_owned(), block)).collect()
     }
 
-    /// Replaces keys, certificates and fingerprints in a text. If it is known when that was written, periods are told
-    /// in relation to it.
+    /// Replaces keys, certificates and fingerprints in a text. If the time at which the text was `written` is known,
+    /// validity is described relative to it.
     pub fn read(&self, text: &str, written: Option<i64>) -> String {
         let text = pem::replace(text, &mut |block| self.describe(block, written));
         let text = self.base64_text.replace_all(&text, |found: &Captures<'_>| {
@@ -82,7 +82,7 @@ impl Reader {
         named.into_owned()
     }
 
-    /// Opens a value of the Secret in which certificates travel, if it is one.
+    /// Decrypts a value of the Secret with the uploaded certificates. Returns `None` if no known key fits.
     pub fn open(&self, sealed: &[u8]) -> Option<String> {
         self.transport_keys.iter().find_map(|key| sealed::open(sealed, key))
     }
@@ -101,7 +101,7 @@ impl Reader {
         format!("({}{form})\n{}", block.label, indent(&what.unwrap_or_else(|| "undecodable\n".to_owned())))
     }
 
-    /// A key by its kind and by the file in which it was first seen.
+    /// Names a key by its type and by the file in which it was first seen.
     fn name(&self, key: &PublicKey) -> String {
         let known = self.keys.iter().find(|(known, _)| known == key);
         let whose =
@@ -110,7 +110,7 @@ impl Reader {
     }
 }
 
-/// Text that was encoded, if it has a PEM block.
+/// Decodes base64, if the result is text that contains a PEM block.
 fn decode(text: &str) -> Option<String> {
     let bytes = STANDARD.decode(text).ok()?;
     String::from_utf8(bytes).ok().filter(|text| text.contains("-----BEGIN "))

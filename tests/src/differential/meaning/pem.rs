@@ -1,18 +1,17 @@
-//! Owns PEM blocks within texts.
+//! Finds and replaces PEM blocks in text.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
 const LINE_LENGTH: usize = 64;
 
-/// A block.
 #[derive(Clone, Debug)]
 pub struct Block {
     /// The words after `BEGIN`.
     pub label: String,
-    /// What is encoded.
+    /// The decoded bytes.
     pub content: Vec<u8>,
-    /// Without headers, and in lines of 64 characters.
+    /// Whether the block has no headers and is wrapped at 64 characters.
     pub usual: bool,
 }
 
@@ -26,7 +25,7 @@ pub fn blocks(text: &str) -> Vec<Block> {
     found
 }
 
-/// Replaces each block, with the line break behind it; what is none, though it begins like one, stays.
+/// Replaces each block, including its final line break. Text that only starts like a block is left as it is.
 pub fn replace(text: &str, replacement: &mut dyn FnMut(&Block) -> String) -> String {
     let mut result = String::new();
     let mut rest = text;

@@ -1,16 +1,16 @@
-//! Owns opening the values of the Secret in which certificates travel: AES-GCM, the nonce first.
+//! Decrypts the values of the Secret with the uploaded certificates: AES-GCM, with the nonce first.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 
 const KEY_DIGITS: usize = 64;
 
-/// Strings of digits that may be keys.
+/// Finds the strings of 64 hex digits, which may be keys, and decodes them.
 pub fn find_keys(text: &str) -> Vec<Vec<u8>> {
     let words = text.split(|character: char| !character.is_ascii_hexdigit());
     words.filter(|word| word.len() == KEY_DIGITS).filter_map(parse_hex).collect()
 }
 
-/// Opens a value, if this is its key.
+/// Decrypts a value, or returns `None` if the key does not fit.
 pub fn open(sealed: &[u8], key: &[u8]) -> Option<String> {
     let key = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, key).ok()?);
     let (nonce, rest) = sealed.split_at_checked(NONCE_LEN)?;

@@ -1,4 +1,4 @@
-//! Owns an API server's objects, over the plain connection that `kubectl proxy` offers.
+//! Reads and restores the objects of an API server, over the plain HTTP connection of `kubectl proxy`.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
@@ -14,7 +14,7 @@ const RESTLESS: &[&str] = &["events", "leases"];
 /// All objects, by path.
 pub type Objects = BTreeMap<String, Value>;
 
-/// A kind of objects that can be listed.
+/// A resource type that can be listed.
 pub struct Resource {
     /// `/api/v1` or `/apis/GROUP/VERSION`.
     prefix: String,
@@ -22,11 +22,11 @@ pub struct Resource {
     namespaced: bool,
 }
 
-/// Sends a request; returns the status and what is answered.
+/// Sends a request, and returns the status and body of the response.
 pub fn call(method: &str, path: &str, body: Option<&Value>) -> io::Result<(u16, Value)> {
     let mut connection = TcpStream::connect(format!("127.0.0.1:{PROXY_PORT}"))?;
     let body = body.map(Value::to_string).unwrap_or_default();
-    // After an answer to HTTP 1.0 the connection is closed, and the answer is in one piece.
+    // With HTTP 1.0 the server closes the connection after the response, and does not chunk the body.
     write!(
         connection,
         "{method} {path} HTTP/1.0\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
@@ -48,7 +48,7 @@ pub fn demand(method: &str, path: &str, body: Option<&Value>) -> io::Result<Valu
     }
 }
 
-/// Finds everything that can be listed.
+/// Finds all resource types that can be listed.
 pub fn discover() -> io::Result<Vec<Resource>> {
     let mut prefixes = vec!["/api/v1".to_owned()];
     let groups = demand("GET", "/apis", None)?;
@@ -61,7 +61,7 @@ pub fn discover() -> io::Result<Vec<Resource>> {
         for resource in items(&listed, "resources") {
             let name = text(resource, "/name");
             let can = |verb| items(resource, "verbs").any(|known| known == verb);
-            // What can be listed but not deleted (`componentstatuses`) is no stored object.
+            // A resource that can be listed but not deleted (`componentstatuses`) is not stored.
             if can("list") && can("delete") && !RESTLESS.contains(&name.as_str()) {
                 let namespaced = resource.get("namespaced") == Some(&Value::Bool(true));
                 resources.push(Resource { prefix: prefix.clone(), name, namespaced });
@@ -71,7 +71,7 @@ pub fn discover() -> io::Result<Vec<Resource>> {
     Ok(resources)
 }
 
-/// Lists everything.
+/// Lists all objects of these resource types.
 pub fn list(resources: &[Resource]) -> io::Result<Objects> {
     let mut objects = Objects::new();
     for resource in resources {
@@ -87,7 +87,7 @@ pub fn list(resources: &[Resource]) -> io::Result<Objects> {
     Ok(objects)
 }
 
-/// What was created or changed since.
+/// The objects that were created or changed between the two listings.
 pub fn changed(before: &Objects, after: &Objects) -> Vec<(String, Value)> {
     let version = |object: &Value| text(object, "/metadata/resourceVersion");
     let same =
@@ -99,7 +99,7 @@ pub fn changed(before: &Objects, after: &Objects) -> Vec<(String, Value)> {
         .collect()
 }
 
-/// Makes everything as it was before.
+/// Restores the objects to their state in `before`.
 pub fn restore(before: &Objects, after: &Objects) -> io::Result<()> {
     for (path, _) in changed(before, after) {
         match before.get(&path) {
@@ -110,7 +110,7 @@ pub fn restore(before: &Objects, after: &Objects) -> io::Result<()> {
                 }
                 demand("PUT", &path, Some(&old))?;
             }
-            // Some go with others, such as an address with the service that has it.
+            // Some objects are deleted along with others, such as an IP address with its Service, so 404 is fine.
             None => match call("DELETE", &path, None)? {
                 (200..=299 | 404, _) => {}
                 (status, answer) => {

@@ -1,4 +1,4 @@
-//! Owns a cluster as this process sees it: starting it, and asking it to let a program work in it.
+//! The test process's side of a test cluster: starts it, and asks it to run a program.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::PathBuf;
@@ -13,80 +13,70 @@ use super::super::arms::Arms;
 use super::servers::ARENA;
 use crate::sandbox::{self, Namespaces, Outcome, Plan, SandboxError};
 
-/// A cluster that doesn't work.
+/// A failure of the test cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum ArenaError {
     /// Its processes can't be started.
     #[error(transparent)]
     Sandbox(#[from] SandboxError),
-    /// It has ended, or says something unknown; why is on standard error.
+    /// The cluster has exited or sent something unexpected. The reason is on standard error.
     #[error("the cluster of bare etcd and API server doesn't answer")]
-    Silent {
-        /// What was seen of it.
-        source: io::Error,
-    },
+    Silent { source: io::Error },
 }
 
-/// What clusters differ in.
+/// The settings in which test clusters differ.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
-    /// Addresses for services.
     pub service_range: String,
     /// The API server's port.
     pub port: u16,
 }
 
-/// What a cluster is made from.
+/// Everything that is needed to start a cluster.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Blueprint {
-    /// Its settings.
     pub settings: Settings,
-    /// A directory of the host for its files, to be covered inside.
+    /// A host directory that is mounted over inside the namespaces, to hold the cluster's files.
     pub mount_point: PathBuf,
-    /// Programs.
     pub etcd: PathBuf,
-    /// Programs.
     pub kube_apiserver: PathBuf,
-    /// Programs.
     pub kubectl: PathBuf,
-    /// Makes certificates and kubeconfigs of the cluster.
+    /// The kubeadm that creates the cluster's certificates and kubeconfigs.
     pub kubeadm: PathBuf,
 }
 
-/// Credentials for the cluster, for anybody in it.
+/// Credentials for programs that run in the cluster.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Kubeconfigs {
-    /// Without rights until somebody grants them.
+    /// Has no permissions until they are granted.
     pub admin: String,
-    /// With all rights.
+    /// Has all permissions.
     pub super_admin: String,
-    /// The authority that the API server trusts, with its key.
+    /// The certificate and key of the CA that the API server trusts.
     pub authority: [String; 2],
 }
 
-/// Something to be done in the cluster.
+/// A request to run commands against the cluster.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Request {
-    /// By whom, and where.
+    /// The commands and their sandbox.
     pub plan: Plan,
-    /// A node that registers before.
+    /// The name of a Node that is created first.
     pub node: String,
 }
 
-/// What came of it. The cluster is as before then.
+/// The result of a request. By the time it is sent, the cluster is back in its earlier state.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Answer {
-    /// What was said and written.
+    /// What the commands printed and wrote.
     pub outcome: Outcome,
     /// Objects that were created or changed, by their paths.
     pub objects: Vec<(String, Value)>,
 }
 
-/// A running cluster. It ends with this value.
+/// A running cluster. Dropping this value stops it.
 pub struct Arena {
-    /// Its settings.
     pub settings: Settings,
-    /// Credentials.
     pub kubeconfigs: Kubeconfigs,
     process: Child,
     requests: ChildStdin,
@@ -114,7 +104,7 @@ impl Arena {
         Ok(Self { settings, kubeconfigs, process, requests, answers })
     }
 
-    /// Lets a program work in the cluster.
+    /// Runs a program against the cluster.
     pub fn ask(&mut self, request: &Request) -> Result<Answer, ArenaError> {
         write_line(&mut self.requests, request)?;
         read_line(&mut self.answers)
@@ -123,7 +113,7 @@ impl Arena {
 
 impl Drop for Arena {
     fn drop(&mut self) {
-        // All processes of the cluster are tied to this one.
+        // All processes of the cluster die with this one.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
@@ -133,14 +123,14 @@ fn silent(text: &str) -> ArenaError {
     ArenaError::Silent { source: io::Error::other(text.to_owned()) }
 }
 
-/// Writes a value in a line.
+/// Writes a value as one line of JSON.
 pub fn write_line(to: &mut impl Write, value: &impl Serialize) -> Result<(), ArenaError> {
     let line = serde_json::to_string(value).map_err(io::Error::from);
     let written = line.and_then(|line| writeln!(to, "{line}")).and_then(|()| to.flush());
     written.map_err(|source| ArenaError::Silent { source })
 }
 
-/// Reads a value that is in a line.
+/// Reads a value from one line of JSON.
 pub fn read_line<T: DeserializeOwned>(from: &mut impl BufRead) -> Result<T, ArenaError> {
     let mut line = String::new();
     from.read_line(&mut line).map_err(|source| ArenaError::Silent { source })?;

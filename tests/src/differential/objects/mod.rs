@@ -1,10 +1,9 @@
-//! Owns the tests of what is made in a cluster: phases that talk to an API server, and every object they create or
-//! change there.
+//! Tests of cluster objects: runs the phases that talk to an API server, and collects every object that they create or change.
 //!
 //! - [`arena`]: the cluster, as this process sees it;
 //! - [`servers`]: the cluster inside its namespaces, bare etcd and API server;
 //! - [`api`]: its API;
-//! - [`render`]: objects as texts.
+//! - [`render`]: objects rendered as text.
 
 mod api;
 mod arena;
@@ -26,7 +25,7 @@ pub use arena::ArenaError;
 use arena::{Answer, Arena, Kubeconfigs, Request, Settings};
 pub use servers::run_hidden_helper_if_asked;
 
-/// What is run for a case that doesn't say anything else.
+/// The default commands of a case.
 const COMMANDS: &[&str] = &[
     "init phase certs all",
     "init phase upload-config all",
@@ -36,21 +35,20 @@ const COMMANDS: &[&str] = &[
     "init phase addon all",
 ];
 
-/// What came of a case in one of the clusters.
+/// The result of a case with one of the programs.
 pub struct ObjectRun {
-    /// What was said and made.
+    /// The output, files and objects.
     pub documents: Result<Documents, ArenaError>,
-    /// How long it took.
     pub took: Duration,
 }
 
-/// Whether a case has anything to do with a cluster.
+/// Whether a case has commands to run against a cluster.
 pub fn has_commands(case: &Case) -> bool {
     case.object_commands.as_ref().is_none_or(|commands| !commands.is_empty())
 }
 
-/// Runs cases with one of the programs, one after the other in clusters that fit them, and hands over what came of
-/// each.
+/// Runs the cases one after the other with one of the programs, each in a cluster with matching settings, and passes each
+/// result to `hand_over`.
 pub fn run(
     arms: &Arms,
     side: Side,
@@ -67,7 +65,7 @@ pub fn run(
     }
 }
 
-/// Cases in an order that needs few clusters.
+/// Sorts the cases by cluster settings, so that few clusters have to be started.
 pub fn in_order(mut cases: Vec<(String, &Case)>) -> Vec<(String, &Case)> {
     cases.sort_by(|(_, a), (_, b)| (&a.service_range, a.port).cmp(&(&b.service_range, b.port)));
     cases
@@ -84,7 +82,7 @@ fn run_case(
     let fitting = arena.take().filter(|arena| arena.settings == settings);
     let mut current = fitting.map_or_else(|| Arena::start(arms, set, settings), Ok)?;
     let answer = current.ask(&request(arms, side, case, &current))?;
-    // Only now: after a failure the next case gets a new cluster.
+    // The cluster is kept only on success, so after a failure the next case gets a new one.
     *arena = Some(current);
     Ok(answer)
 }

@@ -1,5 +1,4 @@
-//! Owns objects as texts in which every line can be compared: fields by name, texts of several lines as such, secrets
-//! decoded.
+//! Renders objects as text that can be compared line by line: fields by name, multi-line strings as they are, and Secrets decoded.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -7,7 +6,6 @@ use serde_json::Value;
 
 use super::super::meaning::Reader;
 
-/// Renders an object.
 pub fn render(object: &Value, reader: &Reader) -> String {
     let mut text = String::new();
     let is_secret =
@@ -42,7 +40,7 @@ fn render_field(text: &mut String, depth: usize, name: &str, value: &Value) {
                 render_field(text, depth + 1, "-", item);
             }
         }
-        // Not indented, so that a certificate within is one still.
+        // The lines are not indented, so that a PEM block among them is still recognized.
         Value::String(lines) if lines.contains('\n') => {
             text.push_str(&format!("{indent}{name}: |\n{lines}\n"))
         }

@@ -1,4 +1,4 @@
-//! Owns a cluster from within its namespaces: etcd and an API server as plain processes, on a network of their own.
+//! The inside of a test cluster: etcd and an API server as plain processes, in their own namespaces and network.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead};
@@ -13,10 +13,10 @@ use super::api;
 use super::arena::{Answer, ArenaError, Blueprint, Kubeconfigs, Request, read_line, write_line};
 use crate::sandbox::{self, Namespaces};
 
-/// Argument of the helper that is process 1 of a cluster.
+/// The argument that starts the helper that is process 1 of a cluster.
 pub const ARENA: &str = "__arena";
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const API_SERVER_TIMEOUT: Duration = Duration::from_secs(120);
 const CONFIG: &str = "\
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: InitConfiguration
@@ -35,7 +35,7 @@ apiServer:
   certSANs: [127.0.0.1, 10.0.0.11, 192.168.77.11, \"fd00::11\"]
 ";
 
-/// Becomes a cluster if the first argument says so, and doesn't return then.
+/// Runs a cluster if the first argument asks for one, and in that case does not return.
 pub fn run_hidden_helper_if_asked() {
     if std::env::args().nth(1).as_deref() == Some(ARENA) {
         sandbox::become_helper(serve);
@@ -72,7 +72,7 @@ fn serve() -> Result<i32, ArenaError> {
     Ok(0)
 }
 
-/// Makes certificates and kubeconfigs.
+/// Creates certificates and kubeconfigs.
 fn issue(blueprint: &Blueprint) -> io::Result<Kubeconfigs> {
     let directory = &blueprint.mount_point;
     let config = directory.join("config.yaml");
@@ -105,7 +105,7 @@ fn issue(blueprint: &Blueprint) -> io::Result<Kubeconfigs> {
 fn start(blueprint: &Blueprint) -> io::Result<Vec<Child>> {
     let directory = &blueprint.mount_point;
     let pki = |name: &str| directory.join("pki").join(name).display().to_string();
-    // It must be of the first family of the services' addresses.
+    // The advertise address must be in the IP family of the first service range.
     let address = if blueprint.settings.service_range.contains(':') { "fd00::11" } else { "10.0.0.11" };
     let data = directory.join("etcd");
     let mut etcd = Command::new(&blueprint.etcd);
@@ -145,7 +145,7 @@ fn wait_until_ready(servers: &mut [Child], directory: &Path) -> io::Result<()> {
             return Ok(());
         }
         let ended = servers.iter_mut().any(|server| !matches!(server.try_wait(), Ok(None)));
-        if ended || begin.elapsed() > PATIENCE {
+        if ended || begin.elapsed() > API_SERVER_TIMEOUT {
             let logs = ["etcd", "kube-apiserver", "kubectl"].map(|name| {
                 let log = fs::read_to_string(log_path(directory, name)).unwrap_or_default();
                 let lines: Vec<&str> = log.lines().rev().take(5).collect();
@@ -157,11 +157,11 @@ fn wait_until_ready(servers: &mut [Child], directory: &Path) -> io::Result<()> {
     }
 }
 
-/// A new API server keeps making objects for a while after it is ready.
+/// A new API server keeps creating objects for a while after it is ready.
 fn wait_until_calm(resources: &[api::Resource]) -> io::Result<()> {
     let begin = Instant::now();
     let mut before = api::list(resources)?;
-    while begin.elapsed() < PATIENCE {
+    while begin.elapsed() < API_SERVER_TIMEOUT {
         thread::sleep(Duration::from_millis(500));
         let after = api::list(resources)?;
         let has_service = after.contains_key("/api/v1/namespaces/default/endpoints/kubernetes");
