@@ -20,7 +20,7 @@ pub enum Demand {
     Without { process: &'static str, name: &'static str },
     /// The value of an argument does not contain `word`.
     Lacks { process: &'static str, name: &'static str, word: &'static str },
-    /// The kubelet's configuration has this line, ignoring the space around it.
+    /// The kubelet's configuration has these lines one after the other, ignoring the space around each.
     Kubelet(&'static str),
     /// The kubelet's configuration does not have this line.
     KubeletLacks(&'static str),
@@ -129,7 +129,7 @@ pub const NODE: &[Check] = &[
     closed("4.1.5-6", "/etc/kubernetes/kubelet.conf"),
     check("4.1.7-8", File { path: "/etc/kubernetes/pki/ca.crt", owner: ROOT, mode: 0o644 }),
     closed("4.1.9-10", "/var/lib/kubelet/config.yaml"),
-    check("4.2.1", KubeletLacks("anonymous: {enabled: true}")),
+    check("4.2.1", Kubelet("anonymous:\nenabled: false")),
     check("4.2.2", Kubelet("mode: Webhook")),
     check("4.2.3", Kubelet("clientCAFile: /etc/kubernetes/pki/ca.crt")),
     check("4.2.4", KubeletLacks("readOnlyPort: 10255")),

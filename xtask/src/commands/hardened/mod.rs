@@ -205,9 +205,11 @@ fn value(command_line: &str, name: &str) -> Option<String> {
     command_line.split_ascii_whitespace().find_map(|word| word.strip_prefix(&prefix)).map(str::to_owned)
 }
 
-fn kubelet_has(machine: &Machine, line: &str) -> Result<bool, Error> {
+fn kubelet_has(machine: &Machine, lines: &str) -> Result<bool, Error> {
     let config = machine.read_file("/var/lib/kubelet/config.yaml")?;
-    Ok(String::from_utf8_lossy(&config).lines().any(|found| found.trim() == line))
+    let trimmed: String =
+        String::from_utf8_lossy(&config).lines().map(|found| format!("\n{}", found.trim())).collect();
+    Ok(format!("{trimmed}\n").contains(&format!("\n{lines}\n")))
 }
 
 /// Waits until logs from every node can be read. The API server fetches them only from kubelets whose certificates it trusts.
