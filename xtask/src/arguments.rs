@@ -59,6 +59,14 @@ impl Arguments {
         self.flags.iter().rev().find(|(flag, _)| flag.name == name).map(|(_, value)| value.as_str())
     }
 
+    /// Fails if `--only` is given and selects no case, so that a mistyped name does not look like a run that has passed.
+    pub fn check_only(&self, selects_a_case: impl FnOnce(&str) -> bool) -> Result<(), Error> {
+        match self.text("--only") {
+            Some(value) if !selects_a_case(value) => Err(Error::NoCase { value: value.to_owned() }),
+            _ => Ok(()),
+        }
+    }
+
     /// The value of a flag as a number.
     pub fn number<T: std::str::FromStr>(&self, name: &'static str, default: T) -> Result<T, Error> {
         let Some(text) = self.text(name) else { return Ok(default) };

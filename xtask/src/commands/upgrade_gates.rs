@@ -199,6 +199,7 @@ const TOUCHED: &str = "cat /etc/kubernetes/manifests/*.yaml /var/lib/kubelet/con
     /etc/kubernetes/pki/*.crt | sha256sum; ls /etc/kubernetes";
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
+    arguments.check_only(|only| CASES.iter().any(|case| case.name.contains(only)))?;
     let progress = Progress::begin();
     let tell = |line: &str| progress.tell(line);
     let lab = open_lab()?;

@@ -115,6 +115,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             && kind.is_none_or(|kind| case.kind() == kind)
     };
     let cases: Vec<Case> = cases()?.into_iter().filter(is_wanted).collect();
+    arguments.check_only(|_| !cases.is_empty())?;
     let progress = Progress::begin();
     if arguments.has(KEEP.name) {
         for (number, case) in cases.iter().enumerate() {

@@ -35,6 +35,8 @@ pub const FLAGS: &[Flag] = &[
 ];
 
 const CLUSTER: &str = "etcd";
+const PARTS: [&str; 9] =
+    ["zero", "hardened", "majority", "returning", "leaving", "old-image", "schedule", "pace", "kills"];
 const PROGRAM: &str = "/usr/local/bin/kubewright";
 const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -47,6 +49,7 @@ struct Stand<'a> {
 }
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
+    arguments.check_only(|only| PARTS.contains(&only))?;
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
     let program = build::chosen(&arguments)?;
     let stand = Stand { lab: &lab, set: &set, program: &program, progress: &progress };

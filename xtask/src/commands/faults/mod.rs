@@ -43,6 +43,8 @@ const ADMINISTRATOR: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf ETCDCT
 const LIMITS: &str = "timeouts:\n  etcdAPICall: 40s\n  discovery: 60s\n  tlsBootstrap: 60s\n";
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
+    let mut names = FAULTS.iter().map(|fault| fault.name).chain([refusals::NAME, members::NAME]);
+    arguments.check_only(|only| names.any(|name| name.contains(only)))?;
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
     let version = &set.version;
     let program = match arguments.text("--program") {

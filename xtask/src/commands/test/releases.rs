@@ -35,6 +35,7 @@ const KUBELET: &str = "/usr/bin/kubelet";
 
 /// Runs all comparisons and the scenarios in `SCENARIOS` for each release.
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
+    arguments.check_only(|only| components::releases().any(|version| version == only))?;
     let progress = Progress::begin();
     let tell = |line: &str| progress.tell(line);
     components::ensure_host_packages(&mut &progress)?;

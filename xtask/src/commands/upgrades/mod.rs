@@ -45,6 +45,7 @@ const QUANTITIES: [(&str, &str); 4] = [
 ];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
+    arguments.check_only(|only| ["ours", "reference"].contains(&only))?;
     let progress = Progress::begin();
     let mut tell = |line: &str| progress.tell(line);
     let lab = open_lab()?;
