@@ -31,6 +31,8 @@ const NOT_FOR_LEARNERS: &str = "etcdserver: rpc not supported for learner";
 
 /// How long dialling and each call may take, as with the reference.
 pub(super) const LIMIT: Duration = Duration::from_secs(2);
+/// A page of a scan can exceed the 4 MiB that gRPC allows by default. This is the limit of etcd's own client.
+const LARGEST_ANSWER: usize = i32::MAX as usize;
 
 /// Whom a client trusts, and who it is; all in PEM.
 #[derive(Clone, Copy)]
@@ -180,7 +182,7 @@ impl Client {
         let late = || EtcdError::Deadline { endpoint: endpoint.to_owned(), limit };
         let channel = connection::open(endpoint, &self.tls, LIMIT).await?;
         let answer = async {
-            let mut grpc = Grpc::new(channel);
+            let mut grpc = Grpc::new(channel).max_decoding_message_size(LARGEST_ANSWER);
             grpc.ready().await.map_err(|e| Answer::unavailable(e.to_string()))?;
             let codec = ProstCodec::<Q, A>::default();
             grpc.unary(Request::new(request), PathAndQuery::from_static(path), codec).await

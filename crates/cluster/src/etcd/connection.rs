@@ -68,7 +68,7 @@ fn parse_address(endpoint: &str) -> Option<Address> {
     Some(Address { host: host.to_owned(), port: port.parse().ok()?, name })
 }
 
-fn innermost(error: &(dyn std::error::Error + 'static)) -> String {
+pub(super) fn innermost(error: &(dyn std::error::Error + 'static)) -> String {
     if let Some((_, reason)) = distrust(error) {
         return format!("tls: failed to verify certificate: {reason}");
     }

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::SnapshotError;
 use super::database::Database;
 use crate::etcd::Member;
+use crate::etcd::messages::KeyValue;
 
 /// Where the API server keeps ConfigMaps of the cluster itself, behind its prefix.
 const CONFIG_MAPS: &str = "/configmaps/kube-system/";
@@ -48,15 +49,6 @@ struct Entry {
     revision: Vec<u8>,
     /// `None` if it was deleted, or is encrypted.
     value: Option<String>,
-}
-
-/// A revision of a key.
-#[derive(Clone, PartialEq, Eq, Message)]
-struct KeyValue {
-    #[prost(string, tag = "1")]
-    key: String,
-    #[prost(bytes = "vec", tag = "5")]
-    value: Vec<u8>,
 }
 
 /// How the API server wraps what it stores as protocol buffers, behind [`PROTOBUF`].
@@ -128,12 +120,12 @@ impl Contents {
     /// Takes in a revision of a ConfigMap. They come in any order.
     fn add(&mut self, revision: &[u8], record: &[u8]) {
         let Ok(record) = KeyValue::decode(record) else { return };
-        let name = record.key.split_once(CONFIG_MAPS).map_or("", |(_, name)| name);
+        let key = String::from_utf8_lossy(&record.key);
+        let name = key.split_once(CONFIG_MAPS).map_or("", |(_, name)| name);
         let Some((name, entry)) = ENTRIES.iter().find(|(known, _)| *known == name) else { return };
-        let is_deleted = revision.len() == 18 && revision.last() == Some(&DELETED);
         let known = self.entries.entry(name).or_default();
         if known.revision.as_slice() <= revision {
-            let value = config_map_entry(&record.value, entry).filter(|_| !is_deleted);
+            let value = config_map_entry(&record.value, entry).filter(|_| !is_deletion(revision));
             *known = Entry { revision: revision.to_vec(), value };
         }
     }
@@ -160,6 +152,11 @@ impl Contents {
     pub fn authority(&self) -> Option<&str> {
         self.entry(AUTHORITY)
     }
+}
+
+/// Whether a revision is the one at which its key was deleted.
+pub(super) fn is_deletion(revision: &[u8]) -> bool {
+    revision.len() == 18 && revision.last() == Some(&DELETED)
 }
 
 /// Whether a record that begins like this is of a ConfigMap of the cluster itself.

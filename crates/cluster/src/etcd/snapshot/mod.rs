@@ -7,6 +7,7 @@ mod contents;
 mod database;
 mod error;
 mod hash;
+mod protections;
 mod source;
 
 use std::path::Path;
@@ -16,6 +17,7 @@ use host::Observe;
 pub use contents::Contents;
 pub use error::SnapshotError;
 pub use hash::{HASH_LENGTH, TrailingHash};
+pub use protections::Protections;
 pub use source::Source;
 
 use super::Member;

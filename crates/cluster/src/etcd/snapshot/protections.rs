@@ -1,0 +1,70 @@
+//! Which keys are needed to read a snapshot.
+
+use std::collections::BTreeMap;
+
+use prost::Message;
+
+use super::contents::is_deletion;
+use super::database::Database;
+use super::{SnapshotError, Source};
+use crate::etcd::messages::KeyValue;
+use crate::etcd::{Envelope, Protection};
+
+/// How the values of a snapshot are encrypted. Only the newest revision of a key counts: a restore discards the others.
+#[derive(Default)]
+pub struct Protections {
+    /// By key: the newest revision, and its protection unless the key was deleted.
+    newest: BTreeMap<String, (Vec<u8>, Option<Protection>)>,
+    envelopes: BTreeMap<Protection, Envelope>,
+}
+
+impl Protections {
+    /// Reads all values of a snapshot.
+    pub fn read(source: &Source<'_>) -> Result<Self, SnapshotError> {
+        let mut found = Self::default();
+        Database::open(source)?.each(b"key", |revision, record| {
+            if let Ok(KeyValue { key, value }) = KeyValue::decode(&*record.whole()?) {
+                found.add(revision, &String::from_utf8_lossy(&key), &value);
+            }
+            Ok(())
+        })?;
+        Ok(found)
+    }
+
+    /// Takes in a revision of a key. Revisions come in any order.
+    pub fn add(&mut self, revision: &[u8], key: &str, value: &[u8]) {
+        let known = self.newest.entry(key.to_owned()).or_default();
+        if known.0.as_slice() <= revision {
+            let (protection, envelope) = Protection::with_envelope(value);
+            self.envelopes.extend(envelope.map(|envelope| (protection.clone(), envelope)));
+            *known = (revision.to_vec(), Some(protection).filter(|_| !is_deletion(revision)));
+        }
+    }
+
+    /// All keys of etcd, each with the protection of its value.
+    pub fn values(&self) -> impl Iterator<Item = (&str, &Protection)> {
+        self.newest.iter().filter_map(|(key, (_, protection))| Some((key.as_str(), protection.as_ref()?)))
+    }
+
+    /// A value with which a KMS plugin can show that it has a key.
+    pub fn envelope(&self, protection: &Protection) -> Option<&Envelope> {
+        self.envelopes.get(protection)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn earlier_revisions_and_deleted_keys_need_no_key() {
+        let revision = |main: u64| [&main.to_be_bytes(), b"_".as_slice(), &[0; 8]].concat();
+        let mut found = Protections::default();
+        found.add(&revision(7), "a", b"k8s:enc:aescbc:v1:new:x");
+        found.add(&revision(5), "a", b"k8s:enc:aescbc:v1:old:x");
+        found.add(&[revision(9).as_slice(), b"t"].concat(), "b", b"");
+        found.add(&revision(6), "b", b"k8s:enc:aescbc:v1:old:x");
+        let values: Vec<String> = found.values().map(|(key, it)| format!("{key} {it}")).collect();
+        assert_eq!(values, ["a aescbc:new"]);
+    }
+}
