@@ -4,6 +4,7 @@
 //! `pki`. Answers to upstream `cmd/kubeadm/app/phases/copycerts`.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
 use base64::Engine;
@@ -18,6 +19,10 @@ use crate::api::token::BootstrapTokenString;
 
 /// The Secret.
 pub const KUBEADM_CERTS: &str = "kubeadm-certs";
+/// The `EncryptionConfiguration` of `kubewright encryption`, in the directory of the certificates.
+pub const ENCRYPTION_FILE: &str = "kubewright-encryption.yaml";
+/// The argument of the API server that names an `EncryptionConfiguration`.
+pub const ENCRYPTION_ARGUMENT: &str = "encryption-provider-config";
 
 const ROLE: &str = "kubeadm:kubeadm-certs";
 /// How long the certificates stay.
@@ -52,7 +57,19 @@ pub fn transfers(cluster: &ClusterConfiguration) -> Vec<Transfer> {
             transfers.extend(files.map(|(key, path)| Transfer { key: key.to_owned(), path: path.clone() }));
         }
     }
+    let mut arguments = cluster.api_server.component.extra_args.iter();
+    if arguments.any(|it| it.name == ENCRYPTION_ARGUMENT && Path::new(&it.value).ends_with(ENCRYPTION_FILE)) {
+        transfers.push(certificate(&ENCRYPTION_FILE));
+    }
     transfers
+}
+
+/// Where the encryption keys are that belong to these files. Whoever uploads looks there in any case, because `init phase upload-certs`
+/// does not read the stored configuration, which alone says that the cluster has such keys.
+pub fn encryption_keys(files: &[Transfer]) -> Option<Transfer> {
+    let authority = files.iter().find(|file| file.key == CERTIFICATES[0])?;
+    let path = Path::new(&authority.path).with_file_name(ENCRYPTION_FILE);
+    Some(Transfer { key: ENCRYPTION_FILE.into(), path: path.display().to_string() })
 }
 
 /// The token that owns the Secret: when it ends, the Secret is collected with it.

@@ -66,7 +66,8 @@ fn sealed(
     upload: &UploadCerts,
 ) -> Result<BTreeMap<String, Option<Vec<u8>>>, ChangeError> {
     let mut sealed = BTreeMap::new();
-    for file in &upload.files {
+    let keys = upload_certs::encryption_keys(&upload.files).filter(|keys| host.exists(Path::new(&keys.path)));
+    for file in upload.files.iter().chain(&keys) {
         let content = match host.read(Path::new(&file.path))? {
             None => None,
             Some(content) => {
@@ -76,4 +77,39 @@ fn sealed(
         sealed.insert(file.key.clone(), content);
     }
     Ok(sealed)
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster::artifacts::upload_certs::{ENCRYPTION_FILE, transfers};
+
+    use super::*;
+    use crate::testbed::configuration::init;
+    use crate::testbed::fake_host::FakeHost;
+
+    const CLUSTER: &str =
+        "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.37.0\n";
+    const KEYS: &str = "/etc/kubernetes/pki/kubewright-encryption.yaml";
+
+    #[test]
+    fn encryption_keys_are_uploaded_if_the_host_has_them() {
+        let key = CertificateKey::generate().unwrap();
+        let upload = UploadCerts { files: transfers(&init(CLUSTER).cluster), key };
+        let mut machine = FakeHost::ready();
+        assert!(!sealed(&machine, &upload).unwrap().contains_key(ENCRYPTION_FILE));
+        machine.file(KEYS, "keys");
+        let entry = sealed(&machine, &upload).unwrap().remove(ENCRYPTION_FILE).flatten().unwrap();
+        assert_eq!(*upload.key.open(&entry).unwrap(), b"keys");
+    }
+
+    #[test]
+    fn a_joining_node_asks_for_no_file_that_an_administrator_manages() {
+        let asks = |path: &str| {
+            let arguments =
+                format!("apiServer: {{extraArgs: [{{name: encryption-provider-config, value: {path}}}]}}");
+            transfers(&init(&format!("{CLUSTER}{arguments}")).cluster).iter().any(|file| file.path == path)
+        };
+        assert!(asks(KEYS));
+        assert!(!asks("/etc/kubernetes/pki/encryption.yaml"));
+    }
 }
