@@ -43,6 +43,7 @@ const KUBEADM: &[&str] = &[
 ];
 const LIFECYCLE: &[&str] = &[
     "endpoint",
+    "encryption",
     "etcd",
     "kubelet_serving",
     "selfhosting",

@@ -7,6 +7,7 @@ mod config;
 mod conformance;
 mod dev;
 mod doctor;
+mod encryption;
 mod endpoint;
 mod etcd;
 mod explain;
@@ -230,6 +231,7 @@ fn dispatch(command: &Command<'_>) -> Result<(), Failure> {
         ["conformance", ..] => conformance::run(command),
         ["dev", ..] => dev::run(command),
         ["doctor", ..] => doctor::run(command),
+        ["encryption", ..] => encryption::run(command),
         ["endpoint", ..] => endpoint::run(command),
         ["etcd", ..] => etcd::run(command),
         ["explain"] => explain::run(command),

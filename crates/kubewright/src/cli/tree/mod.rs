@@ -10,6 +10,7 @@ mod config;
 mod conformance;
 mod dev;
 mod doctor;
+mod encryption;
 mod endpoint;
 mod etcd;
 mod hard_way;
@@ -64,6 +65,7 @@ const COMMANDS: &[Command] = &[
     conformance::CONFORMANCE,
     dev::DEV,
     doctor::DOCTOR,
+    encryption::ENCRYPTION,
     endpoint::ENDPOINT,
     etcd::ETCD,
     hard_way::HARD_WAY,

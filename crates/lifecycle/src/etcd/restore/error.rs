@@ -16,6 +16,7 @@ use kubeadm::observed::self_hosted::SelfHosted;
 use kubeadm::observed::stacked_etcd::EtcdAccessError;
 use thiserror::Error;
 
+use crate::encryption::EncryptionError;
 use crate::etcd::snapshot::SealError;
 
 /// Why a snapshot is not restored, or a cluster not recovered.
@@ -34,6 +35,9 @@ pub enum RestoreError {
     /// Certificates and keys cannot be opened.
     #[error(transparent)]
     Keys(#[from] SealError),
+    /// The API server could not read the values of the snapshot.
+    #[error(transparent)]
+    Encryption(#[from] EncryptionError),
     /// The configuration in the snapshot cannot be used.
     #[error("the cluster configuration in the snapshot is not valid")]
     Configuration(#[source] LoadError),
@@ -144,6 +148,7 @@ impl Explain for RestoreError {
             Self::Snapshot(e) => e,
             Self::Take(e) => e,
             Self::Keys(e) => e,
+            Self::Encryption(e) => e,
             Self::Configuration(e) => e,
             Self::Runtime(e) => e,
             Self::Change(e) => e,
@@ -175,6 +180,7 @@ impl Explain for RestoreError {
             | Self::Snapshot(_)
             | Self::Take(_)
             | Self::Keys(_)
+            | Self::Encryption(_)
             | Self::Configuration(_)
             | Self::Runtime(_)
             | Self::Change(_)

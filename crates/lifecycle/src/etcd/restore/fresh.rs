@@ -80,6 +80,7 @@ pub(super) async fn restore(
             return Err(RestoreError::OtherFile { path: file.path.clone() });
         }
     }
+    super::keys::check_saved(context, source, &kept).await?;
     let _lock = lock::host_wide(context, "etcd restore")?;
     let (revision, configuration) = (snapshot.contents.revision, configuration.to_owned());
     // The hash is compared meanwhile.

@@ -6,6 +6,7 @@
 mod belongs;
 pub(crate) mod error;
 mod fresh;
+mod keys;
 mod rebuild;
 
 use std::io::BufRead;
@@ -78,7 +79,7 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
     let look = async || look(context, &site, others.as_ref()).await;
     if !request.force {
         // A host of an external etcd does not know whose it is.
-        if let Some(api_server) = api_server {
+        if let Some(api_server) = &api_server {
             let authority = Path::new(api_server.argument("client-ca-file").unwrap_or_default());
             let mut content = context.host.read(authority)?.unwrap_or_default();
             // A snapshot from before a rotation has the CA that was replaced.
@@ -90,6 +91,10 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
         let working = find_quorum(&look, QUORUM_LIMIT).await;
         working.map_or(Ok(()), |status| refuse_quorum(&status, &site.name))?;
     }
+    let loan = match &api_server {
+        Some(api_server) => keys::check_node(context, api_server, &source, request.keys.as_ref()).await?,
+        None => None,
+    };
     let revision = snapshot.contents.revision;
     let consequence = format!(
         "All changes that the cluster made after revision {revision} will be lost. The current etcd data of \
@@ -108,7 +113,14 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
         made.await?;
         still_lost().await
     };
-    let former = rebuild(context, &site, &source, ControlPlane::Here, made, &still_lost).await?;
+    let last_word = async || {
+        still_lost().await?;
+        Ok(loan.iter().try_for_each(|loan| loan.begin(context))?)
+    };
+    let former = rebuild(context, &site, &source, ControlPlane::Here, made, last_word).await?;
+    if let Some(loan) = &loan {
+        loan.end(context).await;
+    }
     Ok(Restored { revision, former, client_url: site.client_url, next: None })
 }
 

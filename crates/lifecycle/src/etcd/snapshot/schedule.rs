@@ -58,12 +58,23 @@ pub struct Backups {
 
 /// Looks at what the schedule of this node has saved; `None`: it has none.
 pub fn observe(context: Context<'_>) -> Result<Option<Backups>, HostError> {
-    let unit = Path::new(unit::DIRECTORY).join(format!("{NAME}.service"));
-    let words = context.host.read(&unit)?.and_then(|text| unit::words_of(&String::from_utf8_lossy(&text)));
-    let mut words = words.unwrap_or_default().into_iter().skip_while(|word| word != "--directory").skip(1);
+    let mut words = scheduled(context)?.into_iter().skip_while(|word| word != "--directory").skip(1);
     let Some(directory) = words.next().map(PathBuf::from) else { return Ok(None) };
     let newest = retention::newest(context.host, &directory, context.clock.now())?;
     Ok(Some(Backups { directory, newest }))
+}
+
+/// Whether this node has a schedule that saves no certificates and keys.
+pub fn omits_keys(context: Context<'_>) -> Result<bool, HostError> {
+    let words = scheduled(context)?;
+    Ok(!words.is_empty() && words.iter().all(|word| word != "--with-pki"))
+}
+
+/// The command that the schedule of this node runs; empty if it has none.
+fn scheduled(context: Context<'_>) -> Result<Vec<OsString>, HostError> {
+    let unit = Path::new(unit::DIRECTORY).join(format!("{NAME}.service"));
+    let words = context.host.read(&unit)?.and_then(|text| unit::words_of(&String::from_utf8_lossy(&text)));
+    Ok(words.unwrap_or_default())
 }
 
 fn words(schedule: &Schedule) -> Vec<OsString> {

@@ -1,0 +1,230 @@
+//! `encryption enable`, `rotate` and `disable`: everything is checked, and the plan is stored.
+
+use std::io::BufRead;
+
+use cluster::api::image_reference;
+use cluster::api::version::KubernetesVersion;
+use cluster::etcd::kms::Socket;
+use jiff::Timestamp;
+use kubeadm::context::lock;
+use kubeadm::context::question::{Question, confirm};
+use kubeadm::{Context, Event};
+
+use super::EncryptionError;
+use super::keyring::{Keyring, SECRETS};
+use super::plan::{Plan, Step, Wanted, hash};
+use super::provider::{Cipher, Provider, ProviderChoice};
+use super::resources::{Storage, refuse_elsewhere};
+use super::resume::{Limits, Outcome, carry_out};
+use super::servers::survey;
+use super::site::{Site, UsedFile};
+use super::wiring::{self, Wiring};
+
+/// From this minor version of Kubernetes on, API servers report which file they have loaded.
+const OLDEST_MINOR: u64 = 34;
+
+/// A change that a user asks for.
+pub struct ChangeRequest<'a> {
+    pub wanted: Wanted,
+    pub limits: Limits,
+    pub is_confirmed: bool,
+    pub answers: &'a mut dyn BufRead,
+}
+
+/// Begins a change, and carries it out as far as this node can. The same change resumes if it is unfinished; another one is replaced.
+pub async fn begin(context: Context<'_>, request: ChangeRequest<'_>) -> Result<Outcome, EncryptionError> {
+    let ChangeRequest { wanted, limits, is_confirmed, answers } = request;
+    if let Wanted::Enable { provider: Some(ProviderChoice::Kms(endpoint)), .. } = &wanted
+        && Socket::parse(endpoint).is_none()
+    {
+        return Err(EncryptionError::Endpoint { endpoint: endpoint.clone() });
+    }
+    let site = Site::observe(context, limits.server).await?;
+    let _lock = lock::host_wide(context, &format!("encryption {}", wanted.verb()))?;
+    let unfinished = Plan::load(&site).await?;
+    if unfinished.as_ref().is_some_and(|plan| plan.wanted == wanted) {
+        return carry_out(&site, limits).await;
+    }
+    let used = site.used_file()?;
+    let before = match (&unfinished, &used) {
+        (Some(plan), _) => plan.in_use().map_err(|fault| site.unusable(fault))?,
+        (None, Some(used)) => used.keyring()?,
+        (None, None) => Keyring::default(),
+    };
+    let (target, resources) = target(&wanted, &before, context.clock.now())?;
+    let plan = Plan::new(wanted, &before, (&target, &resources), unfinished.as_ref());
+    let plan = plan.map_err(|fault| site.unusable(fault))?;
+    let first = plan.keyring(Step::Read).map_err(|fault| site.unusable(fault))?;
+
+    let servers = survey(&site).await?;
+    if let Some((node, reason)) = servers.iter().find_map(|it| Some((&it.name, it.report.as_ref().err()?))) {
+        return Err(EncryptionError::ServerDown { node: node.clone(), reason: reason.clone() });
+    }
+    let loaded = used.as_ref().map(|used| hash(used.content.expose()));
+    let all_agree = servers.iter().all(|it| it.report.as_ref().is_ok_and(|report| report.file == loaded));
+    if unfinished.is_none() && all_agree && is_settled(&plan.wanted, (&before, &first), used.as_ref()) {
+        return Ok(Outcome::NothingToDo);
+    }
+    let restarts = check(&site, &first, &resources).await?;
+    warn(&site, (&target, &resources), used.as_ref()).await?;
+    let question = question(&plan.wanted, (&first, &target), restarts, unfinished.is_some());
+    confirm(context, &Question::new(&question), is_confirmed, answers)?;
+    if !plan.store(&site).await? {
+        return Err(EncryptionError::Overtaken);
+    }
+    carry_out(&site, limits).await
+}
+
+/// The key that is to stay, and the resources that are to be encrypted too.
+fn target(
+    wanted: &Wanted,
+    before: &Keyring,
+    now: Timestamp,
+) -> Result<(Provider, Vec<String>), EncryptionError> {
+    let writer = &before.writer;
+    let (choice, resources) = match (wanted, writer) {
+        (Wanted::Disable, _) => return Ok((Provider::Identity, Vec::new())),
+        (Wanted::Rotate, Provider::Identity) => return Err(EncryptionError::NotEnabled),
+        (Wanted::Rotate, Provider::Static { cipher, .. }) => {
+            return Ok((Provider::generate(&ProviderChoice::Static(*cipher), now)?, Vec::new()));
+        }
+        // The KMS changes its key itself, and values name the key that they need.
+        (Wanted::Rotate, _) if writer.plugin().is_some() => return Ok((writer.clone(), Vec::new())),
+        (Wanted::Rotate, _) => {
+            return Err(EncryptionError::Unsupported("values of KMS v1 do not name their key".into()));
+        }
+        (Wanted::Enable { provider, resources }, _) => (provider, resources),
+    };
+    let kept = match choice {
+        None => Some(writer).filter(|writer| **writer != Provider::Identity),
+        Some(ProviderChoice::Static(_)) => Some(writer).filter(|writer| writer.choice() == *choice),
+        Some(ProviderChoice::Kms(_)) => before.providers().find(|provider| provider.choice() == *choice),
+    };
+    let target = match kept {
+        Some(kept) => kept.clone(),
+        None => {
+            Provider::generate(choice.as_ref().unwrap_or(&ProviderChoice::Static(Cipher::Secretbox)), now)?
+        }
+    };
+    let is_first = resources.is_empty() && before.resources.is_empty();
+    Ok((target, if is_first { vec![SECRETS.to_owned()] } else { resources.clone() }))
+}
+
+/// Whether the cluster is as a user wants it. `first` is the keyring of the first step.
+fn is_settled(wanted: &Wanted, (before, first): (&Keyring, &Keyring), used: Option<&UsedFile>) -> bool {
+    match wanted {
+        Wanted::Enable { .. } => {
+            used.is_some_and(UsedFile::is_managed) && first == before && before.providers().count() == 1
+        }
+        Wanted::Rotate => false,
+        Wanted::Disable => before.resources.is_empty(),
+    }
+}
+
+/// Finds what would stop the change on its way. Returns whether the API server has to restart.
+async fn check(site: &Site<'_>, first: &Keyring, named: &[String]) -> Result<bool, EncryptionError> {
+    let manifest = site.manifest()?;
+    let version = manifest.image().and_then(|it| image_reference::tag(it).parse::<KubernetesVersion>().ok());
+    if version.is_some_and(|version| version.minor < OLDEST_MINOR) {
+        let reason = format!("API servers before 1.{OLDEST_MINOR} do not report which keys they have loaded");
+        return Err(EncryptionError::Unsupported(reason));
+    }
+    refuse_elsewhere(&manifest, |resource| first.covers(resource))?;
+    let restarts = Wiring::new(&site.path, first).manifest(&manifest)?.is_some();
+    site.check_plugins(first).await?;
+    site.sealing_key()?;
+    let storage = Storage::observe(site, named).await?;
+    match named.iter().find(|name| storage.resources.iter().all(|resource| resource.name != **name)) {
+        Some(name) => Err(EncryptionError::UnknownResource { name: name.clone() }),
+        None => Ok(restarts),
+    }
+}
+
+async fn warn(
+    site: &Site<'_>,
+    (target, resources): (&Provider, &[String]),
+    used: Option<&UsedFile>,
+) -> Result<(), EncryptionError> {
+    let warn = |text: String| site.context.tell(Event::warning(text));
+    let is_configured = wiring::is_configured(site).await?;
+    if let Some(own) = used.filter(|used| !used.is_managed()) {
+        let (own, managed) = (own.path.display(), site.path.display());
+        site.context
+            .say(format!("The keys of {own} are copied to {managed}. The API servers no longer read {own}."));
+        if !is_configured {
+            warn(format!(
+                "if a patch sets --encryption-provider-config, remove that from the patch: the next upgrade would go back to {own}"
+            ));
+        }
+    }
+    if matches!(target, Provider::Static { cipher: Cipher::AesGcm, .. }) {
+        warn("an aesgcm key must be rotated after 200,000 writes; secretbox has no such limit".into());
+    }
+    if resources.iter().any(|resource| resource == "configmaps") {
+        warn("with encrypted ConfigMaps, `etcd restore` needs an existing control-plane node: on a fresh machine it cannot read the cluster configuration".into());
+    }
+    Ok(())
+}
+
+fn question(
+    wanted: &Wanted,
+    (first, target): (&Keyring, &Provider),
+    restarts: bool,
+    replaces: bool,
+) -> String {
+    let resources = if first.resources.is_empty() { SECRETS.to_owned() } else { first.resources.join(", ") };
+    let mut lines = vec![match wanted {
+        Wanted::Disable => format!("All {resources} will be stored in etcd without encryption."),
+        _ => format!("All {resources} will be encrypted in etcd with {}.", target.key()),
+    }];
+    let dropped = first.providers().map(Provider::key).filter(|key| key.encrypts() && *key != target.key());
+    let dropped = dropped.map(|key| key.to_string()).collect::<Vec<_>>().join(", ");
+    if !dropped.is_empty() {
+        lines.push(format!(
+            "Then {dropped} will be removed from all control-plane nodes. Earlier etcd snapshots can be restored only if they were saved with --with-pki."
+        ));
+    }
+    lines.extend(restarts.then(|| "Each API server restarts once, one at a time.".to_owned()));
+    lines.extend(replaces.then(|| "This replaces the change that is not finished.".to_owned()));
+    format!("{}\nContinue?", lines.join("\n"))
+}
+
+#[cfg(test)]
+mod tests {
+    use kubeadm::testbed::now;
+
+    use super::super::keyring::tests::keyring;
+    use super::*;
+
+    /// The key that stays, with `NEW` for a generated name, and the resources that are added.
+    fn chosen(wanted: &Wanted, before: &str) -> String {
+        let before = keyring(before);
+        let (target, resources) = target(wanted, &before, now()).unwrap();
+        let key = target.key().to_string();
+        let is_new = target != Provider::Identity && !before.has(&target.key());
+        let key = if is_new { format!("{}:NEW", key.split(':').next().unwrap()) } else { key };
+        format!("{key} {resources:?}")
+    }
+
+    #[test]
+    fn enable_keeps_a_key_of_the_provider_that_is_asked_for() {
+        let enable = |provider| Wanted::Enable { provider, resources: Vec::new() };
+        let cipher = |cipher| enable(Some(ProviderChoice::Static(cipher)));
+        let kms = |endpoint: &str| enable(Some(ProviderChoice::Kms(endpoint.into())));
+        assert_eq!(chosen(&enable(None), "secrets = identity"), "secretbox:NEW [\"secrets\"]");
+        assert_eq!(chosen(&enable(None), "secrets = identity a"), "secretbox:NEW []");
+        assert_eq!(chosen(&enable(None), "secrets = kms a"), "kms:kms []");
+        assert_eq!(chosen(&cipher(Cipher::AesCbc), "secrets = a"), "aescbc:a []");
+        assert_eq!(chosen(&cipher(Cipher::AesGcm), "secrets = a"), "aesgcm:NEW []");
+        assert_eq!(chosen(&kms("unix:///run/kms/s"), "secrets = a kms"), "kms:kms []");
+        assert_eq!(chosen(&kms("unix:///run/other/s"), "secrets = kms"), "kms:NEW []");
+    }
+
+    #[test]
+    fn rotate_keeps_the_provider() {
+        assert_eq!(chosen(&Wanted::Rotate, "secrets = a"), "aescbc:NEW []");
+        assert_eq!(chosen(&Wanted::Rotate, "secrets = kms"), "kms:kms []");
+        let plain = target(&Wanted::Rotate, &Keyring::default(), now());
+        assert!(matches!(plain, Err(EncryptionError::NotEnabled)));
+    }
+}

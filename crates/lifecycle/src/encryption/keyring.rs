@@ -1,0 +1,209 @@
+//! An `EncryptionConfiguration` in one form, whoever wrote it: which resources are encrypted, which key writes, and which keys read.
+//!
+//! Pure. The rules for a valid file are those of upstream `k8s.io/apiserver/pkg/apis/apiserver/validation`.
+
+use cluster::etcd::KeyName;
+use host::Secret;
+use serde_json::{Value, json};
+
+use super::provider::Provider;
+
+const KIND: &str = "EncryptionConfiguration";
+const HEAD: &str = "# Written by `kubewright encryption`. Without this file, nobody can read what the cluster has encrypted.\n";
+/// The resource that is encrypted if a user names none.
+pub(super) const SECRETS: &str = "secrets";
+
+/// Why a file cannot be used. It never quotes the file.
+pub(super) type Fault = &'static str;
+
+const WILDCARDS: Fault =
+    "with wildcards, all encrypted resources must be written with the same key, and no resource can be added";
+
+/// The keys of a cluster. Every key reads every encrypted resource.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Keyring {
+    /// What a wildcard in `resources` leaves out.
+    exempt: Vec<String>,
+    /// What is encrypted: `secrets`, `widgets.example.com`, `*.apps`.
+    pub resources: Vec<String>,
+    /// The key for writing.
+    pub writer: Provider,
+    /// Further keys, for reading.
+    readers: Vec<Provider>,
+    /// Resources that are written with one of the readers.
+    other_writers: Vec<(String, Provider)>,
+}
+
+impl Default for Keyring {
+    fn default() -> Self {
+        let (exempt, resources, readers, other_writers) = Default::default();
+        Self { exempt, resources, writer: Provider::Identity, readers, other_writers }
+    }
+}
+
+/// The providers of each resource that a file names. The API server joins the lists of a resource that is named twice.
+pub(super) fn providers_by_resource(file: &[u8]) -> Result<Vec<(String, Vec<Provider>)>, Fault> {
+    let text = Secret::new(String::from_utf8_lossy(file).into_owned());
+    let document = yaml::parse(text.expose()).map_err(|_| "it is not valid YAML")?.root.to_json();
+    let entries = document["resources"].as_array().filter(|_| document["kind"] == KIND);
+    let mut found: Vec<(String, Vec<Provider>)> = Vec::new();
+    for entry in entries.ok_or("it is not an EncryptionConfiguration")? {
+        let list = |field: &str| entry[field].as_array().filter(|list| !list.is_empty());
+        let mut providers = Vec::new();
+        for element in list("providers").ok_or("an entry has no providers")? {
+            providers.extend(Provider::parse(element)?);
+        }
+        for resource in list("resources").ok_or("an entry has no resources")? {
+            let resource = resource.as_str().ok_or("the name of a resource is not a string")?;
+            // `secrets.` is `secrets` in the core group.
+            let resource = if is_wildcard(resource) { resource } else { resource.trim_end_matches('.') };
+            match found.iter_mut().find(|(known, _)| known == resource) {
+                Some((_, known)) => known.extend(providers.clone()),
+                None => found.push((resource.to_owned(), providers.clone())),
+            }
+        }
+    }
+    Ok(found)
+}
+
+impl Keyring {
+    /// Reads a file.
+    pub fn parse(file: &[u8]) -> Result<Self, Fault> {
+        let (plain, encrypted): (Vec<_>, Vec<_>) = providers_by_resource(file)?
+            .into_iter()
+            .partition(|(_, providers)| providers.iter().all(|it| *it == Provider::Identity));
+        let writers =
+            || encrypted.iter().filter_map(|(resource, providers)| Some((resource, providers.first()?)));
+        // A file can name a KMS only once, so a KMS writes in the entry that all resources share.
+        let rank = |writer: &&Provider| (!writer.is_kms(), **writer == Provider::Identity);
+        let writer = writers().map(|(_, writer)| writer).min_by_key(rank).cloned();
+        let mut keyring = Self { writer: writer.unwrap_or(Provider::Identity), ..Self::default() };
+        for (resource, writer) in writers() {
+            keyring.resources.push(resource.clone());
+            if *writer != keyring.writer {
+                keyring.other_writers.push((resource.clone(), writer.clone()));
+            }
+        }
+        encrypted.iter().flat_map(|(_, providers)| providers).for_each(|it| keyring.read_with(it));
+        let named = keyring.resources.clone();
+        let is_included = |resource: &String| named.iter().any(|it| it != resource && includes(it, resource));
+        keyring.exempt = plain.into_iter().map(|(resource, _)| resource).filter(is_included).collect();
+        if named.iter().any(|resource| keyring.is_exempt(resource)) {
+            return Err(
+                "a wildcard exempts resources from encryption, and an earlier entry encrypts some of them",
+            );
+        }
+        keyring.resources.retain(|resource| !is_included(resource));
+        Ok(keyring)
+    }
+
+    /// Writes the file.
+    pub fn render(&self) -> Result<Secret<String>, Fault> {
+        if !self.other_writers.is_empty() && self.resources.iter().any(|it| is_wildcard(it)) {
+            return Err(WILDCARDS);
+        }
+        if self.other_writers.iter().any(|(_, writer)| writer.is_kms()) {
+            return Err("resources are written through different KMS providers");
+        }
+        let entry = |resources: Value, providers: Vec<Value>| json!({ "resources": resources, "providers": providers });
+        let exempt = self.exempt.iter().map(|resource| (resource, &Provider::Identity));
+        let first = exempt.chain(self.other_writers.iter().map(|(resource, writer)| (resource, writer)));
+        let mut entries: Vec<Value> =
+            first.map(|(name, it)| entry(json!([name]), vec![it.element()])).collect();
+        let resources = if self.resources.is_empty() { json!([SECRETS]) } else { json!(self.resources) };
+        entries.push(entry(resources, self.providers().map(Provider::element).collect()));
+        let document =
+            json!({ "apiVersion": "apiserver.config.k8s.io/v1", "kind": KIND, "resources": entries });
+        Ok(Secret::new(format!("{HEAD}{}", yaml::to_string(&document))))
+    }
+
+    /// All keys, the writer first.
+    pub fn providers(&self) -> impl Iterator<Item = &Provider> {
+        std::iter::once(&self.writer).chain(&self.readers)
+    }
+
+    /// Whether a key has this name.
+    pub fn has(&self, key: &KeyName) -> bool {
+        self.providers().any(|provider| provider.key() == *key)
+    }
+
+    /// Whether the keys apply to a resource.
+    pub fn covers(&self, resource: &str) -> bool {
+        !self.is_exempt(resource) && self.resources.iter().any(|it| includes(it, resource))
+    }
+
+    /// The key with which a covered resource is written.
+    pub fn writer_of(&self, resource: &str) -> &Provider {
+        self.other_writers
+            .iter()
+            .find(|(name, _)| name == resource)
+            .map_or(&self.writer, |(_, writer)| writer)
+    }
+
+    fn is_exempt(&self, resource: &str) -> bool {
+        self.exempt.iter().any(|it| includes(it, resource))
+    }
+
+    /// Adds a key for reading.
+    pub fn read_with(&mut self, provider: &Provider) {
+        if !self.providers().any(|known| known.is_same(provider)) {
+            self.readers.push(provider.clone());
+        }
+    }
+
+    /// Lets the keys read a further resource. It is still written without encryption, which other API servers can read.
+    pub fn cover(&mut self, resource: &str) -> Result<(), Fault> {
+        if self.covers(resource) {
+            return Ok(());
+        }
+        let has_wildcard = self.resources.iter().any(|it| is_wildcard(it)) || is_wildcard(resource);
+        if has_wildcard && !self.resources.is_empty() {
+            return Err(WILDCARDS);
+        }
+        self.resources.push(resource.to_owned());
+        if self.writer != Provider::Identity {
+            self.other_writers.push((resource.to_owned(), Provider::Identity));
+            self.read_with(&Provider::Identity);
+        }
+        Ok(())
+    }
+
+    /// Lets the keys read the resources of another keyring too.
+    pub fn cover_like(&mut self, other: &Self) -> Result<(), Fault> {
+        if self.resources.is_empty() {
+            (self.exempt, self.resources) = (other.exempt.clone(), other.resources.clone());
+        }
+        other.resources.iter().try_for_each(|resource| self.cover(resource))
+    }
+
+    /// Also reads everything that another keyring has encrypted.
+    pub fn merge(&mut self, other: &Self) -> Result<(), Fault> {
+        self.cover_like(other)?;
+        other.providers().for_each(|provider| self.read_with(provider));
+        Ok(())
+    }
+
+    /// The keyrings of the three steps after which `target` is the only key.
+    pub fn steps_to(&self, target: &Provider) -> [Self; 3] {
+        let mut reading = self.clone();
+        reading.read_with(target);
+        let (exempt, resources) = (self.exempt.clone(), self.resources.clone());
+        let alone = Self { exempt, resources, writer: target.clone(), ..Self::default() };
+        let mut writing = alone.clone();
+        self.providers().for_each(|provider| writing.read_with(provider));
+        [reading, writing, alone]
+    }
+}
+
+fn is_wildcard(resource: &str) -> bool {
+    resource.starts_with('*')
+}
+
+/// Whether a name or a wildcard includes another: `*.` is the core group, `*.apps` a group, and `*.*` everything.
+pub(super) fn includes(pattern: &str, resource: &str) -> bool {
+    let group = resource.split_once('.').map_or("", |(_, group)| group);
+    pattern == resource || pattern.strip_prefix("*.").is_some_and(|it| it == "*" || it == group)
+}
+
+#[cfg(test)]
+pub(super) mod tests;

@@ -1,0 +1,27 @@
+//! Encryption of Secrets and other resources in etcd: enabled, rotated and disabled while the cluster runs.
+//!
+//! Each of these is the same change, from the keys that the cluster has to one other key, in the steps of [`Step`]. A step ends when
+//! every API server reports the hash of its file. The cluster keeps the plan, so [`resume`] on any control-plane node does what is due
+//! there. To change a whole cluster, call [`begin`] on one node, then [`resume`] on the nodes that [`Outcome::Awaited`] names, until
+//! none is named.
+
+mod begin;
+mod error;
+mod keyring;
+mod plan;
+mod provider;
+mod resources;
+pub(crate) mod restore;
+mod resume;
+mod rewrite;
+mod servers;
+mod site;
+mod status;
+mod wiring;
+
+pub use begin::{ChangeRequest, begin};
+pub use error::EncryptionError;
+pub use plan::{Step, Wanted};
+pub use provider::{Cipher, ProviderChoice};
+pub use resume::{Limits, Outcome, resume};
+pub use status::{ResourceStatus, ServerState, ServerStatus, Status, status};

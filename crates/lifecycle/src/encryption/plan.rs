@@ -1,0 +1,279 @@
+//! The plan of a change, which the cluster keeps in a ConfigMap until the change is finished.
+//!
+//! The plan has keys, so it is encrypted and authenticated as `upload-certs` does it, with a key that is derived from a file which all
+//! control-plane nodes have and etcd does not. It is no Secret, because an API server that lacks a key must be able to read it.
+
+use aws_lc_rs::digest::{SHA256, digest};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use cluster::artifacts::object::KUBE_SYSTEM;
+use cluster::kube::ApiError;
+use host::Secret;
+use pki::CertificateKey;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::EncryptionError;
+use super::keyring::{Fault, Keyring};
+use super::provider::{Provider, ProviderChoice};
+use super::site::{Site, system_object};
+
+pub(super) const CONFIG_MAP: &str = "kubewright-encryption";
+/// The entry of the ConfigMap. A later format gets another one.
+const ENTRY: &str = "plan-v1";
+
+/// What a user asks for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Wanted {
+    /// Encrypt these resources, besides those that are encrypted already.
+    Enable {
+        /// `None`: the provider that the cluster has, or else secretbox.
+        provider: Option<ProviderChoice>,
+        /// Empty: the resources that the cluster encrypts, or else Secrets.
+        resources: Vec<String>,
+    },
+    /// Replace the key.
+    Rotate,
+    /// Store everything without encryption.
+    Disable,
+}
+
+impl Wanted {
+    /// The name of the command.
+    pub fn verb(&self) -> &'static str {
+        match self {
+            Self::Enable { .. } => "enable",
+            Self::Rotate => "rotate",
+            Self::Disable => "disable",
+        }
+    }
+}
+
+/// A step of a change. No API server takes a step before all have taken the one before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Step {
+    /// API servers can read with the new key.
+    Read,
+    /// API servers write with the new key; then all objects are rewritten.
+    Write,
+    /// API servers have no other key.
+    Drop,
+}
+
+impl Step {
+    /// A word that programs can compare.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Read => "read",
+            Self::Write => "write",
+            Self::Drop => "drop",
+        }
+    }
+
+    /// The step for people.
+    pub fn title(self) -> &'static str {
+        match self {
+            Self::Read => "step 1 of 3: all API servers learn the new provider",
+            Self::Write => "step 2 of 3: all API servers write with it, and objects are rewritten",
+            Self::Drop => "step 3 of 3: all API servers drop the old providers",
+        }
+    }
+}
+
+/// A change, and how far it has come. It has the files as texts, so that all nodes write the same bytes, whatever their release is.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Plan {
+    pub wanted: Wanted,
+    pub step: Step,
+    /// The node that restarts its API server, or did so last.
+    pub restarting: Option<String>,
+    /// The keyring before the change.
+    before: String,
+    /// The file of each step.
+    files: [String; 3],
+    /// The hashes of the files of plans that this one has replaced.
+    replaced: Vec<String>,
+    /// The ConfigMap's `resourceVersion`, if the plan is stored.
+    #[serde(skip)]
+    version: Option<Value>,
+}
+
+/// The hash by which API servers name a file or a KMS key in their metrics.
+pub(super) fn hash(content: &[u8]) -> String {
+    format!("sha256:{}", hex(digest(&SHA256, content).as_ref()))
+}
+
+pub(super) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+impl Plan {
+    /// Plans the change to a target, which also encrypts further resources. It takes the place of an unfinished plan.
+    pub fn new(
+        wanted: Wanted,
+        before: &Keyring,
+        (target, resources): (&Provider, &[String]),
+        unfinished: Option<&Self>,
+    ) -> Result<Self, Fault> {
+        let mut covering = before.clone();
+        resources.iter().try_for_each(|resource| covering.cover(resource))?;
+        // A scan of etcd could not tell their values apart, and the other key would be dropped too early.
+        if before.providers().any(|it| it.key() == target.key() && !it.is_same(target)) {
+            return Err(
+                "two different keys have the name of the key that is to stay; rotate the key instead",
+            );
+        }
+        let text = |keyring: &Keyring| keyring.render().map(|text| text.expose().clone());
+        let [reading, writing, alone] = covering.steps_to(target);
+        Ok(Self {
+            wanted,
+            step: Step::Read,
+            restarting: unfinished.and_then(|plan| plan.restarting.clone()),
+            before: text(before)?,
+            files: [text(&reading)?, text(&writing)?, text(&alone)?],
+            replaced: unfinished.map(|plan| plan.hashes().collect()).unwrap_or_default(),
+            version: unfinished.and_then(|plan| plan.version.clone()),
+        })
+    }
+
+    /// The file that every API server is to have now.
+    pub fn file(&self) -> &[u8] {
+        self.files[self.step as usize].as_bytes()
+    }
+
+    /// The keyring of a step.
+    pub fn keyring(&self, step: Step) -> Result<Keyring, Fault> {
+        Keyring::parse(self.files[step as usize].as_bytes())
+    }
+
+    /// The keys under which etcd may have values now. In the first step, nothing has been written with the new key.
+    pub fn in_use(&self) -> Result<Keyring, Fault> {
+        if self.step == Step::Read { Keyring::parse(self.before.as_bytes()) } else { self.keyring(self.step) }
+    }
+
+    fn hashes(&self) -> impl Iterator<Item = String> {
+        self.files.iter().map(|file| hash(file.as_bytes())).chain(self.replaced.iter().cloned())
+    }
+
+    /// Whether the plan has been made with the knowledge of a file.
+    pub fn knows(&self, file: &[u8]) -> bool {
+        let wanted = hash(file);
+        self.hashes().any(|known| known == wanted)
+    }
+
+    /// The plan that also keeps what a node's own file reads; `None` if this one does. It begins with the first step again.
+    pub fn including(&self, file: &[u8]) -> Result<Option<Self>, Fault> {
+        if self.knows(file) {
+            return Ok(None);
+        }
+        let (own, now) = (Keyring::parse(file)?, self.keyring(self.step)?);
+        let mut merged = now.clone();
+        merged.merge(&own)?;
+        if merged == now {
+            return Ok(None);
+        }
+        let (mut before, last) = (self.in_use()?, self.keyring(Step::Drop)?);
+        before.merge(&own)?;
+        Self::new(self.wanted.clone(), &before, (&last.writer, &last.resources), Some(self)).map(Some)
+    }
+
+    /// Reads the plan of the cluster, if it has one.
+    pub async fn load(site: &Site<'_>) -> Result<Option<Self>, EncryptionError> {
+        let path = system_object("ConfigMap", CONFIG_MAP)?;
+        let Some(stored) = site.ask(async || site.client.find(&path).await).await? else { return Ok(None) };
+        let (key, key_file) = site.sealing_key()?;
+        let sealed = stored["data"][ENTRY].as_str().unwrap_or_default();
+        let plan = Self::open(sealed, &key).ok_or(EncryptionError::Sealed { key_file })?;
+        Ok(Some(Self { version: Some(stored["metadata"]["resourceVersion"].clone()), ..plan }))
+    }
+
+    fn open(sealed: &str, key: &CertificateKey) -> Option<Self> {
+        serde_json::from_slice(&key.open(&STANDARD.decode(sealed).ok()?).ok()?).ok()
+    }
+
+    /// Stores the plan. Returns false if another node has changed it meanwhile.
+    pub async fn store(&self, site: &Site<'_>) -> Result<bool, EncryptionError> {
+        let plain = Secret::new(serde_json::to_vec(self).unwrap_or_default());
+        let sealed = site.sealing_key()?.0.seal(plain.expose()).map_err(|_| EncryptionError::NoRandomness)?;
+        let mut object = self.object();
+        object["data"] = json!({ ENTRY: STANDARD.encode(sealed) });
+        let stored = site.ask(async || match self.version {
+            Some(_) => site.client.replace(&object).await,
+            None => site.client.create(&object).await,
+        });
+        was_first(stored.await.map(drop))
+    }
+
+    /// Removes the finished plan. Returns false if another node has changed it meanwhile.
+    pub async fn remove(&self, site: &Site<'_>) -> Result<bool, EncryptionError> {
+        was_first(site.ask(async || site.client.delete_unchanged(&self.object()).await).await)
+    }
+
+    fn object(&self) -> Value {
+        let metadata =
+            json!({ "name": CONFIG_MAP, "namespace": KUBE_SYSTEM, "resourceVersion": self.version });
+        json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata })
+    }
+}
+
+fn was_first(outcome: Result<(), ApiError>) -> Result<bool, EncryptionError> {
+    match outcome {
+        Ok(()) => Ok(true),
+        Err(e) if e.is_conflict() || e.is_already_exists() || e.is_not_found() => Ok(false),
+        Err(e) => Err(e.into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::keyring::tests::{file, key, keyring};
+    use super::*;
+
+    fn plan(before: &str, target: &str, unfinished: Option<&Plan>) -> Plan {
+        Plan::new(Wanted::Rotate, &keyring(before), (&key(target), &[]), unfinished).unwrap()
+    }
+
+    fn names(keyring: Result<Keyring, Fault>) -> String {
+        keyring.unwrap().providers().map(|it| it.key().to_string()).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn a_node_with_further_keys_sends_the_change_back_to_its_first_step() {
+        let mut plan = plan("secrets = a", "new", None);
+        assert!(plan.including(&file("secrets = a")).unwrap().is_none());
+        plan.step = Step::Write;
+        let again = plan.including(&file("secrets = b a")).unwrap().unwrap();
+        assert_eq!(again.step, Step::Read);
+        assert_eq!(names(again.keyring(Step::Read)), "aescbc:new aescbc:a aescbc:b");
+        assert_eq!(names(again.keyring(Step::Drop)), "aescbc:new");
+        assert!(again.including(&file("secrets = b a")).unwrap().is_none());
+    }
+
+    #[test]
+    fn a_key_is_given_up_only_if_nothing_was_written_with_it() {
+        let mut first = plan("secrets = a", "kms", None);
+        assert_eq!(names(first.in_use()), "aescbc:a");
+        let second = plan("secrets = a", "identity", Some(&first));
+        assert!(second.including(first.file()).unwrap().is_none());
+        first.step = Step::Write;
+        assert_eq!(names(first.in_use()), "kms:kms aescbc:a");
+    }
+
+    #[test]
+    fn a_key_whose_name_another_key_has_cannot_stay() {
+        assert!(Plan::new(Wanted::Rotate, &keyring("secrets = a a/other"), (&key("a"), &[]), None).is_err());
+    }
+
+    #[test]
+    fn plans_of_the_first_release_open_with_their_key_alone() {
+        const STORED: &str = r#"{"wanted":{"enable":{"provider":{"static":"aescbc"},"resources":["secrets"]}},
+            "step":"write","restarting":"cp1","before":"0","files":["1","2","3"],"replaced":[]}"#;
+        let key = CertificateKey::generate().unwrap();
+        let sealed = STANDARD.encode(key.seal(STORED.as_bytes()).unwrap());
+        assert_eq!(Plan::open(&sealed, &key).unwrap().file(), b"2");
+        assert!(Plan::open(&sealed, &CertificateKey::generate().unwrap()).is_none());
+    }
+}

@@ -1,0 +1,250 @@
+//! The keys that a snapshot needs, for `etcd restore`.
+//!
+//! A snapshot from before a rotation needs a key that the cluster has dropped. The restoring node borrows it from the files that were
+//! saved with the snapshot, rewrites the objects with the current key, and drops it again. So the other nodes need no further key.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cluster::etcd::Protection;
+use cluster::etcd::kms::{KmsError, Socket};
+use cluster::etcd::snapshot::Protections;
+use host::files::FileSpec;
+use host::{Diagnostic, HostError, Secret};
+use kubeadm::observed::manifest::Manifest;
+use kubeadm::{Context, Event};
+
+use super::EncryptionError;
+use super::keyring::{Keyring, SECRETS, providers_by_resource};
+use super::plan::CONFIG_MAP;
+use super::provider::Provider;
+use super::resources::root;
+use super::rewrite::rewrite;
+use super::site::{Site, UsedFile, on_host, system_object};
+use super::wiring::Wiring;
+
+/// How long the API server may take to serve the restored cluster.
+const LIMIT: Duration = Duration::from_secs(120);
+
+/// The files that were saved with a snapshot, of whatever kind.
+pub(crate) type Saved = [Secret<Vec<u8>>];
+
+/// The file of a node, with further keys for the time of a restore.
+pub(crate) struct Loan {
+    own: UsedFile,
+    wider: Secret<String>,
+}
+
+/// Makes sure that the saved keys open a snapshot on a machine without a control plane.
+pub(crate) async fn check_saved(
+    context: Context<'_>,
+    snapshot: &Protections,
+    saved: &Saved,
+) -> Result<(), EncryptionError> {
+    let providers: Vec<Provider> = saved.iter().flat_map(|file| providers(file.expose())).collect();
+    check(context, snapshot, &providers, Socket::clone).await
+}
+
+/// Makes sure that this node can read a snapshot. If this program manages its keys, returns the file with which it can.
+pub(crate) async fn check_node(
+    context: Context<'_>,
+    manifest: &Manifest,
+    snapshot: &Protections,
+    saved: &Saved,
+) -> Result<Option<Loan>, EncryptionError> {
+    let used = match UsedFile::read(context.host, manifest) {
+        // A snapshot without encrypted values can be restored all the same.
+        Err(EncryptionError::Missing { .. }) => None,
+        used => used?,
+    };
+    let mut available = used.as_ref().map(|used| providers(used.content.expose())).unwrap_or_default();
+    let earlier: Vec<Provider> = saved.iter().flat_map(|file| providers(file.expose())).collect();
+    // A key that has the name of a saved one, and another secret, opens nothing of the snapshot.
+    available.retain(|own| {
+        earlier.iter().all(|it| it.key() != own.key()) || earlier.iter().any(|it| it.is_same(own))
+    });
+    let loan = match used {
+        Some(own) if own.is_managed() => {
+            let mut wider = own.keyring()?;
+            let borrowed =
+                borrow(&mut wider, manifest, snapshot, saved).map_err(|fault| own.unusable(fault))?;
+            available.extend(borrowed);
+            Some(Loan { wider: wider.render().map_err(|fault| own.unusable(fault))?, own })
+        }
+        Some(own) => refuse_plain(&own, manifest, snapshot).map(|()| None)?,
+        None => None,
+    };
+    check(context, snapshot, &available, |socket| on_host(manifest, socket)).await?;
+    Ok(loan)
+}
+
+/// Adds the saved keys that a snapshot needs to a keyring, and returns them.
+fn borrow(
+    keyring: &mut Keyring,
+    manifest: &Manifest,
+    snapshot: &Protections,
+    saved: &Saved,
+) -> Result<Vec<Provider>, &'static str> {
+    let mut borrowed = Vec::new();
+    for earlier in saved.iter().filter_map(|file| Keyring::parse(file.expose()).ok()) {
+        let is_mounted = |it: &Provider| match it.plugin().map(|plugin| plugin.socket) {
+            Some(Socket::File(path)) => manifest.on_host(&path.to_string_lossy()).is_some(),
+            _ => true,
+        };
+        let is_needed = |key| !keyring.has(&key) && snapshot.values().any(|(_, it)| it.key == key);
+        let needed =
+            earlier.providers().filter(|it| it.key().encrypts() && is_needed(it.key()) && is_mounted(it));
+        let needed: Vec<Provider> = needed.cloned().collect();
+        if !needed.is_empty() {
+            keyring.cover_like(&earlier)?;
+            needed.iter().for_each(|provider| keyring.read_with(provider));
+            borrowed.extend(needed);
+        }
+    }
+    // The snapshot may be from before a resource was encrypted.
+    keyring.read_with(&Provider::Identity);
+    Ok(borrowed)
+}
+
+/// Without the provider `identity`, an API server refuses Secrets that are not encrypted.
+fn refuse_plain(own: &UsedFile, manifest: &Manifest, snapshot: &Protections) -> Result<(), EncryptionError> {
+    let reads_plain = |it: Keyring| !it.covers(SECRETS) || it.providers().any(|it| *it == Provider::Identity);
+    if own.keyring().ok().is_none_or(reads_plain) {
+        return Ok(());
+    }
+    let directory = format!("{}/{SECRETS}/", root(manifest));
+    let plain: Vec<_> =
+        snapshot.values().filter(|(key, it)| key.starts_with(&directory) && !it.key.encrypts()).collect();
+    match plain.first() {
+        Some((_, it)) => {
+            Err(EncryptionError::SnapshotUnreadable { missing: vec![((*it).clone(), plain.len())] })
+        }
+        None => Ok(()),
+    }
+}
+
+fn providers(file: &[u8]) -> Vec<Provider> {
+    providers_by_resource(file).unwrap_or_default().into_iter().flat_map(|(_, providers)| providers).collect()
+}
+
+async fn check(
+    context: Context<'_>,
+    snapshot: &Protections,
+    providers: &[Provider],
+    on_host: impl Fn(&Socket) -> Socket,
+) -> Result<(), EncryptionError> {
+    let mut needed: BTreeMap<&Protection, usize> = BTreeMap::new();
+    for (_, protection) in snapshot.values().filter(|(_, it)| it.key.encrypts()) {
+        *needed.entry(protection).or_default() += 1;
+    }
+    let mut missing = Vec::new();
+    for (protection, count) in needed {
+        let provider = providers.iter().find(|provider| provider.key() == protection.key);
+        let opens = match (provider.and_then(Provider::plugin), snapshot.envelope(protection)) {
+            (Some(plugin), Some(envelope)) => match on_host(&plugin.socket).opens(envelope).await {
+                // A plugin that runs as a Pod starts with the control plane.
+                Err(KmsError::Unreachable(reason)) => {
+                    context.tell(Event::warning(format!(
+                        "{count} values need {protection}, and the KMS plugin at {} cannot be asked whether it has this key: {reason}",
+                        plugin.endpoint
+                    )));
+                    true
+                }
+                answer => answer.is_ok(),
+            },
+            _ => provider.is_some(),
+        };
+        missing.extend((!opens).then(|| (protection.clone(), count)));
+    }
+    if missing.is_empty() { Ok(()) } else { Err(EncryptionError::SnapshotUnreadable { missing }) }
+}
+
+impl Loan {
+    /// Gives the API server the further keys.
+    pub fn begin(&self, context: Context<'_>) -> Result<(), HostError> {
+        context.host.write_file(&FileSpec::new(&self.own.path, 0o600, self.wider.expose().as_bytes()))
+    }
+
+    /// Rewrites the restored objects with the current key, and drops the further keys. If that fails, they stay.
+    pub async fn end(&self, context: Context<'_>) {
+        if let Err(e) = self.settle(context).await {
+            context.tell(Event::warning(format!(
+                "the restored objects were not all rewritten with the current key: {}. Copy {} to the other control-plane nodes before \
+                 they rejoin; afterwards run: kubewright encryption enable",
+                Diagnostic::of(&e).one_line(),
+                self.own.path.display()
+            )));
+        }
+    }
+
+    async fn settle(&self, context: Context<'_>) -> Result<(), EncryptionError> {
+        let site = Site::observe(context, LIMIT).await?;
+        // A plan in the snapshot is that of a change which has ended since.
+        let plan = system_object("ConfigMap", CONFIG_MAP)?;
+        site.ask(async || site.client.delete(&plan).await).await?;
+        let own = self.own.keyring()?;
+        Wiring::new(&site.path, &own).store(&site).await?;
+        let wider =
+            Keyring::parse(self.wider.expose().as_bytes()).map_err(|fault| self.own.unusable(fault))?;
+        let kms_key_id = match wider.writer.plugin() {
+            Some(plugin) => Some(site.kms_key_id(&plugin).await?),
+            None => None,
+        };
+        rewrite(&site, (&wider, &own), kms_key_id).await?;
+        Ok(context.host.write_file(&FileSpec::new(&self.own.path, 0o600, self.own.content.expose()))?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster::artifacts::static_pod::Component;
+    use kubeadm::testbed::Testbed;
+    use kubeadm::testbed::fake_host::FakeHost;
+
+    use super::super::keyring::tests::file;
+    use super::*;
+
+    const MANAGED: &str = "/pki/kubewright-encryption.yaml";
+    const OLD: &[u8] = b"k8s:enc:aescbc:v1:old:data";
+
+    /// The keys with which a node restores a Secret, or the error.
+    fn restored(path: &str, own: &str, saved: &[&str], secret: &[u8]) -> String {
+        let mut machine = FakeHost::ready();
+        machine.file(path, file(own));
+        let pod = format!(
+            "spec: {{containers: [{{command: [kube-apiserver, --encryption-provider-config={path}]}}]}}"
+        );
+        let manifest = Manifest::parse(&pod, Component::KubeApiServer).unwrap();
+        let mut snapshot = Protections::default();
+        snapshot.add(&[1], "/registry/secrets/a/b", secret);
+        snapshot.add(&[2], "/registry/pods/a/b", b"k8s\0");
+        let saved: Vec<_> = saved.iter().map(|entries| Secret::new(file(entries))).collect();
+        let testbed = Testbed::new(machine);
+        match testbed.run(async |context| check_node(context, &manifest, &snapshot, &saved).await).0 {
+            Ok(None) => "its own".into(),
+            Ok(Some(loan)) => {
+                let keys = providers(loan.wider.expose().as_bytes());
+                keys.iter().map(|it| it.key().to_string()).collect::<Vec<_>>().join(" ")
+            }
+            Err(e) => e.to_string(),
+        }
+    }
+
+    #[test]
+    fn a_dropped_key_is_borrowed_from_the_saved_files() {
+        let saved = ["secrets = old unused"];
+        assert_eq!(restored(MANAGED, "secrets = new", &saved, OLD), "aescbc:new aescbc:old identity");
+        assert_eq!(restored(MANAGED, "secrets = identity", &saved, OLD), "identity aescbc:old");
+        assert_eq!(restored(MANAGED, "secrets = new", &[], b"k8s\0"), "aescbc:new identity");
+    }
+
+    #[test]
+    fn a_snapshot_that_no_key_opens_is_refused() {
+        let refused = "the API server could not read the snapshot: it lacks aescbc:old for 1 values";
+        assert_eq!(restored(MANAGED, "secrets = new", &[], OLD), refused);
+        assert_eq!(restored(MANAGED, "secrets = old/other", &["secrets = old"], OLD), refused);
+        assert_eq!(restored("/own.yaml", "secrets = new", &["secrets = old"], OLD), refused);
+        assert!(restored("/own.yaml", "secrets = new", &[], b"k8s\0").contains("lacks identity"));
+        assert_eq!(restored("/own.yaml", "secrets = new old", &[], OLD), "its own");
+    }
+}

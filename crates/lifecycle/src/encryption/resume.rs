@@ -1,0 +1,280 @@
+//! `encryption continue`: this node takes the step that is due, and the cluster takes the next one when all nodes have.
+
+use std::path::Path;
+use std::time::Duration;
+
+use cluster::artifacts::layout::API_SERVER_MANIFEST;
+use cluster::artifacts::static_pod::Component;
+use cluster::artifacts::upload_certs::KUBEADM_CERTS;
+use cluster::etcd::KeyName;
+use cluster::kube::Deadline;
+use host::files::FileSpec;
+use host::{Diagnostic, Secret};
+use kubeadm::actions::components::static_pod_host::StaticPodHost;
+use kubeadm::context::event::Item;
+use kubeadm::context::lock;
+use kubeadm::{Context, Event};
+use tokio::time::sleep;
+
+use super::EncryptionError;
+use super::keyring::Keyring;
+use super::plan::{Plan, Step, hash};
+use super::rewrite::rewrite;
+use super::servers::{Server, report, survey};
+use super::site::{Site, system_object};
+use super::wiring::Wiring;
+
+/// The time between two looks at API servers, whose metrics have megabytes.
+const PAUSE: Duration = Duration::from_secs(4);
+
+/// How long a run waits.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// For an API server to restart, or to load a file. It looks at the file once a minute.
+    pub server: Duration,
+    /// For the other nodes, in each step. `None`: the run ends when it would have to wait.
+    pub others: Option<Duration>,
+}
+
+/// How a run has ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// The cluster is as wanted, and no change is unfinished.
+    NothingToDo,
+    /// All API servers have this key alone.
+    Finished {
+        key: KeyName,
+        /// How many objects this run has rewritten.
+        rewritten: usize,
+    },
+    /// This node has done what it can. These nodes are next.
+    Awaited { step: Step, nodes: Vec<String> },
+}
+
+/// Does what is due on this node in the change that is unfinished, if there is one.
+pub async fn resume(context: Context<'_>, limits: Limits) -> Result<Outcome, EncryptionError> {
+    let site = Site::observe(context, limits.server).await?;
+    let _lock = lock::host_wide(context, "encryption continue")?;
+    carry_out(&site, limits).await
+}
+
+/// Each round reads the plan again, because other nodes change it too.
+pub(super) async fn carry_out(site: &Site<'_>, limits: Limits) -> Result<Outcome, EncryptionError> {
+    let (mut target, mut rewritten, mut announced) = (None, 0, None);
+    let mut waiting: Option<(Step, Vec<String>, Deadline<'_>)> = None;
+    while let Some(plan) = Plan::load(site).await? {
+        let step = plan.step;
+        let keyring = |step| plan.keyring(step).map_err(|fault| site.unusable(fault));
+        let (now, last) = (keyring(step)?, keyring(Step::Drop)?);
+        target = Some(last.writer.key());
+        if announced.replace(step) != Some(step) {
+            site.context.say(format!("encryption {}, {}.", plan.wanted.verb(), step.title()));
+        }
+        let nodes = match take_step(site, &plan, &now).await? {
+            Taken::PlanChanged => continue,
+            Taken::After(node) => vec![node],
+            Taken::Here => {
+                let wanted = hash(plan.file());
+                survey(site).await?.into_iter().filter(|it| !it.has(&wanted)).map(|it| it.name).collect()
+            }
+        };
+        if nodes.is_empty() {
+            rewritten += end_step(site, plan, (&now, &last)).await?;
+            continue;
+        }
+        let Some(limit) = limits.others else { return Ok(Outcome::Awaited { step, nodes }) };
+        let earlier = waiting.take().filter(|(earlier, ..)| *earlier == step);
+        if earlier.as_ref().is_none_or(|(_, earlier, _)| *earlier != nodes) {
+            site.context
+                .say(format!("Waiting for `kubewright encryption continue` on {}.", nodes.join(", ")));
+        }
+        let deadline = earlier.map_or_else(|| Deadline::after(limit), |(.., deadline)| deadline);
+        if deadline.passed() {
+            return Err(EncryptionError::OthersBehind { nodes, limit });
+        }
+        waiting = Some((step, nodes, deadline));
+        sleep(PAUSE).await;
+    }
+    Ok(target.map_or(Outcome::NothingToDo, |key| Outcome::Finished { key, rewritten }))
+}
+
+/// What has become of a step on this node.
+enum Taken {
+    /// The API server has loaded the file.
+    Here,
+    /// The API server has to restart, and that of this other node is first.
+    After(String),
+    /// The plan has to be read again.
+    PlanChanged,
+}
+
+async fn take_step(site: &Site<'_>, plan: &Plan, now: &Keyring) -> Result<Taken, EncryptionError> {
+    let (context, used) = (site.context, site.used_file()?);
+    if let Some(used) = &used
+        && let Some(wider) = plan.including(used.content.expose()).map_err(|fault| used.unusable(fault))?
+    {
+        context.say(format!(
+            "{} has further keys. They are added, and the change starts again.",
+            used.path.display()
+        ));
+        wider.store(site).await?;
+        return Ok(Taken::PlanChanged);
+    }
+    let wiring = Wiring::new(&site.path, now);
+    let manifest = wiring.manifest(&site.manifest()?)?;
+    let former = context.host.read(&site.path)?.map(Secret::new);
+    let is_written = former.as_ref().is_some_and(|former| former.expose() == plan.file());
+    if manifest.is_some() || !is_written {
+        site.check_plugins(now).await?;
+    }
+    if manifest.is_some() && plan.restarting.as_ref() != Some(&site.node) {
+        return take_turn(site, plan).await;
+    }
+    if !is_written {
+        forget_uploaded(site).await?;
+        context.host.write_file(&FileSpec::new(&site.path, 0o600, plan.file()))?;
+    }
+    wiring.store(site).await?;
+    if let Some(manifest) = manifest {
+        restart(site, &manifest, former).await?;
+    }
+    wait_until_loaded(site, plan).await?;
+    Ok(Taken::Here)
+}
+
+/// A node that joined with the uploaded keys of an earlier step would write what the others cannot read.
+async fn forget_uploaded(site: &Site<'_>) -> Result<(), EncryptionError> {
+    let uploaded = system_object("Secret", KUBEADM_CERTS)?;
+    if site.ask(async || site.client.delete(&uploaded).await).await? {
+        site.context.say("The uploaded certificates lack the new keys, and were deleted. Upload them again before a control-plane node joins.");
+    }
+    Ok(())
+}
+
+/// API servers restart one at a time. The turn of a node ends when its API server is ready with the file, or when the node is removed.
+async fn take_turn(site: &Site<'_>, plan: &Plan) -> Result<Taken, EncryptionError> {
+    let wanted = hash(plan.file());
+    let restarts =
+        |it: &Server| plan.restarting.as_ref() == Some(&it.name) && !(it.has(&wanted) && it.is_ready());
+    if let Some(server) = survey(site).await?.into_iter().find(restarts) {
+        return Ok(Taken::After(server.name));
+    }
+    let mut plan = plan.clone();
+    plan.restarting = Some(site.node.clone());
+    plan.store(site).await?;
+    Ok(Taken::PlanChanged)
+}
+
+/// Restarts the API server with another manifest. If it does not become healthy, the former manifest and file come back.
+async fn restart(
+    site: &Site<'_>,
+    manifest: &str,
+    former: Option<Secret<Vec<u8>>>,
+) -> Result<(), EncryptionError> {
+    let (context, name) = (site.context, Component::KubeApiServer.name());
+    let pods = StaticPodHost::observe(context.host, site.limit);
+    pods.runtime().await?;
+    let old = context.host.read(Path::new(API_SERVER_MANIFEST))?.ok_or(EncryptionError::NoControlPlane)?;
+    context.say(format!("Restarting the API server of {}.", site.node));
+    let Err(failure) = pods.put(context, &site.api, &[(name, manifest.as_bytes())]).await else {
+        let message = format!("The API server of {} has restarted.", site.node);
+        context.tell(Item::new("api-server", &site.node, "restarted", message).into());
+        return Ok(());
+    };
+    context.say("The API server is not healthy. Rolling back its manifest.");
+    if let Some(former) = former {
+        context.host.write_file(&FileSpec::new(&site.path, 0o600, former.expose()))?;
+    }
+    if let Err(e) = pods.put(context, &site.api, &[(name, &old)]).await {
+        let reason = Diagnostic::of(&e).one_line();
+        context.tell(Event::warning(format!(
+            "the API server is not healthy with its former manifest either: {reason}"
+        )));
+    }
+    Err(failure.into())
+}
+
+async fn wait_until_loaded(site: &Site<'_>, plan: &Plan) -> Result<(), EncryptionError> {
+    let (wanted, deadline) = (hash(plan.file()), Deadline::after(site.limit));
+    let mut has_waited = false;
+    loop {
+        let seen = match report(&site.client).await {
+            Ok(report) if report.file.as_ref() == Some(&wanted) => break,
+            Ok(report) if report.file.is_some() => "it still uses another version of the file".to_owned(),
+            Ok(_) => "its metrics name no such file".to_owned(),
+            Err(e) => e.cause(),
+        };
+        if deadline.passed() {
+            let (node, path) = (site.node.clone(), site.path.clone());
+            return Err(EncryptionError::NotLoaded { node, path, limit: site.limit, seen });
+        }
+        if !std::mem::replace(&mut has_waited, true) {
+            site.context.say(format!(
+                "Waiting for the API server of {}, which reads the keys once a minute.",
+                site.node
+            ));
+        }
+        sleep(PAUSE).await;
+    }
+    if has_waited {
+        let message = format!("The API server of {} has loaded the keys.", site.node);
+        site.context.tell(Item::new("api-server", &site.node, "loaded", message).into());
+    }
+    Ok(())
+}
+
+/// Ends a step that all API servers have taken. Returns how many objects were rewritten.
+async fn end_step(
+    site: &Site<'_>,
+    mut plan: Plan,
+    (now, last): (&Keyring, &Keyring),
+) -> Result<usize, EncryptionError> {
+    let mut rewritten = 0;
+    match plan.step {
+        Step::Read => plan.step = Step::Write,
+        Step::Write => {
+            let kms_key_id = common_kms_key(site, now).await?;
+            // Requests that an API server began with the old key reach etcd meanwhile.
+            sleep(PAUSE).await;
+            rewritten = rewrite(site, (now, last), kms_key_id).await?;
+            // An API server that has joined meanwhile may have written with the old key. The next round names it.
+            if !survey(site).await?.iter().all(|server| server.has(&hash(plan.file()))) {
+                return Ok(rewritten);
+            }
+            plan.step = Step::Drop;
+        }
+        Step::Drop => return plan.remove(site).await.map(|_| 0),
+    }
+    plan.store(site).await?;
+    Ok(rewritten)
+}
+
+/// If a KMS writes, waits until all API servers use its current key, and returns the id of that key.
+async fn common_kms_key(site: &Site<'_>, keyring: &Keyring) -> Result<Option<String>, EncryptionError> {
+    let Some(plugin) = keyring.writer.plugin() else { return Ok(None) };
+    let (deadline, mut has_waited) = (Deadline::after(site.limit), false);
+    loop {
+        let key_id = site.kms_key_id(&plugin).await?;
+        let wanted = hash(key_id.as_bytes());
+        // An API server is ready only after it has got a new seed for the key that its plugin has named.
+        let uses = |server: &Server| {
+            server
+                .report
+                .as_ref()
+                .is_ok_and(|it| it.is_ready && it.kms_keys.get(plugin.name) == Some(&wanted))
+        };
+        let nodes: Vec<String> =
+            survey(site).await?.into_iter().filter(|it| !uses(it)).map(|it| it.name).collect();
+        if nodes.is_empty() {
+            return Ok(Some(key_id));
+        }
+        if deadline.passed() {
+            return Err(EncryptionError::OtherKmsKey { nodes, key_id });
+        }
+        if !std::mem::replace(&mut has_waited, true) {
+            site.context
+                .say(format!("Waiting for {} to use the key {key_id:?} of the KMS.", nodes.join(", ")));
+        }
+        sleep(PAUSE).await;
+    }
+}

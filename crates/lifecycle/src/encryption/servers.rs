@@ -1,0 +1,167 @@
+//! The API servers of a cluster, and which file each has loaded.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use cluster::api::endpoint::local_url;
+use cluster::api::ip::parse_ip;
+use cluster::artifacts::node::CONTROL_PLANE_LABEL;
+use cluster::kube::{ApiError, Client, ObjectPath};
+use kubeadm::observed::control_plane_nodes;
+use serde_json::Value;
+
+use super::EncryptionError;
+use super::site::Site;
+use crate::endpoint::api_servers;
+
+/// Kubernetes has this metric since 1.34.
+const FILE_METRIC: &str = "apiserver_encryption_config_controller_last_config_info";
+const KMS_METRIC: &str = "apiserver_envelope_encryption_key_id_hash_status_last_timestamp_seconds";
+
+/// An API server.
+pub(super) struct Server {
+    /// The name of its node, or else its address.
+    pub name: String,
+    /// What it reports, or why it does not respond.
+    pub report: Result<Report, String>,
+}
+
+/// What an API server reports.
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct Report {
+    /// The hash of the file that it has loaded.
+    pub file: Option<String>,
+    /// By KMS provider, the hash of the key id that its plugin has named last.
+    pub kms_keys: BTreeMap<String, String>,
+    pub is_ready: bool,
+}
+
+impl Server {
+    /// Whether it has loaded the file with this hash.
+    pub fn has(&self, hash: &str) -> bool {
+        self.report.as_ref().is_ok_and(|report| report.file.as_deref() == Some(hash))
+    }
+
+    pub fn is_ready(&self) -> bool {
+        self.report.as_ref().is_ok_and(|report| report.is_ready)
+    }
+}
+
+/// Asks all API servers. One that is down is among them: it would come back with the file that it has.
+pub(super) async fn survey(site: &Site<'_>) -> Result<Vec<Server>, EncryptionError> {
+    let mut urls = site.ask(async || locate(&site.client).await).await?;
+    urls.insert(site.node.clone(), Some(site.client.server().to_owned()));
+    let mut servers = Vec::new();
+    for (name, url) in urls {
+        let report = match url {
+            Some(url) => {
+                report(&site.api.client_of(site.context.host, &url).await?).await.map_err(|e| e.cause())
+            }
+            None => Err("the node has no Pod of an API server".into()),
+        };
+        servers.push(Server { name, report });
+    }
+    Ok(servers)
+}
+
+/// The URL of each API server. No single list is complete: a mirror Pod is missing during a restart, and an address while the server is
+/// down.
+async fn locate(client: &Client) -> Result<BTreeMap<String, Option<String>>, ApiError> {
+    let nodes = client.list(&ObjectPath::collection("v1", "Node", "")?, None).await?;
+    let name = |node: &Value| node["metadata"]["name"].as_str().unwrap_or_default().to_owned();
+    let labelled = nodes.iter().filter(|node| node["metadata"]["labels"].get(CONTROL_PLANE_LABEL).is_some());
+    let mut urls: BTreeMap<String, Option<String>> = labelled.map(|node| (name(node), None)).collect();
+    let mut addresses: Vec<SocketAddr> = api_servers(client).await?;
+    for pod in control_plane_nodes::list(client).await? {
+        // Pods of a node that was removed stay for a while.
+        if nodes.iter().any(|node| name(node) == pod.name) {
+            addresses.retain(|address| Some(address.ip()) != parse_ip(&pod.server.advertise_address));
+            urls.insert(pod.name, Some(local_url(&pod.server)));
+        }
+    }
+    urls.extend(addresses.iter().map(|address| (address.to_string(), Some(format!("https://{address}")))));
+    Ok(urls)
+}
+
+/// Asks one API server.
+pub(super) async fn report(client: &Client) -> Result<Report, ApiError> {
+    let report = parse(&client.text("/metrics").await?);
+    Ok(Report { is_ready: client.health("/readyz").await?.0.is_success(), ..report })
+}
+
+fn parse(metrics: &str) -> Report {
+    let mut seen: Vec<(f64, &str, &str)> = samples(metrics, KMS_METRIC)
+        .filter_map(|(labels, time)| {
+            Some((time, label(labels, "provider_name")?, label(labels, "key_id_hash")?))
+        })
+        .collect();
+    seen.sort_by(|a, b| a.0.total_cmp(&b.0));
+    Report {
+        file: samples(metrics, FILE_METRIC).find_map(|(labels, _)| label(labels, "hash")).map(str::to_owned),
+        // A later entry replaces an earlier one.
+        kms_keys: seen.into_iter().map(|(_, provider, key)| (provider.to_owned(), key.to_owned())).collect(),
+        is_ready: false,
+    }
+}
+
+/// Labels and value of each sample of a metric.
+fn samples<'a>(metrics: &'a str, name: &'a str) -> impl Iterator<Item = (&'a str, f64)> {
+    metrics.lines().filter_map(move |line| {
+        let (labels, value) = line.strip_prefix(name)?.strip_prefix('{')?.rsplit_once("} ")?;
+        Some((labels, value.parse().ok()?))
+    })
+}
+
+fn label<'a>(labels: &'a str, name: &str) -> Option<&'a str> {
+    let value = labels.split("\",").find_map(|pair| pair.strip_prefix(name)?.strip_prefix("=\""))?;
+    Some(value.trim_end_matches('"'))
+}
+
+#[cfg(test)]
+mod tests {
+    use kubeadm::testbed::api::Api;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn metrics_name_the_file_and_the_newest_key() {
+        let metrics = format!(
+            "# HELP {FILE_METRIC} [ALPHA]\n\
+             {FILE_METRIC}{{apiserver_id_hash=\"sha256:1\",hash=\"sha256:2\"}} 1\n\
+             {KMS_METRIC}{{apiserver_id_hash=\"sha256:1\",key_id_hash=\"new\",provider_name=\"p\"}} 1.8e+09\n\
+             {KMS_METRIC}{{apiserver_id_hash=\"sha256:1\",key_id_hash=\"old\",provider_name=\"p\"}} 1.7e+09\n"
+        );
+        let kms_keys = BTreeMap::from([("p".to_owned(), "new".to_owned())]);
+        assert_eq!(parse(&metrics), Report { file: Some("sha256:2".into()), kms_keys, is_ready: false });
+        assert_eq!(parse(""), Report::default());
+    }
+
+    #[test]
+    fn an_api_server_counts_if_any_list_has_it() {
+        let api = Api::start(|request| {
+            let node =
+                |name: &str| json!({ "metadata": { "name": name, "labels": { CONTROL_PLANE_LABEL: "" } } });
+            let pod = |node: &str, address: &str| {
+                let annotations = json!({ cluster::artifacts::static_pod::API_SERVER_ENDPOINT: address });
+                json!({ "metadata": { "annotations": annotations }, "spec": { "nodeName": node } })
+            };
+            let answer = if request.contains("/nodes") {
+                json!({ "items": [node("cp1"), node("restarting"), { "metadata": { "name": "w1" } }] })
+            } else if request.contains("/pods") {
+                json!({ "items": [pod("cp1", "10.0.0.1:6443"), pod("removed", "10.0.0.2:6443")] })
+            } else {
+                json!({ "subsets": [{ "addresses": [{ "ip": "10.0.0.1" }, { "ip": "10.0.0.3" }] }] })
+            };
+            (200, answer)
+        });
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let found = runtime.block_on(async {
+            let client = Client::from_kubeconfig(&api.kubeconfig(""), &Default::default()).await.unwrap();
+            locate(&client).await.unwrap()
+        });
+        let found: Vec<_> = found.iter().map(|(name, url)| (name.as_str(), url.as_deref())).collect();
+        let (first, joining) = (Some("https://10.0.0.1:6443"), Some("https://10.0.0.3:6443"));
+        assert_eq!(found, [("10.0.0.3:6443", joining), ("cp1", first), ("restarting", None)]);
+    }
+}
