@@ -83,6 +83,10 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("lost clusters and lost majorities are restored; snapshots beside `etcdctl`")
         .results("backups.md")
         .example("--only majority"),
+    Command::campaign("encryption", encryption::FLAGS, encryption::run)
+        .about("12,000 Secrets are encrypted by runs that are killed; rotation, a KMS that fails, snapshots with old keys")
+        .time("45 min")
+        .example("--only load --secrets 1000"),
     Command::campaign("hard-way", hard_way::FLAGS, hard_way::run)
         .about("workers join without kubeadm's help, one of them with OpenRC, and are removed"),
     Command::campaign("selfhosting", selfhosting::FLAGS, selfhosting::run)

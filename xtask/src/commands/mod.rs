@@ -13,6 +13,7 @@ mod diagnoses;
 mod docs;
 mod downloads;
 mod emulated;
+mod encryption;
 mod endpoints;
 mod etcd;
 mod examples;
