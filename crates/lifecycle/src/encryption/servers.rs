@@ -71,7 +71,11 @@ async fn locate(client: &Client) -> Result<BTreeMap<String, Option<String>>, Api
     let name = |node: &Value| node["metadata"]["name"].as_str().unwrap_or_default().to_owned();
     let labelled = nodes.iter().filter(|node| node["metadata"]["labels"].get(CONTROL_PLANE_LABEL).is_some());
     let mut urls: BTreeMap<String, Option<String>> = labelled.map(|node| (name(node), None)).collect();
-    let mut addresses: Vec<SocketAddr> = api_servers(client).await?;
+    let mut addresses: Vec<SocketAddr> = match api_servers(client).await {
+        // With `--endpoint-reconciler-type=none`, API servers publish no addresses.
+        Err(e) if e.is_not_found() => Vec::new(),
+        addresses => addresses?,
+    };
     for pod in control_plane_nodes::list(client).await? {
         // Pods of a node that was removed stay for a while.
         if nodes.iter().any(|node| name(node) == pod.name) {
@@ -148,7 +152,7 @@ mod tests {
             };
             let answer = if request.contains("/nodes") {
                 json!({ "items": [node("cp1"), node("restarting"), { "metadata": { "name": "w1" } }] })
-            } else if request.contains("/pods") {
+            } else if request.contains("pods?") {
                 json!({ "items": [pod("cp1", "10.0.0.1:6443"), pod("removed", "10.0.0.2:6443")] })
             } else {
                 json!({ "subsets": [{ "addresses": [{ "ip": "10.0.0.1" }, { "ip": "10.0.0.3" }] }] })
