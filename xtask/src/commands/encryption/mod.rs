@@ -91,8 +91,8 @@ fn refused(machine: &Machine, line: &str, code: &str) -> Result<(), Error> {
     expect(&format!("`{line}` fails with {code}"), is_refused, &output.both())
 }
 
-/// Starts a command of the program, and kills it some time after it has printed a line with these words.
-fn kill_after(machine: &Machine, line: &str, sign: &str, delay: Duration) -> Result<(), Error> {
+/// Starts a command of the program, and kills it some time after it has printed a line with these words. Returns what it printed.
+fn kill_after(machine: &Machine, line: &str, sign: &str, delay: Duration) -> Result<String, Error> {
     let mut running =
         machine.command(&[&["sh", "-c", "exec \"$@\" 2>&1", "sh"], &words(line)[..]].concat()).spawn()?;
     let mut printed = String::new();
@@ -106,7 +106,8 @@ fn kill_after(machine: &Machine, line: &str, sign: &str, delay: Duration) -> Res
     let was_running = is_seen && running.child().try_wait().is_ok_and(|status| status.is_none());
     let is_killed = was_running && running.kill().is_ok();
     let _ = running.wait();
-    expect(&format!("`{line}` is killed after it has printed {sign:?}"), is_killed, &printed)
+    expect(&format!("`{line}` is killed after it has printed {sign:?}"), is_killed, &printed)?;
+    Ok(printed)
 }
 
 fn shell(machine: &Machine, script: &str) -> Result<String, Error> {

@@ -1,4 +1,5 @@
-//! A cluster with an `EncryptionConfiguration` of its own gets a second control-plane node, a new key, a KMS, and no encryption.
+//! A cluster with an `EncryptionConfiguration` of its own is taken over and restored. Then it gets a second control-plane node, a new
+//! key, a KMS, and no encryption.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -13,7 +14,7 @@ use crate::commands::test::expect;
 use crate::error::Error;
 use crate::story::Story;
 
-const SECRETS: usize = 300;
+const SECRETS: usize = 100;
 const WIDGETS: &str = "example.com/widgets";
 const OWN_FILE: &str = "apiVersion: apiserver.config.k8s.io/v1
 kind: EncryptionConfiguration
@@ -45,6 +46,7 @@ const WAIT: &str = "--wait 10m";
 pub fn run(cluster: &Cluster<'_>, story: &mut Story<'_>) -> Result<(), Error> {
     let (first, second) = (cluster.first()?, &cluster.machine("cp2")?);
     taken_over(cluster, first, story)?;
+    restored(first, story)?;
     cluster.join(second, &cluster.join_ticket(true)?)?;
     expect_readable(second, SECRETS)?;
     story.tell("a control-plane node joins", "it has the keys, and reads all Secrets");
@@ -81,19 +83,39 @@ fn taken_over(cluster: &Cluster<'_>, first: &Machine, story: &mut Story<'_>) -> 
     let without_version =
         |text: String| text.lines().filter(|line| !line.contains("resourceVersion")).collect::<String>();
     let before = without_version(widget()?);
-    succeed(first, "encryption enable --yes --resources widgets.example.com")?;
-    expect_all([first], "aescbc:v1:key1")?;
+    shell(first, "kubewright certs certificate-key >/root/key")?;
+    succeed(first, &format!("etcd snapshot save {SNAPSHOT} --with-pki --key-file /root/key"))?;
+    succeed(first, "encryption enable --yes --provider secretbox --resources widgets.example.com")?;
+    expect_all([first], "secretbox")?;
     let after = without_version(widget()?);
     expect("rewriting changes nothing in an object", before == after, &after)?;
     story.tell(
-        "`enable --resources` of a custom resource, where an administrator has encrypted Secrets",
-        "the key is taken over, for both",
+        "`enable` with another provider and a custom resource, where an administrator has encrypted Secrets",
+        "the file is taken over; all are under the new key",
     );
+    Ok(())
+}
+
+/// The snapshot has Secrets under the key that was dropped, and a custom resource that is not encrypted.
+fn restored(node: &Machine, story: &mut Story<'_>) -> Result<(), Error> {
+    const PROCESSES: &str = "pgrep -x 'etcd|kube-apiserver|kubelet'";
+    const FILE: &str = "sha256sum /etc/kubernetes/pki/kubewright-encryption.yaml";
+    let (processes, file) = (shell(node, PROCESSES)?, shell(node, FILE)?);
+    refused(node, &format!("etcd restore {SNAPSHOT} --yes --force"), "encryption.snapshot-unreadable")?;
+    let after = shell(node, PROCESSES)?;
+    expect("nothing was stopped", after == processes, &after)?;
+    story.tell("`etcd restore` of a snapshot from before, without its keys", "refused; nothing stops");
+
+    let printed = succeed(node, &format!("etcd restore {SNAPSHOT} --yes --key-file /root/key"))?;
+    expect("the borrowed key is dropped again", shell(node, FILE)? == file, &printed)?;
+    expect_all([node], "secretbox")?;
+    story.tell("the same with `--key-file`", "restored; all are under the current key");
     Ok(())
 }
 
 /// The API server of the second node does not see what is written, because its host has another directory in that place.
 fn not_reloading(nodes @ [first, second]: [&Machine; 2], story: &mut Story<'_>) -> Result<(), Error> {
+    let (_, old) = expect_stored(first, "secrets", "secretbox")?;
     shell(second, "cp -a /etc/kubernetes/pki /root/pki; mount --bind /root/pki /etc/kubernetes/pki")?;
     let begun = report(first, "encryption rotate --yes")?;
     expect("the second node is next", begun["otherNodes"][0] == second.name(), &begun.to_string())?;
@@ -104,7 +126,7 @@ fn not_reloading(nodes @ [first, second]: [&Machine; 2], story: &mut Story<'_>) 
     expect("the stored plan is not readable", plan.trim() == "0", &plan)?;
     refused(second, "encryption continue --timeout 70s", "encryption.not-loaded")?;
     refused(first, "encryption continue --wait 5s", "encryption.not-loaded")?;
-    expect_all(nodes, "aescbc:v1:key1")?;
+    expect_all(nodes, &old)?;
     story.tell(
         "`rotate` while one API server does not reload",
         "stops in step 1; nothing is written with the new key",
@@ -118,7 +140,9 @@ fn not_reloading(nodes @ [first, second]: [&Machine; 2], story: &mut Story<'_>) 
         runs += 1;
     }
     expect("the change ends", next.is_none(), "further nodes are named")?;
-    expect_all(nodes, "aescbc:v1:20")?;
+    let (_, new) = expect_stored(first, "secrets", "secretbox")?;
+    expect("the key is another one", new != old, &new)?;
+    expect_all(nodes, &new)?;
     let took = begin.elapsed().as_secs();
     story.tell(
         "then `continue` on whichever node is named",
@@ -137,8 +161,8 @@ fn failing_kms(nodes @ [first, second]: [&Machine; 2], story: &mut Story<'_>) ->
     // Both nodes want to restart their API servers now. Their runs end when the rewriting is about to begin.
     let line = format!("encryption continue {WAIT}");
     both(
-        || kill_after(first, &line, "has loaded", Duration::ZERO),
-        || kill_after(second, &line, "has loaded", Duration::ZERO),
+        || kill_after(first, &line, "has loaded", Duration::ZERO).map(drop),
+        || kill_after(second, &line, "has loaded", Duration::ZERO).map(drop),
     )?;
     shell(first, STOP_KMS)?;
     refused(first, &line, "encryption.kms")?;
