@@ -79,7 +79,11 @@ pub enum EncryptionError {
 }
 
 fn lacking(missing: &[(Protection, usize)]) -> String {
-    missing.iter().map(|(key, count)| format!("{key} for {count} values")).collect::<Vec<_>>().join(", and ")
+    missing
+        .iter()
+        .map(|(key, count)| format!("{key} for {count} of the values"))
+        .collect::<Vec<_>>()
+        .join(", and ")
 }
 
 impl Explain for EncryptionError {

@@ -240,7 +240,7 @@ mod tests {
 
     #[test]
     fn a_snapshot_that_no_key_opens_is_refused() {
-        let refused = "the API server could not read the snapshot: it lacks aescbc:old for 1 values";
+        let refused = "the API server could not read the snapshot: it lacks aescbc:old for 1 of the values";
         assert_eq!(restored(MANAGED, "secrets = new", &[], OLD), refused);
         assert_eq!(restored(MANAGED, "secrets = old/other", &["secrets = old"], OLD), refused);
         assert_eq!(restored("/own.yaml", "secrets = new", &["secrets = old"], OLD), refused);
