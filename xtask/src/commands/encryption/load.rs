@@ -23,6 +23,19 @@ const KILLS: [&str; 10] = [
     "Rewrote",
     "step 3 of 3",
 ];
+const POLICY: &str = "apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: frozen}
+spec:
+  matchConstraints:
+    resourceRules: [{apiGroups: [''], apiVersions: [v1], operations: [UPDATE], resources: [secrets]}]
+  validations: [{expression: \"!object.metadata.name.startsWith('kept-')\"}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: frozen}
+spec: {policyName: frozen, validationActions: [Deny]}
+";
 
 pub fn run(cluster: &Cluster<'_>, secrets: usize, story: &mut Story<'_>) -> Result<(), Error> {
     let node = cluster.first()?;
@@ -32,7 +45,7 @@ pub fn run(cluster: &Cluster<'_>, secrets: usize, story: &mut Story<'_>) -> Resu
     refused(node, "encryption rotate --yes", "encryption.usage")?;
     refused(node, "encryption enable --yes --resources secret", "encryption.usage")?;
     refused(node, "encryption enable", "encryption.not-confirmed")?;
-    let first = killed(node, secrets, story)?;
+    let first = killed(cluster, secrets, story)?;
 
     let (load, begin) = (Load::begin(node, secrets)?, Instant::now());
     let printed = succeed(node, "encryption rotate --yes")?;
@@ -44,7 +57,8 @@ pub fn run(cluster: &Cluster<'_>, secrets: usize, story: &mut Story<'_>) -> Resu
 }
 
 /// Returns the prefix of the new key.
-fn killed(node: &Machine, secrets: usize, story: &mut Story<'_>) -> Result<String, Error> {
+fn killed(cluster: &Cluster<'_>, secrets: usize, story: &mut Story<'_>) -> Result<String, Error> {
+    let node = cluster.first()?;
     let (load, begin) = (Load::begin(node, secrets)?, Instant::now());
     for (sign, line) in KILLS.iter().zip(["encryption enable --yes", "encryption continue"].iter().cycle()) {
         let delay = match *sign {
@@ -53,6 +67,9 @@ fn killed(node: &Machine, secrets: usize, story: &mut Story<'_>) -> Result<Strin
             _ => 0,
         };
         let printed = kill_after(node, line, sign, Duration::from_millis(delay))?;
+        if *sign == "step 2 of 3" {
+            denied(cluster, node, story)?;
+        }
         if *sign == "Rewrote" {
             story
                 .tell("`enable`: the run that rewrites what five killed runs have left", rewriting(&printed));
@@ -68,6 +85,20 @@ fn killed(node: &Machine, secrets: usize, story: &mut Story<'_>) -> Result<Strin
     let result = format!("{took} s; all {count} Secrets are under the new key, and readable; {seen}");
     story.tell(&format!("`enable`, killed {} times", KILLS.len()), &result);
     Ok(prefix)
+}
+
+/// While objects cannot be rewritten, the change does not get to its last step.
+fn denied(cluster: &Cluster<'_>, node: &Machine, story: &mut Story<'_>) -> Result<(), Error> {
+    cluster.apply(POLICY)?;
+    refused(node, "encryption continue", "encryption.not-rewritten")?;
+    let status = succeed(node, "encryption status --output jsonpath={.change.step},{.keys[1]}")?;
+    expect("the old provider stays", status.trim() == "write,identity", &status)?;
+    cluster.kubectl(&["delete", "validatingadmissionpolicy,validatingadmissionpolicybinding", "frozen"])?;
+    story.tell(
+        "an admission policy denies updates of Secrets",
+        "the run stops in step 2; the old provider stays",
+    );
+    Ok(())
 }
 
 /// What a run has said about its rewriting.
