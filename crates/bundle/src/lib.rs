@@ -17,6 +17,7 @@ mod write;
 
 pub use collect::files_below;
 pub use error::BundleError;
+pub use frame::digest;
 pub use manifest::{CONFORMANCE, Entry, IMAGES, Manifest, ROOT};
 pub use read::{Bundle, Verified};
 pub use write::{Content, Source, create, write};

@@ -51,6 +51,12 @@ impl Entry {
     pub fn is(&self, content: &[u8]) -> bool {
         content.len() as u64 == self.size && frame::digest(content) == self.sha256
     }
+
+    /// The image that it is an archive of. Archives are named after their images: `images/registry.k8s.io/pause/3.10.2.tar`.
+    pub fn image(&self) -> Option<String> {
+        let (repository, tag) = self.path.strip_prefix(IMAGES)?.strip_suffix(".tar")?.rsplit_once('/')?;
+        Some(format!("{repository}:{tag}"))
+    }
 }
 
 impl Manifest {

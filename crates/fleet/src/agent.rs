@@ -1,6 +1,6 @@
 //! What this program does on a host while another machine works on the cluster: it answers questions, a line each.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Read};
 use std::net::IpAddr;
@@ -14,11 +14,15 @@ use kubeadm::{Context, Event, Reporter};
 use lifecycle::endpoint::kubeconfig_for_others;
 use lifecycle::node::facts::HostFacts;
 use lifecycle::node::marks::{MarkRequest, mark_node};
+use lifecycle::node::own_settings::{
+    Arguments, OwnSettings, Received, compare_own_settings, follow_labels, remember_own_settings,
+    set_arguments, show_former_patches,
+};
 use lifecycle::node::reach::{Listeners, Port, Target, reach};
 use lifecycle::node::settled::{Edit, Verdict, begin, edits, judge, settle};
 use lifecycle::node::shared_settings::{
-    announce_settings, compare_settings, configure_kube_proxy, follow_names, has_older_manifests,
-    remember_settings, settings_followed,
+    announce_settings, cluster_fields, compare_settings, configure_kube_proxy, follow_names,
+    has_older_manifests, remember_fields, remember_settings, settings_followed,
 };
 use lifecycle::node::turn::{Reservation, Turn, lock_host, reserve_cluster};
 use lifecycle::node::{known_nodes, uncordon_node};
@@ -116,6 +120,26 @@ pub enum Question {
         /// Which.
         node: String,
     },
+    /// What its cluster has of other fields of the file: [`lifecycle::node::shared_settings::ClusterFields`].
+    Fields {
+        /// What the file says of the Pod network.
+        network: String,
+    },
+    /// To let its cluster remember such fields.
+    RememberFields {
+        /// All of them, by name.
+        fields: BTreeMap<String, String>,
+    },
+    /// How it differs from what the file says of it alone: [`lifecycle::node::own_settings::OwnChanges`].
+    OwnSettings(OwnSettings),
+    /// To remember what it has got of that.
+    Received(Received),
+    /// To restart its kubelet with these arguments.
+    Arguments(Arguments),
+    /// To change or remove these labels among the arguments of its kubelet.
+    Labels(BTreeMap<String, Option<String>>),
+    /// To show the next upgrade which patches it has.
+    FormerPatches,
     /// To listen at these ports, and at no others. The answer is at which nobody else did.
     Listen {
         /// The host's own address.
@@ -157,14 +181,18 @@ impl fmt::Display for Question {
             Self::Edits => "looking for changes of others",
             Self::Begin { .. } | Self::Settle { .. } => "noting what the host is like",
             Self::Judge(_) => "settling changes of others",
-            Self::Settings { .. } | Self::OlderManifests { .. } => {
+            Self::Settings { .. } | Self::OlderManifests { .. } | Self::Fields { .. } => {
                 "comparing the settings of its cluster with the file"
             }
             Self::Names => "adding names to the certificate of the API server",
             Self::Announce { .. }
             | Self::KubeProxy { .. }
             | Self::Remember { .. }
+            | Self::RememberFields { .. }
             | Self::Followed { .. } => "changing the settings of its cluster",
+            Self::OwnSettings(_) => "comparing the node with the file",
+            Self::Received(_) | Self::FormerPatches => "noting what the node has got",
+            Self::Arguments(_) | Self::Labels(_) => "changing the arguments of the kubelet",
             Self::Listen { .. } => "listening for other hosts",
             Self::Reach { .. } => "connecting to other hosts",
         })
@@ -301,6 +329,27 @@ async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Re
         Question::Names => serde_json::to_value(follow_names(context).await.map_err(|e| refuse(&e))?),
         Question::Followed { node } => {
             serde_json::to_value(settings_followed(context, &node).await.map_err(|e| refuse(&e))?)
+        }
+        Question::Fields { network } => {
+            serde_json::to_value(cluster_fields(context, &network).await.map_err(|e| refuse(&e))?)
+        }
+        Question::RememberFields { fields } => {
+            serde_json::to_value(remember_fields(context, fields).await.map_err(|e| refuse(&e))?)
+        }
+        Question::OwnSettings(settings) => {
+            serde_json::to_value(compare_own_settings(context, &settings).await.map_err(|e| refuse(&e))?)
+        }
+        Question::Received(received) => {
+            serde_json::to_value(remember_own_settings(context, received).await.map_err(|e| refuse(&e))?)
+        }
+        Question::Arguments(arguments) => {
+            serde_json::to_value(set_arguments(context, &arguments).await.map_err(|e| refuse(&e))?)
+        }
+        Question::Labels(changed) => {
+            serde_json::to_value(follow_labels(context, &changed).map_err(|e| refuse(&e))?)
+        }
+        Question::FormerPatches => {
+            serde_json::to_value(show_former_patches(context).map_err(|e| refuse(&e))?)
         }
         Question::Listen { address, ports } => {
             let (listeners, opened) = Listeners::open(address, &ports).await;

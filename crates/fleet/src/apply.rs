@@ -5,19 +5,22 @@ use std::time::Duration;
 
 use cluster::api::endpoint::parse_host_port;
 use cluster::artifacts::node_labels::ZONE;
-use kubeadm::network::Source;
 use lifecycle::endpoint::proxy::PORT;
 use lifecycle::node::facts::HostFacts;
+use lifecycle::node::own_settings::{BundleContents, Phase, Received};
 use lifecycle::node::reach::{Port, Protocol, Reach, Target};
 use lifecycle::node::shared_settings::SettingChanges;
 use serde_json::{Value, json};
 
 use crate::FleetError;
 use crate::agent::Question;
+use crate::changes::receive;
 use crate::connection::{Connection, PATIENCE, Parcel};
+use crate::file::endpoint::is_same_address;
 use crate::file::{Endpoint, HostSpec, Role};
 use crate::hosts::Fleet;
 use crate::invitation::Invitation;
+use crate::plan::remembered_of;
 
 /// How long the token is valid that `init` makes for those who join by hand. Here, each host gets its own.
 const UNUSED_TOKEN: &str = "1s";
@@ -25,8 +28,6 @@ const UNUSED_TOKEN: &str = "1s";
 const API_VERSION: &str = "kubeadm.k8s.io/v1beta4";
 /// What the copy of a bundle is called on a host.
 const BUNDLE: &str = "bundle";
-/// The same of the manifest of a Pod network.
-const MANIFEST: &str = "network.yaml";
 
 /// A bundle for hosts, which accept no other.
 #[derive(Clone, Debug)]
@@ -35,6 +36,8 @@ pub struct Supply {
     pub file: Parcel,
     /// What `bundle create` prints: `sha256:...`.
     pub digest: String,
+    /// What nodes remember of it.
+    pub contents: BundleContents,
 }
 
 /// A host that is worked on.
@@ -47,7 +50,7 @@ pub(crate) struct Site<'a> {
 }
 
 impl Site<'_> {
-    fn operate(&self, words: &[&str], input: &[u8]) -> Result<(), FleetError> {
+    pub(crate) fn operate(&self, words: &[&str], input: &[u8]) -> Result<(), FleetError> {
         self.connection.operate(words, input, self.event).map(drop)
     }
 }
@@ -96,6 +99,8 @@ impl Fleet<'_> {
                 let reason = format!("it does not reach {}, port {PORT}", shared.virtual_address);
                 Err(FleetError::unfit(&node.name, &reason, None))
             }
+            // Before a certificate has its name, nobody can try it. `endpoint set` does, before it sends anybody there.
+            Some(Endpoint::Elsewhere(_)) => Ok(()),
             // As the kubelet, it asks by the proxy which API servers there are.
             _ => node.ask(&["endpoint", "proxy", "refresh"], &[]).map(drop),
         }
@@ -111,7 +116,11 @@ impl Fleet<'_> {
     pub(crate) fn switch_endpoint(&self, site: Site<'_>) -> Result<(), FleetError> {
         self.add_endpoint(site.connection)?;
         let facts: HostFacts = site.connection.query(&Question::Facts)?;
-        if facts.reaches == self.file.endpoint_address() {
+        if facts
+            .reaches
+            .zip(self.file.endpoint_address())
+            .is_some_and(|(found, wanted)| is_same_address(&found, &wanted))
+        {
             return Ok(());
         }
         let reason =
@@ -125,20 +134,13 @@ impl Fleet<'_> {
         let mut first = self.complete(site.host.creating(), site)?;
         first["bootstrapTokens"] = json!([{ "ttl": UNUSED_TOKEN }]);
         let config = documents(&[first], &self.cluster());
-        // A manifest may be a file of this machine.
-        let named = self.file.network.as_ref();
-        let manifest = named.and_then(|name| match Source::parse(name) {
-            Source::File(path) => Parcel::new(&path).ok(),
-            _ => None,
-        });
-        let brought = manifest.map(|file| site.connection.bring_file(MANIFEST, &file)).transpose()?;
-        let network = brought.as_ref().or(named);
-        let words = ["init", "--config", "/dev/stdin"].into_iter();
-        let words = words.chain(network.iter().flat_map(|network| ["--network", network.as_str()]));
-        let words = words.chain(self.without_timers());
-        site.operate(&words.collect::<Vec<_>>(), config.as_bytes())?;
-        brought.map_or(Ok(()), |path| site.connection.forget_file(&path))?;
-        self.remember_on(site.connection)
+        self.with_network(site.connection, |network| {
+            let words = ["init", "--config", "/dev/stdin"].into_iter();
+            let words = words.chain(network.into_iter().flat_map(|network| ["--network", network]));
+            site.operate(&words.chain(self.without_timers()).collect::<Vec<_>>(), config.as_bytes())
+        })?;
+        self.remember_on(site.connection)?;
+        site.connection.query(&Question::RememberFields { fields: remembered_of(self.file) })
     }
 
     /// The host becomes a further node, with credentials that end when it is one, or has failed to become one.
@@ -223,33 +225,30 @@ impl Fleet<'_> {
         })
     }
 
-    /// Images come from the bundle, which stays there for the upgrade of the node.
-    pub(crate) fn load_images(&self, site: Site<'_>, bundle: &Supply) -> Result<(), FleetError> {
+    /// Images come from the bundle, which stays there for the upgrade of the node. Returns where it is.
+    pub(crate) fn load_images(&self, site: Site<'_>, bundle: &Supply) -> Result<String, FleetError> {
         let path = site.connection.bring_file(BUNDLE, &bundle.file)?;
-        site.connection.ask(&["bundle", "load", &path, "--digest", &bundle.digest], &[]).map(drop)
+        site.connection.ask(&["bundle", "load", &path, "--digest", &bundle.digest], &[])?;
+        Ok(path)
     }
 
     /// The control plane gets the version of the file, and with it what the cluster keeps for all nodes.
     pub(crate) fn upgrade_cluster(&self, site: Site<'_>) -> Result<(), FleetError> {
-        self.upgrade(site, &["apply", &self.file.kubernetes_version, "--yes"])
+        self.upgrade(site, &["apply", &self.file.kubernetes_version, "--yes"], &Phase::ALL)
     }
 
-    /// The rest of a control plane, the kubelet and the container runtime follow. Pods are away, or go.
-    pub(crate) fn upgrade_node(&self, site: Site<'_>, bundle: &Supply) -> Result<(), FleetError> {
+    /// The node gets the programs of the bundle, and these phases of an upgrade run. Pods are away, or go.
+    pub(crate) fn upgrade_node(
+        &self,
+        site: Site<'_>,
+        bundle: &Supply,
+        phases: &[Phase],
+    ) -> Result<(), FleetError> {
         let path = site.connection.bring_file(BUNDLE, &bundle.file)?;
         let words = ["node", "--drain", "--bundle", &path, "--digest", &bundle.digest];
-        self.upgrade(site, &words.into_iter().chain(self.file.drain.allowed()).collect::<Vec<_>>())?;
+        self.upgrade(site, &words.into_iter().chain(self.file.drain.allowed()).collect::<Vec<_>>(), phases)?;
+        receive(site.connection, Received::Bundle(bundle.contents.clone()))?;
         site.connection.forget_file(&path)
-    }
-
-    fn upgrade(&self, site: Site<'_>, words: &[&str]) -> Result<(), FleetError> {
-        let ignored = &self.file.ignore_preflight_errors;
-        let ignored =
-            (!ignored.is_empty()).then(|| format!("--ignore-preflight-errors={}", ignored.join(",")));
-        let patches = site.host.patches.as_ref().map(|patches| patches.send(site.connection)).transpose()?;
-        let patches = patches.iter().flat_map(|directory| ["--patches", directory]);
-        let words = ["upgrade"].into_iter().chain(words.iter().copied()).chain(ignored.as_deref());
-        site.operate(&words.chain(patches).collect::<Vec<_>>(), &[])
     }
 
     /// The settings that all nodes share become those of the file. What differs is looked up once more: an upgrade may have changed it.
@@ -272,11 +271,7 @@ impl Fleet<'_> {
         self.remember_on(member)
     }
 
-    /// The cluster remembers what the file says: what is deleted from it later has to be told from what others have set.
-    pub fn remember(&self, member: &str) -> Result<(), FleetError> {
-        self.connections.get(member).map_or(Ok(()), |member| self.remember_on(member))
-    }
-
+    /// The cluster remembers the documents of the file: what is deleted from them later has to be told from what others have set.
     fn remember_on(&self, member: &Connection) -> Result<(), FleetError> {
         member.query(&Question::Remember { wanted: self.file.kubeadm.to_vec() })
     }
@@ -289,9 +284,9 @@ impl Fleet<'_> {
         }
         // Apart from the kubelet, which may refuse what is new.
         if member.query(&Question::OlderManifests { node: node() })? {
-            self.upgrade(site, &["node", "--manifest-edits=keep", "--skip-phases=kubelet-config,addon"])?;
+            self.repeat(site, Phase::ControlPlane)?;
         }
-        self.upgrade(site, &["node", "--skip-phases=control-plane,addon"])?;
+        self.repeat(site, Phase::Kubelet)?;
         member.query(&Question::Followed { node: node() })
     }
 

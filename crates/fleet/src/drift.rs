@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use cluster::artifacts::node::CONTROL_PLANE_LABEL;
 use lifecycle::node::KnownNode;
 use lifecycle::node::marks::{MarkRequest, Marks};
 use lifecycle::node::settled::Edit;
 use serde::{Deserialize, Serialize};
 
-use crate::file::{HostSpec, Taint};
+use crate::file::{Effect, HostSpec, Role, Taint};
 
 /// Domains whose labels and taints belong to Kubernetes, its components and cloud providers.
 const RESERVED: [&str; 2] = ["kubernetes.io", "k8s.io"];
@@ -23,6 +24,14 @@ pub enum Kind {
     Taint,
     /// A setting that all nodes share: `KubeletConfiguration.maxPods`.
     Setting,
+    /// An argument of the kubelet of one node.
+    Argument,
+    /// A file with a patch. Its values are digests.
+    Patch,
+    /// A program or a unit from the bundle. Its values are digests.
+    Program,
+    /// An image from the bundle. Its values are digests.
+    Image,
 }
 
 impl Kind {
@@ -32,11 +41,15 @@ impl Kind {
             Self::Label => "label",
             Self::Taint => "taint",
             Self::Setting => "setting",
+            Self::Argument => "argument",
+            Self::Patch => "patch",
+            Self::Program => "program",
+            Self::Image => "image",
         }
     }
 }
 
-/// A label, a taint or a setting that is to be changed.
+/// Something that is to be changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Difference {
@@ -52,10 +65,30 @@ pub struct Difference {
     pub is_drift: bool,
 }
 
+impl Difference {
+    /// A change of the file.
+    pub(crate) fn new(kind: Kind, name: &str, from: Option<String>, to: Option<String>) -> Self {
+        Self { kind, name: name.into(), from, to, is_drift: false }
+    }
+
+    /// Whether it is a label of Kubernetes, such as the zone. A kubelet that has one among its arguments may set it again when it starts.
+    pub(crate) fn concerns_kubelet(&self) -> bool {
+        self.kind == Kind::Label && is_reserved(&self.name)
+    }
+}
+
 impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let kind = if self.kind == Kind::Setting { String::new() } else { format!("{} ", self.kind.name()) };
         let name = &self.name;
+        let kind = match (self.kind, &self.from, &self.to) {
+            (Kind::Program, ..) => return write!(f, "replace {name}"),
+            (Kind::Image, ..) => return write!(f, "load image {name}"),
+            (Kind::Patch, None, Some(_)) => return write!(f, "apply the new patch {name}"),
+            (Kind::Patch, Some(_), Some(_)) => return write!(f, "apply the changed patch {name}"),
+            (Kind::Setting, ..) => String::new(),
+            (Kind::Argument, ..) => "kubelet argument ".into(),
+            (kind, ..) => format!("{} ", kind.name()),
+        };
         let drift = if self.is_drift { ", changed by somebody else" } else { "" };
         let was = |from: &Option<String>| from.as_ref().map_or("not set".into(), |from| format!("{from:?}"));
         match &self.to {
@@ -68,13 +101,7 @@ impl fmt::Display for Difference {
 impl From<&Edit> for Difference {
     fn from(edit: &Edit) -> Self {
         let field = edit.field.as_deref().unwrap_or_default();
-        Self {
-            kind: Kind::Setting,
-            name: format!("{}.{field}", edit.place),
-            from: edit.from.clone(),
-            to: edit.to.clone(),
-            is_drift: false,
-        }
+        Self::new(Kind::Setting, &format!("{}.{field}", edit.place), edit.from.clone(), edit.to.clone())
     }
 }
 
@@ -85,11 +112,20 @@ pub(crate) fn wanted(host: &HostSpec) -> Marks {
     Marks { labels: host.labels.clone(), taints: host.taints.iter().flatten().map(taint).collect() }
 }
 
-/// What is to be changed on a node.
-pub(crate) fn differences(host: &HostSpec, node: &KnownNode) -> Vec<Difference> {
-    let wanted = wanted(host);
+/// What is to be changed on a node. `named_taints`: whether the file named its taints last time, if the node remembers that.
+pub(crate) fn differences(host: &HostSpec, node: &KnownNode, named_taints: Option<bool>) -> Vec<Difference> {
+    let (mut wanted, mut applied) = (wanted(host), node.applied.taints.clone());
+    // A control-plane node has this taint if the file names none. People remove it by hand, so it follows only a change of the file.
+    let usual = format!("{CONTROL_PLANE_LABEL}:{:?}", Effect::NoSchedule);
+    match (host.role, named_taints, &host.taints) {
+        (Role::Worker, ..) => {}
+        (_, Some(false), Some(_)) => _ = applied.insert(usual, String::new()),
+        (_, Some(true), None) => _ = wanted.taints.insert(usual, String::new()),
+        (_, _, None) => _ = applied.remove(&usual),
+        _ => {}
+    }
     let labels = compare(Kind::Label, &wanted.labels, &node.applied.labels, &node.marks.labels);
-    let taints = compare(Kind::Taint, &wanted.taints, &node.applied.taints, &node.marks.taints);
+    let taints = compare(Kind::Taint, &wanted.taints, &applied, &node.marks.taints);
     labels.chain(taints).collect()
 }
 
@@ -121,16 +157,19 @@ fn compare<'a>(
 pub(crate) fn foreign(host: &HostSpec, node: &KnownNode) -> Vec<String> {
     let (wanted, applied) = (wanted(host), &node.applied);
     let is_foreign = |name: &&String, wanted: &Values, applied: &Values, present: &Values| {
-        let domain = name.split_once('/').map_or("", |(domain, _)| domain);
-        let is_reserved = RESERVED
-            .iter()
-            .any(|it| domain.strip_suffix(it).is_some_and(|rest| rest.is_empty() || rest.ends_with('.')));
-        !is_reserved && !wanted.contains_key(*name) && applied.get(*name) != present.get(*name)
+        !is_reserved(name) && !wanted.contains_key(*name) && applied.get(*name) != present.get(*name)
     };
     let Marks { labels, taints } = &node.marks;
     let labels = labels.keys().filter(|name| is_foreign(name, &wanted.labels, &applied.labels, labels));
     let taints = taints.keys().filter(|name| is_foreign(name, &wanted.taints, &applied.taints, taints));
     labels.chain(taints).cloned().collect()
+}
+
+fn is_reserved(name: &str) -> bool {
+    let domain = name.split_once('/').map_or("", |(domain, _)| domain);
+    RESERVED
+        .iter()
+        .any(|it| domain.strip_suffix(it).is_some_and(|rest| rest.is_empty() || rest.ends_with('.')))
 }
 
 /// The request that makes these changes, and notes what the file says.
@@ -200,7 +239,7 @@ hosts:
         let applied = Marks { labels: values("old=1"), ..Marks::default() };
         let node = KnownNode { marks, applied, ..KnownNode::default() };
         assert_eq!(foreign(host, &node), ["example.org/c", "team", "mine:NoExecute"]);
-        let changes = differences(host, &node);
+        let changes = differences(host, &node, None);
         assert_eq!(changes.len(), 1, "{changes:?}");
         let request = request(host, &changes);
         assert_eq!(request.labels["old"], None);

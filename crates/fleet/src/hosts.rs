@@ -13,7 +13,6 @@ use lifecycle::node::KnownNode;
 use lifecycle::node::facts::HostFacts;
 use lifecycle::node::reach::{Port, Reach, Target};
 use lifecycle::node::settled::{Edit, Verdict};
-use lifecycle::node::shared_settings::SettingChanges;
 
 use crate::FleetError;
 use crate::agent::{Question, SILENCE};
@@ -24,7 +23,7 @@ use crate::reach::{self, Way};
 use crate::together::together;
 
 /// So many hosts are asked at once.
-const CROWD: usize = 32;
+pub(crate) const CROWD: usize = 32;
 /// A server with usual settings never refuses so many logins at once: `MaxStartups` of sshd_config(5).
 const LOGINS: usize = 8;
 /// How long a command may take that another run has left on a host.
@@ -67,9 +66,8 @@ impl<'a> Arrival<'a> {
         }
         let silent = absent.into_iter().map(|(host, _)| host.name.clone()).collect();
         let hosts = self.fleet.settle(self.hosts, told)?;
-        let (nodes, edits) = (self.fleet.nodes(&hosts)?, self.fleet.edits(&hosts)?);
-        let settings = self.fleet.settings(&hosts)?;
-        Ok((self.fleet, Seen { hosts, silent, nodes, edits, settings }))
+        let seen = self.fleet.survey(hosts, silent)?;
+        Ok((self.fleet, seen))
     }
 }
 
@@ -105,9 +103,7 @@ impl<'a> Fleet<'a> {
 
     /// Looks at all hosts and the cluster once more.
     pub fn look(&self, earlier: &Seen, told: impl Fn(&str, &str) + Sync) -> Result<Seen, FleetError> {
-        let hosts = self.facts(told)?;
-        let (nodes, silent) = (self.nodes(&hosts)?, earlier.silent.clone());
-        Ok(Seen { nodes, edits: self.edits(&hosts)?, settings: self.settings(&hosts)?, hosts, silent })
+        self.survey(self.facts(told)?, earlier.silent.clone())
     }
 
     /// Looks at all hosts once more, and at nothing else.
@@ -159,13 +155,6 @@ impl<'a> Fleet<'a> {
     /// The administrator's kubeconfig of a control-plane node, as it works on other machines.
     pub fn kubeconfig(&self, member: &str) -> Result<String, FleetError> {
         self.connections.get(member).map_or(Ok(String::new()), |member| member.query(&Question::Kubeconfig))
-    }
-
-    /// How the settings of the cluster differ from the file, if there is a cluster.
-    fn settings(&self, hosts: &BTreeMap<String, Dated>) -> Result<SettingChanges, FleetError> {
-        let member = member(self.file, hosts).and_then(|host| self.connections.get(&host.name));
-        let question = Question::Settings { wanted: self.file.kubeadm.to_vec() };
-        member.map_or(Ok(SettingChanges::default()), |member| member.query(&question))
     }
 
     /// What others have changed on nodes since they were settled. Objects of the cluster are told once.
@@ -232,7 +221,7 @@ impl<'a> Fleet<'a> {
     pub fn try_ways(&self, seen: &Seen, plan: &Plan) -> Result<(), FleetError> {
         let is_ignored = |name: &String| name == reach::CHECK || name == "all";
         let read = |path: &Path| String::from_utf8(Parcel::new(path).ok()?.whole().ok()?).ok();
-        let network = self.file.network.as_ref().and_then(|name| Source::parse(name).usual_network(read));
+        let network = self.file.network_name().and_then(|name| Source::parse(name).usual_network(read));
         let ways = reach::ways(self.file, seen, plan, network);
         if ways.is_empty() || self.file.ignore_preflight_errors.iter().any(is_ignored) {
             return Ok(());
@@ -343,7 +332,7 @@ fn by_login<'a>(hosts: &'a [HostSpec]) -> (Vec<&'a HostSpec>, Vec<&'a HostSpec>)
 }
 
 /// All results, or all that went wrong.
-fn all<T>(results: Vec<Result<T, FleetError>>) -> Result<Vec<T>, FleetError> {
+pub(crate) fn all<T>(results: Vec<Result<T, FleetError>>) -> Result<Vec<T>, FleetError> {
     let (mut found, mut errors) = (Vec::new(), Vec::new());
     for result in results {
         match result {

@@ -5,6 +5,7 @@
 pub mod agent;
 pub mod apply;
 pub mod belonging;
+mod changes;
 pub mod connection;
 pub mod document;
 pub mod draft;
@@ -24,6 +25,7 @@ pub mod rotation;
 pub mod run;
 mod session;
 mod step;
+mod survey;
 mod together;
 
 pub use error::FleetError;

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use cluster::artifacts::patches::{PatchFile, PatchFileName};
 use cluster::release::Release;
+use host::Observe;
 use host::diagnostic::{Diagnostic, Fault};
-use host::files::FileSpec;
-use host::{Host, HostError, KeepTop, Observe};
 use kubeadm::observed::facts::files_below;
+use lifecycle::node::own_settings::PatchFiles;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -22,7 +22,7 @@ pub struct Patches {
     /// Where it is on this machine.
     pub directory: PathBuf,
     /// Its files, by their path in it; none before it is read.
-    files: BTreeMap<String, String>,
+    pub(crate) files: PatchFiles,
 }
 
 impl From<PathBuf> for Patches {
@@ -66,17 +66,4 @@ impl Patches {
         let files = json!(self.files).to_string();
         Ok(connection.ask(&["cluster", "patches"], files.as_bytes())?.trim().to_owned())
     }
-}
-
-/// Keeps files on this machine that were sent to it, in place of earlier ones.
-pub fn keep(host: &dyn Host, directory: &Path, files: &BTreeMap<String, String>) -> Result<(), HostError> {
-    if host.info(directory)?.is_some() {
-        host.remove_tree(directory, KeepTop::Keep)?;
-    }
-    for (name, content) in files {
-        let path = directory.join(name);
-        host.create_directories(path.parent().unwrap_or(directory), 0o700)?;
-        host.write_file(&FileSpec::new(&path, 0o600, content.as_bytes()))?;
-    }
-    Ok(())
 }

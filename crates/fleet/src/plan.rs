@@ -1,5 +1,6 @@
 //! What is to be done so that hosts become what the file says. Pure.
 
+mod changes;
 mod overwritten;
 mod teardown;
 mod versions;
@@ -10,14 +11,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use host::diagnostic::Fault;
 use lifecycle::node::KnownNode;
 use lifecycle::node::facts::{HostFacts, INTERFACE};
+use lifecycle::node::own_settings::OwnChanges;
 use lifecycle::node::settled::Edit;
-use lifecycle::node::shared_settings::SettingChanges;
+use lifecycle::node::shared_settings::{ClusterFields, SettingChanges};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::FleetError;
 use crate::file::{ClusterFile, HostSpec, Role};
 pub use crate::step::{Action, Step};
+use changes::Consequences;
+pub use changes::Note;
+pub(crate) use changes::{NEXT_ENDPOINT, remembered_of};
 pub use overwritten::is_lost_with_upgrades;
 pub use teardown::teardown;
 pub(crate) use teardown::{authority, is_of_cluster, only_own_nodes};
@@ -40,6 +45,10 @@ pub struct Seen {
     pub edits: Vec<Edited>,
     /// How the settings that all nodes share differ from the file.
     pub settings: SettingChanges,
+    /// What the cluster has of the other fields.
+    pub cluster: ClusterFields,
+    /// How nodes differ from what the file says of each alone, by host.
+    pub own: BTreeMap<String, OwnChanges>,
 }
 
 /// What is to be done, and what somebody should know.
@@ -74,6 +83,12 @@ pub struct Plan {
     /// Settings that stay, because a running cluster cannot change them.
     #[serde(default)]
     pub fixed: Vec<Edit>,
+    /// Other changes of the file that are not made.
+    #[serde(default)]
+    pub notes: Vec<Note>,
+    /// What the cluster remembers of the file after the steps.
+    #[serde(skip)]
+    pub remembered: BTreeMap<String, String>,
     /// For which hosts it was made.
     pub hosts: Vec<Basis>,
 }
@@ -118,6 +133,18 @@ impl Basis {
 }
 
 impl Plan {
+    /// Whether the cluster or a node has yet to remember what the file says.
+    pub fn has_news(&self, seen: &Seen) -> bool {
+        seen.settings.is_news
+            || self.remembered != seen.cluster.remembered
+            || seen.own.values().any(|own| own.is_news)
+    }
+
+    /// Whether nodes move to another endpoint.
+    pub(crate) fn switches_endpoint(&self) -> bool {
+        self.steps.iter().any(|step| step.action == Action::SwitchEndpoint)
+    }
+
     /// Hosts that are no longer what an earlier plan was made for, or on which something else is to be done.
     pub fn changed_since(&self, earlier: &Self) -> Vec<String> {
         let view = |plan: &Self, name: &str| {
@@ -150,7 +177,9 @@ pub fn member<'f>(file: &'f ClusterFile, hosts: &BTreeMap<String, (HostFacts, i6
 /// Compares hosts with the file.
 pub fn plan(file: &ClusterFile, seen: &Seen) -> Result<Plan, FleetError> {
     let view = View::of(file, seen);
-    let (mut steps, mut faults) = (Vec::new(), twins(&seen.hosts));
+    let of_cluster = view.member.map(|member| Consequences::of_cluster(file, seen, member));
+    let (Consequences { mut steps, mut notes }, remembered) = of_cluster.unwrap_or_default();
+    let mut faults = twins(&seen.hosts);
     for host in &file.hosts {
         let mut say = |message| {
             faults.push(Fault { place: Some(host.name.clone()), message, suggestion: None });
@@ -172,6 +201,11 @@ pub fn plan(file: &ClusterFile, seen: &Seen) -> Result<Plan, FleetError> {
         });
         match actions {
             Ok(actions) => {
+                if let Some(own) = seen.own.get(&host.name) {
+                    let found = Consequences::of_node(file, host, own, &actions);
+                    steps.extend(found.steps);
+                    notes.extend(found.notes);
+                }
                 steps.extend(actions.into_iter().map(|action| Step::new(&host.name, action)));
                 steps.extend(view.marks(host));
                 steps.extend(view.settings(host));
@@ -188,7 +222,7 @@ pub fn plan(file: &ClusterFile, seen: &Seen) -> Result<Plan, FleetError> {
     }
     // Workers follow when no API server is older than they will be.
     let is_worker = |name: &str| file.hosts.iter().any(|host| host.name == name && host.role == Role::Worker);
-    steps.sort_by_key(|step| (step.action, step.action == Action::UpgradeNode && is_worker(&step.host)));
+    steps.sort_by_key(|step| (step.action, step.action.is_rolling() && is_worker(&step.host)));
     let is_forgotten =
         |node: &&KnownNode| steps.iter().any(|step| step.action == Action::Forget && step.host == node.name);
     Ok(Plan {
@@ -202,6 +236,8 @@ pub fn plan(file: &ClusterFile, seen: &Seen) -> Result<Plan, FleetError> {
         foreign: view.foreign(),
         edits: seen.edits.clone(),
         fixed: seen.settings.fixed.clone(),
+        notes,
+        remembered,
         hosts: seen.hosts.iter().map(|(name, (found, _))| Basis::of(name, found)).collect(),
     })
 }

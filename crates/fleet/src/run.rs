@@ -5,11 +5,13 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use cluster::artifacts::node_labels::ZONE;
 use lifecycle::node::facts::HostFacts;
 use lifecycle::node::marks::Marks;
+use lifecycle::node::own_settings::Phase;
 use serde_json::Value;
 
 use crate::FleetError;
 use crate::agent::Question;
 use crate::apply::{Site, Supply};
+use crate::changes::follow_labels;
 use crate::connection::Connection;
 use crate::drift::{self, Difference};
 use crate::file::{HostSpec, Role};
@@ -80,39 +82,28 @@ impl Fleet<'_> {
     pub fn apply(&self, order: Order<'_>) -> Outcome {
         let run = Run { fleet: self, order, outcome: Mutex::default(), facts: OnceLock::new() };
         run.begin();
-        let is_worker = |step: &&Step| run.host(step).is_some_and(|host| host.role == Role::Worker);
         run.each(Action::Prepare, CROWD);
         run.each(Action::LoadImages, CROWD);
         run.each(Action::UpgradeCluster, 1);
-        // No kubelet gets newer than an API server.
-        let (workers, control_planes): (Vec<&Step>, _) =
-            run.steps(Action::UpgradeNode).into_iter().partition(is_worker);
-        run.roll(control_planes, 1);
-        // What is down already counts, but for what this run mends.
-        let is_mended = |name: &&String| workers.iter().any(|step| step.host == **name);
-        let down = order.plan.down.iter().filter(|name| !is_mended(name)).count();
-        let at_once = self.file.options.max_unavailable.map_or(1, usize::from).saturating_sub(down).max(1);
-        run.roll(workers, at_once);
+        run.drained(Action::UpgradeNode);
+        run.each(Action::AddImages, CROWD);
+        run.drained(Action::ReplacePrograms);
         run.each(Action::ConfigureCluster, 1);
-        let (workers, control_planes): (Vec<&Step>, _) =
-            run.steps(Action::ConfigureNode).into_iter().partition(is_worker);
-        run.all(&control_planes, 1);
-        // Settings that a kubelet does not take must not reach all of them.
-        let (first, others) = workers.split_at(workers.len().min(1));
-        run.all(first, 1);
-        run.all(others, CROWD);
+        run.cautiously(Action::ConfigureNode);
+        run.cautiously(Action::Patch);
+        run.cautiously(Action::SetArguments);
         run.each(Action::StartProxy, CROWD);
         run.switch_endpoint();
         run.each(Action::Init, 1);
         // Each becomes a member of etcd before the next one begins.
         run.each(Action::JoinControlPlane, 1);
         run.each(Action::Join, CROWD);
+        run.each(Action::ApplyNetwork, 1);
         run.each(Action::Remove, 1);
         run.each(Action::FinishRemoval, 1);
         run.each(Action::Forget, 1);
         // Members of etcd leave it one after the other, as long as they can.
-        let (workers, control_planes): (Vec<&Step>, _) =
-            run.steps(Action::Reset).into_iter().partition(is_worker);
+        let (control_planes, workers) = run.by_role(Action::Reset);
         run.all(&workers, CROWD);
         run.all(&control_planes, 1);
         run.each(Action::Uncordon, CROWD);
@@ -127,6 +118,13 @@ impl Fleet<'_> {
 impl<'a> Run<'a> {
     fn steps(&self, action: Action) -> Vec<&'a Step> {
         self.order.plan.steps.iter().filter(|step| step.action == action).collect()
+    }
+
+    /// The steps of control-plane nodes, and those of worker nodes.
+    fn by_role(&self, action: Action) -> (Vec<&'a Step>, Vec<&'a Step>) {
+        let is_control_plane =
+            |step: &&Step| self.host(step).is_some_and(|host| host.role == Role::ControlPlane);
+        self.steps(action).into_iter().partition(is_control_plane)
     }
 
     fn host(&self, step: &Step) -> Option<&'a HostSpec> {
@@ -164,9 +162,34 @@ impl<'a> Run<'a> {
         });
     }
 
+    /// Changes control-plane nodes one after the other, then one worker node, then all others: settings that a kubelet refuses must not
+    /// reach all of them.
+    fn cautiously(&self, action: Action) {
+        let (control_planes, workers) = self.by_role(action);
+        self.all(&control_planes, 1);
+        let (first, others) = workers.split_at(workers.len().min(1));
+        self.all(first, 1);
+        self.all(others, CROWD);
+    }
+
+    /// Drains nodes, and replaces their programs.
+    fn drained(&self, action: Action) {
+        // No kubelet gets newer than an API server.
+        let (control_planes, workers) = self.by_role(action);
+        self.roll(control_planes, 1);
+        // What is down already counts, but for what this run mends.
+        let is_mended = |name: &&String| workers.iter().any(|step| step.host == **name);
+        let down = self.order.plan.down.iter().filter(|name| !is_mended(name)).count();
+        let allowed = self.fleet.file.options.max_unavailable.map_or(1, usize::from);
+        self.roll(workers, allowed.saturating_sub(down).max(1));
+    }
+
     /// The first step that changes how nodes work.
     fn first_change(&self) -> Option<&'a Step> {
-        self.order.plan.steps.iter().find(|step| step.action <= Action::Join)
+        let changes = |step: &&Step| {
+            step.action <= Action::Join || step.changes.iter().any(Difference::concerns_kubelet)
+        };
+        self.order.plan.steps.iter().find(changes)
     }
 
     /// Lets nodes tell what this run does from what others do, should it be interrupted.
@@ -197,16 +220,20 @@ impl<'a> Run<'a> {
     /// Lets all nodes use the endpoint of the file, if each of them reaches the cluster there.
     fn switch_endpoint(&self) {
         let steps = self.steps(Action::SwitchEndpoint);
-        let (control_planes, workers): (Vec<&Step>, _) = steps
-            .iter()
-            .copied()
-            .partition(|step| self.host(step).is_some_and(|host| host.role == Role::ControlPlane));
+        let (Some(first), Some(member)) = (steps.first(), self.member()) else { return };
+        if self.outcome().is_cut_short {
+            return;
+        }
+        let (control_planes, workers) = self.by_role(Action::SwitchEndpoint);
         let prove = |step: &&Step| {
             let connection = self.fleet.connections.get(&step.host)?;
             self.fleet.prove_endpoint(connection).err().map(|error| self.fail(step, error))
         };
         if together(&steps, CROWD, prove).iter().any(Option::is_some) {
             return;
+        }
+        if let Err(error) = self.fleet.announce_endpoint(member) {
+            return self.fail(first, error);
         }
         // The certificates of all API servers need the name before anybody is sent there.
         let names = |step: &&Step| {
@@ -240,7 +267,7 @@ impl<'a> Run<'a> {
         at_once: usize,
         undrained: impl Fn(&Step, FleetError) + Sync,
     ) -> Vec<&'a Step> {
-        let upgrade = |step: &&'a Step| match self.step(step, &|site| self.upgrade(site)) {
+        let upgrade = |step: &&'a Step| match self.step(step, &|site| self.upgrade(step, site)) {
             Err(error @ FleetError::Undrained { .. }) => {
                 undrained(step, error);
                 Some(*step)
@@ -264,32 +291,46 @@ impl<'a> Run<'a> {
         passed_over
     }
 
-    fn upgrade(&self, site: Site<'_>) -> Result<(), FleetError> {
+    fn upgrade(&self, step: &Step, site: Site<'_>) -> Result<(), FleetError> {
         if let Some(member) = self.member() {
             self.fleet.drain(site, member)?;
             self.confirm(site.connection)?;
         }
-        self.order.bundle.map_or(Ok(()), |bundle| self.fleet.upgrade_node(site, bundle))
+        // Within one version, the control plane and the addons stay as they are.
+        let phases: &[Phase] =
+            if step.action == Action::UpgradeNode { &Phase::ALL } else { &[Phase::Kubelet] };
+        self.order.bundle.map_or(Ok(()), |bundle| self.fleet.upgrade_node(site, bundle, phases))
+    }
+
+    /// A new node remembers what it was made with, and its Node object which labels and taints come from the file.
+    fn welcome(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
+        let is_prepared = self.steps(Action::Prepare).iter().any(|step| step.host == site.host.name);
+        self.fleet.remember_new_node(site, is_prepared)?;
+        mark(member, site.host, &[])
     }
 
     fn perform(&self, step: &Step, site: Site<'_>) -> Result<(), FleetError> {
         let fleet = self.fleet;
         match (step.action, self.order.bundle, self.member()) {
             (Action::Prepare, Some(bundle), _) => fleet.prepare(site, bundle),
-            (Action::LoadImages, Some(bundle), _) => fleet.load_images(site, bundle),
+            (Action::LoadImages, Some(bundle), _) => fleet.load_images(site, bundle).map(drop),
+            (Action::AddImages, Some(bundle), _) => fleet.add_images(site, bundle),
             (Action::UpgradeCluster, ..) => fleet.upgrade_cluster(site),
             (Action::ConfigureCluster, ..) => fleet.configure_cluster(site),
             (Action::ConfigureNode, _, Some(member)) => fleet.configure_node(site, member),
+            (Action::Patch, ..) => fleet.patch(site),
+            (Action::SetArguments, ..) => fleet.set_arguments(site),
+            (Action::ApplyNetwork, ..) => fleet.apply_network(site),
             (Action::StartProxy, ..) => fleet.start_proxy(site, &self.order.plan.api_servers),
             (Action::SwitchEndpoint, ..) => fleet.switch_endpoint(site),
             (Action::Init, ..) => {
                 fleet.init(site)?;
                 fleet.reserve(&site.host.name, self.order.holder)?;
-                mark(site.connection, site.host, &[])
+                self.welcome(site, site.connection)
             }
             (Action::JoinControlPlane | Action::Join, _, Some(member)) => {
                 fleet.join(site, member, self.facts(member)?)?;
-                mark(member, site.host, &[])
+                self.welcome(site, member)
             }
             (Action::Remove, _, Some(member)) => {
                 fleet.drain(site, member)?;
@@ -306,7 +347,10 @@ impl<'a> Run<'a> {
                 member.ask(&["node", "remove", &site.host.name], &[]).map(drop)
             }
             (Action::Reset, ..) => fleet.reset(site),
-            (Action::Mark, _, Some(member)) => mark(member, site.host, &step.changes),
+            (Action::Mark, _, Some(member)) => {
+                follow_labels(site.connection, &step.changes)?;
+                mark(member, site.host, &step.changes)
+            }
             (Action::RenewCertificates, ..) => {
                 site.connection.ask(&["certs", "renew", "schedule"], &[]).map(drop)
             }

@@ -13,7 +13,7 @@ pub struct Step {
     pub host: String,
     /// What is done.
     pub action: Action,
-    /// The labels, taints and settings that change.
+    /// What changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Difference>,
 }
@@ -29,7 +29,11 @@ impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.changes.as_slice() {
             [] => write!(f, "{}", self.action),
-            changes => f.write_str(&changes.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")),
+            changes => {
+                let drain = (self.action == Action::ReplacePrograms).then(|| "drain the node".to_owned());
+                let parts = drain.into_iter().chain(changes.iter().map(ToString::to_string));
+                f.write_str(&parts.collect::<Vec<_>>().join("; "))
+            }
         }
     }
 }
@@ -46,10 +50,18 @@ pub enum Action {
     UpgradeCluster,
     /// The rest of its control plane, its kubelet and its container runtime follow.
     UpgradeNode,
+    /// It gets the images of another bundle of its version.
+    AddImages,
+    /// It is drained, and gets the programs and images of another bundle of its version.
+    ReplacePrograms,
     /// The settings that all nodes share become those of the file.
     ConfigureCluster,
     /// It follows them.
     ConfigureNode,
+    /// Its patches become those of the file.
+    Patch,
+    /// Its kubelet restarts with the arguments of the file.
+    SetArguments,
     /// It gets a proxy to all API servers.
     StartProxy,
     /// It reaches the API servers at the address that the file has now.
@@ -60,6 +72,8 @@ pub enum Action {
     JoinControlPlane,
     /// It becomes a worker node.
     Join,
+    /// It applies the Pod network of the file to the cluster.
+    ApplyNetwork,
     /// It leaves the cluster, and is cleaned.
     Remove,
     /// The same, where an earlier run was interrupted after it had begun to clean.
@@ -84,6 +98,16 @@ impl Action {
         matches!(self, Self::Init | Self::JoinControlPlane | Self::Join)
     }
 
+    /// Whether the host gets something from the bundle.
+    pub fn needs_bundle(self) -> bool {
+        self <= Self::ReplacePrograms
+    }
+
+    /// Whether all control-plane nodes have it done before the first worker node.
+    pub(crate) fn is_rolling(self) -> bool {
+        matches!(self, Self::UpgradeNode | Self::ReplacePrograms | Self::Patch | Self::SetArguments)
+    }
+
     /// Its name for programs.
     pub fn name(self) -> &'static str {
         match self {
@@ -91,13 +115,18 @@ impl Action {
             Self::LoadImages => "load-images",
             Self::UpgradeCluster => "upgrade-cluster",
             Self::UpgradeNode => "upgrade-node",
+            Self::AddImages => "add-images",
+            Self::ReplacePrograms => "replace-programs",
             Self::ConfigureCluster => "configure-cluster",
             Self::ConfigureNode => "configure-node",
+            Self::Patch => "patch",
+            Self::SetArguments => "set-arguments",
             Self::StartProxy => "start-proxy",
             Self::SwitchEndpoint => "switch-endpoint",
             Self::Init => "init",
             Self::JoinControlPlane => "join-control-plane",
             Self::Join => "join",
+            Self::ApplyNetwork => "apply-network",
             Self::Remove => "remove",
             Self::FinishRemoval => "finish-removal",
             Self::Forget => "forget",
@@ -117,13 +146,18 @@ impl fmt::Display for Action {
             Self::LoadImages => "load the images of the next version",
             Self::UpgradeCluster => "upgrade the cluster",
             Self::UpgradeNode => "upgrade the node",
+            Self::AddImages => "load the images of the bundle",
+            Self::ReplacePrograms => "install the programs of the bundle",
             Self::ConfigureCluster => "change the settings of the cluster",
             Self::ConfigureNode => "use the new settings",
+            Self::Patch => "apply the patches",
+            Self::SetArguments => "restart the kubelet with its arguments",
             Self::StartProxy => "start the proxy to the API servers",
             Self::SwitchEndpoint => "reach the API servers at the endpoint of the file",
             Self::Init => "create the cluster",
             Self::JoinControlPlane => "join as a control-plane node",
             Self::Join => "join as a worker node",
+            Self::ApplyNetwork => "apply the Pod network",
             Self::Remove => "leave the cluster, and be cleaned",
             Self::FinishRemoval => "clean the host, and finish leaving the cluster",
             Self::Forget => "remove the node from the cluster; nothing is done on its machine",

@@ -7,29 +7,85 @@ use cluster::api::schema::GoDuration;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
+use super::Bundle;
 use crate::patches::Patches;
 
 /// Something that can stand in the file.
 pub trait Described {
     /// Its JSON Schema.
     fn schema() -> Value;
+
+    /// Its fields, or those of its items.
+    fn fields() -> Vec<Field> {
+        Vec::new()
+    }
 }
 
-/// Declares an object of the file. Fields with `#[serde(default)]` can be left out.
+/// What happens if a field changes while the cluster runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Changes {
+    Fixed,
+    Rolling,
+    PerHost,
+    ThisRun,
+    ByField,
+}
+
+impl Changes {
+    /// Each with its word and its meaning.
+    pub const ALL: [(Self, &str, &str); 5] = [
+        (
+            Self::Fixed,
+            "fixed",
+            "A running cluster keeps its value. `plan` says so, or refuses the file, and names the way to change it.",
+        ),
+        (
+            Self::Rolling,
+            "rolling",
+            "`apply` changes all nodes: control-plane nodes first, one after the other, then the worker nodes.",
+        ),
+        (Self::PerHost, "per host", "`apply` changes only the hosts concerned."),
+        (Self::ThisRun, "this run", "It decides how the command works, and changes nothing in the cluster."),
+        (Self::ByField, "by field", "Each field in it has its own rule."),
+    ];
+
+    pub fn word(self) -> &'static str {
+        Self::ALL.iter().find(|(changes, ..)| *changes == self).map_or("", |(_, word, _)| word)
+    }
+}
+
+/// A field of an object.
+#[derive(Clone, Debug)]
+pub struct Field {
+    /// As the file has it.
+    pub name: String,
+    pub meaning: &'static str,
+    pub is_required: bool,
+    pub changes: Changes,
+    /// What is done at a change, or how to make one.
+    pub how: &'static str,
+    /// That of its value.
+    pub schema: Value,
+    pub parts: Vec<Field>,
+}
+
+/// Declares an object of the file. Each field needs `#[changes(..)]` with one of [`Changes`], and after it, optionally, the details. Fields
+/// with `#[serde(default)]` can be left out.
 macro_rules! described {
     (
         $(#[$meta:meta])*
         pub struct $name:ident {
             $(
                 $(#[doc = $doc:literal])*
+                #[changes($changes:ident $(, $how:literal)?)]
                 $(#[serde($default:ident $(, $($more:tt)*)?)])?
                 pub $field:ident: $type:ty,
             )*
         }
     ) => {
-        $(#[$meta])*
         #[derive(Clone, Debug, serde::Deserialize)]
         #[serde(rename_all = "camelCase")]
+        $(#[$meta])*
         pub struct $name {
             $(
                 $(#[doc = $doc])*
@@ -40,12 +96,20 @@ macro_rules! described {
 
         impl $crate::file::described::Described for $name {
             fn schema() -> serde_json::Value {
-                $crate::file::described::object([$((
-                    stringify!($field),
-                    concat!($($doc),*),
-                    &[$(stringify!($default))?],
-                    <$type as $crate::file::described::Described>::schema(),
-                )),*])
+                $crate::file::described::object(Self::fields())
+            }
+
+            fn fields() -> Vec<$crate::file::described::Field> {
+                use $crate::file::described::{Changes, Described, Field, camel_case};
+                vec![$(Field {
+                    name: camel_case(stringify!($field)),
+                    meaning: concat!($($doc),*).trim(),
+                    is_required: concat!($(stringify!($default))?).is_empty(),
+                    changes: Changes::$changes,
+                    how: concat!($($how)?),
+                    schema: <$type as Described>::schema(),
+                    parts: <$type as Described>::fields(),
+                }),*]
             }
         }
     };
@@ -53,16 +117,16 @@ macro_rules! described {
 
 pub(super) use described;
 
-/// An object by its fields: name in Rust, description, attributes and value of each.
-pub(super) fn object<const N: usize>(fields: [(&str, &str, &[&str], Value); N]) -> Value {
+/// The schema of an object with these fields.
+pub(super) fn object(fields: Vec<Field>) -> Value {
     let mut required = Vec::new();
     let mut properties = Map::new();
-    for (name, doc, attributes, mut schema) in fields {
-        let name = camel_case(name);
-        if attributes.is_empty() {
+    for Field { name, meaning, is_required, changes, how, mut schema, .. } in fields {
+        if is_required {
             required.push(name.clone());
         }
-        schema["description"] = doc.trim().replace('`', "").into();
+        let description = format!("{meaning} When it changes: {}. {how}", changes.word());
+        schema["description"] = description.trim_end().replace('`', "").into();
         properties.insert(name, schema);
     }
     json!({ "type": "object", "properties": properties, "required": required, "additionalProperties": false })
@@ -74,7 +138,7 @@ pub(super) fn choice<T: Serialize>(words: &[T]) -> Value {
 }
 
 /// As serde does it.
-fn camel_case(name: &str) -> String {
+pub(super) fn camel_case(name: &str) -> String {
     let mut words = name.split('_');
     let first = words.next().unwrap_or_default().to_owned();
     words.fold(first, |name, word| {
@@ -120,6 +184,13 @@ impl Described for Patches {
     }
 }
 
+/// A file.
+impl Described for Bundle {
+    fn schema() -> Value {
+        String::schema()
+    }
+}
+
 /// A document of another API.
 impl Described for Value {
     fn schema() -> Value {
@@ -131,16 +202,28 @@ impl<T: Described> Described for Option<T> {
     fn schema() -> Value {
         T::schema()
     }
+
+    fn fields() -> Vec<Field> {
+        T::fields()
+    }
 }
 
 impl<T: Described> Described for Vec<T> {
     fn schema() -> Value {
         json!({ "type": "array", "items": T::schema() })
     }
+
+    fn fields() -> Vec<Field> {
+        T::fields()
+    }
 }
 
 impl<T: Described> Described for BTreeMap<String, T> {
     fn schema() -> Value {
         json!({ "type": "object", "additionalProperties": T::schema() })
+    }
+
+    fn fields() -> Vec<Field> {
+        T::fields()
     }
 }

@@ -1,20 +1,27 @@
 //! The address at which all API servers of a cluster are reached, and who provides it.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 
 use cluster::api::endpoint::join_host_port;
+use cluster::artifacts::node_labels;
+use cluster::ports::API_SERVER_PORT;
 use lifecycle::endpoint::proxy::PORT;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
-use super::described::Described;
+use super::described::{Described, Field, described};
 use super::{ClusterFile, HostSpec, Role};
 
 /// What the file says where every node has a proxy of its own.
 pub(crate) const PROXY: &str = "proxy";
+/// The names under which a node remembers the settings of its proxy.
+pub(crate) const ZONE: &str = "proxy.zone";
+pub(crate) const VIRTUAL_ADDRESS: &str = "proxy.virtualAddress";
+pub(crate) const INTERFACE: &str = "proxy.interface";
 
 /// Who provides the address.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,15 +34,19 @@ pub enum Endpoint {
     Elsewhere(String),
 }
 
-/// An address that moves to another control-plane node if one fails.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct SharedAddress {
-    /// The address, in the network of the control-plane nodes.
-    pub virtual_address: IpAddr,
-    /// The network interface that has it, if it is not the one in that network.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub interface: Option<String>,
+described! {
+    /// An address that moves to another control-plane node if one fails.
+    #[derive(PartialEq, Eq, Serialize)]
+    #[serde(deny_unknown_fields)]
+    pub struct SharedAddress {
+        /// The address, in the network of the control-plane nodes.
+        #[changes(Rolling)]
+        pub virtual_address: IpAddr,
+        /// The network interface that has it, if it is not the one in that network.
+        #[changes(PerHost, "The proxies of the control-plane nodes move the address there.")]
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub interface: Option<String>,
+    }
 }
 
 impl Endpoint {
@@ -75,6 +86,32 @@ impl ClusterFile {
     pub fn endpoint_address(&self) -> Option<String> {
         self.endpoint.as_ref().map(Endpoint::address)
     }
+
+    /// The settings of the proxy of a host, if it has one. Those that the file does not give are empty.
+    pub(crate) fn proxy_fields(&self, host: &HostSpec) -> BTreeMap<String, String> {
+        let (address, interface) = match self.endpoint.as_ref().filter(|endpoint| endpoint.is_on(host)) {
+            None => return BTreeMap::new(),
+            Some(Endpoint::Shared(shared)) => {
+                (Some(shared.virtual_address.to_string()), shared.interface.clone())
+            }
+            Some(_) => (None, None),
+        };
+        let all = [
+            (ZONE, host.labels.get(node_labels::ZONE).cloned()),
+            (VIRTUAL_ADDRESS, address),
+            (INTERFACE, interface),
+        ];
+        all.map(|(name, value)| (name.to_owned(), value.unwrap_or_default())).into()
+    }
+}
+
+/// Whether two endpoints are the same, with or without the usual port.
+pub(crate) fn is_same_address(one: &str, other: &str) -> bool {
+    let port = format!(":{API_SERVER_PORT}");
+    let plain = |address: &str| {
+        address.strip_suffix(&port).unwrap_or(address).trim_matches(['[', ']']).to_lowercase()
+    };
+    plain(one) == plain(other)
 }
 
 impl<'de> Deserialize<'de> for Endpoint {
@@ -101,13 +138,11 @@ impl<'de> Deserialize<'de> for Endpoint {
 
 impl Described for Endpoint {
     fn schema() -> Value {
-        let shared = json!({
-            "type": "object",
-            "properties": { "virtualAddress": IpAddr::schema(), "interface": String::schema() },
-            "required": ["virtualAddress"],
-            "additionalProperties": false,
-        });
-        json!({ "anyOf": [String::schema(), shared] })
+        json!({ "anyOf": [String::schema(), SharedAddress::schema()] })
+    }
+
+    fn fields() -> Vec<Field> {
+        SharedAddress::fields()
     }
 }
 

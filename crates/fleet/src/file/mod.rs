@@ -1,18 +1,20 @@
 //! The file that describes a cluster: what can stand in it, and what each host gets from it.
 
+mod bundle;
 mod described;
 mod documents;
 mod edit;
-mod endpoint;
+pub(crate) mod endpoint;
 mod faults;
 mod groups;
+mod host_spec;
 mod labels;
 mod network;
 mod node;
+mod reference;
 mod schema;
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::path::Path;
 
 use cluster::api::schema::GoDuration;
@@ -20,20 +22,22 @@ use cluster::release::Release;
 use host::Observe;
 use host::diagnostic::Fault;
 use pki::PublicKeyPin;
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use yaml::Span;
 
-use crate::patches::Patches;
 use crate::{FleetError, document};
 
-use described::{Described, choice, described};
+use described::described;
 use documents::KubeadmDocuments;
+use network::Network;
 
+pub use bundle::Bundle;
 pub use edit::Hosts;
 pub(crate) use endpoint::PROXY;
 pub use endpoint::{Endpoint, SharedAddress};
+pub use host_spec::{Argument, Effect, HostSpec, Role, Ssh, State, Taint};
 pub(crate) use labels::fault as label_fault;
+pub(crate) use node::TAINTS;
+pub use reference::reference;
 pub use schema::schema;
 
 /// The only version of the format.
@@ -48,50 +52,70 @@ described! {
     #[derive(Default)]
     pub struct ClusterFile {
         /// The version of this format.
+        #[changes(Fixed, "There is no other version.")]
         pub api_version: String,
         /// What the file describes.
+        #[changes(Fixed, "There is no other kind.")]
         pub kind: String,
         /// Which cluster it is: the SHA-256 of the public key of its CA, as kubeadm join takes it. Written by kubewright cluster apply.
         /// Nodes of other clusters are left alone.
+        #[changes(Fixed, "Nodes with another CA are refused. If you have replaced the CA, delete the line.")]
         #[serde(default)]
         pub ca_cert_hash: Option<String>,
         /// The Kubernetes version of all nodes, for example v1.37.0.
+        #[changes(Rolling, "Each node is drained and upgraded. An older version is refused.")]
         pub kubernetes_version: String,
         /// File with Kubernetes and all images, made by `kubewright bundle create`. Not needed if the hosts have everything.
+        #[changes(Rolling, "Also within one Kubernetes version: for other programs, such as containerd or runc, each node is drained; \
+            other images are only loaded.")]
         #[serde(default)]
-        pub bundle: Option<String>,
+        pub bundle: Option<Bundle>,
         /// Bundles of the minor versions between, for a cluster that is several behind. It gets one after the other.
+        #[changes(ThisRun)]
         #[serde(default)]
-        pub upgrade_through: Vec<String>,
+        pub upgrade_through: Vec<Bundle>,
         /// Where all API servers are reached: proxy, for a proxy on every node; {virtualAddress: 10.0.0.100}, which moves between
         /// control-plane nodes; or the address of a load balancer. By default, proxy if there are several control-plane nodes.
+        #[changes(Rolling, "The API servers get certificates for the new address; then kubelets and kube-proxy restart. If you delete the \
+            field, the endpoint stays.")]
         #[serde(default)]
         pub endpoint: Option<Endpoint>,
         /// Pod network to install: flannel, or the URL of a manifest, or its file beside this one.
+        #[changes(Rolling, "A cluster without a Pod network gets it, and another manifest of the same plugin is applied. Another plugin is \
+            not installed.")]
         #[serde(default)]
-        pub network: Option<String>,
+        pub network: Option<Network>,
         /// Whether timers on control-plane nodes renew certificates before they expire, and approve those of kubelets. By default, true.
+        #[changes(PerHost, "The timers are installed or removed.")]
         #[serde(default)]
         pub renew_certificates: Option<bool>,
         /// Documents of kubeadm: settings for all nodes.
+        #[changes(Rolling, "Kubelets and static Pods restart as needed. Some settings are fixed, such as address ranges; `plan` names \
+            them.")]
         #[serde(default)]
         pub kubeadm: KubeadmDocuments,
         /// Preflight checks whose errors count as warnings on every host.
+        #[changes(ThisRun)]
         #[serde(default)]
         pub ignore_preflight_errors: Vec<String>,
         /// What may be lost when a node is drained.
+        #[changes(ThisRun)]
         #[serde(default)]
         pub drain: Losses,
         /// How much is done at once, and how much may go wrong.
+        #[changes(ThisRun)]
         #[serde(default)]
         pub options: Options,
         /// Who makes machines for `kubewright cluster up`, `scale` and `down`.
+        #[changes(ByField)]
         #[serde(default)]
         pub provider: Option<MachineProvider>,
         /// What hosts have in common, by the name of their group.
+        #[changes(ByField, "A change reaches every host of the group.")]
         #[serde(default)]
         pub groups: BTreeMap<String, HostSpec>,
         /// The machines of the cluster.
+        #[changes(PerHost, "A new host joins. A host that you only delete from the file stays in the cluster, and `plan` says so.")]
         pub hosts: Vec<HostSpec>,
     }
 }
@@ -101,15 +125,19 @@ described! {
     #[derive(Copy, Default)]
     pub struct Losses {
         /// The data of Pods in emptyDir volumes.
+        #[changes(ThisRun)]
         #[serde(default)]
         pub delete_emptydir_data: bool,
         /// Pods that no controller creates again.
+        #[changes(ThisRun)]
         #[serde(default)]
         pub delete_unmanaged: Option<bool>,
         /// The former name of deleteUnmanaged.
+        #[changes(ThisRun)]
         #[serde(default)]
         pub force: Option<bool>,
         /// How long the Pods of a node may take to leave it, for example 5m. By default, 10m.
+        #[changes(ThisRun)]
         #[serde(default)]
         pub timeout: Option<GoDuration>,
     }
@@ -130,9 +158,11 @@ described! {
     #[derive(Copy, Default)]
     pub struct Options {
         /// How many worker nodes are upgraded at once, after a first one. By default, 1.
+        #[changes(ThisRun)]
         #[serde(default)]
         pub max_unavailable: Option<u16>,
         /// The run ends when so many hosts have failed. By default, 1.
+        #[changes(ThisRun)]
         #[serde(default)]
         pub failures: Option<u16>,
     }
@@ -143,152 +173,11 @@ described! {
     #[derive(PartialEq, Eq)]
     pub struct MachineProvider {
         /// A program, or `local` for test machines on this one.
+        #[changes(ThisRun)]
         pub program: String,
         /// The name by which it finds the machines of this cluster.
+        #[changes(Fixed, "If you have renamed the cluster at the provider, apply the file once without `provider`.")]
         pub cluster: String,
-    }
-}
-
-described! {
-    /// A machine of the cluster. After reading, it has also what its group says.
-    #[derive(Default)]
-    pub struct HostSpec {
-        /// The name of the node.
-        pub name: String,
-        /// The group whose settings the host gets. Its own settings are added; where both say something, the host's count.
-        #[serde(default)]
-        pub group: Option<String>,
-        /// What the node is.
-        #[serde(default)]
-        pub role: Role,
-        /// Whether the host belongs to the cluster. A host that is only deleted from the file stays in the cluster.
-        #[serde(default)]
-        pub state: State,
-        /// How to reach the host with SSH. By default, by its name.
-        #[serde(default)]
-        pub ssh: Ssh,
-        /// Address at which the other nodes reach this one, if it has several.
-        #[serde(default)]
-        pub internal_address: Option<IpAddr>,
-        /// Where the host is: what fails together, such as a room or a power supply. Becomes the label topology.kubernetes.io/zone.
-        #[serde(default)]
-        pub zone: Option<String>,
-        /// Where the zone is. Becomes the label topology.kubernetes.io/region.
-        #[serde(default)]
-        pub region: Option<String>,
-        /// Labels that the node has from the beginning.
-        #[serde(default)]
-        pub labels: BTreeMap<String, String>,
-        /// Taints that the node has from the beginning. By default, only control-plane nodes have one. With [], they have none.
-        #[serde(default)]
-        pub taints: Option<Vec<Taint>>,
-        /// Arguments of the kubelet, as in kubeadm's nodeRegistration.
-        #[serde(default)]
-        pub kubelet_extra_args: Vec<Argument>,
-        /// Directory with patches for kubeadm, beside this file. They are copied to the host.
-        #[serde(default)]
-        pub patches: Option<Patches>,
-    }
-}
-
-/// What a node is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Role {
-    /// Runs an API server and the rest of a control plane.
-    ControlPlane,
-    /// Runs only Pods.
-    #[default]
-    Worker,
-}
-
-/// Whether a host belongs to the cluster.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum State {
-    /// It does.
-    #[default]
-    Present,
-    /// It leaves the cluster, and is reset.
-    Absent,
-}
-
-described! {
-    /// Keeps Pods away that do not tolerate it.
-    #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
-    pub struct Taint {
-        /// The name of the taint.
-        pub key: String,
-        /// Its value.
-        #[serde(default, skip_serializing_if = "String::is_empty")]
-        pub value: String,
-        /// What happens to Pods that do not tolerate it.
-        pub effect: Effect,
-    }
-}
-
-/// What happens to Pods that do not tolerate a taint.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
-pub enum Effect {
-    /// New ones go elsewhere.
-    NoSchedule,
-    /// New ones go elsewhere if they can.
-    PreferNoSchedule,
-    /// New ones go elsewhere, and running ones are evicted.
-    NoExecute,
-}
-
-described! {
-    /// An argument of a component.
-    #[derive(PartialEq, Eq, Serialize)]
-    pub struct Argument {
-        /// Its name, without dashes.
-        pub name: String,
-        /// Its value.
-        pub value: String,
-    }
-}
-
-described! {
-    /// How a machine is reached. What `~/.ssh/config` says holds as well.
-    #[derive(Default, PartialEq, Eq, Serialize)]
-    pub struct Ssh {
-        /// Address, name, or alias from `~/.ssh/config`.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub address: Option<String>,
-        /// A user who is root, or may use sudo without a password.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub user: Option<String>,
-        /// The port of the SSH server.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub port: Option<u16>,
-        /// The file of a private key.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub key: Option<String>,
-        /// Other options of ssh_config(5).
-        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-        pub options: BTreeMap<String, String>,
-        /// Host through which to connect: [user@]host[:port].
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub jump: Option<String>,
-    }
-}
-
-impl Described for Role {
-    fn schema() -> Value {
-        choice(&[Self::ControlPlane, Self::Worker])
-    }
-}
-
-impl Described for State {
-    fn schema() -> Value {
-        choice(&[Self::Present, Self::Absent])
-    }
-}
-
-impl Described for Effect {
-    fn schema() -> Value {
-        choice(&[Self::NoSchedule, Self::PreferNoSchedule, Self::NoExecute])
     }
 }
 

@@ -5,17 +5,60 @@ use std::path::Path;
 use host::Observe;
 use host::diagnostic::Fault;
 use kubeadm::network::{CHOICES, MAKE_CILIUM, Source};
+use serde::Deserialize;
+use serde_json::Value;
+use sha2::{Digest, Sha256};
 use yaml::Node;
 
 use super::ClusterFile;
+use super::described::Described;
 use crate::document;
 
+/// The Pod network of a cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(from = "String")]
+pub struct Network {
+    /// As `network apply` takes it.
+    pub name: String,
+    /// Changes if the network does: the name, or the digest of a manifest beside the file.
+    pub identity: String,
+    /// The plugin, as far as that is known before the manifest is applied.
+    pub plugin: Option<String>,
+}
+
+impl From<String> for Network {
+    fn from(name: String) -> Self {
+        Self { identity: name.clone(), plugin: plugin(&name, None), name }
+    }
+}
+
+impl Described for Network {
+    fn schema() -> Value {
+        String::schema()
+    }
+}
+
+/// The plugin of a known network, or of a manifest with this text. `flannel-host-gw` is Flannel, too.
+fn plugin(name: &str, text: Option<String>) -> Option<String> {
+    Source::parse(name).usual_network(|_| text)?.split('-').next().map(str::to_owned)
+}
+
 impl ClusterFile {
+    /// The Pod network, as `network apply` takes it.
+    pub fn network_name(&self) -> Option<&str> {
+        self.network.as_ref().map(|network| network.name.as_str())
+    }
+
+    /// What the cluster remembers of the Pod network; empty if the file names none.
+    pub(crate) fn network_identity(&self) -> &str {
+        self.network.as_ref().map_or("", |network| &network.identity)
+    }
+
     /// Says where a manifest is that stands beside the file, and what is wrong with a name that nobody knows, or that needs a manifest. Any
     /// other path is one of the first host.
     pub(super) fn find_network(&mut self, path: &Path, root: &Node, host: &dyn Observe) -> Option<Fault> {
         let place = || root.get("network").map(|network| document::place(path, network.span));
-        let name = match Source::parse(self.network.as_ref()?) {
+        let name = match Source::parse(self.network_name()?) {
             Source::File(name) => name,
             Source::Url(_) => return None,
             Source::Known(choice) => {
@@ -26,7 +69,12 @@ impl ClusterFile {
         };
         let beside = path.parent().unwrap_or(Path::new("")).join(&name);
         if host.exists(&beside) {
-            self.network = Some(beside.display().to_string());
+            let (name, text) =
+                (beside.display().to_string(), host.read_text(&beside).ok().flatten().unwrap_or_default());
+            let digest: String =
+                Sha256::digest(&text).iter().take(6).map(|byte| format!("{byte:02x}")).collect();
+            let plugin = plugin(&name, String::from_utf8(text).ok());
+            self.network = Some(Network { name, identity: format!("manifest {digest}"), plugin });
             return None;
         }
         let name = name.to_str().filter(|name| !name.contains(['/', '.']))?;

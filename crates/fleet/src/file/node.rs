@@ -3,9 +3,30 @@
 use std::path::Path;
 
 use cluster::artifacts::node_labels::{REGION, ZONE};
+use lifecycle::node::own_settings::{Arguments, NODE_IP, OwnSettings};
 use serde_json::{Value, json};
 
-use super::{HostSpec, Role};
+use super::{Argument, ClusterFile, HostSpec, Role};
+
+/// The name under which a control-plane node remembers whether the file names its taints: `true` or `false`.
+pub(crate) const TAINTS: &str = "namesTaints";
+
+impl ClusterFile {
+    /// What the file says of one node alone.
+    pub(crate) fn own_settings(&self, host: &HostSpec) -> OwnSettings {
+        let mut arguments = Arguments::new();
+        for Argument { name, value } in &host.kubelet_extra_args {
+            arguments.entry(name.clone()).or_default().push(value.clone());
+        }
+        arguments.extend(host.internal_address.map(|address| (NODE_IP.into(), vec![address.to_string()])));
+        let mut fields = self.proxy_fields(host);
+        if host.role == Role::ControlPlane {
+            fields.insert(TAINTS.into(), host.taints.is_some().to_string());
+        }
+        let patches = host.patches.as_ref().map(|patches| patches.files.clone()).unwrap_or_default();
+        OwnSettings { arguments, patches, bundle: self.bundle_contents().cloned(), fields }
+    }
+}
 
 impl HostSpec {
     /// Completes the labels by what other fields say, and paths by where the file is.
@@ -57,7 +78,7 @@ impl HostSpec {
         let labels = self.labels.iter().map(|(name, value)| format!("{name}={value}"));
         let labels = labels.collect::<Vec<_>>().join(",");
         let labels = (!labels.is_empty()).then(|| argument("node-labels", labels));
-        let address = self.internal_address.map(|address| argument("node-ip", address.to_string()));
+        let address = self.internal_address.map(|address| argument(NODE_IP, address.to_string()));
         let others = self.kubelet_extra_args.iter().map(|it| json!(it));
         let arguments: Vec<Value> = labels.into_iter().chain(address).chain(others).collect();
         let mut registration = json!({ "name": self.name });

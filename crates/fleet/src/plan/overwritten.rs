@@ -1,23 +1,33 @@
 //! Which changes of others do not last, because a run writes the same files and objects.
 
 use cluster::artifacts::layout::KUBELET_CONFIG;
+use lifecycle::node::own_settings::Phase;
 use lifecycle::node::settled::Edit;
 
 use super::{Edited, Plan};
 use crate::apply::is_of_dns;
-use crate::step::Action::{ConfigureCluster, ConfigureNode, UpgradeCluster, UpgradeNode};
+use crate::step::Action::{
+    ConfigureCluster, ConfigureNode, Patch, ReplacePrograms, UpgradeCluster, UpgradeNode,
+};
 use crate::step::{Action, Step};
 
 /// Files and objects, and the steps that write them as the cluster, the patches of the host or the bundle say.
 const WRITTEN: [(&str, &[Action]); 8] = [
-    (KUBELET_CONFIG, &[UpgradeNode, ConfigureNode]),
-    ("/usr/lib/systemd/system/kubelet.service", &[UpgradeNode]),
-    ("/usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf", &[UpgradeNode]),
+    (KUBELET_CONFIG, &[UpgradeNode, ReplacePrograms, ConfigureNode]),
+    ("/usr/lib/systemd/system/kubelet.service", &[UpgradeNode, ReplacePrograms]),
+    ("/usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf", &[UpgradeNode, ReplacePrograms]),
     ("ClusterRoleBinding kubeadm:kubelet-bootstrap", &[UpgradeCluster]),
     ("ClusterRoleBinding kubeadm:node-autoapprove-bootstrap", &[UpgradeCluster]),
     ("DaemonSet kube-proxy", &[UpgradeCluster]),
     ("Deployment coredns", &[UpgradeCluster, ConfigureCluster]),
     ("Service kube-dns", &[UpgradeCluster, ConfigureCluster]),
+];
+/// The same for phases that run again because their patches have changed.
+const PATCHED: [(&str, Phase); 4] = [
+    (KUBELET_CONFIG, Phase::Kubelet),
+    ("DaemonSet kube-proxy", Phase::KubeProxy),
+    ("Deployment coredns", Phase::CoreDns),
+    ("Service kube-dns", Phase::CoreDns),
 ];
 /// What stays of them: who has closed a file or chosen a number of DNS servers keeps that.
 const KEPT: [&str; 2] = ["permissions", "spec.replicas"];
@@ -56,7 +66,12 @@ fn overwrites(step: &Step, host: &str, edit: &Edit) -> bool {
     // Most settings of the cluster leave its DNS server alone.
     let mut settings = step.changes.iter().filter_map(|change| change.name.split_once('.'));
     let is_due = step.action != ConfigureCluster || settings.any(|(_, field)| is_of_dns(field));
-    !is_kept && is_there && is_due && WRITTEN.iter().any(writes)
+    let changed = step.changes.iter().map(|change| change.name.as_str());
+    let is_written = match step.action {
+        Patch => changed.filter_map(Phase::of).any(|phase| PATCHED.contains(&(edit.place.as_str(), phase))),
+        _ => is_due && WRITTEN.iter().any(writes),
+    };
+    !is_kept && is_there && is_written
 }
 
 #[cfg(test)]
@@ -116,6 +131,9 @@ mod tests {
             }],
             ..Step::new("cp1", Action::ConfigureCluster)
         };
+        let patch = |name: &str| Step { host: "w1".into(), action: Action::Patch, ..change(name) };
+        check(&patch("kubeletconfiguration.yaml"), &[OF_W1]);
+        check(&patch("etcd.yaml"), &[]);
         check(&change("KubeletConfiguration.maxPods"), &[]);
         check(&change("ClusterConfiguration.dns.imageTag"), &["cp1 Deployment coredns"]);
     }

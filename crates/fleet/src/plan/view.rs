@@ -7,9 +7,10 @@ use lifecycle::node::facts::HostFacts;
 use lifecycle::node::{KnownNode, shared_settings};
 
 use super::versions::{Versions, is_far, is_left_behind, versions};
-use super::{Action, Foreign, Seen, Step, authority, member};
+use super::{Action, Foreign, NEXT_ENDPOINT, Seen, Step, authority, member};
 use crate::drift::{self, differences};
-use crate::file::{ClusterFile, Endpoint, HostSpec, Role, State};
+use crate::file::endpoint::is_same_address;
+use crate::file::{ClusterFile, Endpoint, HostSpec, Role, State, TAINTS};
 
 /// What hosts are to each other.
 pub(super) struct View<'a> {
@@ -174,7 +175,7 @@ impl<'a> View<'a> {
         own.is_some() && own == address(&self.file.endpoint_address())
     }
 
-    /// What a host needs for an endpoint that the cluster provides itself, or why it cannot have it.
+    /// What a host needs for the endpoint of the file, or why it cannot have it.
     pub(super) fn endpoint(
         &self,
         host: &HostSpec,
@@ -186,8 +187,12 @@ impl<'a> View<'a> {
         };
         let address = endpoint.address();
         let mut actions = Vec::new();
+        // A proxy with a virtual address also listens on the loopback address.
+        let serves = |proxy: &String| {
+            *proxy == address || (*endpoint == Endpoint::Proxy && proxy.ends_with(&format!(":{PORT}")))
+        };
         // The proxy of a new node may be left from another cluster.
-        if endpoint.is_on(host) && (becomes_node || found.proxy.as_ref() != Some(&address)) {
+        if endpoint.is_on(host) && (becomes_node || !found.proxy.as_ref().is_some_and(serves)) {
             if found.is_proxy_port_taken {
                 return Err(format!(
                     "another program listens on port {PORT}, which the proxy to the API servers needs"
@@ -195,9 +200,16 @@ impl<'a> View<'a> {
             }
             actions.push(Action::StartProxy);
         }
-        let is_ours = !matches!(endpoint, Endpoint::Elsewhere(_));
-        let goes_elsewhere = found.reaches.as_ref().is_some_and(|reaches| *reaches != address);
-        if is_ours && !becomes_node && found.node.is_some() && goes_elsewhere {
+        let differs =
+            |found: &Option<String>| found.as_ref().is_some_and(|found| !is_same_address(found, &address));
+        let cluster = &self.seen.cluster;
+        let is_new = differs(&cluster.endpoint);
+        // Nodes may have a way of their own to a load balancer that has not changed, such as a proxy of somebody else.
+        let all_follow = !matches!(endpoint, Endpoint::Elsewhere(_))
+            || is_new
+            || cluster.remembered.get(NEXT_ENDPOINT) == Some(&address);
+        let switches = (all_follow && differs(&found.reaches)) || (is_new && found.is_control_plane);
+        if switches && !becomes_node && found.node.is_some() {
             actions.push(Action::SwitchEndpoint);
         }
         Ok(actions)
@@ -277,7 +289,8 @@ impl<'a> View<'a> {
     /// The step that sets labels and taints of a node that is there.
     pub(super) fn marks(&self, host: &HostSpec) -> Option<Step> {
         let node = self.node(host)?;
-        let changes = differences(host, node);
+        let named_taints = self.seen.own.get(&host.name).and_then(|own| own.fields.get(TAINTS)?.parse().ok());
+        let changes = differences(host, node, named_taints);
         (!changes.is_empty()).then(|| Step { changes, ..Step::new(&host.name, Action::Mark) })
     }
 

@@ -1,12 +1,14 @@
-//! What a cluster keeps of the file by which it is managed, and of its own former settings, in a ConfigMap.
+//! What a cluster keeps of the file by which it is managed, and of its own former settings, in a ConfigMap, and where a node keeps its part.
 
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster::api::StoredConfiguration;
 use cluster::api::internal::ClusterConfiguration;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
+use host::Observe;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -18,7 +20,22 @@ const NAME: &str = "kubewright-settings";
 const DOCUMENTS: &str = "documents";
 const PENDING: &str = "pending";
 const FORMER: &str = "former";
+const FIELDS: &str = "fields";
 const LIMIT: Duration = Duration::from_secs(60);
+
+/// Where a node keeps what it has got from the file. A reset empties the kubelet's directory, so no later node finds it.
+pub const NODE_MEMORY: &str = "/var/lib/kubelet/kubewright";
+
+/// Where the patches are that have made the manifests of this node, while it gets other ones.
+pub fn former_patches_directory() -> PathBuf {
+    Path::new(NODE_MEMORY).join("former-patches")
+}
+
+/// That directory, if it exists.
+pub fn former_patches(host: &dyn Observe) -> Option<String> {
+    let directory = former_patches_directory();
+    host.info(&directory).ok().flatten().map(|_| directory.display().to_string())
+}
 
 /// What the cluster keeps.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -29,6 +46,8 @@ pub struct Remembered {
     pub pending: Vec<Value>,
     /// The `ClusterConfiguration` that made the manifests of control-plane nodes which have yet to follow, by node.
     pub former: BTreeMap<String, String>,
+    /// What other fields of the file have said last, by their names.
+    pub fields: BTreeMap<String, String>,
 }
 
 impl Remembered {
@@ -50,6 +69,7 @@ impl Remembered {
             documents: part(map, DOCUMENTS)?,
             pending: part(map, PENDING)?,
             former: part(map, FORMER)?,
+            fields: part(map, FIELDS)?,
         })
     }
 
@@ -63,13 +83,16 @@ impl Remembered {
     }
 
     fn map(&self) -> Value {
-        let Self { documents, pending, former } = self;
+        let Self { documents, pending, former, fields } = self;
         let mut data = json!({ DOCUMENTS: json!(documents).to_string() });
         if !pending.is_empty() {
             data[PENDING] = json!(pending).to_string().into();
         }
         if !former.is_empty() {
             data[FORMER] = json!(former).to_string().into();
+        }
+        if !fields.is_empty() {
+            data[FIELDS] = json!(fields).to_string().into();
         }
         json!({
             "apiVersion": "v1",

@@ -80,11 +80,12 @@ fn file(command: &Command<'_>) -> Result<(PathBuf, ClusterFile), Failure> {
     Ok((path, found))
 }
 
-/// A file with the patches that it names.
+/// A file with the patches and bundles that it names.
 fn parse(command: &Command<'_>, path: &Path, text: &str) -> Result<ClusterFile, Failure> {
     let mut found = ClusterFile::parse(path, text).map_err(|e| Failure::of(&e))?;
     let release = command.context.release_for(&found.kubernetes_version);
     found.read_patches(path, command.context.host, release).map_err(|e| Failure::of(&e))?;
+    found.read_bundles(path, command.context.host);
     found.read_documents(path, text, command.context.host, release).map_err(|e| Failure::of(&e))?;
     Ok(found)
 }

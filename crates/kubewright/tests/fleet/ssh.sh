@@ -104,7 +104,7 @@ while read -r question; do
     echo "$name? $question" >>"$here/log"
     case $question in
     '"edits"' | '{"listen"'*) echo '{"Ok":[]}' ;;
-    '{"settings"'*) echo '{"Ok":{}}' ;;
+    '{"settings"'* | '{"fields"'* | '{"ownSettings"'*) echo '{"Ok":{}}' ;;
     '{"mark"'*) mark "$question"; echo '{"Ok":null}' ;;
     '"confirm"') if [ -e "$host/lost" ]; then echo '{"Ok":"another run"}'; else echo '{"Ok":null}'; fi ;;
     '{"invite"'*) echo '{"Ok":{"token":"abcdef.0123456789abcdef","key":null}}' ;;

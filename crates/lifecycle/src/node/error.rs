@@ -72,6 +72,9 @@ pub enum NodeError {
     /// The kubelet's configuration is no YAML.
     #[error("{path} cannot be read: {reason}")]
     KubeletConfig { path: String, reason: String },
+    /// The kubelet has refused the arguments of a cluster file.
+    #[error("the kubelet does not start with its new arguments, so it has the former ones again: {reason}")]
+    KubeletArguments { reason: String },
     /// The node that is to be removed is there.
     #[error("node {node} is still running: {sign}")]
     Alive {
@@ -159,6 +162,7 @@ impl Explain for NodeError {
             Self::UnknownRuntime { .. } | Self::RuntimeConfig { .. } => Code("node.runtime-config"),
             Self::DriverElsewhere { .. } => Code("node.driver-elsewhere"),
             Self::KubeletConfig { .. } => Code("change.bad-file"),
+            Self::KubeletArguments { .. } => Code("change.kubelet-settings"),
             Self::Alive { .. } => Code("node.alive"),
             Self::Unknown { .. } => Code("node.unknown"),
             Self::ControlPlaneFirst { .. } => Code("node.control-plane"),
@@ -192,6 +196,7 @@ impl Explain for NodeError {
                 "list the changes again; those that were put off as well: kubewright cluster drift FILE --ignore-until 2000-01-01"
                     .into()
             }
+            Self::KubeletArguments { .. } => "correct its kubeletExtraArgs in the cluster file".into(),
             Self::NoNode { .. } => "run the command on a node, as root".into(),
             Self::NoKubeconfig { .. } => {
                 "copy /etc/kubernetes/admin.conf from a control-plane node, and name it with --kubeconfig".into()

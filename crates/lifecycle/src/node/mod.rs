@@ -6,6 +6,7 @@ mod error;
 pub mod facts;
 mod known;
 pub mod marks;
+pub mod own_settings;
 mod packages;
 pub mod prepare;
 pub mod reach;

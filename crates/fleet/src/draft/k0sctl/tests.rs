@@ -68,7 +68,7 @@ spec:
     let (file, draft) = read(&format!("{HEAD}{text}"));
     assert_eq!(file.kubernetes_version, "v1.36.2");
     assert_eq!(file.endpoint_address().as_deref(), Some("lb.example.org:6443"));
-    assert_eq!(file.network.as_deref(), Some("calico"));
+    assert_eq!(file.network_name(), Some("calico"));
     let [cp1, node2] = file.hosts.as_slice() else { panic!("{:?}", file.hosts) };
     assert_eq!((cp1.name.as_str(), cp1.ssh.user.as_deref(), cp1.ssh.port), ("cp1", Some("root"), None));
     assert_eq!(cp1.internal_address, "10.9.0.1".parse().ok());
@@ -96,7 +96,7 @@ fn without_settings_they_are_those_of_k0s() {
         ["", "  k0s: {version: null}\n", "  k0s: {config: {spec: {telemetry: {enabled: false}}}}\n"]
     {
         let (file, draft) = read(&format!("{HEAD}{CONTROLLER}{settings}"));
-        assert_eq!(file.network.as_deref(), Some("flannel"), "{settings}");
+        assert_eq!(file.network_name(), Some("flannel"), "{settings}");
         check_notes(&draft, &[": kube-router is replaced by Flannel"]);
     }
     assert_eq!(with_settings("{network: {provider: custom}}").0.network, None);
@@ -107,16 +107,13 @@ fn settings_may_be_in_a_document_of_their_own() {
     let settings = "---\napiVersion: k0s.k0sproject.io/v1beta1\nkind: ClusterConfig\nspec:\n  network: {provider: calico}\n  \
                     api: {externalAddress: lb, port: 6443}\n";
     let (file, draft) = read(&format!("{HEAD}{CONTROLLER}{settings}---\n# nothing\n"));
-    assert_eq!(
-        (file.network.as_deref(), file.endpoint_address().as_deref()),
-        (Some("calico"), Some("lb:6443"))
-    );
+    assert_eq!((file.network_name(), file.endpoint_address().as_deref()), (Some("calico"), Some("lb:6443")));
     check_notes(&draft, &[]);
     // What stands beside the hosts counts more.
     let own = "  k0s: {config: {spec: {network: {provider: custom}}}}\n";
     let object = "---\napiVersion: v1\nkind: Namespace\nmetadata: {name: a}\n";
     let (file, draft) = read(&format!("{settings}---\n{HEAD}{CONTROLLER}{own}{object}"));
-    assert_eq!((file.endpoint_address().as_deref(), file.network), (Some("lb:6443"), None));
+    assert_eq!((file.endpoint_address().as_deref(), file.network_name()), (Some("lb:6443"), None));
     check_notes(
         &draft,
         &["k.yaml:14:45: k0s leaves this network to you", "k.yaml:16:1: k0sctl also applies objects"],
@@ -252,7 +249,7 @@ fn the_part_of_a_node_in_ipv6_is_that_of_k0s_or_of_the_file() {
 fn settings_beside_their_place_are_named() {
     let (file, draft) =
         read(&format!("{HEAD}{CONTROLLER}  k0s: {{config: {{network: {{provider: calico}}}}}}\n"));
-    assert_eq!(file.network.as_deref(), Some("flannel"));
+    assert_eq!(file.network_name(), Some("flannel"));
     let misplaced = "k.yaml:7:18: network counts only in spec.k0s.config.spec.network";
     check_notes(&draft, &[": kube-router is replaced by Flannel", misplaced]);
 }

@@ -119,10 +119,7 @@ fn both_notations_of_an_inventory_say_the_same() {
             ("host_vars/node2.yml", "$ANSIBLE_VAULT;1.1;AES256\n3132\n"),
         ]);
         let (file, notes) = files.read(name);
-        assert_eq!(
-            (file.kubernetes_version.as_str(), file.network.as_deref()),
-            ("v1.36.1", Some("cilium.yaml"))
-        );
+        assert_eq!((file.kubernetes_version.as_str(), file.network_name()), ("v1.36.1", Some("cilium.yaml")));
         let [node1, node2, node3] = file.hosts.as_slice() else { panic!("{:?}", file.hosts) };
         assert_eq!((node1.role, node1.taints.clone()), (Role::ControlPlane, Some(Vec::new())));
         assert_eq!(node1.internal_address, "10.3.0.1".parse().ok());

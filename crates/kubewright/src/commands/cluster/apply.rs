@@ -15,7 +15,7 @@ use host::{Code, ShellWord};
 use kubeadm::actions::bundled::{Pin, verify};
 use serde_json::Value;
 
-use super::plan::KIND;
+use super::plan::{KIND, all_is_well};
 use super::record::{forget_identity, keep_identity};
 use super::stages::stages;
 use super::story::Story;
@@ -25,7 +25,7 @@ use crate::cli::names;
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let (path, file) = file(command)?;
     let mut agreed = agreed(command)?;
-    let stages = stages(command, &path, &file)?;
+    let stages = stages(command, &file)?;
     for (number, stage) in stages.iter().enumerate() {
         let then = stages.iter().skip(number + 1).map(|stage| stage.kubernetes_version.clone()).collect();
         // Whoever agrees to the first version knows the others.
@@ -86,19 +86,17 @@ pub(super) fn carry_out(
         if seen.hosts.values().any(|(facts, _)| facts.is_unsettled) {
             fleet.settle_all(&shown.edits).map_err(failed)?;
         }
-        if let Some(member) = shown.member.as_ref().filter(|_| seen.settings.is_news) {
+        if shown.has_news(&seen) {
             let _hold = fleet.hold(&seen, &holder).map_err(failed)?;
-            fleet.remember(member).map_err(failed)?;
+            fleet.remember(&seen, &shown).map_err(failed)?;
         }
         identify(command, path, file, &fleet, shown.member.as_ref());
         return story.end(file, &shown, Outcome::default(), "");
     }
     // One that is missing is no surprise in the middle.
-    let needs_bundle = shown.steps.iter().any(|step| step.action <= Action::UpgradeNode);
+    let needs_bundle = shown.steps.iter().any(|step| step.action.needs_bundle());
     let bundle = file.bundle.as_ref().filter(|_| needs_bundle);
-    let bundle =
-        bundle.map(|bundle| supply(command, &path.parent().unwrap_or(Path::new(".")).join(bundle), file));
-    let bundle = bundle.transpose()?;
+    let bundle = bundle.map(|bundle| supply(command, &bundle.path, file)).transpose()?;
     if agreed.is_none() && !is_confirmed {
         confirm(command)?;
     }
@@ -119,12 +117,10 @@ pub(super) fn carry_out(
     let outcome = story.follow(|| fleet.apply(order));
     let founder = outcome.done.iter().find(is_init).map(|step| &step.host);
     identify(command, path, file, &fleet, founder.or(current.member.as_ref()));
-    if let Some(member) =
-        current.member.as_ref().filter(|_| seen.settings.is_news && outcome.failed.is_empty())
-    {
-        fleet.remember(member).map_err(failed)?;
+    if outcome.failed.is_empty() {
+        fleet.remember(&seen, &current).map_err(failed)?;
     }
-    story.end(file, &current, outcome, "All hosts are what the file says")
+    story.end(file, &current, outcome, all_is_well(&current))
 }
 
 /// Keeps in the file which cluster it is of, unless it says so.
@@ -195,5 +191,5 @@ fn supply(command: &Command<'_>, path: &Path, file: &ClusterFile) -> Result<Supp
         return Err(Failure::invalid(Code("cluster.usage"), message, Some(help)));
     }
     let file = Parcel::new(path).map_err(|e| Failure::of(&e))?;
-    Ok(Supply { file, digest: format!("sha256:{digest}") })
+    Ok(Supply { file, digest: format!("sha256:{digest}"), contents: manifest.into() })
 }

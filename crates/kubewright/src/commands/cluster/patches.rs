@@ -2,14 +2,11 @@
 
 use std::io::{Read, stdin};
 
-use fleet::patches;
 use host::Code;
+use lifecycle::node::own_settings::keep_patches;
 
 use crate::commands::{Command, Failure};
 use crate::render;
-
-/// Below the state directory.
-const DIRECTORY: &str = "fleet/patches";
 
 /// Saves the files, and prints the directory.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
@@ -20,8 +17,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         let message = format!("standard input is not a JSON object with files and their text: {e}");
         Failure::invalid(Code("cluster.usage"), message, None)
     })?;
-    let directory = command.context.state_directory.join(DIRECTORY);
-    patches::keep(command.context.host, &directory, &files).map_err(|e| Failure::of(&e))?;
+    let directory = keep_patches(command.context, &files).map_err(|e| Failure::of(&e))?;
     render::print(&format!("{}\n", directory.display()));
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use fleet::drift::Difference;
 use fleet::file::ClusterFile;
-use fleet::plan::{Action, Basis, Edited, Foreign, Plan, Step};
+use fleet::plan::{Action, Basis, Edited, Foreign, Note, Plan, Step};
 use lifecycle::node::KnownNode;
 use lifecycle::node::settled::Edit;
 
@@ -21,7 +21,7 @@ pub(super) const KIND: &str = "ClusterPlan";
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let (path, file) = file(command)?;
-    let stages = stages(command, &path, &file)?;
+    let stages = stages(command, &file)?;
     let (_, _, mut plan) = compare(command, &path, stages.first().unwrap_or(&file))?;
     plan.then = stages.iter().skip(1).map(|stage| stage.kubernetes_version.clone()).collect();
     let rendered = format.render(&[document(&plan)]).map_err(|e| Failure::of(&e))?;
@@ -44,6 +44,14 @@ fn document(plan: &Plan) -> Document {
             ("names", Document::texts(&foreign.names)),
         ])
     };
+    let note = |note: &Note| {
+        Document::Object(vec![
+            ("host", note.host.as_ref().map_or(Document::Null, Document::text)),
+            ("field", Document::text(&note.field)),
+            ("message", Document::text(&note.message)),
+            ("help", Document::text(&note.help)),
+        ])
+    };
     let host = |host: &Basis| {
         Document::Object(vec![("name", Document::text(&host.name)), ("state", Document::text(&host.state))])
     };
@@ -57,6 +65,7 @@ fn document(plan: &Plan) -> Document {
             ("edits", Document::List(plan.edits.iter().map(edited).collect())),
             ("overwritten", Document::List(plan.overwritten().iter().map(edited).collect())),
             ("fixed", Document::List(plan.fixed.iter().map(edit).collect())),
+            ("notes", Document::List(plan.notes.iter().map(note).collect())),
             ("hosts", Document::List(plan.hosts.iter().map(host).collect())),
         ],
     )
@@ -99,13 +108,22 @@ fn change(change: &Difference) -> Document {
     ])
 }
 
+/// What is said of hosts on which nothing is left to do.
+pub(super) fn all_is_well(plan: &Plan) -> &'static str {
+    if plan.notes.is_empty() && plan.fixed.is_empty() {
+        "All hosts are what the file says"
+    } else {
+        "All hosts are what the file says, except for the notes"
+    }
+}
+
 /// The plan for people.
 pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
     let width = file.hosts.iter().map(|host| host.name.len()).max().unwrap_or_default();
     let mut text: String =
         plan.steps.iter().map(|step| format!("{:width$}  {}\n", step.host, step)).collect();
     if plan.steps.is_empty() {
-        text.push_str("All hosts are what the file says.\n");
+        text.push_str(&format!("{}.\n", all_is_well(plan)));
     }
     if file.ca_cert_hash.is_some() && plan.steps.iter().any(|step| step.action == Action::Init) {
         text.push_str("\nnote: no host is a control-plane node of the cluster that caCertHash names; this creates a new one\n");
@@ -130,6 +148,13 @@ pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
             let value = |value: &Option<String>| value.clone().unwrap_or_else(|| "not set".into());
             let name = format!("{place}.{}", field.as_deref().unwrap_or_default());
             text.push_str(&format!("  {name} stays {}, not {}\n", value(from), value(to)));
+        }
+    }
+    if !plan.notes.is_empty() {
+        text.push_str("\nnote: these changes of the file are not made\n");
+        for Note { host, field, message, help } in &plan.notes {
+            let host = host.as_ref().map(|host| format!("{host:width$}  ")).unwrap_or_default();
+            text.push_str(&format!("  {host}{field} {}\n    help: {help}\n", table::cell(message)));
         }
     }
     if !plan.unlisted.is_empty() {

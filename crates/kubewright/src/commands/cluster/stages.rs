@@ -1,9 +1,7 @@
 //! A cluster that is several minor versions behind gets one after the other.
 
-use std::path::Path;
-
 use cluster::api::version::KubernetesVersion;
-use fleet::file::ClusterFile;
+use fleet::file::{Bundle, ClusterFile};
 use fleet::plan::oldest;
 use host::Code;
 use kubeadm::actions::bundled::manifest;
@@ -11,24 +9,20 @@ use kubeadm::actions::bundled::manifest;
 use super::{Command, Failure, connect, waits};
 
 /// The files that the hosts are to follow, one after the other. The last one is that of the user.
-pub(super) fn stages(
-    command: &Command<'_>,
-    path: &Path,
-    file: &ClusterFile,
-) -> Result<Vec<ClusterFile>, Failure> {
+pub(super) fn stages(command: &Command<'_>, file: &ClusterFile) -> Result<Vec<ClusterFile>, Failure> {
     let target: Option<KubernetesVersion> = file.kubernetes_version.parse().ok();
     let mut between = Vec::new();
-    for name in &file.upgrade_through {
-        let place = path.parent().unwrap_or(Path::new(".")).join(name);
-        let version = manifest(command.context.host, &place).map_err(|e| Failure::of(&e))?.kubernetes_version;
+    for bundle in &file.upgrade_through {
+        let version =
+            manifest(command.context.host, &bundle.path).map_err(|e| Failure::of(&e))?.kubernetes_version;
         let parsed: Option<KubernetesVersion> = version.parse().ok();
         let Some((parsed, _)) = parsed.zip(target.as_ref()).filter(|(found, to)| found.minor < to.minor)
         else {
-            let message = format!("{name} in upgradeThrough has Kubernetes {version}");
+            let message = format!("{} in upgradeThrough has Kubernetes {version}", bundle.name);
             let help = format!("name bundles of minor versions before {}", file.kubernetes_version);
             return Err(Failure::invalid(Code("cluster.usage"), message, Some(help)));
         };
-        between.push((parsed, version, name));
+        between.push((parsed, version, bundle));
     }
     if between.is_empty() {
         return Ok(vec![file.clone()]);
@@ -37,11 +31,11 @@ pub(super) fn stages(
     let (_, seen) = connect(command, file)?.complete(waits).map_err(|e| Failure::of(&e))?;
     let is_ahead =
         |version: &KubernetesVersion| oldest(&seen.hosts).is_some_and(|it| it.minor < version.minor);
-    let stage = |version: String, name: &String| ClusterFile {
+    let stage = |version: String, bundle: &Bundle| ClusterFile {
         kubernetes_version: version,
-        bundle: Some(name.clone()),
+        bundle: Some(bundle.clone()),
         ..file.clone()
     };
     let ahead = between.into_iter().filter(|(version, ..)| is_ahead(version));
-    Ok(ahead.map(|(_, version, name)| stage(version, name)).chain([file.clone()]).collect())
+    Ok(ahead.map(|(_, version, bundle)| stage(version, bundle)).chain([file.clone()]).collect())
 }

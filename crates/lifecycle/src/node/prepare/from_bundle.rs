@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use bundle::{Entry, IMAGES, ROOT};
+use bundle::{Entry, ROOT};
 use cri::{Limits, Runtime};
 use host::commands::DEFAULT_SEARCH_PATH;
 use host::{HostError, Observe};
@@ -105,13 +105,11 @@ fn write(
     Ok(Some(Step::Write { path, mode: entry.mode, content }))
 }
 
-/// Archives are named after their images: `images/registry.k8s.io/pause/3.10.2.tar`.
 async fn has_image(entry: &Entry, facts: &Facts) -> bool {
-    let name = entry.path.strip_prefix(IMAGES).and_then(|path| path.strip_suffix(".tar"));
-    let Some((repository, tag)) = name.and_then(|name| name.rsplit_once('/')) else { return false };
+    let Some(image) = entry.image() else { return false };
     let endpoint = facts.other_runtime().unwrap_or(cri::endpoint::CONTAINERD);
     match Runtime::connect(endpoint, Limits::default()).await {
-        Ok(runtime) => runtime.has_image(&format!("{repository}:{tag}")).await.unwrap_or(false),
+        Ok(runtime) => runtime.has_image(&image).await.unwrap_or(false),
         Err(_) => false,
     }
 }

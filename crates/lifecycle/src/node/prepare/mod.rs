@@ -52,6 +52,12 @@ const OF_NODES: [&str; 3] = [KUBELET_KUBECONFIG, API_SERVER_MANIFEST, OF_HARD_WA
 /// Where programs and their units are, besides directories that somebody has chosen.
 const PROGRAMS: [&str; 3] = ["/usr", "/opt", "/etc/systemd/system"];
 
+/// Tells whether `node prepare` has written a file. If its notes cannot be read, it has written none.
+pub(super) fn written_files(context: Context<'_>) -> impl Fn(&Path) -> bool + use<> {
+    let earlier = Earlier::load(context.host, context.state_directory).ok().flatten();
+    move |path| earlier.as_ref().is_some_and(|earlier| earlier.has_written(path))
+}
+
 /// What a machine is to become.
 #[derive(Clone, Debug)]
 pub struct PrepareRequest {

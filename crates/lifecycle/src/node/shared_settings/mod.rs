@@ -3,6 +3,7 @@
 //! The cluster keeps them in the ConfigMaps of kubeadm, and what a file has said last in one of its own. Nodes that have yet to follow
 //! are marked, so that whoever comes later can go on.
 
+mod cluster_fields;
 mod merge;
 mod names;
 
@@ -28,6 +29,7 @@ use super::error::NodeError;
 use super::remove::administrator;
 use super::settled::Edit;
 use super::settled::fields::{self, Fields};
+pub use cluster_fields::{ClusterFields, NETWORK, cluster_fields, remember_fields};
 use merge::merge;
 pub use names::follow_names;
 
@@ -205,8 +207,7 @@ pub async fn configure_kube_proxy(context: Context<'_>, settings: &str) -> Resul
 pub async fn remember_settings(context: Context<'_>, wanted: &[Value]) -> Result<(), NodeError> {
     let client = administrator(context, None).await?;
     let earlier = Remembered::read(&client).await?;
-    let memory =
-        Remembered { documents: wanted.to_vec(), pending: Vec::new(), former: earlier.former.clone() };
+    let memory = Remembered { documents: wanted.to_vec(), pending: Vec::new(), ..earlier.clone() };
     if memory == earlier { Ok(()) } else { Ok(memory.write(&client).await?) }
 }
 

@@ -1,0 +1,272 @@
+//! What follows from fields that have changed since the cluster was created, or since a host joined: a step, or the reason why there is none.
+
+use std::collections::BTreeMap;
+
+use lifecycle::node::own_settings::{Altered, NODE_IP, OwnChanges};
+use lifecycle::node::shared_settings::NETWORK;
+use serde::{Deserialize, Serialize};
+
+use super::{Action, Seen, Step};
+use crate::drift::{Difference, Kind};
+use crate::file::endpoint::{INTERFACE, VIRTUAL_ADDRESS, ZONE, is_same_address};
+use crate::file::{ClusterFile, HostSpec};
+
+/// The cluster remembers under this name to which endpoint its nodes are moving, until all of them use it.
+pub(crate) const NEXT_ENDPOINT: &str = "endpoint";
+const PROVIDER: &str = "provider.cluster";
+const REJOIN: &str = "let the host leave with state: absent, then add it again";
+
+/// A change of the file that is not made.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Note {
+    /// The host, unless it concerns the whole cluster.
+    pub host: Option<String>,
+    /// The field of the file.
+    pub field: String,
+    /// What stays, and why.
+    pub message: String,
+    /// How to make the change.
+    pub help: String,
+}
+
+/// Steps and notes, as they are found.
+#[derive(Debug, Default)]
+pub(super) struct Consequences {
+    pub(super) steps: Vec<Step>,
+    pub(super) notes: Vec<Note>,
+}
+
+impl Consequences {
+    fn note(&mut self, host: Option<&HostSpec>, field: &str, message: String, help: &str) {
+        let host = host.map(|host| host.name.clone());
+        self.notes.push(Note { host, field: field.into(), message, help: help.into() });
+    }
+
+    /// Adds a step, unless it would change nothing.
+    fn step(&mut self, host: &HostSpec, action: Action, kind: Kind, all: &[Altered]) {
+        let difference = |it: &Altered| Difference::new(kind, &it.name, it.from.clone(), it.to.clone());
+        let changes: Vec<Difference> = all.iter().map(difference).collect();
+        if !changes.is_empty() {
+            self.steps.push(Step { changes, ..Step::new(&host.name, action) });
+        }
+    }
+
+    /// Of the fields of one node. `planned` is what else is done there.
+    pub(super) fn of_node(file: &ClusterFile, host: &HostSpec, own: &OwnChanges, planned: &[Action]) -> Self {
+        let mut this = Self::default();
+        if !planned.contains(&Action::UpgradeNode) {
+            this.bundle(host, own);
+        }
+        this.step(host, Action::Patch, Kind::Patch, &own.patches);
+        this.arguments(file, host, own);
+        if !planned.contains(&Action::StartProxy) {
+            this.proxy(file, host, own);
+        }
+        this
+    }
+
+    fn bundle(&mut self, host: &HostSpec, own: &OwnChanges) {
+        let bundle = &own.bundle;
+        if !bundle.unexplained.is_empty() {
+            let programs = bundle.unexplained.join(", ");
+            let message = format!("differs in {programs}; the node keeps its own, which may be newer");
+            let help = "apply the file once with the bundle that the node has; or install this one there: \
+                        kubewright upgrade node --drain --bundle FILE";
+            self.note(Some(host), "bundle", message, help);
+        } else if bundle.programs.is_empty() {
+            self.step(host, Action::AddImages, Kind::Image, &bundle.images);
+        } else {
+            self.step(host, Action::ReplacePrograms, Kind::Program, &bundle.programs);
+        }
+    }
+
+    fn arguments(&mut self, file: &ClusterFile, host: &HostSpec, own: &OwnChanges) {
+        const FIELD: &str = "kubeletExtraArgs";
+        for Altered { name, from, to } in &own.fixed_arguments {
+            let (field, name) = if name == NODE_IP {
+                ("internalAddress", String::new())
+            } else {
+                (FIELD, format!("{name} "))
+            };
+            self.note(Some(host), field, format!("{name}{}", stays(from.as_deref(), to.as_deref())), REJOIN);
+        }
+        match file.refused_by([host].into_iter()).first() {
+            Some(fault) if !own.arguments.is_empty() => {
+                let message = format!("stay as they are: {}", fault.message);
+                self.note(Some(host), FIELD, message, "correct them in the file");
+            }
+            None if own.arguments.is_empty() && own.awaits_restart => {
+                self.steps.push(Step::new(&host.name, Action::SetArguments));
+            }
+            _ => self.step(host, Action::SetArguments, Kind::Argument, &own.arguments),
+        }
+    }
+
+    /// A running proxy takes other settings, but it cannot be told to drop one.
+    fn proxy(&mut self, file: &ClusterFile, host: &HostSpec, own: &OwnChanges) {
+        let wanted = file.proxy_fields(host);
+        if wanted.is_empty() && own.fields.contains_key(ZONE) {
+            let message = "needs no proxy on this node any more; the proxy keeps running".into();
+            return self.note(Some(host), "endpoint", message, "run there: kubewright endpoint proxy stop");
+        }
+        let mut altered = Vec::new();
+        for (name, to) in &wanted {
+            let Some(from) = own.fields.get(name).filter(|from| *from != to) else { continue };
+            let given = |value: &String| Some(value.clone()).filter(|value| !value.is_empty());
+            match (name.as_str(), given(to)) {
+                (ZONE, None) => {
+                    self.note(
+                        Some(host),
+                        "zone",
+                        format!("stays {from} for the proxy, which prefers API servers there"),
+                        REJOIN,
+                    );
+                }
+                (VIRTUAL_ADDRESS, None) => {
+                    self.note(
+                        Some(host),
+                        "endpoint",
+                        format!("keeps the virtual address {from}, which nodes no longer use"),
+                        REJOIN,
+                    );
+                }
+                (INTERFACE, None) if wanted.get(VIRTUAL_ADDRESS).is_some_and(String::is_empty) => {}
+                (_, to) => altered.push(Altered { name: name.clone(), from: given(from), to }),
+            }
+        }
+        self.step(host, Action::StartProxy, Kind::Setting, &altered);
+    }
+
+    /// Of the fields of the whole cluster, which `member` can be asked about. Also returns what the cluster remembers after the steps.
+    pub(super) fn of_cluster(
+        file: &ClusterFile,
+        seen: &Seen,
+        member: &HostSpec,
+    ) -> (Self, BTreeMap<String, String>) {
+        let (mut this, mut fields) = (Self::default(), remembered_of(file));
+        let remembered = &seen.cluster.remembered;
+        this.bundle_file(file);
+        this.endpoint(file, seen);
+        if !this.network(file, seen, member) {
+            fields.remove(NETWORK);
+            fields
+                .extend(remembered.get_key_value(NETWORK).map(|(name, value)| (name.clone(), value.clone())));
+        }
+        if let (Some(former), Some(wanted)) = (remembered.get(PROVIDER), fields.get_mut(PROVIDER))
+            && former != wanted
+        {
+            let message = format!(
+                "{}: the provider finds the machines by this name",
+                stays(Some(former), Some(wanted))
+            );
+            let help = "write the former name again; if you have renamed the cluster at the provider, apply the file once without provider";
+            this.note(None, PROVIDER, message, help);
+            wanted.clone_from(former);
+        }
+        (this, fields)
+    }
+
+    fn bundle_file(&mut self, file: &ClusterFile) {
+        let version = &file.kubernetes_version;
+        match file.bundle.as_ref().map(|bundle| &bundle.contents) {
+            Some(Err(reason)) => {
+                let help = format!(
+                    "correct its name, or create it: kubewright bundle create --kubernetes-version {version}"
+                );
+                self.note(None, "bundle", format!("is not compared with the nodes: {reason}"), &help);
+            }
+            Some(Ok(contents)) if contents.version != *version => {
+                let message =
+                    format!("is not installed: it has Kubernetes {}, not {version}", contents.version);
+                self.note(
+                    None,
+                    "bundle",
+                    message,
+                    "to upgrade the cluster, change kubernetesVersion as well",
+                );
+            }
+            _ => {}
+        }
+    }
+
+    /// A cluster gets another endpoint by steps on its nodes, but it cannot lose the one that it has.
+    fn endpoint(&mut self, file: &ClusterFile, seen: &Seen) {
+        let Some(present) = seen.cluster.endpoint.as_deref().filter(|_| file.endpoint.is_none()) else {
+            return;
+        };
+        let named = file.kubeadm.iter().find_map(|document| document["controlPlaneEndpoint"].as_str());
+        if !is_same_address(present, named.unwrap_or_default()) {
+            let message = stays(Some(present).filter(|it| !it.is_empty()), named);
+            self.note(
+                None,
+                "endpoint",
+                message,
+                "name the endpoint that nodes are to use in the field endpoint",
+            );
+        }
+    }
+
+    /// Returns whether the cluster may remember what the file says.
+    fn network(&mut self, file: &ClusterFile, seen: &Seen, member: &HostSpec) -> bool {
+        const APPLY: &str = "see: kubewright network apply --help";
+        let (former, plugin) = (seen.cluster.remembered.get(NETWORK), seen.cluster.plugin.as_deref());
+        let Some(found) = &file.network else {
+            if let Some(plugin) = plugin.filter(|_| former.is_some_and(|former| !former.is_empty())) {
+                self.note(
+                    None,
+                    NETWORK,
+                    stays(Some(plugin), None),
+                    "none is needed: from now on, the file leaves the Pod network to you",
+                );
+            }
+            return true;
+        };
+        let name = &found.name;
+        if former == Some(&found.identity) {
+            return true;
+        }
+        let is_other =
+            |plugin: &&str| found.plugin.as_ref().is_some_and(|wanted| !wanted.eq_ignore_ascii_case(plugin));
+        if let Some(plugin) = plugin.filter(is_other) {
+            let message = format!(
+                "{}: a running cluster cannot change its network plugin",
+                stays(Some(plugin), Some(name))
+            );
+            self.note(
+                None,
+                NETWORK,
+                message,
+                &format!("remove {plugin} from the cluster and from all nodes first; {APPLY}"),
+            );
+            return false;
+        }
+        match (former, plugin) {
+            // An earlier release has installed it.
+            (None, Some(_)) => {}
+            // Pods may have a network that needs no plugin in the cluster.
+            (None, None) => {
+                self.note(None, NETWORK, format!("is {name}, but the cluster has no network plugin"), APPLY);
+                return false;
+            }
+            (Some(former), _) => {
+                let from = Some(former.clone()).filter(|former| !former.is_empty());
+                let altered = Altered { name: NETWORK.into(), from, to: Some(found.identity.clone()) };
+                self.step(member, Action::ApplyNetwork, Kind::Setting, &[altered]);
+            }
+        }
+        true
+    }
+}
+
+/// What a cluster remembers that is as the file says.
+pub(crate) fn remembered_of(file: &ClusterFile) -> BTreeMap<String, String> {
+    let provider = file.provider.iter().map(|provider| (PROVIDER.into(), provider.cluster.clone()));
+    provider.chain([(NETWORK.into(), file.network_identity().into())]).collect()
+}
+
+fn stays(present: Option<&str>, wanted: Option<&str>) -> String {
+    format!("stays {} (the file has {})", present.unwrap_or("unset"), wanted.unwrap_or("none"))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,181 @@
+//! A running cluster whose file has changed.
+
+use std::path::Path;
+
+use kubeadm::testbed::fake_host::FakeHost;
+use lifecycle::node::KnownNode;
+use lifecycle::node::facts::HostFacts;
+use lifecycle::node::own_settings::BundleChanges;
+
+use super::*;
+use crate::plan::{Plan, plan};
+
+const TAINT: &str = "node-role.kubernetes.io/control-plane:NoSchedule";
+
+fn file(fields: &str, of_host: &str) -> ClusterFile {
+    let text = format!(
+        "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nkubernetesVersion: v1.37.0\n{fields}\nhosts:\n\
+         - {{name: cp1, role: control-plane, {of_host}}}\n"
+    );
+    let mut file = ClusterFile::parse(Path::new("c"), &text).unwrap();
+    file.read_documents(Path::new("c"), &text, &FakeHost::ready(), cluster::release::Release::newest())
+        .unwrap();
+    file
+}
+
+/// A cluster of one node, as an earlier release has left it.
+fn cluster() -> Seen {
+    let facts = HostFacts {
+        node: Some("cp1".into()),
+        authority: Some("sha256:1".into()),
+        is_control_plane: true,
+        kubelet: Some("v1.37.0".into()),
+        reaches: Some("old:6443".into()),
+        ..HostFacts::default()
+    };
+    Seen {
+        hosts: [("cp1".into(), (facts, 0))].into(),
+        nodes: vec![KnownNode { name: "cp1".into(), is_ready: true, ..KnownNode::default() }],
+        own: [("cp1".into(), OwnChanges::default())].into(),
+        ..Seen::default()
+    }
+}
+
+fn own(seen: &mut Seen) -> &mut OwnChanges {
+    seen.own.get_mut("cp1").unwrap()
+}
+
+fn altered(name: &str, from: &str, to: &str) -> Vec<Altered> {
+    vec![Altered { name: name.into(), from: Some(from.into()), to: Some(to.into()) }]
+}
+
+/// Steps and notes begin with these words.
+#[track_caller]
+fn check(file: &ClusterFile, seen: &Seen, expected: &[&str]) -> Plan {
+    let plan = plan(file, seen).unwrap();
+    let steps = plan.steps.iter().map(ToString::to_string);
+    let lines: Vec<String> =
+        steps.chain(plan.notes.iter().map(|it| format!("{} {}", it.field, it.message))).collect();
+    let fits = lines.len() == expected.len()
+        && lines.iter().zip(expected).all(|(line, begin)| line.starts_with(begin));
+    assert!(fits, "{lines:#?}");
+    plan
+}
+
+#[test]
+fn a_network_is_updated_and_never_replaced() {
+    let with = |plugin: Option<&str>, former: Option<&str>| {
+        let mut seen = cluster();
+        seen.cluster.plugin = plugin.map(str::to_owned);
+        seen.cluster.remembered.extend(former.map(|former| (NETWORK.into(), former.into())));
+        seen
+    };
+    let remembers = |plan: Plan| plan.remembered.get(NETWORK).cloned();
+    let flannel = file("network: flannel", "");
+    assert_eq!(remembers(check(&flannel, &with(Some("Flannel"), None), &[])).unwrap(), "flannel");
+    check(&flannel, &with(None, Some("flannel")), &[]);
+    check(&flannel, &with(None, Some("")), &["set network to \"flannel\" (it is not set)"]);
+    let unknown = check(&flannel, &with(None, None), &["network is flannel, but the cluster has no"]);
+    assert_eq!(remembers(unknown), None);
+    let seen = with(Some("Flannel"), Some("flannel"));
+    check(&file("network: flannel-host-gw", ""), &seen, &["set network to \"flannel-host-gw\""]);
+    let other = check(&file("network: calico", ""), &seen, &["network stays Flannel (the file has calico)"]);
+    assert_eq!(remembers(other).unwrap(), "flannel");
+    assert_eq!(remembers(check(&file("", ""), &seen, &["network stays Flannel"])).unwrap(), "");
+    check(&file("", ""), &with(Some("Flannel"), None), &[]);
+}
+
+#[test]
+fn nodes_follow_another_load_balancer_only_if_the_file_has_changed() {
+    const SWITCH: &str = "reach the API servers at the endpoint of the file";
+    let mut seen = cluster();
+    seen.cluster.endpoint = Some("old:6443".into());
+    check(&file("endpoint: old", ""), &seen, &[]);
+    check(&file("endpoint: 'new:6443'", ""), &seen, &[SWITCH]);
+    check(&file("", ""), &seen, &["endpoint stays old:6443"]);
+    // The node has a way of its own, unless a run was interrupted.
+    seen.cluster.endpoint = Some("new:6443".into());
+    check(&file("endpoint: new", ""), &seen, &[]);
+    seen.cluster.remembered.insert(NEXT_ENDPOINT.into(), "new".into());
+    assert!(!check(&file("endpoint: new", ""), &seen, &[SWITCH]).remembered.contains_key(NEXT_ENDPOINT));
+    // The address of the only API server becomes the endpoint.
+    seen.cluster.endpoint = Some(String::new());
+    check(&file("", ""), &seen, &[]);
+    check(&file("endpoint: old", ""), &seen, &[SWITCH]);
+}
+
+#[test]
+fn a_proxy_follows_its_zone_and_keeps_its_virtual_address() {
+    let mut seen = cluster();
+    let facts = &mut seen.hosts.get_mut("cp1").unwrap().0;
+    (facts.proxy, facts.reaches) = (Some("10.0.0.9:7443".into()), Some("10.0.0.9:7443".into()));
+    let shared = file("endpoint: {virtualAddress: 10.0.0.9}", "");
+    check(&shared, &seen, &[]);
+    own(&mut seen).fields = shared.proxy_fields(&shared.hosts[0]);
+    let moved = file("endpoint: {virtualAddress: 10.0.0.9, interface: eth1}", "zone: b");
+    check(
+        &moved,
+        &seen,
+        &["set proxy.interface to \"eth1\" (it is not set); set proxy.zone to \"b\"", "set label"],
+    );
+    check(
+        &file("endpoint: proxy", ""),
+        &seen,
+        &["reach the API servers", "endpoint keeps the virtual address"],
+    );
+    check(&file("endpoint: api", ""), &seen, &["endpoint needs no proxy"]);
+}
+
+#[test]
+fn the_name_at_the_provider_stays() {
+    let mut seen = cluster();
+    let named = |name: &str| file(&format!("provider: {{program: p, cluster: {name}}}"), "");
+    seen.cluster.remembered = check(&named("a"), &seen, &[]).remembered;
+    let renamed = check(&named("b"), &seen, &["provider.cluster stays a (the file has b)"]);
+    assert_eq!(renamed.remembered, seen.cluster.remembered);
+    assert!(!check(&file("", ""), &seen, &[]).remembered.contains_key(PROVIDER));
+}
+
+#[test]
+fn a_kubelet_is_not_restarted_with_what_it_refuses() {
+    let mut seen = cluster();
+    own(&mut seen).awaits_restart = true;
+    check(&file("", ""), &seen, &["restart the kubelet"]);
+    own(&mut seen).arguments = altered("max-pods", "110", "200");
+    own(&mut seen).fixed_arguments = altered(NODE_IP, "10.0.0.5", "10.0.0.6");
+    let address = "internalAddress stays 10.0.0.5 (the file has 10.0.0.6)";
+    check(&file("", ""), &seen, &["set kubelet argument max-pods to \"200\" (it is \"110\")", address]);
+    let refused = file("", "kubeletExtraArgs: [{name: container-runtime, value: remote}]");
+    check(&refused, &seen, &[address, "kubeletExtraArgs stay as they are: kubelet would not start"]);
+}
+
+#[test]
+fn a_node_is_drained_for_programs_alone() {
+    let mut seen = cluster();
+    own(&mut seen).bundle = BundleChanges { images: altered("a:1", "1", "2"), ..BundleChanges::default() };
+    check(&file("", ""), &seen, &["load image a:1"]);
+    own(&mut seen).bundle.programs = altered("/bin/runc", "1", "2");
+    check(&file("", ""), &seen, &["drain the node; replace /bin/runc"]);
+    own(&mut seen).bundle =
+        BundleChanges { unexplained: vec!["/bin/runc".into()], ..BundleChanges::default() };
+    check(&file("bundle: b", ""), &seen, &["bundle is not compared", "bundle differs in /bin/runc"]);
+}
+
+#[test]
+fn the_taint_of_a_control_plane_node_follows_only_a_change_of_the_file() {
+    let (usual, none) = (file("", ""), file("", "taints: []"));
+    let mut seen = cluster();
+    own(&mut seen).fields = usual.own_settings(&usual.hosts[0]).fields;
+    // Somebody has removed it by hand.
+    check(&usual, &seen, &[]);
+    seen.nodes[0].marks.taints.insert(TAINT.into(), String::new());
+    check(&none, &seen, &["remove taint node-role"]);
+    own(&mut seen).fields.clear();
+    check(&none, &seen, &[]);
+    own(&mut seen).fields = none.own_settings(&none.hosts[0]).fields;
+    // The file had named it among others.
+    seen.nodes[0].applied = seen.nodes[0].marks.clone();
+    check(&usual, &seen, &[]);
+    seen.nodes[0].marks.taints.clear();
+    check(&usual, &seen, &["set taint node-role"]);
+}

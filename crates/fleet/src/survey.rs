@@ -1,0 +1,60 @@
+//! How the cluster and its nodes differ from the file, as they report it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use lifecycle::node::own_settings::OwnChanges;
+use lifecycle::node::shared_settings::ClusterFields;
+
+use crate::FleetError;
+use crate::agent::Question;
+use crate::connection::Connection;
+use crate::file::{HostSpec, State};
+use crate::hosts::{CROWD, Dated, Fleet, all};
+use crate::plan::{Seen, member};
+use crate::together::together;
+
+impl Fleet<'_> {
+    /// Asks the cluster of these hosts, if there is one, and its nodes.
+    pub(crate) fn survey(
+        &self,
+        hosts: BTreeMap<String, Dated>,
+        silent: BTreeSet<String>,
+    ) -> Result<Seen, FleetError> {
+        let mut seen =
+            Seen { nodes: self.nodes(&hosts)?, edits: self.edits(&hosts)?, hosts, silent, ..Seen::default() };
+        if let Some(member) = member(self.file, &seen.hosts).and_then(|host| self.connections.get(&host.name))
+        {
+            seen.settings = member.query(&Question::Settings { wanted: self.file.kubeadm.to_vec() })?;
+            seen.cluster = self.ask_fields(member)?;
+            seen.own = self.ask_nodes(&seen.hosts, &member.name)?;
+        }
+        Ok(seen)
+    }
+
+    /// What the cluster has of the fields that are no documents of kubeadm.
+    pub(crate) fn ask_fields(&self, member: &Connection) -> Result<ClusterFields, FleetError> {
+        member.query(&Question::Fields { network: self.file.network_identity().into() })
+    }
+
+    /// How nodes differ from what the file says of each. Patches can contain secrets, so only nodes of the member's cluster are asked.
+    fn ask_nodes(
+        &self,
+        hosts: &BTreeMap<String, Dated>,
+        member: &str,
+    ) -> Result<BTreeMap<String, OwnChanges>, FleetError> {
+        let authority = hosts.get(member).map(|(facts, _)| &facts.authority);
+        let node = |host: &HostSpec| {
+            let (facts, _) = hosts.get(&host.name).filter(|_| host.state == State::Present)?;
+            let is_node = facts.node.as_ref() == Some(&host.name) && facts.unfinished.is_none();
+            let mut settings =
+                (is_node && Some(&facts.authority) == authority).then(|| self.file.own_settings(host))?;
+            // An upgrade brings all of the bundle anyway.
+            settings.bundle.take_if(|bundle| facts.kubelet.as_ref() != Some(&bundle.version));
+            Some((self.connections.get(&host.name)?, Question::OwnSettings(settings)))
+        };
+        let nodes: Vec<(&Connection, Question)> = self.file.hosts.iter().filter_map(node).collect();
+        let answers =
+            together(&nodes, CROWD, |(node, question)| Ok((node.name.clone(), node.query(question)?)));
+        Ok(all(answers)?.into_iter().collect())
+    }
+}
