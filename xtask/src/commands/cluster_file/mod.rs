@@ -1,5 +1,6 @@
 //! `cargo xtask campaign cluster-file`: machines with only Debian and an SSH server become a cluster by one file, and change with it.
 
+pub mod changes;
 pub mod drift;
 pub mod kills;
 pub mod neighbours;

@@ -14,7 +14,7 @@ use crate::error::Error;
 use crate::progress::Progress;
 
 /// What the kernel of this machine lacks, and how little of its disk is free.
-const SETTINGS: &str = "\
+pub const SETTINGS: &str = "\
 ignorePreflightErrors: [SystemVerification]
 kubeadm:
 - apiVersion: kubelet.config.k8s.io/v1beta1
