@@ -23,7 +23,8 @@ impl Draft {
             "All nodes get this Kubernetes version. To upgrade the cluster, change it, and run: kubewright cluster apply",
             format!("kubernetesVersion: {version}"),
         );
-        let create = format!("kubewright bundle create --kubernetes-version {version}");
+        let network = if self.network.as_deref() == Some("flannel") { " --network flannel" } else { "" };
+        let create = format!("kubewright bundle create --kubernetes-version {version}{network}");
         if self.exists {
             section(
                 &format!("To add hosts, or to upgrade, name a file with Kubernetes. To make it: {create}"),

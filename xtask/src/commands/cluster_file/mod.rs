@@ -11,9 +11,7 @@ use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
 use std::{fs, thread};
 
-use dev::cluster::import_images;
-use dev::components::{self, Image, ensure_flannel};
-use dev::machine::Machine;
+use dev::components;
 
 use super::packages::answer;
 use super::test::expect;
@@ -51,33 +49,21 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let workers = arguments.number(WORKERS.name, 4_usize)?;
     let lab = open_lab()?;
     let set = components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
-    let has_routes = arguments.has(ROUTES.name);
-    let images = if has_routes {
-        Vec::new()
-    } else {
-        ensure_flannel(&lab.dirs().cache, &set.version, &mut &progress)?
-    };
+    let network = (!arguments.has(ROUTES.name)).then_some("flannel");
     let program = build::chosen(&arguments)?;
     let name = arguments.text(NAME.name).unwrap_or("cluster-file");
     let bundle = lab.dirs().state.join(format!("{name}.bundle"));
     let _ = fs::remove_file(&bundle);
-    answer(
-        Command::new(&program).args(["bundle", "create", "--source", "modules", "--output"]).arg(&bundle),
-    )?;
-    let network = (!has_routes).then_some("flannel");
+    let mut create = Command::new(&program);
+    create.args(["bundle", "create", "--source", "modules", "--output"]).arg(&bundle);
+    answer(create.args(network.map(|network| format!("--network={network}"))))?;
     let wanted =
         Wanted { version: set.version.clone(), bundle: bundle.clone(), network, ..Wanted::default() };
     let trial =
         Trial::begin(&lab, &set.rootfs, &progress, (program, wanted), (name, control_planes, workers))?;
     let machines = &trial.machines;
     trial.describe(|_| Listed::Present)?;
-    thread::scope(|scope| {
-        // No registry has them. They are there when the first Pod needs them.
-        for machine in machines {
-            scope.spawn(|| bring(machine, &images));
-        }
-        trial.apply("all hosts become a cluster", "install Kubernetes from the bundle")
-    })?;
+    trial.apply("all hosts become a cluster", "install Kubernetes from the bundle")?;
     trial.on_first("all nodes are Ready", READY)?;
     trial.nothing_to_do()?;
     judge_zones(&trial, control_planes)?;
@@ -114,16 +100,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     trial.end()?;
     fs::remove_file(&bundle).map_err(|source| Error::File { path: bundle, source })?;
     Ok(ExitCode::SUCCESS)
-}
-
-/// Gives a machine images as soon as it has a runtime. If it never gets one, the run fails for that reason.
-fn bring(machine: &Machine, images: &[Image]) {
-    const RUNS: &str = "for i in $(seq 600); do ctr version >/dev/null 2>&1 && exit; sleep 1; done; exit 1";
-    if machine.command(&["sh", "-c", RUNS]).timeout(Duration::from_secs(900)).succeed().is_ok() {
-        for image in images {
-            let _ = import_images(machine, &image.archive);
-        }
-    }
 }
 
 /// The endpoint is the address of the first node, so the cluster depends on its zone alone. On a busy machine, etcd may be too

@@ -42,6 +42,11 @@ const CREATE: Command = Command::run(
             Flag::list("with", &[], "Further contents: 'conformance' adds upstream's conformance tests.")
                 .choices(&["conformance"]),
             Flag::text(
+                "network",
+                "",
+                "Pod network whose images are added, so that the cluster needs no registry: flannel or flannel-host-gw.",
+            ),
+            Flag::text(
                 "output",
                 "",
                 "File to create. Default: a file in the current directory, named after version and architecture.",
@@ -62,6 +67,9 @@ knows. An interrupted download is resumed.
 If the download servers cannot be reached, what you get must not depend on who keeps them from you. Without --source, the command
 asks before it compiles. In a script, it fails, so add --yes or --source modules there. Only a machine that has compiled this release
 before and never downloaded one compiles without a question.
+
+--network flannel adds the images of Flannel. They come from the same source as the rest. Kubewright has neither signatures nor
+digests of them, so it trusts their registry, or your mirror of it.
 
 --with conformance adds upstream's tests and the images that they run, for 'kubewright conformance'. They are always compiled from
 published source, which needs Go and root.

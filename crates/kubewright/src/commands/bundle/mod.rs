@@ -1,5 +1,6 @@
 //! `bundle`: everything that a node needs, in one file.
 
+mod network;
 pub(super) mod published;
 mod signatures;
 mod source_choice;
@@ -118,18 +119,23 @@ fn create(command: &Command<'_>) -> Result<(), Failure> {
     if let Some(other) = further.iter().find(|part| *part != TESTS) {
         return Err(usage(format!("--with {other:?} is not known; a bundle can have: {TESTS}")));
     }
-    let named = flags.string(names::KUBERNETES_VERSION);
+    let (named, of_network) = (flags.string(names::KUBERNETES_VERSION), network::images(command)?);
     let (version, contents, published) = match flags.string(names::SOURCE) {
-        source @ ("" | RELEASE) => match download(command)? {
+        source @ ("" | RELEASE) => match download(command, of_network)? {
             Ok(contents) => contents,
             Err(e) if source == RELEASE => return Err(Failure::of(&e)),
             Err(e) => {
                 source_choice::agree_to_compile(command, &e, named)?;
-                compile(command, named)?
+                compile(command, named, of_network)?
             }
         },
-        MODULES => compile(command, named)?,
+        MODULES => compile(command, named, of_network)?,
         source => match source.strip_prefix(DIRECTORY) {
+            Some(directory) if !of_network.is_empty() => {
+                return Err(usage(format!(
+                    "--network cannot be used with {DIRECTORY}; put the images into {directory}/{IMAGES}"
+                )));
+            }
             Some(directory) => (super::dev::version(named), of_directory(Path::new(directory)), None),
             None => return Err(usage(format!("{source:?} is not a valid source for a bundle"))),
         },
@@ -158,7 +164,7 @@ pub(super) fn unreached(error: &DownloadError, progress: &mut dyn Progress) {
 
 /// Makes a bundle of what the projects publish, for this machine alone, and returns it with its digest.
 pub(super) fn fetch(command: &Command<'_>) -> Result<(PathBuf, Pin), Failure> {
-    let (version, contents, _published) = download(command)?.map_err(|e| Failure::of(&e))?;
+    let (version, contents, _published) = download(command, &[])?.map_err(|e| Failure::of(&e))?;
     let path = private_cache(command.context)?.join(published::DOWNLOADS).join(file_name(&version));
     let digest = write(&path, &version, contents)?;
     Ok((path, Pin::Digest(digest)))
@@ -174,10 +180,10 @@ fn write(path: &Path, version: &str, contents: Result<Vec<Content>, BundleError>
     digest.map_err(|source| Failure::of(&PrepareError::Bundle { path: path.to_owned(), source }))
 }
 
-/// Downloads what the projects publish. `Err` inside: no server was reached.
-fn download(command: &Command<'_>) -> Result<Result<Contents, DownloadError>, Failure> {
-    let published =
-        published::fetch(command, command.invocation.flags.string(names::KUBERNETES_VERSION), &PROGRAMS)?;
+/// Downloads what the projects publish, with these images of a Pod network. `Err` inside: no server was reached.
+fn download(command: &Command<'_>, of_network: &[&str]) -> Result<Result<Contents, DownloadError>, Failure> {
+    let named = command.invocation.flags.string(names::KUBERNETES_VERSION);
+    let published = published::fetch_with(command, named, &PROGRAMS, of_network)?;
     Ok(match published {
         Err(e) => Err(e),
         Ok(published) => {
@@ -200,11 +206,12 @@ pub(super) fn compiled_release(named: &str) -> Result<String, Failure> {
     patch.map_or_else(newest, Ok).map_err(|e| Failure::of(&super::dev::DevError::from(e)))
 }
 
-fn compile(command: &Command<'_>, named: &str) -> Result<Contents, Failure> {
+fn compile(command: &Command<'_>, named: &str, of_network: &[&str]) -> Result<Contents, Failure> {
     let version = compiled_release(named)?;
     let set = components::ensure(&private_cache(command.context)?, &version, &mut *command.progress());
     let set = set.map_err(|e| Failure::of(&super::dev::DevError::from(e)))?;
-    Ok((version, of_components(&set), None))
+    let images = if of_network.is_empty() { Vec::new() } else { network::compiled(command, &version)? };
+    Ok((version, of_components(&set).map(|contents| contents.into_iter().chain(images).collect()), None))
 }
 
 /// Upstream's tests of a release, which are compiled whatever the rest comes from.
@@ -252,12 +259,14 @@ fn itself() -> impl Iterator<Item = Content> {
 fn of_components(set: &ComponentSet) -> Result<Vec<Content>, BundleError> {
     let mut contents = files_below(ROOT, &set.node_layer)?;
     contents.extend(itself());
-    contents.extend(set.images.iter().filter(|image| image.of_nodes).map(|image| Content {
-        path: format!("{IMAGES}{}.tar", image.reference.replace(':', "/")),
-        mode: 0o644,
-        source: image.archive.clone().into(),
-    }));
+    let images = set.images.iter().filter(|image| image.of_nodes);
+    contents.extend(images.map(|image| image_archive(&image.reference, image.archive.clone().into())));
     Ok(contents)
+}
+
+/// The archive of an image, named after it.
+fn image_archive(reference: &str, source: Source) -> Content {
+    Content { path: format!("{IMAGES}{}.tar", reference.replace(':', "/")), mode: 0o644, source }
 }
 
 fn of_directory(directory: &Path) -> Result<Vec<Content>, BundleError> {
@@ -289,9 +298,8 @@ mod tests {
     use crate::env::SystemClock;
     use crate::render::TextReporter;
 
-    /// Nodes run as root what is packed.
-    #[test]
-    fn nothing_is_packed_from_a_cache_that_others_can_change() {
+    /// Why `bundle create` fails with these flags, on a machine whose cache cannot be trusted.
+    fn refusal(flags: &str) -> Diagnostic {
         let machine = LocalHost::new(None);
         let host = Overlay::over(&machine);
         // Everybody can change everything on it.
@@ -306,15 +314,32 @@ mod tests {
             reporter: &TextReporter::new(CalledAs::Kubewright, 0),
             state_directory: Path::new("/var/lib/kubewright"),
         };
+        // Nobody can compile this release, so nothing begins here in any case.
+        let line = format!("bundle create --kubernetes-version=v1.37.0-rc.1 {flags}");
+        let words: Vec<OsString> = line.split(' ').map(OsString::from).collect();
+        let Parsed::Run(invocation) = parse(Edition::newest(CalledAs::Kubewright), &words) else {
+            panic!("{line}")
+        };
+        let command = Command { invocation: &invocation, output: Output::Text, context };
+        Diagnostic::clone(&run(&command).unwrap_err().diagnostic)
+    }
+
+    /// Nodes run as root what is packed.
+    #[test]
+    fn nothing_is_packed_from_a_cache_that_others_can_change() {
         for source in ["--source=modules", "--source=dir:/nowhere --with=conformance"] {
-            // Nobody can compile this release, so nothing begins here in any case.
-            let line = format!("bundle create --kubernetes-version=v1.37.0-rc.1 {source}");
-            let words: Vec<OsString> = line.split(' ').map(OsString::from).collect();
-            let Parsed::Run(invocation) = parse(Edition::newest(CalledAs::Kubewright), &words) else {
-                panic!("{line}")
-            };
-            let command = Command { invocation: &invocation, output: Output::Text, context };
-            assert_eq!(run(&command).unwrap_err().diagnostic.code.0, "download.cache", "{source:?}");
+            assert_eq!(refusal(source).code.0, "download.cache", "{source:?}");
+        }
+    }
+
+    #[test]
+    fn a_network_that_cannot_be_packed_is_refused_before_anything_is_fetched() {
+        for (flags, expected) in [
+            ("--source=modules --network=calico", "a bundle can have flannel or flannel-host-gw"),
+            ("--source=dir:/nowhere --network=flannel", "put the images into /nowhere/images/"),
+        ] {
+            let refused = refusal(flags);
+            assert!(refused.code.0 == "bundle.usage" && refused.message.contains(expected), "{refused:?}");
         }
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use bundle::{Content, IMAGES, ROOT};
+use bundle::{Content, ROOT};
 use cluster::api::v1beta4::ClusterConfiguration;
 use cluster::api::version::KubernetesVersion;
 use dev::components::{ComponentsError, NodeContent, NodeFile, NodePrograms, published_files};
@@ -26,8 +26,8 @@ use super::super::private_cache::private_cache;
 use super::super::{Command, Failure, wait};
 use super::speed::Speed;
 use super::unproven::Advice;
-use super::usage;
 use super::wanted_release::WantedRelease;
+use super::{image_archive, usage};
 use crate::cli::Flags;
 use crate::cli::names;
 
@@ -76,12 +76,7 @@ impl Published {
         let mut contents: Vec<_> = files.into_iter().map(|file| self.content(file)).collect();
         contents.extend(self.images.iter().map(|image| {
             let KnownFile { path, sha256 } = image.archive.clone();
-            let source = bundle::Source::Verified { path, sha256 };
-            Content {
-                path: format!("{IMAGES}{}.tar", image.reference.replace(':', "/")),
-                mode: 0o644,
-                source,
-            }
+            image_archive(&image.reference, bundle::Source::Verified { path, sha256 })
         }));
         for (name, evidence) in &self.evidence {
             let text = evidence.to_json().map_err(|e| Failure::of(&e))?;
@@ -139,8 +134,18 @@ pub fn fetch(
     named: &str,
     programs: &[&str],
 ) -> Result<Result<Published, DownloadError>, Failure> {
+    fetch_with(command, named, programs, &[])
+}
+
+/// The same with images of other projects, which the Kubernetes release team does not sign.
+pub(super) fn fetch_with(
+    command: &Command<'_>,
+    named: &str,
+    programs: &[&str],
+    unsigned: &[&str],
+) -> Result<Result<Published, DownloadError>, Failure> {
     let wishes = Wishes::read(command.context, &command.invocation.flags)?;
-    wait(fetch_by(command, &wishes, (named, architecture()), programs))?
+    wait(fetch_by(command, &wishes, (named, architecture()), programs, unsigned))?
 }
 
 /// What signatures are checked with: the public instance of Sigstore, or that of a file.
@@ -160,6 +165,7 @@ async fn fetch_by(
     wishes: &Wishes,
     (named, architecture): (&str, &str),
     programs: &[&str],
+    unsigned: &[&str],
 ) -> Result<Result<Published, DownloadError>, Failure> {
     let context = command.context;
     let wanted = WantedRelease::parse(named)?;
@@ -208,7 +214,7 @@ async fn fetch_by(
     let store = store.map_err(|e| Failure::of(&e))?;
     let advice = Advice { version: &version, newest: newest.as_deref(), mirrors: &wishes.mirrors };
     let all = All { context, source: &source, wishes, store: store.root().to_owned(), tell: &tell, advice };
-    let fetched = all.fetch(&version, architecture, programs).await;
+    let fetched = all.fetch(&version, architecture, programs, unsigned).await;
     progress.borrow_mut().advance("");
     let Fetched { programs, digests, images, evidence, signed } = fetched?;
     let mirror = wishes.mirrors.instead_of(KUBERNETES).map(str::to_owned);
@@ -235,7 +241,13 @@ struct All<'a> {
 }
 
 impl All<'_> {
-    async fn fetch(&self, version: &str, architecture: &str, programs: &[&str]) -> Result<Fetched, Failure> {
+    async fn fetch(
+        &self,
+        version: &str,
+        architecture: &str,
+        programs: &[&str],
+        unsigned: &[&str],
+    ) -> Result<Fetched, Failure> {
         let failed = |e: DownloadError| self.advice.explain(&e);
         let trust = self.wishes.trust.as_ref();
         let mut evidence = Vec::new();
@@ -259,7 +271,10 @@ impl All<'_> {
             others.push(fetched.map_err(failed)?);
         }
         let mut images = Vec::new();
-        for reference in self.references(version).await? {
+        let of_kubernetes = self.references(version).await?.into_iter().map(|reference| (reference, trust));
+        for (reference, trust) in
+            of_kubernetes.chain(unsigned.iter().map(|reference| ((*reference).to_owned(), None)))
+        {
             let (pins, store) = (&self.wishes.pins, &self.store);
             let image = fetch_image(self.source, trust, pins, store, &reference, architecture)
                 .await
