@@ -35,16 +35,16 @@ impl Fleet<'_> {
         let nodes: Vec<_> =
             hosts.filter_map(|host| Some((host, self.connections.get(&host.name)?))).collect();
         let done = together(&nodes, CROWD, |(host, node)| {
-            receive(node, Received::Unchanged(self.file.own_settings(host)))
+            let bundle = self.file.bundle_contents(node.processor);
+            receive(node, Received::Unchanged(OwnSettings { bundle, ..self.file.own_settings(host) }))
         });
         all(done).map(drop)
     }
 
     /// A new node remembers what it was made with. `is_prepared`: it has just got the bundle.
     pub(crate) fn remember_new_node(&self, site: Site<'_>, is_prepared: bool) -> Result<(), FleetError> {
-        let mut settings = self.file.own_settings(site.host);
-        settings.bundle = settings.bundle.filter(|_| is_prepared);
-        receive(site.connection, Received::All(settings))
+        let bundle = self.file.bundle_contents(site.connection.processor).filter(|_| is_prepared);
+        receive(site.connection, Received::All(OwnSettings { bundle, ..self.file.own_settings(site.host) }))
     }
 
     /// The cluster remembers that its nodes begin to move to the endpoint of the file, so that a later run moves the rest.
@@ -62,7 +62,7 @@ impl Fleet<'_> {
 
     /// The node gets the patches of the file, but for those that an earlier step has applied.
     pub(crate) fn patch(&self, site: Site<'_>) -> Result<(), FleetError> {
-        let settings = OwnSettings { bundle: None, ..self.file.own_settings(site.host) };
+        let settings = self.file.own_settings(site.host);
         let left: OwnChanges = site.connection.query(&Question::OwnSettings(settings))?;
         let is_due = |phase: &Phase| left.patches.iter().any(|patch| Phase::of(&patch.name) == Some(*phase));
         // One at a time: if the kubelet refuses its patch, the node still knows what has made its manifests.

@@ -12,6 +12,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use host::ShellWord;
+use host::facts::architecture;
 use lifecycle::node::facts::HostFacts;
 use serde::de::DeserializeOwned;
 
@@ -20,6 +21,7 @@ use crate::agent::{Question, Refusal};
 use crate::file::HostSpec;
 use crate::lines::Silence;
 pub use crate::parcel::Parcel;
+use crate::programs::Programs;
 use crate::session::Session;
 pub(crate) use commands::PATIENCE;
 use receive::{WANTED, is_there, receive};
@@ -40,6 +42,8 @@ const MARGIN: u64 = 64 << 20;
 pub struct Connection {
     /// Its name in the file.
     pub name: String,
+    /// Its processor, as Kubernetes calls it.
+    pub(crate) processor: &'static str,
     /// What is before each command: `ssh` and how the host is reached.
     ssh: Vec<String>,
     /// `sudo`, for somebody who is not root.
@@ -53,21 +57,27 @@ pub struct Connection {
 impl Connection {
     /// Connects, puts this program on the host unless it is there, and asks what the host is like. `sockets` is a directory for
     /// connections that are shared.
-    pub fn open(host: &HostSpec, sockets: &Path, program: &Parcel) -> Result<(Self, HostFacts), FleetError> {
+    pub fn open(
+        host: &HostSpec,
+        sockets: &Path,
+        programs: &Programs,
+    ) -> Result<(Self, HostFacts), FleetError> {
         let mut this = Self {
             name: host.name.clone(),
+            processor: architecture(),
             ssh: way::words(host, sockets),
             prefix: "",
-            program: format!("{DIRECTORY}/kubewright-{}", program.digest),
+            program: String::new(),
             session: Mutex::default(),
         };
-        let facts = this.greet(program)?;
+        let facts = this.greet(programs, &programs.own)?;
         Ok((this, facts))
     }
 
     /// Looks whether the host can be worked on, puts this program there unless it is, starts it, and asks for its facts: all in one
     /// session, because each costs both machines time. Nothing is written before the host is known to be fit.
-    fn greet(&mut self, program: &Parcel) -> Result<HostFacts, FleetError> {
+    fn greet(&mut self, programs: &Programs, program: &Parcel) -> Result<HostFacts, FleetError> {
+        self.program = format!("{DIRECTORY}/kubewright-{}", program.digest);
         let (path, length) = (&self.program, program.length);
         let is_there = ShellWord::new(&is_there(path, length, &program.digest));
         let receive = ShellWord::new(&receive(DIRECTORY, path, length, &program.digest));
@@ -105,10 +115,17 @@ impl Connection {
         };
         let mut words = greeting.split_whitespace();
         self.prefix = if words.next() == Some("0") { "" } else { "sudo -n " };
-        let (processor, own) = (words.next().unwrap_or_default(), std::env::consts::ARCH);
-        if processor != own {
-            let reason = format!("its processor is {processor}, and this program is for {own}");
-            return Err(self.unfit(&reason));
+        let (fitting, processor) = programs.for_machine(&self.name, words.next().unwrap_or_default())?;
+        if processor != self.processor {
+            // The host has been told the digest of another program. It ends when it hears nothing more, and has written nothing.
+            session.end(Silence::Ended);
+            if program.digest != programs.own.digest {
+                return Err(self.unfit(
+                    "it names another processor at each login; give each machine an address of its own",
+                ));
+            }
+            self.processor = processor;
+            return self.greet(programs, fitting);
         }
         let patience = Question::Facts.patience();
         let mut line = session.line(patience);

@@ -19,6 +19,7 @@ use crate::agent::{Question, SILENCE};
 use crate::connection::{Connection, Parcel};
 use crate::file::{ClusterFile, HostSpec, Ssh, State, own_notation};
 use crate::plan::{Edited, Plan, Seen, member};
+use crate::programs::Programs;
 use crate::reach::{self, Way};
 use crate::together::together;
 
@@ -73,9 +74,9 @@ impl<'a> Arrival<'a> {
 
 impl<'a> Fleet<'a> {
     /// Connects to every host, and looks at it.
-    pub fn connect(file: &'a ClusterFile, sockets: &Path, program: &Parcel) -> Arrival<'a> {
+    pub fn connect(file: &'a ClusterFile, sockets: &Path, programs: &Programs) -> Arrival<'a> {
         let open = |host: &&'a HostSpec| {
-            Connection::open(host, sockets, program).map(|(found, facts)| (found, dated(facts)))
+            Connection::open(host, sockets, programs).map(|(found, facts)| (found, dated(facts)))
         };
         let (first, others) = by_login(&file.hosts);
         let (mut connections, mut hosts) = (BTreeMap::new(), BTreeMap::new());

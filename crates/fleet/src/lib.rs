@@ -18,6 +18,7 @@ mod lines;
 mod parcel;
 pub mod patches;
 pub mod plan;
+pub mod programs;
 pub mod provider;
 mod reach;
 mod rolling;

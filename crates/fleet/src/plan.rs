@@ -37,6 +37,8 @@ const CLOCK_DIFFERENCE: u64 = 60;
 pub struct Seen {
     /// By host. The time is that of the clock here at the moment when the host was asked.
     pub hosts: BTreeMap<String, (HostFacts, i64)>,
+    /// Their processors, as Kubernetes calls them.
+    pub processors: BTreeMap<String, &'static str>,
     /// Hosts that leave the cluster, and cannot be reached.
     pub silent: BTreeSet<String>,
     /// The nodes that the cluster has; none before there is one.
@@ -195,6 +197,12 @@ pub fn plan(file: &ClusterFile, seen: &Seen) -> Result<Plan, FleetError> {
             say(format!("its clock differs from the one here by {} s", found.clock.abs_diff(*now)));
         }
         let actions = view.actions(host, found).and_then(|mut actions| {
+            if let Some(processor) = seen.processors.get(&host.name)
+                && actions.iter().any(|action| action.needs_bundle())
+                && file.bundle.for_processor(processor).is_none()
+            {
+                return Err(format!("its processor is {processor}, and the file names no bundle for that; add one to the list under bundle"));
+            }
             let becomes_node = actions.iter().any(|action| action.creates_node());
             actions.extend(view.endpoint(host, found, becomes_node)?);
             Ok(actions)

@@ -1,5 +1,6 @@
 //! Doing what a plan says: in which order, on how many hosts at once, and what a failure ends.
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use cluster::artifacts::node_labels::ZONE;
@@ -43,8 +44,8 @@ pub enum Told<'a> {
 pub struct Order<'a> {
     /// What is to be done.
     pub plan: &'a Plan,
-    /// It is there if the file names one.
-    pub bundle: Option<&'a Supply>,
+    /// The bundles that hosts need, by their processor.
+    pub bundles: &'a BTreeMap<&'static str, Supply>,
     /// What others are told who want to work on the hosts.
     pub holder: &'a str,
     /// Hears what happens, by host.
@@ -299,7 +300,10 @@ impl<'a> Run<'a> {
         // Within one version, the control plane and the addons stay as they are.
         let phases: &[Phase] =
             if step.action == Action::UpgradeNode { &Phase::ALL } else { &[Phase::Kubelet] };
-        self.order.bundle.map_or(Ok(()), |bundle| self.fleet.upgrade_node(site, bundle, phases))
+        self.order
+            .bundles
+            .get(site.connection.processor)
+            .map_or(Ok(()), |bundle| self.fleet.upgrade_node(site, bundle, phases))
     }
 
     /// A new node remembers what it was made with, and its Node object which labels and taints come from the file.
@@ -311,7 +315,7 @@ impl<'a> Run<'a> {
 
     fn perform(&self, step: &Step, site: Site<'_>) -> Result<(), FleetError> {
         let fleet = self.fleet;
-        match (step.action, self.order.bundle, self.member()) {
+        match (step.action, self.order.bundles.get(site.connection.processor), self.member()) {
             (Action::Prepare, Some(bundle), _) => fleet.prepare(site, bundle),
             (Action::LoadImages, Some(bundle), _) => fleet.load_images(site, bundle).map(drop),
             (Action::AddImages, Some(bundle), _) => fleet.add_images(site, bundle),

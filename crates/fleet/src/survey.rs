@@ -22,6 +22,7 @@ impl Fleet<'_> {
     ) -> Result<Seen, FleetError> {
         let mut seen =
             Seen { nodes: self.nodes(&hosts)?, edits: self.edits(&hosts)?, hosts, silent, ..Seen::default() };
+        seen.processors = self.connections.values().map(|host| (host.name.clone(), host.processor)).collect();
         if let Some(member) = member(self.file, &seen.hosts).and_then(|host| self.connections.get(&host.name))
         {
             seen.settings = member.query(&Question::Settings { wanted: self.file.kubeadm.to_vec() })?;
@@ -46,11 +47,13 @@ impl Fleet<'_> {
         let node = |host: &HostSpec| {
             let (facts, _) = hosts.get(&host.name).filter(|_| host.state == State::Present)?;
             let is_node = facts.node.as_ref() == Some(&host.name) && facts.unfinished.is_none();
+            let connection = self.connections.get(&host.name)?;
             let mut settings =
                 (is_node && Some(&facts.authority) == authority).then(|| self.file.own_settings(host))?;
             // An upgrade brings all of the bundle anyway.
-            settings.bundle.take_if(|bundle| facts.kubelet.as_ref() != Some(&bundle.version));
-            Some((self.connections.get(&host.name)?, Question::OwnSettings(settings)))
+            let bundle = self.file.bundle_contents(connection.processor);
+            settings.bundle = bundle.filter(|bundle| facts.kubelet.as_ref() == Some(&bundle.version));
+            Some((connection, Question::OwnSettings(settings)))
         };
         let nodes: Vec<(&Connection, Question)> = self.file.hosts.iter().filter_map(node).collect();
         let answers =

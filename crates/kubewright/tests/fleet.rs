@@ -9,6 +9,8 @@
 
 #[path = "fleet/machines.rs"]
 mod machines;
+#[path = "fleet/processors.rs"]
+mod processors;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -55,7 +57,9 @@ impl Stage {
     fn run_at_home(&self, home: &Path, directory: &str, words: &str) -> Output {
         fs::create_dir_all(self.path(directory)).unwrap();
         let search = format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", self.0.path().display());
-        let mut command = Command::new(env!("CARGO_BIN_EXE_kubewright"));
+        // A test can install the program, to put others beside it.
+        let installed = Some(self.path("kubewright")).filter(|program| program.exists());
+        let mut command = Command::new(installed.unwrap_or_else(|| env!("CARGO_BIN_EXE_kubewright").into()));
         command.args(words.split(' ')).current_dir(self.path(directory)).env_clear();
         command.env("PATH", search).env("HOME", home).output().unwrap()
     }

@@ -231,6 +231,7 @@ mod tests {
     fn said(answers: &str, command: &str, patience: Duration) -> Result<String, String> {
         let host = Connection {
             name: "w1".into(),
+            processor: "amd64",
             ssh: Vec::new(),
             prefix: "",
             program: String::new(),

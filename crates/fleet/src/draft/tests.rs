@@ -41,7 +41,7 @@ fn what_a_host_says_of_its_cluster_does_not_decide_what_runs_here() {
     let login = Login { user: Some("admin".into()), ..Login::default() };
     let draft = from_described(answer, &login).unwrap();
     let file = read_back(&draft);
-    assert_eq!((file.bundle, file.network, file.provider.is_none()), (None, None, true));
+    assert_eq!((file.bundle.0, file.network, file.provider.is_none()), (Vec::new(), None, true));
     let ssh = |address: &str| Ssh { address: Some(address.into()), ..login.at("") };
     assert_eq!((&file.hosts[0].ssh, &file.hosts[1].ssh), (&ssh("10.0.0.1"), &ssh("w1")));
     assert_eq!(file.hosts[1].labels["disk"], "ssd");
@@ -126,7 +126,7 @@ fn a_running_cluster_is_described_as_it_is() {
         (file.kubernetes_version.as_str(), file.endpoint_address().as_deref()),
         ("v1.37.1", Some("api:6443"))
     );
-    assert_eq!(file.bundle, None);
+    assert_eq!(file.bundle.0, []);
     let [cp1, free, w1] = file.hosts.as_slice() else { panic!("{:?}", file.hosts) };
     assert_eq!((cp1.taints.clone(), free.taints.clone(), w1.taints.clone()), (None, Some(Vec::new()), None));
     assert_eq!((w1.zone.as_deref(), w1.labels["disk"].as_str()), (Some("a"), "ssd"));

@@ -1,13 +1,21 @@
-//! The bundle that the file names.
+//! The bundles that the file names.
 
+use std::collections::BTreeMap;
+use std::fmt;
 use std::path::{Path, PathBuf};
 
+use host::diagnostic::Fault;
 use host::{Diagnostic, Observe};
 use kubeadm::actions::bundled::manifest;
 use lifecycle::node::own_settings::BundleContents;
-use serde::Deserialize;
+use serde::de::value::SeqAccessDeserializer;
+use serde::de::{Error, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+use serde_json::{Value, json};
 
 use super::ClusterFile;
+use super::described::Described;
+use crate::FleetError;
 
 /// A file that `bundle create` has made.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -27,19 +35,76 @@ impl From<String> for Bundle {
     }
 }
 
+/// Bundles of one Kubernetes version, one for each processor. The file can name a single one without a list.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Bundles(pub Vec<Bundle>);
+
+impl Bundles {
+    /// The bundle for a processor. If there is none, it may be one that cannot be read.
+    pub fn for_processor(&self, processor: &str) -> Option<&Bundle> {
+        let fits = |bundle: &&Bundle| bundle.contents.as_ref().is_ok_and(|it| it.architecture == processor);
+        self.0.iter().find(fits).or_else(|| self.0.iter().find(|bundle| bundle.contents.is_err()))
+    }
+}
+
+impl<'de> Deserialize<'de> for Bundles {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct Reader;
+        impl<'de> Visitor<'de> for Reader {
+            type Value = Vec<Bundle>;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("the name of a file, or a list of them")
+            }
+
+            fn visit_str<E: Error>(self, name: &str) -> Result<Self::Value, E> {
+                Ok(vec![name.to_owned().into()])
+            }
+
+            fn visit_unit<E: Error>(self) -> Result<Self::Value, E> {
+                Ok(Vec::new())
+            }
+
+            fn visit_seq<A: SeqAccess<'de>>(self, names: A) -> Result<Self::Value, A::Error> {
+                Vec::deserialize(SeqAccessDeserializer::new(names))
+            }
+        }
+        deserializer.deserialize_any(Reader).map(Self)
+    }
+}
+
+impl Described for Bundles {
+    fn schema() -> Value {
+        json!({ "anyOf": [Bundle::schema(), Vec::<Bundle>::schema()] })
+    }
+}
+
 impl ClusterFile {
-    /// Finds the bundles beside the file, and reads their manifests.
-    pub fn read_bundles(&mut self, path: &Path, host: &dyn Observe) {
-        for bundle in self.bundle.iter_mut().chain(&mut self.upgrade_through) {
+    /// Finds the bundles beside the file, and reads their manifests. Refuses two between which a host could not choose.
+    pub fn read_bundles(&mut self, path: &Path, host: &dyn Observe) -> Result<(), FleetError> {
+        for bundle in self.bundle.0.iter_mut().chain(&mut self.upgrade_through) {
             bundle.path = path.parent().unwrap_or(Path::new(".")).join(&bundle.name);
             let read = manifest(host, &bundle.path);
             bundle.contents = read.map(Into::into).map_err(|e| Diagnostic::of(&e).one_line());
         }
+        let mut by_processor = BTreeMap::new();
+        for Bundle { name, contents, .. } in &self.bundle.0 {
+            if let Ok(BundleContents { architecture, .. }) = contents
+                && let Some(other) = by_processor.insert(architecture, name)
+            {
+                let message = format!(
+                    "bundle: {other} and {name} are both for {architecture}; name one for each processor"
+                );
+                let fault = Fault { place: Some(path.display().to_string()), message, suggestion: None };
+                return Err(FleetError::File { path: path.into(), faults: vec![fault] });
+            }
+        }
+        Ok(())
     }
 
-    /// What the bundle has, if it is one of the file's Kubernetes version.
-    pub(crate) fn bundle_contents(&self) -> Option<&BundleContents> {
-        let contents = self.bundle.as_ref()?.contents.as_ref().ok()?;
-        (contents.version == self.kubernetes_version).then_some(contents)
+    /// What the bundle for a processor has, if it is one of the file's Kubernetes version.
+    pub(crate) fn bundle_contents(&self, processor: &str) -> Option<BundleContents> {
+        let contents = self.bundle.for_processor(processor)?.contents.as_ref().ok()?;
+        (contents.version == self.kubernetes_version).then(|| contents.clone())
     }
 }

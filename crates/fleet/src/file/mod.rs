@@ -30,7 +30,7 @@ use described::described;
 use documents::KubeadmDocuments;
 use network::Network;
 
-pub use bundle::Bundle;
+pub use bundle::{Bundle, Bundles};
 pub use edit::Hosts;
 pub(crate) use endpoint::PROXY;
 pub use endpoint::{Endpoint, SharedAddress};
@@ -66,11 +66,13 @@ described! {
         #[changes(Rolling, "Each node is drained and upgraded. An older version is refused.")]
         pub kubernetes_version: String,
         /// File with Kubernetes and all images, made by `kubewright bundle create`. Not needed if the hosts have everything.
+        /// For hosts with different processors, a list with one for each.
         #[changes(Rolling, "Also within one Kubernetes version: for other programs, such as containerd or runc, each node is drained; \
             other images are only loaded.")]
         #[serde(default)]
-        pub bundle: Option<Bundle>,
+        pub bundle: Bundles,
         /// Bundles of the minor versions between, for a cluster that is several behind. It gets one after the other.
+        /// Each version needs a bundle for each processor.
         #[changes(ThisRun)]
         #[serde(default)]
         pub upgrade_through: Vec<Bundle>,

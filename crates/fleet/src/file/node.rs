@@ -12,7 +12,7 @@ use super::{Argument, ClusterFile, HostSpec, Role};
 pub(crate) const TAINTS: &str = "namesTaints";
 
 impl ClusterFile {
-    /// What the file says of one node alone.
+    /// What the file says of one node alone, without a bundle.
     pub(crate) fn own_settings(&self, host: &HostSpec) -> OwnSettings {
         let mut arguments = Arguments::new();
         for Argument { name, value } in &host.kubelet_extra_args {
@@ -24,7 +24,7 @@ impl ClusterFile {
             fields.insert(TAINTS.into(), host.taints.is_some().to_string());
         }
         let patches = host.patches.as_ref().map(|patches| patches.files.clone()).unwrap_or_default();
-        OwnSettings { arguments, patches, bundle: self.bundle_contents().cloned(), fields }
+        OwnSettings { arguments, patches, bundle: None, fields }
     }
 }
 

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{Action, Seen, Step};
 use crate::drift::{Difference, Kind};
 use crate::file::endpoint::{INTERFACE, VIRTUAL_ADDRESS, ZONE, is_same_address};
-use crate::file::{ClusterFile, HostSpec};
+use crate::file::{Bundle, ClusterFile, HostSpec};
 
 /// The cluster remembers under this name to which endpoint its nodes are moving, until all of them use it.
 pub(crate) const NEXT_ENDPOINT: &str = "endpoint";
@@ -145,7 +145,7 @@ impl Consequences {
     ) -> (Self, BTreeMap<String, String>) {
         let (mut this, mut fields) = (Self::default(), remembered_of(file));
         let remembered = &seen.cluster.remembered;
-        this.bundle_file(file);
+        file.bundle.0.iter().for_each(|bundle| this.bundle_file(bundle, &file.kubernetes_version));
         this.endpoint(file, seen);
         if !this.network(file, seen, member) {
             fields.remove(NETWORK);
@@ -166,18 +166,19 @@ impl Consequences {
         (this, fields)
     }
 
-    fn bundle_file(&mut self, file: &ClusterFile) {
-        let version = &file.kubernetes_version;
-        match file.bundle.as_ref().map(|bundle| &bundle.contents) {
-            Some(Err(reason)) => {
+    fn bundle_file(&mut self, bundle: &Bundle, version: &str) {
+        match &bundle.contents {
+            Err(reason) => {
                 let help = format!(
                     "correct its name, or create it: kubewright bundle create --kubernetes-version {version}"
                 );
                 self.note(None, "bundle", format!("is not compared with the nodes: {reason}"), &help);
             }
-            Some(Ok(contents)) if contents.version != *version => {
-                let message =
-                    format!("is not installed: it has Kubernetes {}, not {version}", contents.version);
+            Ok(contents) if contents.version != version => {
+                let message = format!(
+                    "is not installed: {} has Kubernetes {}, not {version}",
+                    bundle.name, contents.version
+                );
                 self.note(
                     None,
                     "bundle",

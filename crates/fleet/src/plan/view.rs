@@ -243,7 +243,7 @@ impl<'a> View<'a> {
         match versions(found, version) {
             // Its programs are new, and an earlier run has not got as far as a kubelet that works.
             Versions::Right
-                if self.file.bundle.is_some()
+                if !self.file.bundle.0.is_empty()
                     && self.node(host).is_some_and(|node| is_left_behind(node, version)) =>
             {
                 Ok(vec![Action::UpgradeNode])
@@ -255,7 +255,7 @@ impl<'a> View<'a> {
             Versions::Newer => {
                 Err(format!("it has a newer version than {version}, and there is no way back"))
             }
-            Versions::Older if self.file.bundle.is_none() => {
+            Versions::Older if self.file.bundle.0.is_empty() => {
                 Err("it has an older version, and the file names no bundle to upgrade it with".into())
             }
             Versions::Older if is_far(found, version) => Err(format!(
@@ -273,7 +273,7 @@ impl<'a> View<'a> {
     fn creation(&self, host: &HostSpec, found: &HostFacts) -> Result<Vec<Action>, String> {
         let version = &self.file.kubernetes_version;
         let is_prepared = found.has_runtime && found.kubelet.as_ref() == Some(version);
-        if !is_prepared && self.file.bundle.is_none() {
+        if !is_prepared && self.file.bundle.0.is_empty() {
             return Err(format!(
                 "it has no container runtime with a kubelet {version}, and the file names no bundle"
             ));

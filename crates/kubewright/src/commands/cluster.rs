@@ -21,10 +21,10 @@ use std::io::stdin;
 use std::path::{Path, PathBuf};
 
 use cluster::artifacts::layout::THIS_PROGRAM;
-use fleet::connection::Parcel;
 use fleet::file::ClusterFile;
 use fleet::hosts::{Arrival, Fleet};
 use fleet::plan::{Action, Plan, Seen};
+use fleet::programs::Programs;
 use fleet::{FleetError, document};
 use host::Code;
 use lifecycle::status::Holder;
@@ -85,7 +85,7 @@ fn parse(command: &Command<'_>, path: &Path, text: &str) -> Result<ClusterFile, 
     let mut found = ClusterFile::parse(path, text).map_err(|e| Failure::of(&e))?;
     let release = command.context.release_for(&found.kubernetes_version);
     found.read_patches(path, command.context.host, release).map_err(|e| Failure::of(&e))?;
-    found.read_bundles(path, command.context.host);
+    found.read_bundles(path, command.context.host).map_err(|e| Failure::of(&e))?;
     found.read_documents(path, text, command.context.host, release).map_err(|e| Failure::of(&e))?;
     Ok(found)
 }
@@ -108,8 +108,14 @@ fn refuse_empty<T: ?Sized>(command: &Command<'_>, name: Name<T>, is_empty: bool)
 
 /// Connects to all hosts.
 fn connect<'f>(command: &Command<'_>, file: &'f ClusterFile) -> Result<Arrival<'f>, Failure> {
-    let program = Parcel::new(Path::new(THIS_PROGRAM)).map_err(|e| Failure::of(&e))?;
-    Ok(Fleet::connect(file, &sockets(command)?, &program))
+    Ok(Fleet::connect(file, &sockets(command)?, &programs(command)?))
+}
+
+/// This program, and those for other processors beside it.
+fn programs(command: &Command<'_>) -> Result<Programs, Failure> {
+    let own = Path::new(THIS_PROGRAM);
+    let installed = command.context.host.read_link(own).map_err(|e| Failure::of(&e))?;
+    Programs::new(own, installed.parent().unwrap_or(&installed)).map_err(|e| Failure::of(&e))
 }
 
 /// Reaches all hosts and compares them with the file.

@@ -3,6 +3,7 @@ kind: Cluster
 kubernetesVersion: v1.37.0
 
 # Installs Kubernetes on the hosts: `kubewright bundle create` makes it. Leave it out if the hosts have everything.
+# For hosts with different processors, name one for each: [kubernetes-v1.37.0-amd64.bundle, kubernetes-v1.37.0-arm64.bundle]
 bundle: kubernetes-v1.37.0-amd64.bundle
 
 # For a cluster that is several minor versions behind: the bundles of the versions between.

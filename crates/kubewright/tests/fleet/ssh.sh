@@ -1,8 +1,8 @@
 #!/bin/sh
 # Answers as `ssh` to hosts that are directories beside it, each with files that say what the host is: `node` is the name of its node, `ca` the digest
 # of its CA, `id` its machine id. Commands on a host with `delays` take so long that the host named there loses its cluster to another run. The API server
-# of a host with `mute` does not respond. The first login at a host with `crowded` is refused, as by a server with too many of them. Everything that hosts
-# are told is in `log`.
+# of a host with `mute` does not respond. The first login at a host with `crowded` is refused, as by a server with too many of them. `machine` is what `uname -m`
+# says there, `kubelet` and `api-server` are their versions. Everything that hosts are told is in `log`, and how each starts its agent in its `greeting`.
 here=${0%/*} last= name= socket=
 for word; do
     [ "$last" != -- ] || name=$word
@@ -27,9 +27,9 @@ has() { cat "$host/$1" 2>/dev/null; }
 text() { if [ -e "$host/$1" ]; then printf '"%s"' "$(has "$1")"; else printf null; fi; }
 facts() {
     role=false server=null
-    if [ -e "$host/control-plane" ]; then role=true server='"v1.37.0"'; fi
-    printf '{"hostName":"%s","identity":["machine id: %s"],"clock":%s,"address":"127.0.0.1","kubelet":"v1.37.0","hasRuntime":true,' \
-        "$name" "$(has id || echo "$name")" "$(date +%s)"
+    if [ -e "$host/control-plane" ]; then role=true server="\"$(has api-server || echo v1.37.0)\""; fi
+    printf '{"hostName":"%s","identity":["machine id: %s"],"clock":%s,"address":"127.0.0.1","kubelet":"%s","hasRuntime":true,' \
+        "$name" "$(has id || echo "$name")" "$(date +%s)" "$(has kubelet || echo v1.37.0)"
     printf '"node":%s,"authority":%s,"isControlPlane":%s,"apiServer":%s,"endpoint":"%s:6443",' \
         "$(text node)" "$(text ca)" $role "$server" "$name"
     printf '"proxy":%s,"reaches":%s}' "$(text proxy)" "$(text reaches)"
@@ -61,7 +61,7 @@ named() {
     sed -n 's/"kubeletExtraArgs":\[[^]]*\]//; s/.*"nodeRegistration":{[^}]*"name":"\([^"]*\)".*/\1/p' "$host/input" | tr -d '\n'
 }
 case $last in
-*'cluster agent'*) ;;
+*'cluster agent'*) printf %s "$last" >"$host/greeting" ;;
 *)
     command=${last#*kubewright-}
     echo "$name: ${command#* }" >>"$here/log"
@@ -87,7 +87,7 @@ case $last in
     exit
     ;;
 esac
-echo "kubewright-host 0 $(uname -m) /dev/sda 100000000 0 100000000 0% /var/lib"
+echo "kubewright-host 0 $(has machine || uname -m) /dev/sda 100000000 0 100000000 0% /var/lib"
 while read -r question; do
     case $question in
     '') continue ;;

@@ -1,6 +1,6 @@
 //! `cluster apply`: the hosts become what the file says.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use bundle::Verified;
@@ -9,7 +9,7 @@ use fleet::apply::Supply;
 use fleet::connection::Parcel;
 use fleet::file::ClusterFile;
 use fleet::hosts::Fleet;
-use fleet::plan::{Action, Plan, Step, plan};
+use fleet::plan::{Action, Plan, Seen, Step, plan};
 use fleet::run::{Order, Outcome, Told};
 use host::{Code, ShellWord};
 use kubeadm::actions::bundled::{Pin, verify};
@@ -94,9 +94,7 @@ pub(super) fn carry_out(
         return story.end(file, &shown, Outcome::default(), "");
     }
     // One that is missing is no surprise in the middle.
-    let needs_bundle = shown.steps.iter().any(|step| step.action.needs_bundle());
-    let bundle = file.bundle.as_ref().filter(|_| needs_bundle);
-    let bundle = bundle.map(|bundle| supply(command, &bundle.path, file)).transpose()?;
+    let bundles = supplies(command, file, &seen, &shown)?;
     if agreed.is_none() && !is_confirmed {
         confirm(command)?;
     }
@@ -113,7 +111,7 @@ pub(super) fn carry_out(
         forget_identity(command, path)?;
     }
     let told = |host: &str, told: Told<'_>| story.told(host, told);
-    let order = Order { plan: &current, bundle: bundle.as_ref(), holder: &holder, told: &told };
+    let order = Order { plan: &current, bundles: &bundles, holder: &holder, told: &told };
     let outcome = story.follow(|| fleet.apply(order));
     let founder = outcome.done.iter().find(is_init).map(|step| &step.host);
     identify(command, path, file, &fleet, founder.or(current.member.as_ref()));
@@ -180,7 +178,23 @@ fn agreed(command: &Command<'_>) -> Result<Option<Plan>, Failure> {
     serde_json::from_value(found).map(Some).map_err(|e| invalid(e.to_string()))
 }
 
-/// The bundle that the file names, which has to have the version that it names.
+/// The bundles that the steps of a plan need, by processor.
+fn supplies(
+    command: &Command<'_>,
+    file: &ClusterFile,
+    seen: &Seen,
+    plan: &Plan,
+) -> Result<BTreeMap<&'static str, Supply>, Failure> {
+    let steps = plan.steps.iter().filter(|step| step.action.needs_bundle());
+    let processors: BTreeSet<&str> =
+        steps.filter_map(|step| seen.processors.get(&step.host).copied()).collect();
+    let bundles = processors
+        .into_iter()
+        .filter_map(|processor| Some((processor, file.bundle.for_processor(processor)?)));
+    bundles.map(|(processor, bundle)| Ok((processor, supply(command, &bundle.path, file)?))).collect()
+}
+
+/// A bundle that the file names, which has to have the version that the file names.
 fn supply(command: &Command<'_>, path: &Path, file: &ClusterFile) -> Result<Supply, Failure> {
     let Verified { manifest, digest } =
         verify(command.context.host, path, &Pin::Unpinned).map_err(|e| Failure::of(&e))?;

@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use cluster::artifacts::layout::{ADMIN_KUBECONFIG, THIS_PROGRAM};
+use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::kube::{Client, Connection as Access};
-use fleet::connection::{Connection, Parcel};
+use fleet::connection::Connection;
 use fleet::document;
 use fleet::draft::{self, Draft, Login, Objects};
 use fleet::file::HostSpec;
@@ -176,10 +176,9 @@ fn finish_other(command: &Command<'_>, draft: Draft) -> Described {
 
 /// Lets a control-plane node describe its cluster: its API server need not be reachable from here.
 fn from_host(command: &Command<'_>, address: &str, login: &Login) -> Result<Described, Failure> {
-    let program = Parcel::new(Path::new(THIS_PROGRAM)).map_err(|e| Failure::of(&e))?;
     let host = HostSpec { name: address.into(), ssh: login.at(address), ..HostSpec::default() };
-    let (connection, _) =
-        Connection::open(&host, &sockets(command)?, &program).map_err(|e| Failure::of(&e))?;
+    let (connection, _) = Connection::open(&host, &sockets(command)?, &super::programs(command)?)
+        .map_err(|e| Failure::of(&e))?;
     let words = ["cluster", "init", "--from-kubeconfig", ADMIN_KUBECONFIG, "-o", "json"];
     let answer = connection.ask(&words, &[]).map_err(|e| Failure::of(&e))?;
     let answer: Described = serde_json::from_str(&answer).map_err(|e| {

@@ -1,5 +1,7 @@
 //! `cluster reset`: a whole cluster is deleted.
 
+use std::collections::BTreeMap;
+
 use fleet::FleetError;
 use fleet::plan::{Seen, teardown};
 use fleet::run::{Order, Outcome, Told};
@@ -47,7 +49,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         return Err(failed(FleetError::Stale { hosts }));
     }
     let told = |host: &str, told: Told<'_>| story.told(host, told);
-    let order = Order { plan: &current, bundle: None, holder: &holder, told: &told };
+    let order = Order { plan: &current, bundles: &BTreeMap::new(), holder: &holder, told: &told };
     let outcome = story.follow(|| fleet.apply(order));
     if file.ca_cert_hash.is_some() && outcome.failed.is_empty() {
         // Otherwise it happens when the hosts become a new one.

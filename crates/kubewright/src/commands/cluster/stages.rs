@@ -1,8 +1,8 @@
 //! A cluster that is several minor versions behind gets one after the other.
 
 use cluster::api::version::KubernetesVersion;
-use fleet::file::{Bundle, ClusterFile};
-use fleet::plan::oldest;
+use fleet::file::{Bundles, ClusterFile, State};
+use fleet::plan::{Seen, oldest};
 use host::Code;
 use kubeadm::actions::bundled::manifest;
 
@@ -31,11 +31,40 @@ pub(super) fn stages(command: &Command<'_>, file: &ClusterFile) -> Result<Vec<Cl
     let (_, seen) = connect(command, file)?.complete(waits).map_err(|e| Failure::of(&e))?;
     let is_ahead =
         |version: &KubernetesVersion| oldest(&seen.hosts).is_some_and(|it| it.minor < version.minor);
-    let stage = |version: String, bundle: &Bundle| ClusterFile {
-        kubernetes_version: version,
-        bundle: Some(bundle.clone()),
-        ..file.clone()
-    };
-    let ahead = between.into_iter().filter(|(version, ..)| is_ahead(version));
-    Ok(ahead.map(|(_, version, bundle)| stage(version, bundle)).chain([file.clone()]).collect())
+    let mut stages: Vec<ClusterFile> = Vec::new();
+    for (_, version, bundle) in between.into_iter().filter(|(version, ..)| is_ahead(version)) {
+        match stages.last_mut().filter(|stage| stage.kubernetes_version == version) {
+            Some(stage) => stage.bundle.0.push(bundle.clone()),
+            None => stages.push(ClusterFile {
+                kubernetes_version: version,
+                bundle: Bundles(vec![bundle.clone()]),
+                ..file.clone()
+            }),
+        }
+    }
+    stages.push(file.clone());
+    if stages.len() > 1 {
+        stages.iter().try_for_each(|stage| require_bundles(stage, &seen))?;
+    }
+    Ok(stages)
+}
+
+/// Refuses to begin if a host would lack its bundle at a later version.
+fn require_bundles(stage: &ClusterFile, seen: &Seen) -> Result<(), Failure> {
+    for host in stage.hosts.iter().filter(|host| host.state == State::Present) {
+        if let Some(processor) = seen.processors.get(&host.name)
+            && stage.bundle.for_processor(processor).is_none()
+        {
+            let version = &stage.kubernetes_version;
+            let message = format!(
+                "the file names no bundle of {version} for {processor}, the processor of {}",
+                host.name
+            );
+            let help = format!(
+                "create one on such a machine, and add it: kubewright bundle create --kubernetes-version {version}"
+            );
+            return Err(Failure::invalid(Code("cluster.usage"), message, Some(help)));
+        }
+    }
+    Ok(())
 }

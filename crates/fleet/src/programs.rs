@@ -1,0 +1,106 @@
+//! This program for each processor that hosts have: itself, or a build of the same release beside it.
+
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+use host::facts::architecture;
+
+use crate::FleetError;
+use crate::parcel::Parcel;
+
+/// A kind of processor.
+struct Processor {
+    /// As Kubernetes calls it.
+    name: &'static str,
+    /// As `uname -m` does.
+    machines: &'static [&'static str],
+    /// The bytes of `e_machine` in the header of a program for it.
+    header: [u8; 2],
+}
+
+/// Those for which this program is released.
+const PROCESSORS: [Processor; 5] = [
+    Processor { name: "amd64", machines: &["x86_64"], header: [62, 0] },
+    Processor { name: "arm64", machines: &["aarch64"], header: [183, 0] },
+    Processor { name: "arm", machines: &["armv7l", "armv8l"], header: [40, 0] },
+    Processor { name: "ppc64le", machines: &["ppc64le"], header: [21, 0] },
+    Processor { name: "s390x", machines: &["s390x"], header: [0, 22] },
+];
+/// Where `e_machine` is in an ELF file.
+const MACHINE: std::ops::Range<usize> = 18..20;
+
+/// A program for another processor cannot be asked for its version here, so each build has it among its bytes.
+#[used]
+static MARK: &str = concat!("kubewright-release(", env!("CARGO_PKG_VERSION"), ")");
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// Builds for a release also contain their commit, which `version` prints.
+const COMMIT: Option<&str> = option_env!("KUBEWRIGHT_GIT_COMMIT");
+
+/// The programs that hosts can get.
+#[derive(Debug)]
+pub struct Programs {
+    pub(crate) own: Parcel,
+    /// Where the others are.
+    directory: PathBuf,
+    /// Each of them once a host has needed it, or why it cannot be used.
+    others: [OnceLock<Result<Parcel, String>>; PROCESSORS.len()],
+}
+
+impl Programs {
+    /// The program that runs, and those in a directory.
+    pub fn new(own: &Path, directory: &Path) -> Result<Self, FleetError> {
+        Ok(Self { own: Parcel::new(own)?, directory: directory.into(), others: Default::default() })
+    }
+
+    /// The program for a host of which `uname -m` says `machine`, with the name that Kubernetes has for its processor.
+    pub(crate) fn for_machine(
+        &self,
+        host: &str,
+        machine: &str,
+    ) -> Result<(&Parcel, &'static str), FleetError> {
+        let known =
+            PROCESSORS.iter().zip(&self.others).find(|(processor, _)| processor.machines.contains(&machine));
+        if machine == std::env::consts::ARCH
+            || known.is_some_and(|(processor, _)| processor.name == architecture())
+        {
+            return Ok((&self.own, architecture()));
+        }
+        let Some((processor, other)) = known else {
+            let reason = format!("its processor is {machine:?}, for which Kubewright is not built");
+            return Err(FleetError::unfit(host, &reason, None));
+        };
+        let name = processor.name;
+        let path = self.directory.join(format!("kubewright-linux-{name}"));
+        other.get_or_init(|| open(&path, processor)).as_ref().map(|program| (program, name)).map_err(
+            |reason| {
+                let reason = format!("its processor is {name}, and {} {reason}", path.display());
+                let help = format!(
+                    "take the program out of kubewright-{VERSION}-linux-{name}.tar.gz, and save it as {}",
+                    path.display()
+                );
+                FleetError::unfit(host, &reason, Some(help))
+            },
+        )
+    }
+}
+
+/// A program, if it is this release for that processor. The error completes a sentence that begins with its path.
+fn open(path: &Path, processor: &Processor) -> Result<Parcel, String> {
+    let read = Parcel::new(path).and_then(|program| Ok((program.whole()?, program)));
+    let (content, program) = read.map_err(|error| match error {
+        FleetError::Read { source, .. } if source.kind() == std::io::ErrorKind::NotFound => {
+            "does not exist".to_owned()
+        }
+        FleetError::Read { source, .. } => format!("cannot be read: {source}"),
+        other => other.to_string(),
+    })?;
+    if !content.starts_with(b"\x7fELF") || content.get(MACHINE) != Some(&processor.header[..]) {
+        return Err(format!("is not a program for {}", processor.name));
+    }
+    let has =
+        |text: &str| text.is_empty() || content.windows(text.len()).any(|bytes| bytes == text.as_bytes());
+    if !has(MARK) || !COMMIT.is_none_or(has) {
+        return Err(format!("is not the same release as this program, Kubewright {VERSION}"));
+    }
+    Ok(program)
+}
