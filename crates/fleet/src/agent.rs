@@ -19,7 +19,7 @@ use lifecycle::node::own_settings::{
     set_arguments, show_former_patches,
 };
 use lifecycle::node::reach::{Listeners, Port, Target, reach};
-use lifecycle::node::settled::{Edit, Verdict, begin, edits, judge, settle};
+use lifecycle::node::settled::{DriftDecision, Edit, begin, edits, judge, settle};
 use lifecycle::node::shared_settings::{
     announce_settings, cluster_fields, compare_settings, configure_kube_proxy, follow_names,
     has_older_manifests, remember_fields, remember_settings, settings_followed,
@@ -85,7 +85,7 @@ pub enum Question {
         earlier: BTreeSet<Edit>,
     },
     /// What becomes of such changes.
-    Judge(Verdict),
+    Judge(DriftDecision),
     /// How the settings of its cluster differ from these documents: [`lifecycle::node::shared_settings::SettingChanges`].
     Settings {
         /// Those of the file.

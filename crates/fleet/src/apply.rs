@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::FleetError;
 use crate::agent::Question;
 use crate::changes::receive;
-use crate::connection::{Connection, PATIENCE, Parcel};
+use crate::connection::{COMMAND_SILENCE_TIMEOUT, Connection, Parcel};
 use crate::file::endpoint::is_same_address;
 use crate::file::{Endpoint, HostSpec, Role};
 use crate::hosts::Fleet;
@@ -213,7 +213,8 @@ impl Fleet<'_> {
         let words = ["node", "drain", node, "--temporary"].into_iter();
         let words = words.chain(losses.allowed()).chain(timeout.as_deref());
         // Pods may take as long as the file allows.
-        let patience = PATIENCE + losses.timeout.map_or(Duration::ZERO, |timeout| timeout.or_zero());
+        let patience =
+            COMMAND_SILENCE_TIMEOUT + losses.timeout.map_or(Duration::ZERO, |timeout| timeout.or_zero());
         let drained = member.operate_patiently(patience, &words.collect::<Vec<_>>(), &[], site.event);
         let Err(error) = drained else { return Ok(()) };
         member.query::<()>(&Question::Uncordon { node: node.clone() })?;

@@ -23,7 +23,7 @@ use crate::lines::Silence;
 pub use crate::parcel::Parcel;
 use crate::programs::Programs;
 use crate::session::Session;
-pub(crate) use commands::PATIENCE;
+pub(crate) use commands::COMMAND_SILENCE_TIMEOUT;
 use receive::{WANTED, is_there, receive};
 
 /// Where hosts have this program and what it is given.

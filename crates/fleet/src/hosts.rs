@@ -12,7 +12,7 @@ use kubeadm::network::Source;
 use lifecycle::node::KnownNode;
 use lifecycle::node::facts::HostFacts;
 use lifecycle::node::reach::{Port, Reach, Target};
-use lifecycle::node::settled::{Edit, Verdict};
+use lifecycle::node::settled::{DriftDecision, Edit};
 
 use crate::FleetError;
 use crate::agent::{Question, SILENCE};
@@ -29,7 +29,7 @@ pub(crate) const CROWD: usize = 32;
 const LOGINS: usize = 8;
 /// How long a command may take that another run has left on a host.
 const REST: Duration = Duration::from_secs(900);
-const PAUSE: Duration = Duration::from_secs(1);
+const COMMAND_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The hosts of a cluster, all reached.
 pub struct Fleet<'a> {
@@ -136,10 +136,10 @@ impl<'a> Fleet<'a> {
                     let reason = format!("{command} is still running there");
                     return Err(FleetError::unfit(name, &reason, None));
                 }
-                if begin.elapsed() < PAUSE {
+                if begin.elapsed() < COMMAND_POLL_INTERVAL {
                     told(name, command);
                 }
-                thread::sleep(PAUSE);
+                thread::sleep(COMMAND_POLL_INTERVAL);
                 facts = dated(connection.query(&Question::Facts)?);
             }
             Ok((name.clone(), facts))
@@ -207,7 +207,7 @@ impl<'a> Fleet<'a> {
     }
 
     /// Decides what becomes of what others have changed, on each host.
-    pub fn judge(&self, seen: &Seen, verdict: impl Fn(&str) -> Verdict) -> Result<(), FleetError> {
+    pub fn judge(&self, seen: &Seen, verdict: impl Fn(&str) -> DriftDecision) -> Result<(), FleetError> {
         let is_node = |name: &str| seen.hosts.get(name).is_some_and(|(facts, _)| facts.node.is_some());
         let mut nodes = self.connections.values().filter(|connection| is_node(&connection.name));
         let member = member(self.file, &seen.hosts).and_then(|host| self.connections.get(&host.name));

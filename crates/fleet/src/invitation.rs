@@ -30,8 +30,8 @@ const LIFETIME: Duration = Duration::from_secs(30 * 60);
 /// How long a host that has begun to join may take when nobody waits for it any more.
 const GRACE: Duration = Duration::from_secs(120);
 /// So long an API server that is away is waited for when credentials are to be deleted.
-const PATIENCE: Duration = Duration::from_secs(120);
-const PAUSE: Duration = Duration::from_secs(2);
+const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(120);
+const WITHDRAWAL_PAUSE: Duration = Duration::from_secs(2);
 const DESCRIPTION: &str = "One host joins by kubewright cluster apply";
 
 /// Credentials for one host.
@@ -113,8 +113,8 @@ impl Invitations {
         }
         let begin = Instant::now();
         for invitation in &self.made {
-            while self.delete(context, invitation).await.is_err() && begin.elapsed() < PATIENCE {
-                sleep(PAUSE).await;
+            while self.delete(context, invitation).await.is_err() && begin.elapsed() < WITHDRAWAL_TIMEOUT {
+                sleep(WITHDRAWAL_PAUSE).await;
             }
         }
     }

@@ -17,7 +17,7 @@ const LAST_LINES: usize = 5;
 const WIDEST: usize = 1 << 20;
 /// How long a process may take to end once it has nothing more to say.
 const END: Duration = Duration::from_secs(30);
-const PAUSE: Duration = Duration::from_millis(10);
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Why there is no line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -130,7 +130,7 @@ pub(crate) fn end(child: &mut Child) -> bool {
     while begin.elapsed() < END {
         match child.try_wait() {
             Ok(Some(status)) => return status.success(),
-            Ok(None) => thread::sleep(PAUSE),
+            Ok(None) => thread::sleep(EXIT_POLL_INTERVAL),
             Err(_) => return false,
         }
     }

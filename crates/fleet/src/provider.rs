@@ -13,9 +13,9 @@ use crate::file::{HostSpec, Role, Ssh};
 
 /// So often a provider is asked that fails: clouds refuse now and then.
 const ATTEMPTS: u32 = 5;
-const PAUSE: Duration = Duration::from_secs(1);
+const PROVIDER_PAUSE: Duration = Duration::from_secs(1);
 /// How long a machine may take until it has an address.
-const PATIENCE: Duration = Duration::from_secs(900);
+const ADDRESS_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// A machine, as a provider is told of it and tells of it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -94,7 +94,7 @@ impl Provider {
             let request = json!({ "cluster": self.cluster, "machines": missing(&answer) });
             match self.ask_once("create", &request) {
                 Err(e) if attempt == ATTEMPTS => return Err(e),
-                Err(_) => thread::sleep(PAUSE * 2_u32.pow(attempt - 1)),
+                Err(_) => thread::sleep(PROVIDER_PAUSE * 2_u32.pow(attempt - 1)),
                 Ok(_) if attempt == ATTEMPTS => {
                     return Err(
                         self.failed("create", "it did not create the machines, and reported no error")
@@ -109,10 +109,10 @@ impl Provider {
         while let Some(silent) =
             answer.machines.iter().filter(is_wanted).find(|machine| machine.ssh.is_none())
         {
-            if begin.elapsed() > PATIENCE {
+            if begin.elapsed() > ADDRESS_TIMEOUT {
                 return Err(self.failed("list", &format!("{} has no address", silent.name)));
             }
-            thread::sleep(PAUSE);
+            thread::sleep(PROVIDER_PAUSE);
             answer = self.list()?;
         }
         Ok(answer)
@@ -128,7 +128,7 @@ impl Provider {
         let mut attempt = 1;
         loop {
             match self.ask_once(verb, request) {
-                Err(_) if attempt < ATTEMPTS => thread::sleep(PAUSE * 2_u32.pow(attempt - 1)),
+                Err(_) if attempt < ATTEMPTS => thread::sleep(PROVIDER_PAUSE * 2_u32.pow(attempt - 1)),
                 settled => return settled,
             }
             attempt += 1;

@@ -14,7 +14,7 @@ use crate::lines::{self, Complaint, Lines, Silence};
 /// Files go to a host in parts of so many bytes.
 pub(crate) const PART: usize = 512 << 10;
 /// How long a host may take for such a part.
-const PATIENCE: Duration = Duration::from_secs(120);
+const PART_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A process on a host that is asked something now and then.
 #[derive(Debug)]
@@ -63,7 +63,7 @@ impl Session {
         for part in file.chunks(PART) {
             // Some hosts would read on, had the next part arrived.
             self.tell(part);
-            self.line(PATIENCE)?;
+            self.line(PART_TIMEOUT)?;
         }
         Ok(())
     }

@@ -17,7 +17,7 @@ use crate::parcel::Parcel;
 /// Whoever says nothing for so long is asked whether it still responds.
 const PULSE: Duration = Duration::from_secs(60);
 /// No command is silent for longer, unless it was told to wait.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(3600);
+pub(crate) const COMMAND_SILENCE_TIMEOUT: Duration = Duration::from_secs(3600);
 /// So many bytes of a file reach a host in a second, at least.
 const PACE: u64 = 16 << 10;
 /// The longest answer to a command.
@@ -74,7 +74,7 @@ impl Connection {
 
     /// Runs an operation of this program, hands on its events, and returns its report.
     pub fn operate(&self, words: &[&str], input: &[u8], event: impl Fn(&Value)) -> Result<Value, FleetError> {
-        self.operate_patiently(PATIENCE, words, input, event)
+        self.operate_patiently(COMMAND_SILENCE_TIMEOUT, words, input, event)
     }
 
     /// The same for one that may be silent for so long.
@@ -130,8 +130,8 @@ impl Connection {
             if output.len() < LONGEST { Ok(()) } else { Err(Silence::Endless) }
         };
         let patience = match input {
-            Input::Bytes(_) => PATIENCE,
-            Input::File(parcel) => PATIENCE + Duration::from_secs(parcel.length / PACE),
+            Input::Bytes(_) => COMMAND_SILENCE_TIMEOUT,
+            Input::File(parcel) => COMMAND_SILENCE_TIMEOUT + Duration::from_secs(parcel.length / PACE),
         };
         match self.attend(what, self.start(line, input)?, PULSE, patience, hear)? {
             None => Ok(output),
@@ -249,8 +249,9 @@ mod tests {
     #[test]
     fn a_silent_command_is_waited_for_as_long_as_its_host_responds() {
         let responds = "while read -r question; do echo '{\"Ok\":null}'; done";
-        assert_eq!(said(responds, "sleep 0.1; echo a", PATIENCE), Ok("a\n".into()));
-        let lost = said("echo 'Timeout, server not responding' >&2", "exec sleep 60", PATIENCE);
+        assert_eq!(said(responds, "sleep 0.1; echo a", COMMAND_SILENCE_TIMEOUT), Ok("a\n".into()));
+        let lost =
+            said("echo 'Timeout, server not responding' >&2", "exec sleep 60", COMMAND_SILENCE_TIMEOUT);
         assert!(lost.as_ref().is_err_and(|reason| reason.contains("server not responding")), "{lost:?}");
         let endless = said(responds, "exec sleep 60", Duration::from_millis(100));
         assert!(endless.as_ref().is_err_and(|reason| reason.contains("does not respond")), "{endless:?}");

@@ -21,7 +21,7 @@ const DOCUMENTS: &str = "documents";
 const PENDING: &str = "pending";
 const FORMER: &str = "former";
 const FIELDS: &str = "fields";
-const LIMIT: Duration = Duration::from_secs(60);
+const API_SERVER_START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Where a node keeps what it has got from the file. A reset empties the kubelet's directory, so no later node finds it.
 pub const NODE_MEMORY: &str = "/var/lib/kubelet/kubewright";
@@ -111,7 +111,7 @@ impl Remembered {
                 None => Ok(()),
             }
         };
-        Poll::shared().retry(Deadline::after(LIMIT), forget).await
+        Poll::shared().retry(Deadline::after(API_SERVER_START_TIMEOUT), forget).await
     }
 
     /// The configuration that made the manifests of a control-plane node; `None`: it is that of the cluster.

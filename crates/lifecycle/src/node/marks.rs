@@ -15,7 +15,7 @@ use super::remove::administrator;
 
 const ANNOTATION: &str = "kubewright.dev/applied";
 /// How long a node may take to appear, or the API server to answer.
-const LIMIT: Duration = Duration::from_secs(60);
+const MARKING_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Labels and taints with their values, by name. The name of a taint is its key and its effect: `gpu:NoSchedule`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,7 +74,10 @@ pub async fn mark_node(context: Context<'_>, request: &MarkRequest) -> Result<()
         let node = client.get(&path).await?;
         client.patch_strategic(&path, &patch(&node, request)).await.map(drop)
     };
-    client.persist(Deadline::after(LIMIT), Poll::shared(), ApiError::is_final, set).await.map_err(failed)
+    client
+        .persist(Deadline::after(MARKING_TIMEOUT), Poll::shared(), ApiError::is_final, set)
+        .await
+        .map_err(failed)
 }
 
 /// Taints are one list, so a change by somebody else in between must be a conflict, not a loss.

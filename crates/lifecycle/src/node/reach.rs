@@ -10,7 +10,7 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
 
 /// A lost packet is sent again after 1 s and after 3 s.
-const PATIENCE: Duration = Duration::from_secs(4);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 /// So often a datagram is sent, and each time waited for so long.
 const DATAGRAMS: u32 = 4;
 /// What is sent, and what comes back. An answer gets no answer: otherwise one forged datagram would let two listeners talk for ever.
@@ -91,7 +91,7 @@ async fn echo_streams(listener: TcpListener) {
     while let Ok((mut stream, _)) = listener.accept().await {
         streams.spawn(async move {
             let (mut from, mut to) = stream.split();
-            let _ = timeout(PATIENCE, copy(&mut from, &mut to)).await;
+            let _ = timeout(PROBE_TIMEOUT, copy(&mut from, &mut to)).await;
         });
     }
 }
@@ -122,7 +122,9 @@ async fn attempt(target: Target) -> Reach {
     if target.port.protocol == Protocol::Udp {
         return if answers(place).await { Reach::Open } else { Reach::Closed };
     }
-    let Ok(Ok(mut stream)) = timeout(PATIENCE, TcpStream::connect(place)).await else { return Reach::Closed };
+    let Ok(Ok(mut stream)) = timeout(PROBE_TIMEOUT, TcpStream::connect(place)).await else {
+        return Reach::Closed;
+    };
     if !target.echoes {
         return Reach::Open;
     }
@@ -132,10 +134,10 @@ async fn attempt(target: Target) -> Reach {
         stream.read_exact(&mut back).await
     };
     // Something in between may accept connections for others.
-    if !matches!(timeout(PATIENCE, exchange(1)).await, Ok(Ok(_))) {
+    if !matches!(timeout(PROBE_TIMEOUT, exchange(1)).await, Ok(Ok(_))) {
         return Reach::Closed;
     }
-    match timeout(PATIENCE, exchange(LARGE)).await {
+    match timeout(PROBE_TIMEOUT, exchange(LARGE)).await {
         Ok(Ok(_)) => Reach::Open,
         _ => Reach::SmallOnly,
     }
@@ -150,10 +152,10 @@ async fn answers(place: SocketAddr) -> bool {
     let mut back = [0; 1];
     for _ in 0..DATAGRAMS {
         let _ = socket.send(&QUESTION).await;
-        match timeout(PATIENCE / DATAGRAMS, socket.recv(&mut back)).await {
+        match timeout(PROBE_TIMEOUT / DATAGRAMS, socket.recv(&mut back)).await {
             Ok(Ok(_)) => return true,
             // Refused at once, it may be there a moment later.
-            Ok(Err(_)) => tokio::time::sleep(PATIENCE / DATAGRAMS).await,
+            Ok(Err(_)) => tokio::time::sleep(PROBE_TIMEOUT / DATAGRAMS).await,
             Err(_) => {}
         }
     }

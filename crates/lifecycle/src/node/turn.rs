@@ -26,11 +26,11 @@ const PATH: &str = "/run/kubewright-cluster.lock";
 const NAME: &str = "kubewright-operation";
 const API_VERSION: &str = "coordination.k8s.io/v1";
 /// A lock is free so soon after its holder was killed, at the latest.
-const PATIENCE: Duration = Duration::from_secs(2);
+const LOCK_RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Who has not renewed the Lease for so long is gone.
 const DURATION: Duration = Duration::from_secs(15);
 const RENEWAL: Duration = Duration::from_secs(2);
-const PAUSE: Duration = Duration::from_millis(250);
+const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Whether somebody may work.
 #[derive(Debug)]
@@ -47,7 +47,9 @@ pub async fn lock_host(context: Context<'_>, holder: &str) -> Result<Turn<Lock>,
     loop {
         match context.host.lock(Path::new(PATH), holder) {
             Ok(lock) => return Ok(Turn::Own(lock)),
-            Err(HostError::Locked { .. }) if begin.elapsed() < PATIENCE => sleep(PAUSE).await,
+            Err(HostError::Locked { .. }) if begin.elapsed() < LOCK_RELEASE_TIMEOUT => {
+                sleep(LOCK_POLL_INTERVAL).await
+            }
             Err(HostError::Locked { holder, .. }) => return Ok(Turn::Other(holder)),
             Err(e) => return Err(e),
         }
@@ -117,7 +119,7 @@ async fn take(client: Client, holder: &str) -> Result<Turn<Reservation>, ApiErro
                     client.replace(&document(holder, &lease["metadata"]["resourceVersion"])).await
                 }
                 Sign::Unclear => {
-                    sleep(PAUSE).await;
+                    sleep(LOCK_POLL_INTERVAL).await;
                     continue;
                 }
             },

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::ROUTES;
-use super::trial::{SETTINGS, Trial, Wanted, as_administrator, attempt};
+use super::trial::{ClusterSpec, SETTINGS, Trial, as_administrator, attempt};
 use crate::arguments::{Arguments, Flag};
 use crate::commands::packages::answer;
 use crate::commands::test::expect;
@@ -79,8 +79,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let program = build::chosen(&arguments)?;
     let program = path::absolute(&program).map_err(|source| Error::File { path: program, source })?;
     let has_flannel = !arguments.has(ROUTES.name);
-    let description = Wanted { network: has_flannel.then_some("flannel"), ..Wanted::default() };
-    let trial = Trial::begin(&lab, &set.rootfs, &progress, (program, description), (NAME, 1, 1))?;
+    let spec = ClusterSpec { network: has_flannel.then_some("flannel"), ..ClusterSpec::default() };
+    let trial = Trial::begin(&lab, &set.rootfs, &progress, (program, spec), (NAME, 1, 1))?;
     let table = table(&trial, &set.version)?;
     require_all_fields(&table, &answer(Command::new(&trial.program).args(["cluster", "schema"]))?)?;
     let create = ["bundle", "create", "--source", "modules", "--output", "first.bundle"];

@@ -6,7 +6,7 @@ use dev::cluster::CONFLIST;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::trial::{Listed, Trial, Wanted};
+use super::trial::{ClusterSpec, Listed, Trial};
 use crate::arguments::{Arguments, Flag};
 use crate::commands::packages::answer;
 use crate::commands::test::expect;
@@ -62,7 +62,8 @@ impl Edit {
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
     let bundle = arguments.text(BUNDLE.name).ok_or(Error::NoValue { flag: BUNDLE.name })?;
-    let wanted = Wanted { version: set.version.clone(), bundle: bundle.into(), ..Wanted::default() };
+    let wanted =
+        ClusterSpec { version: set.version.clone(), bundle: bundle.into(), ..ClusterSpec::default() };
     let trial =
         Trial::begin(&lab, &set.rootfs, &progress, (build::chosen(&arguments)?, wanted), (NAME, 1, 2))?;
     trial.describe(|_| Listed::Present)?;

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use dev::machine::Machine;
 
 use super::drift::BUNDLE;
-use super::trial::{Listed, Trial, Wanted, attempt};
+use super::trial::{ClusterSpec, Listed, Trial, attempt};
 use crate::arguments::{Arguments, Flag};
 use crate::commands::test::expect;
 use crate::commands::{BUILD, Ground, build};
@@ -45,11 +45,11 @@ const CHANGES: [(&str, Listed); 2] = [("leaves", Listed::Absent), ("joins", List
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
     let bundle = arguments.text(BUNDLE.name).ok_or(Error::NoValue { flag: BUNDLE.name })?;
-    let wanted = Wanted {
+    let wanted = ClusterSpec {
         version: set.version.clone(),
         bundle: bundle.into(),
         ssh_options: "ServerAliveInterval: '1', ServerAliveCountMax: '3'",
-        ..Wanted::default()
+        ..ClusterSpec::default()
     };
     let trial =
         Trial::begin(&lab, &set.rootfs, &progress, (build::chosen(&arguments)?, wanted), (NAME, 1, 2))?;

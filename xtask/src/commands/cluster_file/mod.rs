@@ -19,7 +19,7 @@ use super::{BUILD, DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
 use crate::progress::Progress;
-use trial::{Listed, Trial, Wanted};
+use trial::{ClusterSpec, Listed, Trial};
 
 const CONTROL_PLANES: Flag = Flag {
     name: "--control-planes",
@@ -57,8 +57,12 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let mut create = Command::new(&program);
     create.args(["bundle", "create", "--source", "modules", "--output"]).arg(&bundle);
     answer(create.args(network.map(|network| format!("--network={network}"))))?;
-    let wanted =
-        Wanted { version: set.version.clone(), bundle: bundle.clone(), network, ..Wanted::default() };
+    let wanted = ClusterSpec {
+        version: set.version.clone(),
+        bundle: bundle.clone(),
+        network,
+        ..ClusterSpec::default()
+    };
     let trial =
         Trial::begin(&lab, &set.rootfs, &progress, (program, wanted), (name, control_planes, workers))?;
     let machines = &trial.machines;

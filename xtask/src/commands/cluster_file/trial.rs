@@ -50,7 +50,7 @@ pub enum Listed {
 
 /// What the file asks for.
 #[derive(Clone, Debug, Default)]
-pub struct Wanted {
+pub struct ClusterSpec {
     /// The Kubernetes version.
     pub version: String,
     /// The file of its bundle.
@@ -69,7 +69,7 @@ pub struct Wanted {
 pub struct Trial<'a> {
     pub program: PathBuf,
     pub machines: Vec<Machine>,
-    pub wanted: Wanted,
+    pub wanted: ClusterSpec,
     pub progress: &'a Progress,
     /// The directory with the file and the keys.
     pub place: PathBuf,
@@ -84,7 +84,7 @@ impl<'a> Trial<'a> {
         lab: &'a Lab,
         rootfs: &Path,
         progress: &'a Progress,
-        (program, wanted): (PathBuf, Wanted),
+        (program, wanted): (PathBuf, ClusterSpec),
         (name, control_planes, workers): (&str, usize, usize),
     ) -> Result<Self, Error> {
         let place = lab.dirs().state.join(format!("{name}.files"));
@@ -144,7 +144,7 @@ impl<'a> Trial<'a> {
         let endpoint =
             self.machines.first().map(|machine| machine.addresses().v4.to_string()).unwrap_or_default();
         let place = self.place.display();
-        let Wanted { version, bundle, through, network, ssh_options, further } = &self.wanted;
+        let ClusterSpec { version, bundle, through, network, ssh_options, further } = &self.wanted;
         let network = network.map(|network| format!("network: {network}\n")).unwrap_or_default();
         let mut text = format!(
             "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nkubernetesVersion: {version}\nbundle: {}\n\

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Instant;
 
-use super::trial::{Listed, Trial, Wanted, attempt};
+use super::trial::{ClusterSpec, Listed, Trial, attempt};
 use crate::arguments::{Arguments, Flag};
 use crate::commands::test::expect;
 use crate::commands::writer::{Reads, Writer};
@@ -50,7 +50,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let [(first, bundle), between @ .., (last, newest)] = bundles.as_slice() else {
         return Err(Error::NoValue { flag: BUNDLES.name });
     };
-    let wanted = Wanted { version: first.clone(), bundle: bundle.clone(), ..Wanted::default() };
+    let wanted = ClusterSpec { version: first.clone(), bundle: bundle.clone(), ..ClusterSpec::default() };
     let size = (NAME, arguments.number(CONTROL_PLANES.name, 3)?, arguments.number(WORKERS.name, 4)?);
     let mut trial = Trial::begin(&lab, &set.rootfs, &progress, (build::chosen(&arguments)?, wanted), size)?;
     trial.describe(|_| Listed::Present)?;
@@ -61,12 +61,12 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     };
     let mut writer = Writer::begin_on(client, cp1, "", Reads::Each)?;
 
-    trial.wanted = Wanted {
+    trial.wanted = ClusterSpec {
         version: last.clone(),
         bundle: newest.clone(),
         through: between.iter().map(|(_, file)| file.clone()).collect(),
         further: "drain: {timeout: 30s}\n",
-        ..Wanted::default()
+        ..ClusterSpec::default()
     };
     trial.describe(|_| Listed::Present)?;
     trial.on_first("a Pod that a disruption budget protects", GUARDED)?;

@@ -30,7 +30,7 @@ use crate::FleetError;
 use crate::document::refused;
 use crate::file::{HostSpec, Role, Ssh, Taint, label_fault};
 
-use variables::{Found, Known, Variables};
+use variables::{Known, VariableValue, Variables};
 
 const CONTROL_PLANES: &str = "kube_control_plane";
 const WORKERS: &str = "kube_node";
@@ -139,7 +139,7 @@ fn ssh(variables: &Variables, draft: &mut Draft) -> Ssh {
         ..Ssh::default()
     };
     for name in SSH_ARGUMENTS {
-        let Some(Found { value, place }) = variables.take(name) else { continue };
+        let Some(VariableValue { value, place }) = variables.take(name) else { continue };
         let Some(arguments) = words(&text(&value).unwrap_or_default()) else {
             draft.note(place, format!("{name} has a quote that is not closed, and is left out"));
             continue;
@@ -164,7 +164,7 @@ fn describe(
     let node = draft.name(Some(own_name.as_deref().unwrap_or(&variables.host)), role, None);
     let mut host = HostSpec { ssh: ssh(variables, draft), taints, ..host(node, role) };
     addresses(variables, &mut host, draft);
-    if let Some(Found { value: Value::Object(labels), place }) = variables.take("node_labels") {
+    if let Some(VariableValue { value: Value::Object(labels), place }) = variables.take("node_labels") {
         for (key, value) in labels {
             let value = text(&value).unwrap_or_default();
             match label_fault(&key, &value) {
@@ -179,7 +179,7 @@ fn describe(
             }
         }
     }
-    if let Some(Found { value: Value::Array(taints), place }) = variables.take("node_taints") {
+    if let Some(VariableValue { value: Value::Array(taints), place }) = variables.take("node_taints") {
         for text in taints.iter().filter_map(Value::as_str) {
             match kubelet_arguments::taint(text) {
                 Some(taint) => add_taints(&mut host, [taint]),
@@ -188,7 +188,7 @@ fn describe(
         }
     }
     for name in ["kubelet_custom_flags", "kubelet_node_custom_flags"] {
-        let Some(Found { value, place }) = variables.take(name) else { continue };
+        let Some(VariableValue { value, place }) = variables.take(name) else { continue };
         let flags = value.as_array().into_iter().flatten().filter_map(Value::as_str);
         for (flag, value) in flags.filter_map(|flag| flag.split_once(['=', ' '])) {
             match kubelet_arguments::add(flag, value, &mut host) {
@@ -208,7 +208,7 @@ fn addresses(variables: &Variables, host: &mut HostSpec, draft: &mut Draft) {
     // Services listen at the first one. The other may be an address that the host itself does not have.
     let names = if variables.is_on("ipv4_stack") { ["ip", "access_ip"] } else { ["ip6", "access_ip6"] };
     let [own, others] = names.map(|name| variables.take(name));
-    let address = |found: &Option<Found>| text(&found.as_ref()?.value)?.parse().ok();
+    let address = |found: &Option<VariableValue>| text(&found.as_ref()?.value)?.parse().ok();
     host.internal_address = address(&own).or_else(|| address(&others));
     if let Some(found) = others.filter(|it| address(&Some(it.clone())) != host.internal_address) {
         let message = format!("{} is not used: nodes reach each other at {}", names[1], names[0]);

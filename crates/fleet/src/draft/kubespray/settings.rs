@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 
 use super::targets::{self, CLUSTER, KUBELET, OIDC, PROXY, SERVERS, TARGETS, TLS, Target};
 use super::template::is_true;
-use super::variables::{Found, Variables};
+use super::variables::{VariableValue, Variables};
 use crate::draft::foreign::text;
 use crate::draft::{Draft, without_holder};
 
@@ -37,7 +37,7 @@ const NAMELESS: &str = "lb-apiserver.kubernetes.local";
 
 /// Puts the settings of a cluster into its draft, as its first control-plane node has them.
 pub fn convert(variables: &Variables, draft: &mut Draft) {
-    if let Some(Found { value, place }) = variables.own("kube_version") {
+    if let Some(VariableValue { value, place }) = variables.own("kube_version") {
         draft.take_version(&text(&value).unwrap_or_default(), place);
     }
     endpoint(variables, draft);
@@ -55,7 +55,7 @@ pub fn convert(variables: &Variables, draft: &mut Draft) {
     }
     ranges(variables, draft);
     for (name, usual, target) in TARGETS {
-        let Some(Found { value, .. }) = variables.own(name) else { continue };
+        let Some(VariableValue { value, .. }) = variables.own(name) else { continue };
         if !means(&value, usual) {
             set(*target, value, draft);
         }
@@ -87,7 +87,7 @@ pub fn convert(variables: &Variables, draft: &mut Draft) {
     };
     if replaced.map(|(_, name)| is_replaced(name)).fold(false, |all, one| all | one) {
         draft.set(CLUSTER, &["proxy", "disabled"], json!(true));
-    } else if let Some(Found { value, place }) = variables.own("kube_proxy_mode") {
+    } else if let Some(VariableValue { value, place }) = variables.own("kube_proxy_mode") {
         draft.set_proxy_mode(&value, place);
     }
     if variables
@@ -176,7 +176,9 @@ fn parts(variables: &Variables, draft: &mut Draft) {
         ("authorization_modes", "authorization-mode"),
     ];
     for (name, argument) in lists {
-        let Some(Found { value: Value::Array(mut parts), place }) = variables.own(name) else { continue };
+        let Some(VariableValue { value: Value::Array(mut parts), place }) = variables.own(name) else {
+            continue;
+        };
         parts.retain(|part| {
             let unusable = UNUSABLE.iter().find(|(name, _)| part == name);
             if let Some((part, reason)) = unusable {
@@ -194,7 +196,9 @@ fn parts(variables: &Variables, draft: &mut Draft) {
 fn gates(variables: &Variables, draft: &mut Draft) {
     let common = variables.own("kube_feature_gates");
     for (name, target) in targets::GATES {
-        let Some(Found { value, .. }) = variables.own(name).or_else(|| common.clone()) else { continue };
+        let Some(VariableValue { value, .. }) = variables.own(name).or_else(|| common.clone()) else {
+            continue;
+        };
         let gates = value.as_array().into_iter().flatten().filter_map(|gate| gate.as_str()?.split_once('='));
         let wanted: Map<String, Value> =
             gates.map(|(name, value)| (name.to_owned(), is_true(value).into())).collect();

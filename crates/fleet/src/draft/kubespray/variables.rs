@@ -35,7 +35,7 @@ pub struct Variables {
 
 /// The value of a variable.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Found {
+pub struct VariableValue {
     pub value: Value,
     pub place: Option<String>,
 }
@@ -108,18 +108,20 @@ impl Variables {
     }
 
     /// Takes a variable. What only Ansible can compute is missing in it, and told later.
-    pub fn take(&self, name: &str) -> Option<Found> {
+    pub fn take(&self, name: &str) -> Option<VariableValue> {
         let variable = self.find(name)?;
         let mut reasons = BTreeSet::new();
         let value = self.resolve(&variable.value, &mut reasons);
         let lost = reasons.iter().map(|reason| (variable.place.clone(), format!("{name} {reason}")));
         self.known.lost.lock().unwrap_or_else(PoisonError::into_inner).extend(lost);
         let is_nothing = |value: &Value| value.is_null() || value == "";
-        value.filter(|value| !is_nothing(value)).map(|value| Found { value, place: variable.place.clone() })
+        value
+            .filter(|value| !is_nothing(value))
+            .map(|value| VariableValue { value, place: variable.place.clone() })
     }
 
     /// The same, if somebody has set it.
-    pub fn own(&self, name: &str) -> Option<Found> {
+    pub fn own(&self, name: &str) -> Option<VariableValue> {
         self.take(name).filter(|found| found.place.is_some())
     }
 

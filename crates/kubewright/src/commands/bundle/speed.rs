@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use downloads::Course;
 
 /// How often the line changes.
-const PAUSE: Duration = Duration::from_millis(250);
+const LINE_REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 const MEGABYTE: f64 = 1e6;
 
 /// Follows one file after another.
@@ -28,7 +28,7 @@ impl Speed {
             *self = Self { what: course.what.to_owned(), begun: Some((now, course.done)), shown: None };
         }
         let (begin, bytes) = self.begun?;
-        if self.shown.is_some_and(|shown| now.duration_since(shown) < PAUSE) {
+        if self.shown.is_some_and(|shown| now.duration_since(shown) < LINE_REFRESH_INTERVAL) {
             return None;
         }
         self.shown = Some(now);

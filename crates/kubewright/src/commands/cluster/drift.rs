@@ -8,7 +8,7 @@ use fleet::plan::{Edited, Seen, is_lost_with_upgrades};
 use host::Code;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use lifecycle::node::settled::{Edit, Verdict};
+use lifecycle::node::settled::{DriftDecision, Edit};
 
 use super::plan::{HELP_TO_KEEP, edited, edits};
 use super::{Command, Failure, compare, confirm, file, holder, refuse_empty};
@@ -59,7 +59,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let today = command.context.clock.now().to_zoned(TimeZone::UTC).date();
     let done = match choice {
         Choice::Accept => {
-            fleet.judge(&seen, |host| Verdict::Accept(known_to(&plan.edits, host))).map_err(failed)?;
+            fleet.judge(&seen, |host| DriftDecision::Accept(known_to(&plan.edits, host))).map_err(failed)?;
             "Everything counts as right from now on, except changes that were put off.\n".to_owned()
         }
         Choice::Revert => {
@@ -71,7 +71,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
             }
         }
         Choice::Ignore(until) => {
-            let verdict = |host: &str| Verdict::Ignore { shown: known_to(&plan.edits, host), until };
+            let verdict = |host: &str| DriftDecision::Ignore { shown: known_to(&plan.edits, host), until };
             fleet.judge(&seen, verdict).map_err(failed)?;
             if until > today {
                 format!("These changes are not listed before {until}.\n")
@@ -118,8 +118,8 @@ fn taken_back(listed: &[Edited], only: &[String]) -> Vec<Edited> {
 
 /// Takes back what was listed, once all hosts have said that it is possible.
 fn revert(fleet: &Fleet<'_>, seen: &Seen, shown: &[Edited]) -> Result<(), FleetError> {
-    fleet.judge(seen, |host| Verdict::Rehearse(of_host(shown, host)))?;
-    fleet.judge(seen, |host| Verdict::Revert(of_host(shown, host)))
+    fleet.judge(seen, |host| DriftDecision::Rehearse(of_host(shown, host)))?;
+    fleet.judge(seen, |host| DriftDecision::Revert(of_host(shown, host)))
 }
 
 /// What a host may count as right, or put off: changes of its own, and of objects, which are listed once for all control-plane nodes.

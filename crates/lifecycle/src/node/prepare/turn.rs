@@ -8,9 +8,9 @@ use host::packages::PackageManager;
 use kubeadm::Context;
 use kubeadm::actions::bundled::doing;
 
-const PAUSE: Duration = Duration::from_secs(2);
+const PACKAGE_LOCK_POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Upgrades of a whole system take minutes.
-const PATIENCE: Duration = Duration::from_secs(900);
+const PACKAGE_LOCK_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Returns when a package manager can begin.
 pub(super) fn wait(context: Context<'_>, manager: PackageManager) -> Result<(), HostError> {
@@ -20,14 +20,14 @@ pub(super) fn wait(context: Context<'_>, manager: PackageManager) -> Result<(), 
         while let Some(process) = host.lock_holder(path)? {
             let name = host.read(Path::new(&format!("/proc/{process}/comm")))?.unwrap_or_default();
             let holder = format!("{} (process {process})", String::from_utf8_lossy(&name).trim());
-            if waited >= PATIENCE {
+            if waited >= PACKAGE_LOCK_TIMEOUT {
                 return Err(HostError::Locked { path: path.to_owned(), holder });
             }
             if waited.is_zero() {
                 context.tell(doing(&format!("wait for {holder}, which is changing packages")));
             }
-            host.sleep(PAUSE);
-            waited += PAUSE;
+            host.sleep(PACKAGE_LOCK_POLL_INTERVAL);
+            waited += PACKAGE_LOCK_POLL_INTERVAL;
         }
     }
     Ok(())

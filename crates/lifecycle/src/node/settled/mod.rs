@@ -57,7 +57,7 @@ const NETWORKS: &str = "/etc/cni/net.d/";
 /// What becomes of changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Verdict {
+pub enum DriftDecision {
     /// These are right, and all else that nobody has changed.
     Accept(BTreeSet<Edit>),
     /// These and no others become what they were, if that is possible: nothing is changed yet.
@@ -194,12 +194,12 @@ fn of_others(notes: &Notes, now: &BTreeMap<String, Content>) -> Vec<Edit> {
 }
 
 /// Decides what becomes of changes.
-pub async fn judge(context: Context<'_>, verdict: Verdict) -> Result<(), NodeError> {
+pub async fn judge(context: Context<'_>, verdict: DriftDecision) -> Result<(), NodeError> {
     match verdict {
-        Verdict::Accept(shown) => accept(context, &shown).await,
-        Verdict::Rehearse(shown) => revert::rehearse(context, &shown).await,
-        Verdict::Revert(shown) => revert::revert(context, &shown).await,
-        Verdict::Ignore { shown, until } => {
+        DriftDecision::Accept(shown) => accept(context, &shown).await,
+        DriftDecision::Rehearse(shown) => revert::rehearse(context, &shown).await,
+        DriftDecision::Revert(shown) => revert::revert(context, &shown).await,
+        DriftDecision::Ignore { shown, until } => {
             let Some(mut notes) = Notes::load(context)? else { return Ok(()) };
             let (found, today) = (compare(&notes.contents, &look(context).await?), today(context));
             notes.ignored.retain(|(_, earlier)| today < until && today < *earlier);

@@ -102,15 +102,15 @@ fn changed(files: &[(&str, Option<&str>, Option<&str>)]) -> Testbed {
 /// What `drift --revert` does with what it has listed.
 async fn revert_listed(context: Context<'_>) -> Result<Vec<Edit>, NodeError> {
     let shown: BTreeSet<Edit> = edits(context).await?.into_iter().collect();
-    judge(context, Verdict::Rehearse(shown.clone())).await?;
-    judge(context, Verdict::Revert(shown)).await?;
+    judge(context, DriftDecision::Rehearse(shown.clone())).await?;
+    judge(context, DriftDecision::Revert(shown)).await?;
     edits(context).await
 }
 
 /// What `drift --ignore-until` does with what it has listed.
 async fn put_off(context: Context<'_>, until: &str) {
     let shown = edits(context).await.unwrap().into_iter().collect();
-    judge(context, Verdict::Ignore { shown, until: until.parse().unwrap() }).await.unwrap();
+    judge(context, DriftDecision::Ignore { shown, until: until.parse().unwrap() }).await.unwrap();
 }
 
 #[test]
@@ -192,7 +192,7 @@ fn nothing_is_accepted_that_was_not_listed() {
         let listed: BTreeSet<Edit> = edits(context).await.unwrap().into_iter().collect();
         assert_eq!(listed.len(), 1);
         write(FLAGS, "A=1\n");
-        judge(context, Verdict::Accept(listed)).await.unwrap();
+        judge(context, DriftDecision::Accept(listed)).await.unwrap();
         assert_eq!(told(&edits(context).await.unwrap()), [format!("{FLAGS} is new")]);
         // What was put off is listed again after its day.
         put_off(context, "2000-01-01").await;
@@ -200,11 +200,11 @@ fn nothing_is_accepted_that_was_not_listed() {
         assert_eq!(told(&listed), ["/etc/crictl.yaml: timeout is 2, was 1", "/etc/default/kubelet is new"]);
         // Somebody changes more of the same file.
         write(CRICTL, "timeout: 2\ndebug: true\n");
-        let refused = judge(context, Verdict::Accept(listed.into_iter().collect())).await.unwrap_err();
+        let refused = judge(context, DriftDecision::Accept(listed.into_iter().collect())).await.unwrap_err();
         let expected = "not all changes were listed: /etc/crictl.yaml: debug is true, was not there";
         assert_eq!(refused.to_string(), expected);
         let listed = edits(context).await.unwrap();
-        judge(context, Verdict::Accept(listed.into_iter().collect())).await.unwrap();
+        judge(context, DriftDecision::Accept(listed.into_iter().collect())).await.unwrap();
         assert_eq!(edits(context).await.unwrap(), []);
     });
 }
@@ -215,7 +215,7 @@ fn nothing_is_put_off_that_was_not_listed() {
     testbed.run(async |context| {
         let shown: BTreeSet<Edit> = edits(context).await.unwrap().into_iter().collect();
         context.host.write_file(&FileSpec::new(Path::new(FLAGS), 0o644, b"A=1\n")).unwrap();
-        judge(context, Verdict::Ignore { shown, until: "2999-01-01".parse().unwrap() }).await.unwrap();
+        judge(context, DriftDecision::Ignore { shown, until: "2999-01-01".parse().unwrap() }).await.unwrap();
         assert_eq!(told(&edits(context).await.unwrap()), [format!("{FLAGS} is new")]);
         // Whoever puts that off as well is not told of the first change again.
         put_off(context, "2998-01-01").await;
@@ -256,7 +256,7 @@ fn files_that_a_manifest_needs_stay() {
         let testbed = changed(&[(SCHEDULER, Some(kept), Some(&hardened)), (PROFILES, None, Some(profiles))]);
         let ((), host) = testbed.run(async |context| {
             let shown = edits(context).await.unwrap().into_iter().filter(|edit| edit.place == PROFILES);
-            judge(context, Verdict::Revert(shown.collect())).await.unwrap();
+            judge(context, DriftDecision::Revert(shown.collect())).await.unwrap();
             revert_listed(context).await.unwrap();
         });
         assert_eq!(host.read(Path::new(PROFILES)).unwrap(), Some(profiles.into()));

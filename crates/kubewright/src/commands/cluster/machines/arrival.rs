@@ -23,8 +23,8 @@ use crate::commands::cluster::{connect, parse, usage};
 use crate::commands::{Command, Failure};
 
 /// How long a new machine may take until somebody can log in.
-const PATIENCE: Duration = Duration::from_secs(300);
-const PAUSE: Duration = Duration::from_secs(3);
+const FIRST_LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
+const LOGIN_PAUSE: Duration = Duration::from_secs(3);
 
 /// Makes the machines of a zone, and a cluster of them or a part of one.
 pub(in super::super) fn up(command: &Command<'_>) -> Result<(), Failure> {
@@ -266,11 +266,11 @@ fn wait_for_login(command: &Command<'_>, file: &ClusterFile) -> Result<BTreeMap<
         errors.retain(|(host, _)| host.state == State::Present);
         match errors.pop() {
             None => return Ok(hosts),
-            Some((_, error)) if begin.elapsed() > PATIENCE => return Err(failed(error)),
+            Some((_, error)) if begin.elapsed() > FIRST_LOGIN_TIMEOUT => return Err(failed(error)),
             Some((host, _)) => {
                 command.context.say(format!("waiting until somebody can log in to {}", host.name));
             }
         }
-        thread::sleep(PAUSE);
+        thread::sleep(LOGIN_PAUSE);
     }
 }
