@@ -8,7 +8,6 @@ use std::process::{Command, ExitCode};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::ROUTES;
 use super::trial::{ClusterSpec, SETTINGS, Trial, as_administrator, attempt};
 use crate::arguments::{Arguments, Flag};
 use crate::commands::packages::answer;
@@ -17,7 +16,7 @@ use crate::commands::{BUILD, Ground, build};
 use crate::documents::{read, write};
 use crate::error::Error;
 
-pub const FLAGS: &[Flag] = &[BUILD, ROUTES];
+pub const FLAGS: &[Flag] = &[BUILD];
 
 const NAME: &str = "cluster-changes";
 const TABLE: &str = include_str!("changes.toml");
@@ -54,7 +53,6 @@ struct Change {
     then: BTreeMap<String, String>,
     /// These scripts change settings of nodes, which `cluster drift` then accepts.
     accepts_drift: bool,
-    needs_flannel: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]
@@ -78,9 +76,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     // Some commands run in the directory of the file.
     let program = build::chosen(&arguments)?;
     let program = path::absolute(&program).map_err(|source| Error::File { path: program, source })?;
-    let has_flannel = !arguments.has(ROUTES.name);
-    let spec = ClusterSpec { network: has_flannel.then_some("flannel"), ..ClusterSpec::default() };
-    let trial = Trial::begin(&lab, &set.rootfs, &progress, (program, spec), (NAME, 1, 1))?;
+    let trial = Trial::begin(&lab, &set.rootfs, &progress, (program, ClusterSpec::default()), (NAME, 1, 1))?;
     let table = table(&trial, &set.version)?;
     require_all_fields(&table, &answer(Command::new(&trial.program).args(["cluster", "schema"]))?)?;
     let create = ["bundle", "create", "--source", "modules", "--output", "first.bundle"];
@@ -90,10 +86,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     trial.apply("two hosts become a cluster", "create the cluster")?;
     for change in &table.change {
         let fields = change.fields.join(", ");
-        if change.needs_flannel && !has_flannel {
-            progress.tell(&format!("{fields}: NOT TRIED, because it needs Flannel"));
-            continue;
-        }
         make(&trial, change)?;
         progress.tell(&format!("{fields}: {:?}; restarted: {:?}", change.outcome, change.restarts));
     }
