@@ -102,6 +102,10 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("plain Debian with an SSH server becomes a cluster by one file, and changes with it")
         .results("installation.md#clusters-from-one-file")
         .example("--routes"),
+    Command::campaign("cluster-changes", cluster_file::changes::FLAGS, cluster_file::changes::run)
+        .about("every field of the file changes while its cluster runs")
+        .time("15 min")
+        .results("installation.md#clusters-from-one-file"),
     Command::campaign("cluster-drift", cluster_file::drift::FLAGS, cluster_file::drift::run)
         .about("`cluster drift` finds and restores settings that somebody has changed on nodes")
         .time("5 min")

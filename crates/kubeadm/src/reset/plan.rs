@@ -48,7 +48,7 @@ const CERTIFICATE_NAMES: &[&str] = &[
 const MANIFEST_NAMES: &[&str] =
     &["etcd.yaml", "kube-apiserver.yaml", "kube-controller-manager.yaml", "kube-scheduler.yaml"];
 
-/// The entries that the kubelet, `init` and `join` create in the kubelet's directory.
+/// The entries that the kubelet, `init`, `join` and `cluster apply` create in the kubelet's directory.
 const KUBELET_NAMES: &[&str] = &[
     "*_state",
     "checkpoints",
@@ -57,6 +57,7 @@ const KUBELET_NAMES: &[&str] = &[
     "image_manager",
     "instance-config.yaml",
     "kubeadm-flags.env",
+    "kubewright",
     "pki",
     "plugins",
     "plugins_registry",

@@ -12,6 +12,7 @@ use super::gates;
 use super::versions::image_version;
 use crate::Context;
 use crate::actions::host::etcd_user;
+use crate::config::remembered::former_patches;
 use crate::config::selection::Selection;
 use crate::context::finding::Finding;
 use crate::control_plane::artifacts::{self, Artifacts};
@@ -72,6 +73,9 @@ pub(super) fn find(
     let mut present = wanted.clone();
     if let Some(former) = former {
         present.cluster = former.clone();
+    }
+    if let Some(directory) = former_patches(context.host) {
+        present.patches_directory = Some(directory);
     }
     present.cluster.release = context.release_for(&version);
     present.cluster.kubernetes_version = version;

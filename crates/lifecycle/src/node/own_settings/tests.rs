@@ -160,3 +160,12 @@ fn programs_are_replaced_only_if_the_bundle_has_changed() {
     // The container runtime is somebody else's.
     assert_eq!(compare(node(""), known(), &new).bundle, nothing);
 }
+
+#[test]
+fn a_memory_of_version_1_opens_whole() {
+    let (mut machine, stored) = (node(""), kubeadm::testbed::stored("received.json"));
+    machine.file("/var/lib/kubelet/kubewright/received.json", stored.clone());
+    let memory = Memory::load(&machine).unwrap();
+    assert_eq!(memory.bundle.as_ref().unwrap().version, "v1.37.0");
+    assert_eq!(serde_json::to_vec(&memory).unwrap(), stored);
+}
