@@ -41,7 +41,8 @@ fn shared_files(context: Context<'_>, config: &InitConfiguration) -> Result<Vec<
     let mut files = Vec::new();
     for transfer in upload_certs::transfers(&config.cluster) {
         if let Some(content) = context.host.read(Path::new(&transfer.path))? {
-            let mode = if transfer.path.ends_with(".key") { 0o600 } else { 0o644 };
+            let is_secret = transfer.path.ends_with(".key") || transfer.key == upload_certs::ENCRYPTION_FILE;
+            let mode = if is_secret { 0o600 } else { 0o644 };
             files.push(RemoteFile { path: transfer.path, mode, content, former: Former::Respected });
         }
     }
