@@ -4,6 +4,7 @@ use std::io::BufRead;
 
 use cluster::api::image_reference;
 use cluster::api::version::KubernetesVersion;
+use cluster::artifacts::ca_rotation::STATE_FILE;
 use cluster::etcd::kms::Socket;
 use jiff::Timestamp;
 use kubeadm::context::lock;
@@ -44,6 +45,12 @@ pub async fn begin(context: Context<'_>, request: ChangeRequest<'_>) -> Result<O
     let unfinished = Plan::load(&site).await?;
     if unfinished.as_ref().is_some_and(|plan| plan.wanted == wanted) {
         return carry_out(&site, limits).await;
+    }
+    // The plan is sealed with the service account key, which a rotation may replace on one node after the other.
+    if context.host.exists(&site.path.with_file_name(STATE_FILE)) {
+        return Err(EncryptionError::Unsupported(
+            "a rotation of CAs is under way; finish or abort it first".into(),
+        ));
     }
     let used = site.used_file()?;
     let before = match (&unfinished, &used) {

@@ -21,6 +21,7 @@ mod wiring;
 
 pub use begin::{ChangeRequest, begin};
 pub use error::EncryptionError;
+pub(crate) use plan::CONFIG_MAP as PLAN;
 pub use plan::{Step, Wanted};
 pub use provider::{Cipher, ProviderChoice};
 pub use resume::{Limits, Outcome, resume};

@@ -18,7 +18,7 @@ use super::keyring::{Fault, Keyring};
 use super::provider::{Provider, ProviderChoice};
 use super::site::{Site, system_object};
 
-pub(super) const CONFIG_MAP: &str = "kubewright-encryption";
+pub(crate) const CONFIG_MAP: &str = "kubewright-encryption";
 /// The entry of the ConfigMap. A later format gets another one.
 const ENTRY: &str = "plan-v1";
 

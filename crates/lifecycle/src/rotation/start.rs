@@ -3,7 +3,8 @@
 use std::io::BufRead;
 
 use cluster::api::internal::{ClusterConfiguration, Timeouts};
-use cluster::kube::Client;
+use cluster::artifacts::object::KUBE_SYSTEM;
+use cluster::kube::{ApiError, Client, ObjectPath};
 use kubeadm::Context;
 use kubeadm::config::load;
 use kubeadm::config::stored_config::StoredMaps;
@@ -17,6 +18,7 @@ use super::record::Record;
 use super::run::{Run, begin};
 use super::state::NodeState;
 use super::{Outcome, Phase, Root, RotationError, published, transfer};
+use crate::encryption;
 
 /// What to rotate.
 pub struct StartRequest {
@@ -76,6 +78,14 @@ async fn prepare(
     };
     let roots: Vec<Root> = Root::ALL.into_iter().filter(is_wanted).collect();
     node.check_arguments(&roots)?;
+    let plan = ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM)
+        .map_err(ApiError::from)?
+        .named(encryption::PLAN);
+    if roots.contains(&Root::ServiceAccounts) && client.find(&plan).await?.is_some() {
+        let reason =
+            "an unfinished change of encryption needs it; run: kubewright encryption continue".into();
+        return Err(RotationError::Unsupported { root: Root::ServiceAccounts, reason });
+    }
     let (context, cluster) = (node.context, configuration(node.context, client).await?);
     let state =
         NodeState::new(Keys::generate(context.host, &node.directory, &roots, &cluster, context.clock.now())?);
