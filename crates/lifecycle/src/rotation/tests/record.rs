@@ -2,6 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use kubeadm::testbed::stored;
 use serde_json::json;
 
 use super::*;
@@ -10,7 +11,7 @@ use crate::rotation::members::Members;
 use crate::rotation::old_copies::has_only_replaced_ca;
 use crate::rotation::record::Record;
 use crate::rotation::run::next_phase;
-use crate::rotation::state::NodeState;
+use crate::rotation::state::{NodeState, parse};
 use crate::rotation::{Progress, Step};
 
 const NODES: [&str; 3] = ["cp1", "cp2", "cp3"];
@@ -172,4 +173,14 @@ fn a_node_without_the_keys_can_abort_until_they_have_signed() {
     assert!(record.is_final && record.is_complete_on(&machine, Path::new(PKI)));
     enter(&mut machine, &state.keys, Phase::Trust);
     assert!(!late.is_outdated_on("cp1", &machine, Path::new(PKI)));
+}
+
+#[test]
+fn state_and_record_of_version_1_open_whole() {
+    let (state, record) = (stored("rotation/ca-rotation.json"), stored("rotation/record.json"));
+    let opened: (NodeState, Record) = (parse(&state, "state").unwrap(), parse(&record, "record").unwrap());
+    assert_eq!((opened.0.phase, opened.0.keys.roots()), (Phase::Sign, Root::ALL.to_vec()));
+    assert_eq!((opened.1.began, opened.1.nodes["cp1"]), (opened.0.keys.began, Phase::Trust));
+    assert_eq!(serde_json::to_vec_pretty(&opened.0).unwrap(), state);
+    assert_eq!(serde_json::to_vec_pretty(&opened.1).unwrap(), record);
 }
