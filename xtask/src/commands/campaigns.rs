@@ -106,6 +106,9 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("every field of the file changes while its cluster runs")
         .time("15 min")
         .results("installation.md#clusters-from-one-file"),
+    Command::campaign("cluster-rotate-ca", cluster_file::rotation::FLAGS, cluster_file::rotation::run)
+        .about("`cluster rotate-ca` replaces the CAs, and the file goes on describing its cluster")
+        .example("--control-planes 1"),
     Command::campaign("cluster-drift", cluster_file::drift::FLAGS, cluster_file::drift::run)
         .about("`cluster drift` finds and restores settings that somebody has changed on nodes")
         .time("5 min")

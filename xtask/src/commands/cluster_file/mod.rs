@@ -4,6 +4,7 @@ pub mod changes;
 pub mod drift;
 pub mod kills;
 pub mod neighbours;
+pub mod rotation;
 mod trial;
 pub mod upgrade;
 
