@@ -24,9 +24,10 @@ const ALLOWED: [&str; 16] = [
     "yes",
 ];
 /// Flags that only `kubewright` has and that may be combined with `--config`.
-const OURS: [&str; 8] = [
+const OURS: [&str; 9] = [
     "network",
     "hardened",
+    "certificate-timers",
     "drain",
     "bundle",
     "delete-emptydir-data",
