@@ -6,7 +6,7 @@ use std::time::Duration;
 use cluster::api::defaults::CA_CERT_PATH;
 use cluster::artifacts::ca_rotation::ANNOTATION;
 use cluster::artifacts::layout::{KUBELET_CONFIG, KUBELET_KUBECONFIG};
-use cluster::kube::{ApiError, Client, Connection, Deadline, ObjectPath};
+use cluster::kube::{ApiError, Client, Connection, Deadline, ObjectPath, Poll};
 use host::{Observe, Secret, mutation};
 use jiff::Timestamp;
 use kubeadm::Context;
@@ -14,6 +14,7 @@ use kubeadm::actions::certificates::signing_request::{self, SigningRequest};
 use kubeadm::actions::error::ChangeError;
 use kubeadm::actions::kubelet::service::restart_kubelet;
 use kubeadm::certs::stored::load_kubeconfig;
+use kubeadm::context::WithoutProgress;
 use kubeadm::observed::certificates::files::load_certificates;
 use kubeadm::observed::certificates::rotation;
 use kubeadm::observed::this_node;
@@ -25,7 +26,7 @@ use super::files::former_root;
 use super::keys::Succession;
 use super::new_file::{self, NewFile};
 use super::node::RESTART_TIMEOUT;
-use super::record::{Record, patiently};
+use super::record::{API_TIMEOUT, Record, patiently};
 use super::{Outcome, Root, RotationError, drift, old_copies};
 
 /// Timeout for a certificate to be approved and signed. The approver of serving certificates runs every 20 s.
@@ -57,7 +58,9 @@ pub(super) async fn follow(context: Context<'_>) -> Result<Outcome, RotationErro
         // Written with the new credentials, the annotation also shows that they work.
         let client = kubelet_client(host, None).await?;
         let patch = json!({ "metadata": { "annotations": { ANNOTATION: record.mark() } } });
-        patiently(async || client.patch_strategic(&node, &patch).await).await?;
+        // The kubelet of a machine that has just joined may not have registered its Node yet.
+        let mark = async || client.patch_strategic(&node, &patch).await;
+        Poll::shared().retry(Deadline::after(API_TIMEOUT), mark).await?;
     }
     old_copies::warn_of_files(context, &record);
     Ok(Outcome::WorkerFollows)
@@ -87,7 +90,9 @@ async fn catch_up(context: Context<'_>, client: &Client) -> Result<Outcome, Rota
 async fn install(context: Context<'_>, files: &[NewFile]) -> Result<(), RotationError> {
     let edits_of_others = drift::begin(context).await;
     new_file::write(context.host, files)?;
-    restart_kubelet(context, RESTART_TIMEOUT).await?;
+    context.say("Restarting the kubelet");
+    restart_kubelet(Context { reporter: &WithoutProgress(context.reporter), ..context }, RESTART_TIMEOUT)
+        .await?;
     drift::end(context, edits_of_others).await;
     Ok(())
 }
