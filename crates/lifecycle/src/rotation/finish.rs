@@ -101,12 +101,8 @@ async fn clear_the_way(
 async fn hold_trial(run: &mut Run<'_>, duration: Duration) -> Result<(), RotationError> {
     let (context, name) = (run.node.context, run.node.name.clone());
     if run.phase() != Phase::Refuse {
-        let baseline = Baseline::measure(&run.client, duration).await?;
-        if let Some(state) = &mut run.state {
-            state.baseline = baseline;
-        }
+        begin_to_refuse(run, duration).await?;
     }
-    run.move_to(Phase::Refuse).await?;
     let baseline = run.state.as_ref().and_then(|state| state.baseline).filter(|_| !duration.is_zero());
     let mut watch = Watch::begin(&run.client, baseline).await?;
     let own_time = if run.record.passed.contains(&name) { Duration::ZERO } else { duration };
@@ -125,7 +121,7 @@ async fn hold_trial(run: &mut Run<'_>, duration: Duration) -> Result<(), Rotatio
         let is_awaited = |other: &String| !run.record.passed.contains(other);
         // A node whose `finish` was killed never passes.
         let others_are_trying = run.record.trying.iter().any(is_awaited)
-            && begin.elapsed() < own_time + duration + RESTART_TIMEOUT;
+            && begin.elapsed() < own_time + duration + RESTART_TIMEOUT * run.record.trying.len() as u32;
         if has_passed && !others_are_trying {
             return Ok(());
         }
@@ -133,11 +129,31 @@ async fn hold_trial(run: &mut Run<'_>, duration: Duration) -> Result<(), Rotatio
     }
 }
 
+/// Enters the phase `refuse` when it is this node's turn to restart. Until then it serves the clients that other nodes turn away, and it
+/// does not begin at all if their trial fails meanwhile.
+async fn begin_to_refuse(run: &mut Run<'_>, trial: Duration) -> Result<(), RotationError> {
+    let name = run.node.name.clone();
+    run.record.update(&run.client, |record| record.announce(&name, Phase::Refuse)).await?;
+    let baseline = Baseline::measure(&run.client, trial).await?;
+    if let Some(state) = &mut run.state {
+        state.baseline = baseline;
+    }
+    let turn = run.node.take_turn().await?;
+    let entered = async {
+        run.record.update(&run.client, |record| record.report_trial(&name, false)).await?;
+        run.move_to(Phase::Refuse).await
+    };
+    let entered = entered.await;
+    if let Some(turn) = turn {
+        turn.resume().await;
+    }
+    entered
+}
+
 /// Accepts the replaced keys again, and tells the other nodes to do the same. Returns the error to report.
 async fn withdraw(run: &mut Run<'_>, cause: RotationError) -> RotationError {
     let Run { node, record, state: Some(state), client } = run else { return cause };
-    let has_begun = state.phase == Phase::Refuse;
-    if !has_begun || matches!(cause, RotationError::Overtaken) {
+    if matches!(cause, RotationError::Overtaken) {
         return cause;
     }
     // Once this node has passed, another one may have made the rotation final. Then there is no way back.

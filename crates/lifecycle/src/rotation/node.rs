@@ -220,7 +220,7 @@ impl<'a> ControlPlaneNode<'a> {
 
     /// Takes the turn that etcd members take to pause. It is renewed through the control-plane endpoint, since this node's API server
     /// is about to stop. `None`: this API server is down already, and no other one responds.
-    async fn take_turn(&self) -> Result<Option<MembershipLock>, RotationError> {
+    pub async fn take_turn(&self) -> Result<Option<MembershipLock>, RotationError> {
         let member = EtcdMemberHost::observe(self.context.host)?;
         let own = member.map_or_else(|| local_url(&self.api_server), |member| member.peer_url);
         let waits =
