@@ -141,6 +141,7 @@ fn ends_at(place: &KillPoint) -> bool {
     ARMED.get().is_some_and(|armed| armed.kill.as_ref() == Some(place))
 }
 
+#[allow(clippy::disallowed_methods, reason = "a campaign's file, which must be no mutation itself")]
 fn pause_at(place: &str) {
     let Some(pause) = ARMED.get().and_then(|armed| armed.pause.as_ref()) else { return };
     if !place.contains(&pause.words) || PAUSED.swap(true, Ordering::SeqCst) {
