@@ -85,8 +85,7 @@ fn machine() -> FakeHost {
 }
 
 fn keys_for(machine: &FakeHost, roots: &[Root]) -> Result<Keys, RotationError> {
-    let mut cluster =
-        configuration::init("apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\n").cluster;
+    let mut cluster = configuration::init(configuration::INIT).cluster;
     cluster.encryption_algorithm = KeyAlgorithm::EcdsaP256;
     Keys::generate(machine, Path::new(PKI), roots, &cluster, now())
 }
