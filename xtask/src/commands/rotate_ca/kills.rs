@@ -18,12 +18,12 @@ const FINISH: [&str; 4] = ["--trial", "0s", "--restart-workloads", "--accept-los
 const FEWEST_KILLS: usize = 60;
 /// The status of a process that SIGKILL has ended.
 const KILLED: i32 = 128 + 9;
-/// Name, mode and owner of each file, how many certificates it has, and the manifests themselves.
+/// Name (without its date), mode and owner of each file, how many certificates it has, and the manifests themselves.
 const SHAPE: &str = r#"cd /etc/kubernetes
     for file in $(find . /var/lib/kubelet/pki -type f | sort); do
         echo "$(stat -c '%n %a %u' $file) $(cat $file <(sed -n 's/.*-data: //p' $file | base64 -d) | grep -c BEGIN)"
-    done
-    sha256sum manifests/*"#;
+    done | sed -E 's/-[0-9]{4}(-[0-9]{2}){5}//'
+    find . -path './manifests/*.yaml' | sort | xargs -r sha256sum"#;
 
 pub fn run(stage: &Stage<'_>, story: &mut Story<'_>) -> Result<(), Error> {
     let first = stage.cluster.first()?;
