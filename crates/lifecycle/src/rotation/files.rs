@@ -64,9 +64,12 @@ pub(super) fn changes(
         return Ok(files.changes);
     }
     for ca in &keys.cas {
+        // Before the old CA leaves `ca.crt`: a cluster file with its hash must still recognize the node.
+        if ca.root == Root::Cluster && phase >= Phase::Refuse {
+            files.changes.files.extend(former_root(host, &directory.join("ca.crt"), &ca.certificates)?);
+        }
         match (ca.root, phase) {
             (Root::Cluster, Phase::Done) => {
-                files.changes.files.extend(former_root(host, &directory.join("ca.crt"), &ca.certificates)?);
                 files.ca(ca)?;
                 files.signer_arguments()?;
             }
