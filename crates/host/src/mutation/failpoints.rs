@@ -109,7 +109,9 @@ pub(super) fn begun(kind: &str, what: &dyn Display) -> u64 {
     // The campaign notices if a line is missing from the trace.
     let line = format!("{step}\t{kind}\t{what}\n");
     let _ = (&armed.trace).write_all(line.as_bytes());
+    // What a killed run leaves has its process id in its name, so removing that would be new each time.
     if let Some(KillPoint::AfterNew(list)) = &armed.kill
+        && kind != "sweep"
         && is_new(list, line)
     {
         LAST.store(number, Ordering::SeqCst);
