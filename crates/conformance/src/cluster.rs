@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::claim::{Claim, clean_up};
 use crate::follow::follow;
 use crate::ginkgo::{Ending, Suite};
-use crate::outcome::{Outcome, Skipped};
+use crate::outcome::{Skipped, TestResults};
 use crate::programs::{E2E, Programs, conformance_tests};
 use crate::readiness::{self, Downloads, Node};
 use crate::selection::{TestFilter, expression};
@@ -49,7 +49,7 @@ pub struct ClusterReport {
     pub nodes: Vec<Node>,
     pub begun: Timestamp,
     pub took: Duration,
-    pub outcome: Outcome,
+    pub outcome: TestResults,
     /// The objects that the tests left behind and that were removed.
     pub removed: Vec<String>,
     /// The user interrupted the run.

@@ -8,7 +8,7 @@ use kubeadm::context::event::Item;
 
 use crate::course::Course;
 use crate::ginkgo::{Ending, News, Suite, run};
-use crate::outcome::{Log, Outcome};
+use crate::outcome::{Log, TestResults};
 use crate::{ConformanceError, NAME};
 
 /// Reports the progress of the suite, as an [`Item`]. Each such item supersedes the previous one.
@@ -22,11 +22,11 @@ pub async fn follow(
     suite: &Suite<'_>,
     results: &Path,
     total: usize,
-) -> Result<(Outcome, Ending), ConformanceError> {
+) -> Result<(TestResults, Ending), ConformanceError> {
     let path = results.join("e2e.log");
     let failed = |source| HostError::file("write", &path, source);
     let mut log = Log::create(&path).map_err(failed)?;
-    let mut outcome = Outcome::default();
+    let mut outcome = TestResults::default();
     let mut course = Course::begin(total);
     let mut written = Ok(());
     let news = |news: News| {

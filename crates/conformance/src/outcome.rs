@@ -16,7 +16,7 @@ const WIDTH: usize = 240;
 
 /// The results of the selected tests.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
-pub struct Outcome {
+pub struct TestResults {
     pub passed: Vec<Passed>,
     pub failed: Vec<Failed>,
     pub skipped: Vec<Skipped>,
@@ -45,7 +45,7 @@ pub struct Skipped {
     pub reason: String,
 }
 
-impl Outcome {
+impl TestResults {
     /// Records a finished test.
     pub fn take(&mut self, spec: &Spec) {
         let (name, took) = (spec.name(), spec.took());
@@ -133,7 +133,7 @@ mod tests {
 
     #[test]
     fn every_selected_test_is_accounted_for() {
-        let mut outcome = Outcome::default();
+        let mut outcome = TestResults::default();
         for report in [
             r#"{"LeafNodeType":"It","LeafNodeText":"a","State":"passed"}"#,
             r#"{"LeafNodeType":"It","LeafNodeText":"not selected","State":"skipped"}"#,

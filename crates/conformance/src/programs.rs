@@ -7,7 +7,7 @@ use bundle::{CONFORMANCE, ROOT};
 use host::facts::architecture;
 use host::files::FileSpec;
 use kubeadm::Context;
-use kubeadm::actions::bundled::{Package, Pin, Wanted, read};
+use kubeadm::actions::bundled::{BundleRelease, Package, Pin, read};
 
 use crate::ConformanceError;
 
@@ -34,7 +34,7 @@ impl Programs {
         version: &str,
         cache: &Path,
     ) -> Result<Self, ConformanceError> {
-        let package = Package::open(context, path, pin, architecture(), Wanted::ReleaseOf(version))?;
+        let package = Package::open(context, path, pin, architecture(), BundleRelease::ReleaseOf(version))?;
         Self::new(path, package, cache)
     }
 
@@ -44,7 +44,7 @@ impl Programs {
         (path, pin): (&Path, &Pin),
         cache: &Path,
     ) -> Result<Self, ConformanceError> {
-        Self::new(path, Package::open(context, path, pin, architecture(), Wanted::Any)?, cache)
+        Self::new(path, Package::open(context, path, pin, architecture(), BundleRelease::Any)?, cache)
     }
 
     fn new(path: &Path, package: Package, cache: &Path) -> Result<Self, ConformanceError> {

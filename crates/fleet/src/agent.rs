@@ -12,19 +12,19 @@ use cluster::artifacts::layout::THIS_PROGRAM;
 use host::{Diagnostic, Explain, Host, HostError, Lock};
 use kubeadm::{Context, Event, Reporter};
 use lifecycle::endpoint::kubeconfig_for_others;
+use lifecycle::node::drift::{DriftDecision, Edit, begin, edits, judge, settle};
 use lifecycle::node::facts::HostFacts;
-use lifecycle::node::marks::{MarkRequest, mark_node};
+use lifecycle::node::host_lock::{Reservation, Turn, lock_host, reserve_cluster};
+use lifecycle::node::labels_and_taints::{MarkRequest, mark_node};
 use lifecycle::node::own_settings::{
     Arguments, OwnSettings, Received, compare_own_settings, follow_labels, remember_own_settings,
     set_arguments, show_former_patches,
 };
 use lifecycle::node::reach::{Listeners, Port, Target, reach};
-use lifecycle::node::settled::{DriftDecision, Edit, begin, edits, judge, settle};
 use lifecycle::node::shared_settings::{
     announce_settings, cluster_fields, compare_settings, configure_kube_proxy, follow_names,
     has_older_manifests, remember_fields, remember_settings, settings_followed,
 };
-use lifecycle::node::turn::{Reservation, Turn, lock_host, reserve_cluster};
 use lifecycle::node::{known_nodes, uncordon_node};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::FleetError;
 use crate::agent::Question;
 use crate::changes::receive;
-use crate::connection::{COMMAND_SILENCE_TIMEOUT, Connection, Parcel};
+use crate::connection::{COMMAND_SILENCE_TIMEOUT, Connection, Upload};
 use crate::file::endpoint::is_same_address;
 use crate::file::{Endpoint, HostSpec, Role};
 use crate::hosts::Fleet;
@@ -33,7 +33,7 @@ const BUNDLE: &str = "bundle";
 #[derive(Clone, Debug)]
 pub struct Supply {
     /// Its file.
-    pub file: Parcel,
+    pub file: Upload,
     /// What `bundle create` prints: `sha256:...`.
     pub digest: String,
     /// What nodes remember of it.

@@ -8,11 +8,11 @@ use lifecycle::node::own_settings::{OwnChanges, OwnSettings, Phase, Received};
 use crate::FleetError;
 use crate::agent::Question;
 use crate::apply::{Site, Supply};
-use crate::connection::{Connection, Parcel};
+use crate::connection::{Connection, Upload};
 use crate::drift::Difference;
 use crate::hosts::{CROWD, Fleet, all};
-use crate::plan::{NEXT_ENDPOINT, Plan, Seen};
-use crate::together::together;
+use crate::parallel::in_parallel;
+use crate::plan::{FleetState, NEXT_ENDPOINT, Plan};
 
 /// What the copy of the manifest of a Pod network is called on a host.
 const MANIFEST: &str = "network.yaml";
@@ -20,7 +20,7 @@ const MANIFEST: &str = "network.yaml";
 impl Fleet<'_> {
     /// Lets the cluster and its nodes remember what the file says, once they have it: a later change of the file has to be told from what
     /// others have done.
-    pub fn remember(&self, seen: &Seen, plan: &Plan) -> Result<(), FleetError> {
+    pub fn remember(&self, seen: &FleetState, plan: &Plan) -> Result<(), FleetError> {
         let Some(member) = plan.member.as_ref().and_then(|name| self.connections.get(name)) else {
             return Ok(());
         };
@@ -34,7 +34,7 @@ impl Fleet<'_> {
             self.file.hosts.iter().filter(|host| seen.own.get(&host.name).is_some_and(|own| own.is_news));
         let nodes: Vec<_> =
             hosts.filter_map(|host| Some((host, self.connections.get(&host.name)?))).collect();
-        let done = together(&nodes, CROWD, |(host, node)| {
+        let done = in_parallel(&nodes, CROWD, |(host, node)| {
             let bundle = self.file.bundle_contents(node.processor);
             receive(node, Received::Unchanged(OwnSettings { bundle, ..self.file.own_settings(host) }))
         });
@@ -119,7 +119,7 @@ impl Fleet<'_> {
     ) -> Result<(), FleetError> {
         let named = self.file.network_name();
         let manifest = named.and_then(|name| match Source::parse(name) {
-            Source::File(path) => Parcel::new(&path).ok(),
+            Source::File(path) => Upload::new(&path).ok(),
             _ => None,
         });
         let brought = manifest.map(|file| connection.bring_file(MANIFEST, &file)).transpose()?;

@@ -20,9 +20,9 @@ use crate::FleetError;
 use crate::agent::{Question, Refusal};
 use crate::file::HostSpec;
 use crate::lines::Silence;
-pub use crate::parcel::Parcel;
 use crate::programs::Programs;
 use crate::session::Session;
+pub use crate::upload::Upload;
 pub(crate) use commands::COMMAND_SILENCE_TIMEOUT;
 use receive::{WANTED, is_there, receive};
 
@@ -76,7 +76,7 @@ impl Connection {
 
     /// Looks whether the host can be worked on, puts this program there unless it is, starts it, and asks for its facts: all in one
     /// session, because each costs both machines time. Nothing is written before the host is known to be fit.
-    fn greet(&mut self, programs: &Programs, program: &Parcel) -> Result<HostFacts, FleetError> {
+    fn greet(&mut self, programs: &Programs, program: &Upload) -> Result<HostFacts, FleetError> {
         self.program = format!("{DIRECTORY}/kubewright-{}", program.digest);
         let (path, length) = (&self.program, program.length);
         let is_there = ShellWord::new(&is_there(path, length, &program.digest));

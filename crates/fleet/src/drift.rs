@@ -5,8 +5,8 @@ use std::fmt;
 
 use cluster::artifacts::node::CONTROL_PLANE_LABEL;
 use lifecycle::node::KnownNode;
-use lifecycle::node::marks::{MarkRequest, Marks};
-use lifecycle::node::settled::Edit;
+use lifecycle::node::drift::Edit;
+use lifecycle::node::labels_and_taints::{MarkRequest, Marks};
 use serde::{Deserialize, Serialize};
 
 use crate::file::{Effect, HostSpec, Role, Taint};

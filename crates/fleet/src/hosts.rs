@@ -10,18 +10,18 @@ use std::time::{Duration, Instant};
 use jiff::Timestamp;
 use kubeadm::network::Source;
 use lifecycle::node::KnownNode;
+use lifecycle::node::drift::{DriftDecision, Edit};
 use lifecycle::node::facts::HostFacts;
 use lifecycle::node::reach::{Port, Reach, Target};
-use lifecycle::node::settled::{DriftDecision, Edit};
 
 use crate::FleetError;
 use crate::agent::{Question, SILENCE};
-use crate::connection::{Connection, Parcel};
+use crate::connection::{Connection, Upload};
 use crate::file::{ClusterFile, HostSpec, Ssh, State, own_notation};
-use crate::plan::{Edited, Plan, Seen, member};
+use crate::parallel::in_parallel;
+use crate::plan::{Edited, FleetState, Plan, member};
 use crate::programs::Programs;
 use crate::reach::{self, Way};
-use crate::together::together;
 
 /// So many hosts are asked at once.
 pub(crate) const CROWD: usize = 32;
@@ -58,7 +58,7 @@ pub struct Arrival<'a> {
 
 impl<'a> Arrival<'a> {
     /// Looks at the cluster. All hosts that belong to it must have been reached. `told` hears for what this waits, by host.
-    pub fn complete(self, told: impl Fn(&str, &str) + Sync) -> Result<(Fleet<'a>, Seen), FleetError> {
+    pub fn complete(self, told: impl Fn(&str, &str) + Sync) -> Result<(Fleet<'a>, FleetState), FleetError> {
         // A machine that is gone can leave the cluster.
         let (absent, present): (Vec<_>, Vec<_>) =
             self.errors.into_iter().partition(|(host, _)| host.state == State::Absent);
@@ -81,7 +81,7 @@ impl<'a> Fleet<'a> {
         let (first, others) = by_login(&file.hosts);
         let (mut connections, mut hosts) = (BTreeMap::new(), BTreeMap::new());
         let mut reach = |wanted: &[&'a HostSpec], limit: usize| {
-            let opened = wanted.iter().copied().zip(together(wanted, limit, open));
+            let opened = wanted.iter().copied().zip(in_parallel(wanted, limit, open));
             let failed = opened.filter_map(|(host, opened)| match opened {
                 Ok((connection, facts)) => {
                     hosts.insert(host.name.clone(), facts);
@@ -103,7 +103,11 @@ impl<'a> Fleet<'a> {
     }
 
     /// Looks at all hosts and the cluster once more.
-    pub fn look(&self, earlier: &Seen, told: impl Fn(&str, &str) + Sync) -> Result<Seen, FleetError> {
+    pub fn look(
+        &self,
+        earlier: &FleetState,
+        told: impl Fn(&str, &str) + Sync,
+    ) -> Result<FleetState, FleetError> {
         self.survey(self.facts(told)?, earlier.silent.clone())
     }
 
@@ -113,7 +117,7 @@ impl<'a> Fleet<'a> {
             connection.query(&Question::Facts).map(|facts| (connection.name.clone(), dated(facts)))
         };
         let connections: Vec<&Connection> = self.connections.values().collect();
-        self.settle(all(together(&connections, CROWD, ask))?.into_iter().collect(), told)
+        self.settle(all(in_parallel(&connections, CROWD, ask))?.into_iter().collect(), told)
     }
 
     /// The digest of the key of the CA of a host, if it is a node. It gets into the file, and so nothing else may that a host says.
@@ -129,7 +133,7 @@ impl<'a> Fleet<'a> {
         told: impl Fn(&str, &str) + Sync,
     ) -> Result<BTreeMap<String, Dated>, FleetError> {
         let hosts: Vec<(String, Dated)> = hosts.into_iter().collect();
-        let settled = together(&hosts, hosts.len(), |(name, facts)| {
+        let settled = in_parallel(&hosts, hosts.len(), |(name, facts)| {
             let (mut facts, begin) = (facts.clone(), Instant::now());
             while let (Some(command), Some(connection)) = (&facts.0.under_way, self.connections.get(name)) {
                 if begin.elapsed() > REST {
@@ -167,7 +171,7 @@ impl<'a> Fleet<'a> {
             let edits = connection.query(&Question::Edits)?;
             Ok(Edited { host: connection.name.clone(), edits })
         };
-        let mut found = all(together(&nodes, CROWD, ask))?;
+        let mut found = all(in_parallel(&nodes, CROWD, ask))?;
         let mut told = BTreeSet::new();
         for edited in &mut found {
             edited.edits.retain(|edit| edit.is_of_host() || told.insert(edit.clone()));
@@ -203,11 +207,15 @@ impl<'a> Fleet<'a> {
                 None => Ok(()),
             }
         };
-        all(together(&nodes, CROWD, note)).map(drop)
+        all(in_parallel(&nodes, CROWD, note)).map(drop)
     }
 
     /// Decides what becomes of what others have changed, on each host.
-    pub fn judge(&self, seen: &Seen, verdict: impl Fn(&str) -> DriftDecision) -> Result<(), FleetError> {
+    pub fn judge(
+        &self,
+        seen: &FleetState,
+        verdict: impl Fn(&str) -> DriftDecision,
+    ) -> Result<(), FleetError> {
         let is_node = |name: &str| seen.hosts.get(name).is_some_and(|(facts, _)| facts.node.is_some());
         let mut nodes = self.connections.values().filter(|connection| is_node(&connection.name));
         let member = member(self.file, &seen.hosts).and_then(|host| self.connections.get(&host.name));
@@ -219,9 +227,9 @@ impl<'a> Fleet<'a> {
     }
 
     /// Tries whether hosts that become nodes, and those that are, reach each other where they have to. Nothing is changed.
-    pub fn try_ways(&self, seen: &Seen, plan: &Plan) -> Result<(), FleetError> {
+    pub fn try_ways(&self, seen: &FleetState, plan: &Plan) -> Result<(), FleetError> {
         let is_ignored = |name: &String| name == reach::CHECK || name == "all";
-        let read = |path: &Path| String::from_utf8(Parcel::new(path).ok()?.whole().ok()?).ok();
+        let read = |path: &Path| String::from_utf8(Upload::new(path).ok()?.whole().ok()?).ok();
         let network = self.file.network_name().and_then(|name| Source::parse(name).usual_network(read));
         let ways = reach::ways(self.file, seen, plan, network);
         if ways.is_empty() || self.file.ignore_preflight_errors.iter().any(is_ignored) {
@@ -239,7 +247,7 @@ impl<'a> Fleet<'a> {
             connection.query(&question).map(|opened: Vec<Port>| (name.clone(), opened))
         };
         let opened: BTreeMap<String, Vec<Port>> =
-            all(together(&listeners, CROWD, listen))?.into_iter().collect();
+            all(in_parallel(&listeners, CROWD, listen))?.into_iter().collect();
         let target = |way: Way| {
             let target = reach::target(&way, address(&way.to)?, &opened)?;
             Some((way, target))
@@ -253,7 +261,7 @@ impl<'a> Fleet<'a> {
             let Some((connection, address)) = on(name) else { return Ok(()) };
             connection.query::<Vec<Port>>(&Question::Listen { address, ports: Vec::new() }).map(drop)
         };
-        all(together(&listeners, CROWD, close))?;
+        all(in_parallel(&listeners, CROWD, close))?;
         match reach::faults(tried) {
             faults if faults.is_empty() => Ok(()),
             faults => Err(FleetError::Unfit { faults }),
@@ -267,7 +275,7 @@ impl<'a> Fleet<'a> {
             by_host.entry(way.from.clone()).or_default().push((way, target));
         }
         let by_host: Vec<(String, Vec<(Way, Target)>)> = by_host.into_iter().collect();
-        let tried = together(&by_host, CROWD, |(name, ways)| {
+        let tried = in_parallel(&by_host, CROWD, |(name, ways)| {
             let Some(connection) = self.connections.get(name) else { return Ok(Vec::new()) };
             let targets = ways.iter().map(|(_, target)| *target).collect();
             let found: Vec<Reach> = connection.query(&Question::Reach { targets })?;
@@ -283,11 +291,11 @@ impl<'a> Fleet<'a> {
             let result = connection.execute(words, |text| line(&connection.name, text));
             result.err().map(|error| (connection.name.clone(), error))
         };
-        together(&connections, CROWD, run).into_iter().flatten().collect()
+        in_parallel(&connections, CROWD, run).into_iter().flatten().collect()
     }
 
     /// Keeps all others away. `holder` is what they are told.
-    pub fn hold(&self, seen: &Seen, holder: &str) -> Result<Hold, FleetError> {
+    pub fn hold(&self, seen: &FleetState, holder: &str) -> Result<Hold, FleetError> {
         let take = |connection: &&Connection| {
             connection.take(&Question::Lock { holder: holder.into() }, &connection.name)
         };
@@ -299,7 +307,7 @@ impl<'a> Fleet<'a> {
         connections.sort_by_key(identity);
         if let Some((first, others)) = connections.split_first() {
             take(first)?;
-            all(together(others, CROWD, take))?;
+            all(in_parallel(others, CROWD, take))?;
         }
         // Who has not asked the cluster does not need it.
         if let Some(member) = member(self.file, &seen.hosts).filter(|_| !seen.nodes.is_empty()) {

@@ -17,7 +17,7 @@ use cluster::artifacts::upload_certs::KUBEADM_CERTS;
 use cluster::kube::{ApiError, Client, Connection, ObjectPath};
 use kubeadm::Context;
 use kubeadm::config::settings::Flags;
-use kubeadm::token::{Access, CreateRequest, Mode, TokenError, TokenId, Wanted, create, delete};
+use kubeadm::token::{Access, CreateRequest, Mode, TokenError, TokenId, TokenOutput, create, delete};
 use pki::CertificateKey;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -84,7 +84,7 @@ impl Invitations {
             access: self.access(),
             config: None,
             flags: Flags { init, ..Flags::default() },
-            wanted: Wanted::Token,
+            wanted: TokenOutput::Token,
         };
         let created = create(context, request).await.map_err(|e| Refusal::of(&e))?;
         let invitation = Invitation {

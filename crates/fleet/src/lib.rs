@@ -15,7 +15,7 @@ pub mod file;
 pub mod hosts;
 mod invitation;
 mod lines;
-mod parcel;
+mod parallel;
 pub mod patches;
 pub mod plan;
 pub mod programs;
@@ -27,6 +27,6 @@ pub mod run;
 mod session;
 mod step;
 mod survey;
-mod together;
+mod upload;
 
 pub use error::FleetError;

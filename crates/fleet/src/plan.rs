@@ -10,9 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use host::diagnostic::Fault;
 use lifecycle::node::KnownNode;
+use lifecycle::node::drift::Edit;
 use lifecycle::node::facts::{HostFacts, INTERFACE};
 use lifecycle::node::own_settings::OwnChanges;
-use lifecycle::node::settled::Edit;
 use lifecycle::node::shared_settings::{ClusterFields, SettingChanges};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -34,7 +34,7 @@ const CLOCK_DIFFERENCE: u64 = 60;
 
 /// What hosts and their cluster are like.
 #[derive(Clone, Debug, Default)]
-pub struct Seen {
+pub struct FleetState {
     /// By host. The time is that of the clock here at the moment when the host was asked.
     pub hosts: BTreeMap<String, (HostFacts, i64)>,
     /// Their processors, as Kubernetes calls them.
@@ -136,7 +136,7 @@ impl Basis {
 
 impl Plan {
     /// Whether the cluster or a node has yet to remember what the file says.
-    pub fn has_news(&self, seen: &Seen) -> bool {
+    pub fn has_news(&self, seen: &FleetState) -> bool {
         seen.settings.is_news
             || self.remembered != seen.cluster.remembered
             || seen.own.values().any(|own| own.is_news)
@@ -177,7 +177,7 @@ pub fn member<'f>(file: &'f ClusterFile, hosts: &BTreeMap<String, (HostFacts, i6
 }
 
 /// Compares hosts with the file.
-pub fn plan(file: &ClusterFile, seen: &Seen) -> Result<Plan, FleetError> {
+pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     let view = View::of(file, seen);
     let of_cluster = view.member.map(|member| Consequences::of_cluster(file, seen, member));
     let (Consequences { mut steps, mut notes }, remembered) = of_cluster.unwrap_or_default();

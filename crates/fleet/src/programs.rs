@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use host::facts::architecture;
 
 use crate::FleetError;
-use crate::parcel::Parcel;
+use crate::upload::Upload;
 
 /// A kind of processor.
 struct Processor {
@@ -39,17 +39,17 @@ const COMMIT: Option<&str> = option_env!("KUBEWRIGHT_GIT_COMMIT");
 /// The programs that hosts can get.
 #[derive(Debug)]
 pub struct Programs {
-    pub(crate) own: Parcel,
+    pub(crate) own: Upload,
     /// Where the others are.
     directory: PathBuf,
     /// Each of them once a host has needed it, or why it cannot be used.
-    others: [OnceLock<Result<Parcel, String>>; PROCESSORS.len()],
+    others: [OnceLock<Result<Upload, String>>; PROCESSORS.len()],
 }
 
 impl Programs {
     /// The program that runs, and those in a directory.
     pub fn new(own: &Path, directory: &Path) -> Result<Self, FleetError> {
-        Ok(Self { own: Parcel::new(own)?, directory: directory.into(), others: Default::default() })
+        Ok(Self { own: Upload::new(own)?, directory: directory.into(), others: Default::default() })
     }
 
     /// The program for a host of which `uname -m` says `machine`, with the name that Kubernetes has for its processor.
@@ -57,7 +57,7 @@ impl Programs {
         &self,
         host: &str,
         machine: &str,
-    ) -> Result<(&Parcel, &'static str), FleetError> {
+    ) -> Result<(&Upload, &'static str), FleetError> {
         let known =
             PROCESSORS.iter().zip(&self.others).find(|(processor, _)| processor.machines.contains(&machine));
         if machine == std::env::consts::ARCH
@@ -85,8 +85,8 @@ impl Programs {
 }
 
 /// A program, if it is this release for that processor. The error completes a sentence that begins with its path.
-fn open(path: &Path, processor: &Processor) -> Result<Parcel, String> {
-    let read = Parcel::new(path).and_then(|program| Ok((program.whole()?, program)));
+fn open(path: &Path, processor: &Processor) -> Result<Upload, String> {
+    let read = Upload::new(path).and_then(|program| Ok((program.whole()?, program)));
     let (content, program) = read.map_err(|error| match error {
         FleetError::Read { source, .. } if source.kind() == std::io::ErrorKind::NotFound => {
             "does not exist".to_owned()

@@ -8,7 +8,7 @@ use host::diagnostic::Fault;
 use lifecycle::node::reach::{Port, Protocol, Reach, Target};
 
 use crate::file::{ClusterFile, HostSpec, Role, State};
-use crate::plan::{Plan, Seen};
+use crate::plan::{FleetState, Plan};
 
 /// The name of this check for `ignorePreflightErrors`.
 pub const CHECK: &str = "HostPorts";
@@ -48,7 +48,7 @@ pub(crate) struct Way {
 }
 
 /// Ways from and to hosts that become nodes. The others are in use already. `network` is the name of the Pod network, if it is known.
-pub(crate) fn ways(file: &ClusterFile, seen: &Seen, plan: &Plan, network: Option<&str>) -> Vec<Way> {
+pub(crate) fn ways(file: &ClusterFile, seen: &FleetState, plan: &Plan, network: Option<&str>) -> Vec<Way> {
     let newcomers = newcomers(plan);
     let is_new = |host: &HostSpec| newcomers.contains(host.name.as_str());
     let present: Vec<&HostSpec> = file.hosts.iter().filter(|host| host.state == State::Present).collect();
@@ -89,7 +89,7 @@ fn is_sampled(from: usize, to: usize, all: usize) -> bool {
 }
 
 /// Where the API server of a host listens, or will.
-fn api_server(seen: &Seen, host: &HostSpec) -> Port {
+fn api_server(seen: &FleetState, host: &HostSpec) -> Port {
     let endpoint = seen.hosts.get(&host.name).and_then(|(facts, _)| facts.endpoint.as_deref());
     let port = endpoint.and_then(|endpoint| endpoint.rsplit_once(':')?.1.parse().ok());
     port.map_or(API_SERVER, tcp)
@@ -169,7 +169,7 @@ hosts: [{name: cp1, role: control-plane}, {name: cp2, role: control-plane}, {nam
         let file = ClusterFile::parse(Path::new("c"), text).unwrap();
         let step = |(host, action): &(&str, Action)| Step::new(host, *action);
         let plan = Plan { steps: new.iter().map(step).collect(), ..Plan::default() };
-        let mut ways: Vec<String> = ways(&file, &Seen::default(), &plan, Some(network))
+        let mut ways: Vec<String> = ways(&file, &FleetState::default(), &plan, Some(network))
             .iter()
             .map(|way| format!("{} {} {}", way.from, way.to, way.port.number))
             .collect();

@@ -11,8 +11,8 @@ use crate::FleetError;
 use crate::connection::Connection;
 use crate::file::Role;
 use crate::hosts::{Dated, Fleet};
+use crate::parallel::in_parallel;
 use crate::plan::{member, only_own_nodes};
-use crate::together::together;
 
 const COMMAND: [&str; 2] = ["certs", "rotate-ca"];
 /// So many kubelets restart at once.
@@ -112,7 +112,7 @@ impl<'a> Rotation<'a> {
             let (hosts, words, input) = match (step, order, &key) {
                 (Step::Workers, ..) if !workers.is_empty() => {
                     let errors =
-                        together(&workers, WORKERS_AT_ONCE, |host| run(host, &["continue"], "").err());
+                        in_parallel(&workers, WORKERS_AT_ONCE, |host| run(host, &["continue"], "").err());
                     for (host, error) in
                         workers.iter().zip(errors).filter_map(|(host, error)| Some((host, error?)))
                     {
@@ -139,7 +139,7 @@ impl<'a> Rotation<'a> {
                 (_, _, None) => (control_planes, vec!["continue"], ""),
             };
             // Control-plane nodes take turns by themselves, and have to hold their trials together.
-            let failures = together(&hosts, hosts.len(), |host| run(host, &words, input).err());
+            let failures = in_parallel(&hosts, hosts.len(), |host| run(host, &words, input).err());
             if let Some(error) = FleetError::join(failures.into_iter().flatten().collect()) {
                 return Err(error);
             }

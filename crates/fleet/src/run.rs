@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use cluster::artifacts::node_labels::ZONE;
 use lifecycle::node::facts::HostFacts;
-use lifecycle::node::marks::Marks;
+use lifecycle::node::labels_and_taints::Marks;
 use lifecycle::node::own_settings::Phase;
 use serde_json::Value;
 
@@ -17,16 +17,16 @@ use crate::connection::Connection;
 use crate::drift::{self, Difference};
 use crate::file::{HostSpec, Role};
 use crate::hosts::Fleet;
+use crate::parallel::in_parallel;
 use crate::plan::{Action, Plan, Step};
 use crate::rolling::spread;
-use crate::together::together;
 
 /// So many hosts are prepared or join at once: images come from one place.
 const CROWD: usize = 10;
 
 /// What happens on a host.
 #[derive(Clone, Copy, Debug)]
-pub enum Told<'a> {
+pub enum HostEvent<'a> {
     /// A step begins.
     Begun(Action),
     /// An event of the operation, as `docs/reference/events.md` lists them.
@@ -49,12 +49,12 @@ pub struct Order<'a> {
     /// What others are told who want to work on the hosts.
     pub holder: &'a str,
     /// Hears what happens, by host.
-    pub told: &'a (dyn Fn(&str, Told<'_>) + Sync),
+    pub told: &'a (dyn Fn(&str, HostEvent<'_>) + Sync),
 }
 
 /// What a run came to.
 #[derive(Debug, Default)]
-pub struct Outcome {
+pub struct RunSummary {
     /// What was done.
     pub done: Vec<Step>,
     /// Why hosts are not what the file says.
@@ -63,7 +63,7 @@ pub struct Outcome {
     pub is_cut_short: bool,
 }
 
-impl Outcome {
+impl RunSummary {
     /// Somebody else has taken over, and must not be disturbed.
     fn is_replaced(&self) -> bool {
         self.failed.iter().any(|(_, error)| matches!(error, FleetError::Busy { .. }))
@@ -73,14 +73,14 @@ impl Outcome {
 struct Run<'a> {
     fleet: &'a Fleet<'a>,
     order: Order<'a>,
-    outcome: Mutex<Outcome>,
+    outcome: Mutex<RunSummary>,
     /// What the member is like, once somebody needs to know.
     facts: OnceLock<HostFacts>,
 }
 
 impl Fleet<'_> {
     /// Does everything that is planned.
-    pub fn apply(&self, order: Order<'_>) -> Outcome {
+    pub fn apply(&self, order: Order<'_>) -> RunSummary {
         let run = Run { fleet: self, order, outcome: Mutex::default(), facts: OnceLock::new() };
         run.begin();
         run.each(Action::Prepare, CROWD);
@@ -132,7 +132,7 @@ impl<'a> Run<'a> {
         self.fleet.file.hosts.iter().find(|host| host.name == step.host)
     }
 
-    fn outcome(&self) -> MutexGuard<'_, Outcome> {
+    fn outcome(&self) -> MutexGuard<'_, RunSummary> {
         self.outcome.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -158,7 +158,7 @@ impl<'a> Run<'a> {
     }
 
     fn all(&self, steps: &[&Step], at_once: usize) {
-        together(steps, at_once, |step| {
+        in_parallel(steps, at_once, |step| {
             self.step(step, &|site| self.perform(step, site)).unwrap_or_else(|e| self.fail(step, e));
         });
     }
@@ -230,7 +230,7 @@ impl<'a> Run<'a> {
             let connection = self.fleet.connections.get(&step.host)?;
             self.fleet.prove_endpoint(connection).err().map(|error| self.fail(step, error))
         };
-        if together(&steps, CROWD, prove).iter().any(Option::is_some) {
+        if in_parallel(&steps, CROWD, prove).iter().any(Option::is_some) {
             return;
         }
         if let Err(error) = self.fleet.announce_endpoint(member) {
@@ -256,7 +256,7 @@ impl<'a> Run<'a> {
             |step: &&Step| self.host(step).and_then(|host| host.labels.get(ZONE)).map_or("", String::as_str);
         let mut ordered: Vec<&Step> = spread(steps.iter().collect(), zone).into_iter().copied().collect();
         ordered.sort_by_key(|step| !self.order.plan.down.contains(&step.host));
-        let pass_over = |step: &Step, error| (self.order.told)(&step.host, Told::PassedOver(&error));
+        let pass_over = |step: &Step, error| (self.order.told)(&step.host, HostEvent::PassedOver(&error));
         let again = self.round(&ordered, at_once, pass_over);
         self.round(&again, at_once, |step, error| self.fail(step, error));
     }
@@ -288,7 +288,7 @@ impl<'a> Run<'a> {
             passed_over.extend(upgrade(first));
             left = others;
         }
-        passed_over.extend(together(left, at_once, upgrade).into_iter().flatten());
+        passed_over.extend(in_parallel(left, at_once, upgrade).into_iter().flatten());
         passed_over
     }
 
@@ -377,9 +377,13 @@ impl<'a> Run<'a> {
             }
         }
         self.confirm(connection)?;
-        (self.order.told)(&step.host, Told::Begun(step.action));
-        work(Site { connection, host, event: &|event| (self.order.told)(&step.host, Told::Event(event)) })?;
-        (self.order.told)(&step.host, Told::Done(step.action));
+        (self.order.told)(&step.host, HostEvent::Begun(step.action));
+        work(Site {
+            connection,
+            host,
+            event: &|event| (self.order.told)(&step.host, HostEvent::Event(event)),
+        })?;
+        (self.order.told)(&step.host, HostEvent::Done(step.action));
         self.outcome().done.push(step.clone());
         Ok(())
     }
@@ -391,7 +395,7 @@ impl<'a> Run<'a> {
 
     /// Notes a failure. One of a control plane ends the run, and so do as many of workers as the file says.
     fn fail(&self, step: &Step, error: FleetError) {
-        (self.order.told)(&step.host, Told::Failed(&error));
+        (self.order.told)(&step.host, HostEvent::Failed(&error));
         let is_worker = self.host(step).is_some_and(|host| host.role == Role::Worker);
         let mut outcome = self.outcome();
         outcome.failed.push((step.host.clone(), error));

@@ -10,8 +10,8 @@ use crate::agent::Question;
 use crate::connection::Connection;
 use crate::file::{HostSpec, State};
 use crate::hosts::{CROWD, Dated, Fleet, all};
-use crate::plan::{Seen, member};
-use crate::together::together;
+use crate::parallel::in_parallel;
+use crate::plan::{FleetState, member};
 
 impl Fleet<'_> {
     /// Asks the cluster of these hosts, if there is one, and its nodes.
@@ -19,9 +19,14 @@ impl Fleet<'_> {
         &self,
         hosts: BTreeMap<String, Dated>,
         silent: BTreeSet<String>,
-    ) -> Result<Seen, FleetError> {
-        let mut seen =
-            Seen { nodes: self.nodes(&hosts)?, edits: self.edits(&hosts)?, hosts, silent, ..Seen::default() };
+    ) -> Result<FleetState, FleetError> {
+        let mut seen = FleetState {
+            nodes: self.nodes(&hosts)?,
+            edits: self.edits(&hosts)?,
+            hosts,
+            silent,
+            ..FleetState::default()
+        };
         seen.processors = self.connections.values().map(|host| (host.name.clone(), host.processor)).collect();
         if let Some(member) = member(self.file, &seen.hosts).and_then(|host| self.connections.get(&host.name))
         {
@@ -57,7 +62,7 @@ impl Fleet<'_> {
         };
         let nodes: Vec<(&Connection, Question)> = self.file.hosts.iter().filter_map(node).collect();
         let answers =
-            together(&nodes, CROWD, |(node, question)| Ok((node.name.clone(), node.query(question)?)));
+            in_parallel(&nodes, CROWD, |(node, question)| Ok((node.name.clone(), node.query(question)?)));
         Ok(all(answers)?.into_iter().collect())
     }
 }

@@ -17,7 +17,7 @@ use host::local::LocalHost;
 use kubeadm::Difference;
 use kubeadm::actions::bundled::layout;
 use kubeadm::config::release_choice;
-use kubeadm::config::release_choice::Asked;
+use kubeadm::config::release_choice::ReleaseInputs;
 
 use cli::{Edition, Parsed};
 use commands::Failure;
@@ -40,7 +40,7 @@ fn main() -> ExitCode {
         // `node prepare` installs programs there if it has to, and the `PATH` of `sudo` may lack that directory.
         host = host.also_searching(layout::APART);
     }
-    let asked = Asked {
+    let asked = ReleaseInputs {
         option: cli::take_kubeadm_version(&mut arguments),
         variable: surroundings.kubeadm_version.clone(),
         name: release,

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::follow::report_progress;
-use crate::outcome::{Outcome, Skipped};
+use crate::outcome::{Skipped, TestResults};
 use crate::programs::{E2E, E2E_NODE, Programs, conformance_tests};
 use crate::selection::TestFilter;
 use crate::{ConformanceError, scratch};
@@ -76,7 +76,7 @@ pub struct NodeReport {
     pub bundle: String,
     pub begun: Timestamp,
     pub took: Duration,
-    pub outcome: Outcome,
+    pub outcome: TestResults,
     pub is_interrupted: bool,
 }
 
@@ -96,7 +96,7 @@ enum Line {
     /// The progress of the tests.
     Course(String),
     Ended {
-        outcome: Outcome,
+        outcome: TestResults,
         is_interrupted: bool,
     },
     Failed(String),
@@ -229,7 +229,7 @@ fn isolate(
     context: Context<'_>,
     scratch: &Path,
     words: &[&str],
-) -> Result<(Outcome, bool), ConformanceError> {
+) -> Result<(TestResults, bool), ConformanceError> {
     const UNSHARE: [&str; 7] = ["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "sh"];
     let failed = |source| ConformanceError::Program { program: "unshare".into(), source };
     #[allow(clippy::disallowed_methods, reason = "it runs for hours, and is followed meanwhile")]

@@ -12,7 +12,7 @@ use super::{Connection, DIRECTORY};
 use crate::FleetError;
 use crate::agent::Question;
 use crate::lines::{self, Complaint, Lines, Silence, each_line};
-use crate::parcel::Parcel;
+use crate::upload::Upload;
 
 /// Whoever says nothing for so long is asked whether it still responds.
 const PULSE: Duration = Duration::from_secs(60);
@@ -27,14 +27,14 @@ const LONGEST: usize = 64 << 20;
 #[derive(Clone, Copy)]
 enum Input<'a> {
     Bytes(&'a [u8]),
-    File(&'a Parcel),
+    File(&'a Upload),
 }
 
 const NOTHING: Input<'static> = Input::Bytes(&[]);
 
 impl Connection {
     /// Copies a file to the host unless it is there, and returns where it is.
-    pub fn bring_file(&self, name: &str, file: &Parcel) -> Result<String, FleetError> {
+    pub fn bring_file(&self, name: &str, file: &Upload) -> Result<String, FleetError> {
         let path = format!("{DIRECTORY}/{name}");
         let (sudo, word) = (self.prefix, ShellWord::new(&path));
         let check = format!("{sudo}sha256sum {word} 2>/dev/null || true");

@@ -6,7 +6,7 @@ use lifecycle::node::own_settings::{Altered, NODE_IP, OwnChanges};
 use lifecycle::node::shared_settings::NETWORK;
 use serde::{Deserialize, Serialize};
 
-use super::{Action, Seen, Step};
+use super::{Action, FleetState, Step};
 use crate::drift::{Difference, Kind};
 use crate::file::endpoint::{INTERFACE, VIRTUAL_ADDRESS, ZONE, is_same_address};
 use crate::file::{Bundle, ClusterFile, HostSpec};
@@ -140,7 +140,7 @@ impl Consequences {
     /// Of the fields of the whole cluster, which `member` can be asked about. Also returns what the cluster remembers after the steps.
     pub(super) fn of_cluster(
         file: &ClusterFile,
-        seen: &Seen,
+        seen: &FleetState,
         member: &HostSpec,
     ) -> (Self, BTreeMap<String, String>) {
         let (mut this, mut fields) = (Self::default(), remembered_of(file));
@@ -191,7 +191,7 @@ impl Consequences {
     }
 
     /// A cluster gets another endpoint by steps on its nodes, but it cannot lose the one that it has.
-    fn endpoint(&mut self, file: &ClusterFile, seen: &Seen) {
+    fn endpoint(&mut self, file: &ClusterFile, seen: &FleetState) {
         let Some(present) = seen.cluster.endpoint.as_deref().filter(|_| file.endpoint.is_none()) else {
             return;
         };
@@ -208,7 +208,7 @@ impl Consequences {
     }
 
     /// Returns whether the cluster may remember what the file says.
-    fn network(&mut self, file: &ClusterFile, seen: &Seen, member: &HostSpec) -> bool {
+    fn network(&mut self, file: &ClusterFile, seen: &FleetState, member: &HostSpec) -> bool {
         const APPLY: &str = "see: kubewright network apply --help";
         let (former, plugin) = (seen.cluster.remembered.get(NETWORK), seen.cluster.plugin.as_deref());
         let Some(found) = &file.network else {

@@ -1,8 +1,8 @@
 //! Which changes of others do not last, because a run writes the same files and objects.
 
 use cluster::artifacts::layout::KUBELET_CONFIG;
+use lifecycle::node::drift::Edit;
 use lifecycle::node::own_settings::Phase;
-use lifecycle::node::settled::Edit;
 
 use super::{Edited, Plan};
 use crate::apply::is_of_dns;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use host::Explain;
-use lifecycle::node::marks::Marks;
+use lifecycle::node::labels_and_taints::Marks;
 
 use super::*;
 
@@ -48,7 +48,7 @@ fn check(hosts: Vec<HostFacts>, expected: Result<&[(&str, Action)], &[&str]>) {
 fn check_with(nodes: Vec<KnownNode>, hosts: Vec<HostFacts>, expected: Result<&[(&str, Action)], &[&str]>) {
     let file = ClusterFile::parse(Path::new("c"), FILE).unwrap();
     let hosts = hosts.into_iter().map(|found| (found.host_name.clone(), (found, 0))).collect();
-    let seen = Seen { hosts, nodes, silent: ["old".into()].into(), ..Seen::default() };
+    let seen = FleetState { hosts, nodes, silent: ["old".into()].into(), ..FleetState::default() };
     match (plan(&file, &seen), expected) {
         (Ok(plan), Ok(expected)) => {
             let found: Vec<_> = plan.steps.iter().map(|step| (step.host.as_str(), step.action)).collect();
@@ -95,10 +95,10 @@ fn control_planes_renew_their_certificates_as_the_file_says() {
     let steps = |setting: &str, found: Option<bool>| -> Vec<(String, Action)> {
         let file = ClusterFile::parse(Path::new("c"), &format!("{FILE}{setting}")).unwrap();
         let cp1 = HostFacts { renews_certificates: found, ..member("cp1", true) };
-        let seen = Seen {
+        let seen = FleetState {
             hosts: [cp1, member("w1", false)].map(|found| (found.host_name.clone(), (found, 0))).into(),
             nodes: vec![KnownNode { name: "cp1".into(), is_ready: true, ..KnownNode::default() }],
-            ..Seen::default()
+            ..FleetState::default()
         };
         plan(&file, &seen).unwrap().steps.into_iter().map(|step| (step.host, step.action)).collect()
     };
@@ -125,11 +125,11 @@ fn nodes_follow_the_settings_that_concern_them() {
     let steps = |kind: Option<&str>, is_behind: bool| -> Vec<(String, Action)> {
         let found = [member("w1", false), member("cp1", true), member("cp2", true)];
         let edit = |kind: &str| Edit { place: kind.into(), field: Some("a".into()), from: None, to: None };
-        let seen = Seen {
+        let seen = FleetState {
             hosts: found.into_iter().map(|found| (found.host_name.clone(), (found, 0))).collect(),
             nodes: vec![node("w1", false, is_behind), node("cp1", true, false), node("cp2", true, false)],
             settings: SettingChanges { edits: kind.map(edit).into_iter().collect(), ..Default::default() },
-            ..Seen::default()
+            ..FleetState::default()
         };
         plan(&file, &seen).unwrap().steps.into_iter().map(|step| (step.host, step.action)).collect()
     };
@@ -185,11 +185,11 @@ fn a_machine_that_is_gone_leaves_the_cluster() {
 fn a_node_that_is_removed_by_its_name_is_described() {
     let file = ClusterFile::parse(Path::new("c"), FILE).unwrap();
     let node = KnownNode { name: "old".into(), machine: "7".into(), ..KnownNode::default() };
-    let seen = Seen {
+    let seen = FleetState {
         hosts: [("cp1".into(), (member("cp1", true), 0))].into(),
         silent: ["old".into()].into(),
         nodes: vec![node.clone(), KnownNode { name: "cp1".into(), ..KnownNode::default() }],
-        ..Seen::default()
+        ..FleetState::default()
     };
     assert_eq!(plan(&file, &seen).unwrap().forgotten, [node]);
 }
@@ -244,7 +244,7 @@ fn a_file_with_the_hash_of_a_ca_is_of_that_cluster_alone() {
         let hosts: BTreeMap<_, _> =
             hosts.into_iter().map(|found| (found.host_name.clone(), (found, 0))).collect();
         let deleted = teardown(&file, &hosts).map_or_else(|e| e.faults().len(), |_| 0);
-        let planned = plan(&file, &Seen { hosts, ..Seen::default() });
+        let planned = plan(&file, &FleetState { hosts, ..FleetState::default() });
         (planned.map_or_else(|e| e.faults().len(), |_| 0), deleted)
     };
     assert_eq!(judge(vec![of(&hash, "cp1"), of(&hash, "w1")]), (0, 0));
@@ -265,7 +265,7 @@ fn nobody_is_told_to_clean_a_node_that_may_be_needed() {
     };
     let check = |hosts: Vec<HostFacts>, expected: &[&str]| {
         let hosts = hosts.into_iter().map(|found| (found.host_name.clone(), (found, 0))).collect();
-        let faults = plan(&file, &Seen { hosts, ..Seen::default() }).unwrap_err().faults();
+        let faults = plan(&file, &FleetState { hosts, ..FleetState::default() }).unwrap_err().faults();
         assert_eq!(faults.len(), expected.len(), "{faults:?}");
         for (Fault { message, .. }, expected) in faults.iter().zip(expected) {
             assert!(message.contains(expected) && !message.contains("kubewright reset"), "{message}");
@@ -345,7 +345,7 @@ fn a_plan_is_stale_when_hosts_have_changed() {
     let file = ClusterFile::parse(Path::new("c"), FILE).unwrap();
     let plan = |host: HostFacts, clock| {
         let hosts = [("cp1".into(), (HostFacts { clock, ..host }, clock))].into();
-        plan(&file, &Seen { hosts, ..Seen::default() }).unwrap()
+        plan(&file, &FleetState { hosts, ..FleetState::default() }).unwrap()
     };
     let earlier = plan(prepared("cp1"), 0);
     let kept: Plan = serde_json::from_str(&serde_json::to_string(&earlier).unwrap()).unwrap();
@@ -425,7 +425,8 @@ fn the_endpoint_is_provided_before_it_is_used() {
         let file = ClusterFile::parse(Path::new("c"), &text).unwrap();
         let address = |found: HostFacts| HostFacts { address: Some([10, 0, 0, 1].into()), ..found };
         let hosts = hosts.into_iter().map(|found| (found.host_name.clone(), (address(found), 0))).collect();
-        let plan = plan(&file, &Seen { hosts, silent: ["old".into()].into(), ..Seen::default() })?;
+        let plan =
+            plan(&file, &FleetState { hosts, silent: ["old".into()].into(), ..FleetState::default() })?;
         assert_eq!(plan.api_servers, ["10.0.0.1:6443=a", "10.0.0.1:6443"]);
         Ok(plan.steps.into_iter().map(|step| (step.host, step.action)).collect::<Vec<_>>())
     };

@@ -7,7 +7,7 @@ use lifecycle::node::facts::HostFacts;
 use lifecycle::node::{KnownNode, shared_settings};
 
 use super::versions::{Versions, is_far, is_left_behind, versions};
-use super::{Action, Foreign, NEXT_ENDPOINT, Seen, Step, authority, member};
+use super::{Action, FleetState, Foreign, NEXT_ENDPOINT, Step, authority, member};
 use crate::drift::{self, differences};
 use crate::file::endpoint::is_same_address;
 use crate::file::{ClusterFile, Endpoint, HostSpec, Role, State, TAINTS};
@@ -15,7 +15,7 @@ use crate::file::{ClusterFile, Endpoint, HostSpec, Role, State, TAINTS};
 /// What hosts are to each other.
 pub(super) struct View<'a> {
     file: &'a ClusterFile,
-    seen: &'a Seen,
+    seen: &'a FleetState,
     pub(super) member: Option<&'a HostSpec>,
     /// What that node is like.
     member_facts: Option<&'a HostFacts>,
@@ -26,7 +26,7 @@ pub(super) struct View<'a> {
 }
 
 impl<'a> View<'a> {
-    pub(super) fn of(file: &'a ClusterFile, seen: &'a Seen) -> Self {
+    pub(super) fn of(file: &'a ClusterFile, seen: &'a FleetState) -> Self {
         let facts = |host: &HostSpec| seen.hosts.get(&host.name).map(|(found, _)| found);
         let member = member(file, &seen.hosts);
         let unfinished = |host: &HostSpec| facts(host).and_then(|found| found.unfinished.as_deref());

@@ -45,6 +45,6 @@ pub use requests::{CsrRequest, Requested, RequestsError, generate_requests};
 pub use signer_manifest::{SignerRequest, signer_manifest};
 pub use stored::KubeconfigFault;
 pub(crate) use successor::renew_of;
-pub use successor::{Outcome, Renewal, issue_elsewhere, rename_api_server};
+pub use successor::{Renewal, RenewalOutcome, issue_elsewhere, rename_api_server};
 pub use upkeep::{Renewed, Upkeep};
-pub use verify::{Difference, Verdict, Verified, VerifyError, VerifyRequest, verify};
+pub use verify::{Difference, PkiSeverity, Verified, VerifyError, VerifyRequest, verify};

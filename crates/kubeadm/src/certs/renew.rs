@@ -11,7 +11,7 @@ use super::components::{self, Aftermath, Components, Kubelet};
 use super::configuration::{self, CertsRequest, Found, Origin, Story};
 use super::error::CertsError;
 use super::expiration::KUBELET_CLIENT;
-use super::successor::{Outcome, Renewal, Successors};
+use super::successor::{Renewal, RenewalOutcome, Successors};
 use super::{copies, kubelet, names, other_nodes, stored, through_api};
 use crate::context::lock;
 use crate::observed::self_hosted;
@@ -66,7 +66,7 @@ pub async fn renew(context: Context<'_>, request: &RenewRequest) -> Result<After
         renewables.retain(|renewable| renewable.name == name);
         if renewables.is_empty() && name != KUBELET_CLIENT {
             // This cluster does not have the certificate: it is one of etcd's, and etcd is external.
-            tell(Renewal { name, purpose: purpose(name), outcome: Outcome::Missing });
+            tell(Renewal { name, purpose: purpose(name), outcome: RenewalOutcome::Missing });
         }
     }
     let mut successors = Successors::prepare(context, &config.cluster, &renewables);
@@ -86,7 +86,7 @@ pub async fn renew(context: Context<'_>, request: &RenewRequest) -> Result<After
             }
         };
         tell(Renewal { name: renewable.name, purpose: renewable.purpose, outcome });
-        if outcome == Outcome::Renewed {
+        if outcome == RenewalOutcome::Renewed {
             renewed.push(renewable);
         }
     }
@@ -100,7 +100,7 @@ pub async fn renew(context: Context<'_>, request: &RenewRequest) -> Result<After
     if let Some(outcome) = kubelet {
         tell(Renewal { name: KUBELET_CLIENT, purpose: KUBELET_PURPOSE, outcome });
     }
-    let kubelet = if kubelet == Some(Outcome::Renewed) { Kubelet::HasNew } else { Kubelet::HasNone };
+    let kubelet = if kubelet == Some(RenewalOutcome::Renewed) { Kubelet::HasNew } else { Kubelet::HasNone };
     let aftermath = components::put_to_use(context, &config, request.components, &renewed, kubelet).await;
     let others = other_nodes::left_out(context, &request.certificates.kubeconfig).await;
     others.into_iter().chain(copies::outdated(context)).for_each(|told| context.tell(Event::warning(told)));
@@ -114,16 +114,16 @@ async fn renew_through_api(
     request: &RenewRequest,
     renewable: &Renewable,
     signer: Option<&str>,
-) -> Result<Outcome, CertsError> {
+) -> Result<RenewalOutcome, CertsError> {
     let directory = Path::new(&config.cluster.certificates_dir);
     if !stored::exists(context.host, directory, &renewable.place) {
-        return Ok(Outcome::Missing);
+        return Ok(RenewalOutcome::Missing);
     }
     let (kubeconfig, limit) = (&request.certificates.kubeconfig, config.timeouts.tls_bootstrap);
     match through_api::renew(context, &config.cluster, kubeconfig, renewable, signer, limit).await {
-        Ok(()) => Ok(Outcome::Renewed),
+        Ok(()) => Ok(RenewalOutcome::Renewed),
         Err(CertsError::NoSigner { reason, .. }) if request.selection == Selection::All => {
-            Ok(Outcome::NoSigner { reason })
+            Ok(RenewalOutcome::NoSigner { reason })
         }
         Err(error) => Err(error),
     }
@@ -144,7 +144,7 @@ pub(super) fn renew_kubelet(
     context: Context<'_>,
     successors: &mut Successors<'_>,
     selection: Selection,
-) -> Result<Option<Outcome>, CertsError> {
+) -> Result<Option<RenewalOutcome>, CertsError> {
     let now = context.clock.now();
     let is_wanted = |certificate: &Certificate| match selection {
         Selection::One(name) => name == KUBELET_CLIENT,
@@ -152,7 +152,7 @@ pub(super) fn renew_kubelet(
     };
     let client = match kubelet::load_client(context.host) {
         Ok(Some(client)) if is_wanted(&client.certificate) => client,
-        Ok(None) if selection == Selection::One(KUBELET_CLIENT) => return Ok(Some(Outcome::Missing)),
+        Ok(None) if selection == Selection::One(KUBELET_CLIENT) => return Ok(Some(RenewalOutcome::Missing)),
         Err(error) if selection == Selection::One(KUBELET_CLIENT) => return Err(error),
         Err(error) => {
             context.tell(Event::warning(Diagnostic::of(&error).one_line()));
@@ -162,9 +162,9 @@ pub(super) fn renew_kubelet(
     };
     mutation::enter("renew/kubelet.conf");
     if successors.authority_is_elsewhere("ca")? {
-        return Ok(Some(Outcome::External { authority: "ca" }));
+        return Ok(Some(RenewalOutcome::External { authority: "ca" }));
     }
     let (certificate, key) = successors.succeed(KUBELET_CLIENT, "ca", &client.certificate, CLIENT)?;
     client.replace(context.host, &certificate, &key)?;
-    Ok(Some(Outcome::Renewed))
+    Ok(Some(RenewalOutcome::Renewed))
 }

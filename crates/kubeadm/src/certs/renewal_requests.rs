@@ -10,7 +10,7 @@ use super::configuration::{self, CertsRequest, Found, Story};
 use super::error::CertsError;
 use super::renew::Selection;
 use super::requests::{Holder, RequestsError, Wanted, check_absent, make, say_directory};
-use super::successor::{Outcome, Renewal};
+use super::successor::{Renewal, RenewalOutcome};
 use super::{private_place, stored};
 use crate::Context;
 use crate::actions::certificates::key_forge::KeyForge;
@@ -33,7 +33,7 @@ pub async fn request_renewal(context: Context<'_>, request: &RenewalCsrRequest) 
     let _lock = lock::of_parts(context, "certs renew")?;
     let directory = Path::new(&config.cluster.certificates_dir);
     let tell_missing = |name, purpose| {
-        context.tell(Renewal { name, purpose, outcome: Outcome::Missing }.item().into());
+        context.tell(Renewal { name, purpose, outcome: RenewalOutcome::Missing }.item().into());
     };
     let mut selected = renewables(&config.cluster);
     if let Selection::One(name) = request.selection {

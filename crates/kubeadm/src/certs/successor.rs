@@ -30,11 +30,11 @@ pub struct Renewal {
     pub name: &'static str,
     /// The description that messages use.
     pub purpose: &'static str,
-    pub outcome: Outcome,
+    pub outcome: RenewalOutcome,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum RenewalOutcome {
     Renewed,
     Missing,
     /// The certificate cannot be read, and was left unchanged.
@@ -55,13 +55,13 @@ impl Renewal {
     pub(super) fn item(&self) -> Item {
         let Self { name, purpose, outcome } = *self;
         let (word, message) = match outcome {
-            Outcome::Renewed => ("renewed", format!("{purpose} renewed")),
-            Outcome::Missing => ("missing", format!("MISSING! {purpose}")),
-            Outcome::Unreadable => ("unreadable", format!("UNREADABLE! {purpose}")),
-            Outcome::NoSigner { reason } => {
+            RenewalOutcome::Renewed => ("renewed", format!("{purpose} renewed")),
+            RenewalOutcome::Missing => ("missing", format!("MISSING! {purpose}")),
+            RenewalOutcome::Unreadable => ("unreadable", format!("UNREADABLE! {purpose}")),
+            RenewalOutcome::NoSigner { reason } => {
                 ("no-signer", format!("Kubernetes' built-in signers do not issue the {purpose}: {reason}"))
             }
-            Outcome::External { authority } => {
+            RenewalOutcome::External { authority } => {
                 ("external", format!("Detected external {authority}, {purpose} can't be renewed"))
             }
         };
@@ -81,9 +81,11 @@ pub(crate) fn renew_of(
     let mut successors = Successors::prepare(context, cluster, &renewables);
     for renewable in renewables {
         let notice = match successors.replace_one_of_many(&renewable)? {
-            Outcome::Missing | Outcome::Unreadable | Outcome::NoSigner { .. } => continue,
-            Outcome::External { .. } => UpgradeNotice::ExternalCertificate(renewable.name),
-            Outcome::Renewed => UpgradeNotice::RenewingCertificate(renewable.name),
+            RenewalOutcome::Missing | RenewalOutcome::Unreadable | RenewalOutcome::NoSigner { .. } => {
+                continue;
+            }
+            RenewalOutcome::External { .. } => UpgradeNotice::ExternalCertificate(renewable.name),
+            RenewalOutcome::Renewed => UpgradeNotice::RenewingCertificate(renewable.name),
         };
         context.tell(Notice::from(notice).into());
     }
@@ -95,7 +97,7 @@ pub fn rename_api_server(
     context: Context<'_>,
     cluster: &ClusterConfiguration,
     change: impl FnOnce(&mut Identity),
-) -> Result<Option<Outcome>, CertsError> {
+) -> Result<Option<RenewalOutcome>, CertsError> {
     let directory = Path::new(&cluster.certificates_dir);
     let Some(renewable) = renewables(cluster).into_iter().find(|renewable| renewable.name == API_SERVER.name)
     else {
@@ -111,12 +113,12 @@ pub fn rename_api_server(
     let mut successors = Successors::prepare(context, cluster, std::slice::from_ref(&renewable));
     let base_name = renewable.authority_base_name;
     if successors.authority_is_elsewhere(base_name)? {
-        return Ok(Some(Outcome::External { authority: base_name }));
+        return Ok(Some(RenewalOutcome::External { authority: base_name }));
     }
     let usages = successors.usages(&stored.certificate, renewable.usages);
     let (certificate, key) = successors.issue(renewable.name, base_name, usages, identity)?;
     stored::replace(context.host, directory, &renewable, stored, &[certificate], &key)?;
-    Ok(Some(Outcome::Renewed))
+    Ok(Some(RenewalOutcome::Renewed))
 }
 
 /// Issues certificates for another host, signed by a CA on this host.
@@ -159,32 +161,32 @@ impl<'a> Successors<'a> {
 
     /// Like `replace`, but an unreadable certificate, such as a hand-made one, can be skipped with a warning so that it does not
     /// stop the others.
-    pub fn replace_one_of_many(&mut self, renewable: &Renewable) -> Result<Outcome, CertsError> {
+    pub fn replace_one_of_many(&mut self, renewable: &Renewable) -> Result<RenewalOutcome, CertsError> {
         match self.replace(renewable) {
             Err(error) if self.context.does(Difference::SkipsUnreadable) && error.is_of_one_certificate() => {
                 let reason = Diagnostic::of(&error).one_line();
                 self.context.tell(Event::warning(format!("{} was not changed: {reason}", renewable.name)));
-                Ok(Outcome::Unreadable)
+                Ok(RenewalOutcome::Unreadable)
             }
             result => result,
         }
     }
 
     /// Issues a new certificate and key, and stores them in place of the old ones.
-    pub fn replace(&mut self, renewable: &Renewable) -> Result<Outcome, CertsError> {
+    pub fn replace(&mut self, renewable: &Renewable) -> Result<RenewalOutcome, CertsError> {
         let (context, directory) = (self.context, self.directory);
         if !stored::exists(context.host, directory, &renewable.place) {
-            return Ok(Outcome::Missing);
+            return Ok(RenewalOutcome::Missing);
         }
         let base_name = renewable.authority_base_name;
         if self.authority_is_elsewhere(base_name)? {
-            return Ok(Outcome::External { authority: base_name });
+            return Ok(RenewalOutcome::External { authority: base_name });
         }
         let stored = stored::load(context, directory, renewable)?;
         let (certificate, key) =
             self.succeed(renewable.name, base_name, &stored.certificate, renewable.usages)?;
         stored::replace(context.host, directory, renewable, stored, &[certificate], &key)?;
-        Ok(Outcome::Renewed)
+        Ok(RenewalOutcome::Renewed)
     }
 
     /// Whether a CA is external: its key is not on this node.

@@ -18,7 +18,7 @@ use super::configuration::{self, CertsRequest, Found, Origin, Story};
 use super::error::CertsError;
 use super::expiration::{Expiration, Expirations, KUBELET_CLIENT, State};
 use super::renew::{Selection, renew_kubelet};
-use super::successor::{BACKDATE, Outcome, Successors};
+use super::successor::{BACKDATE, RenewalOutcome, Successors};
 use super::{attention, copies, kubelet, stored};
 use crate::context::lock;
 use crate::observed::certificates::files::{PairPaths, load_certificates};
@@ -130,7 +130,7 @@ impl<'a> Upkeep<'a> {
         }
         if self.kubelet_is_locked_out() {
             match renew_kubelet(*context, &mut successors, Selection::All) {
-                Ok(Some(Outcome::Renewed)) => {
+                Ok(Some(RenewalOutcome::Renewed)) => {
                     renewed.certificates.push(KUBELET_CLIENT);
                     components::put_to_use(*context, config, Components::Restarted, &[], Kubelet::HasNew)
                         .await?;

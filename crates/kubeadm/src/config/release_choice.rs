@@ -47,7 +47,7 @@ impl Explain for NoSuchRelease {
 
 /// The inputs from the command line and the environment that can select a release.
 #[derive(Clone, Debug, Default)]
-pub struct Asked<'a> {
+pub struct ReleaseInputs<'a> {
     /// `--kubeadm-version`.
     pub option: Option<String>,
     /// `KUBEWRIGHT_KUBEADM_VERSION`.
@@ -60,7 +60,11 @@ pub struct Asked<'a> {
 }
 
 /// Chooses the release by the first [`Rule`] that applies.
-pub fn choose(host: &dyn Observe, called_as: CalledAs, asked: &Asked<'_>) -> Result<Acting, NoSuchRelease> {
+pub fn choose(
+    host: &dyn Observe,
+    called_as: CalledAs,
+    asked: &ReleaseInputs<'_>,
+) -> Result<Acting, NoSuchRelease> {
     let pinned = || Some(String::from_utf8_lossy(&host.read_text(Path::new(PIN)).ok()??).trim().to_owned());
     let demanded = [
         (Rule::Option, asked.option.clone()),
@@ -176,31 +180,36 @@ mod tests {
     #[test]
     fn the_first_rule_that_says_something_decides() {
         let mut host = FakeHost::ready();
-        let check = |host: &FakeHost, called_as, asked: Asked<'_>, expected: (u64, Rule)| {
+        let check = |host: &FakeHost, called_as, asked: ReleaseInputs<'_>, expected: (u64, Rule)| {
             let acting = choose(host, called_as, &asked).unwrap();
             assert_eq!((acting.release.version.minor, acting.rule), expected, "{asked:?}");
         };
         let older = || output(true, "Kubernetes v1.35.2\n");
         host.says("KubeletVersion", older());
-        let nothing = Asked::default;
+        let nothing = ReleaseInputs::default;
         // During an upgrade, kubeadm is new while the kubelet is still old.
         check(&host, CalledAs::Kubeadm, nothing(), (37, Rule::Newest));
         check(&host, CalledAs::Kubewright, nothing(), (35, Rule::Kubelet));
-        let wanted = || Asked { kubernetes_version: Some("v1.35.4".into()), ..nothing() };
+        let wanted = || ReleaseInputs { kubernetes_version: Some("v1.35.4".into()), ..nothing() };
         check(&host, CalledAs::Kubeadm, wanted(), (35, Rule::Flag));
         host.file(
             "/c.yaml",
             "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.36.1\n",
         );
-        let configured = || Asked { config: Some("/c.yaml".into()), ..wanted() };
+        let configured = || ReleaseInputs { config: Some("/c.yaml".into()), ..wanted() };
         check(&host, CalledAs::Kubeadm, configured(), (36, Rule::Configuration));
         host.file(PIN, "1.34\n");
         check(&host, CalledAs::Kubeadm, configured(), (34, Rule::Pin));
-        let called = || Asked { name: Some("1.36"), ..configured() };
+        let called = || ReleaseInputs { name: Some("1.36"), ..configured() };
         check(&host, CalledAs::Kubeadm, called(), (36, Rule::Name));
-        let told = || Asked { variable: Some("v1.35".into()), ..called() };
+        let told = || ReleaseInputs { variable: Some("v1.35".into()), ..called() };
         check(&host, CalledAs::Kubeadm, told(), (35, Rule::Variable));
-        check(&host, CalledAs::Kubeadm, Asked { option: Some("1.37".into()), ..told() }, (37, Rule::Option));
+        check(
+            &host,
+            CalledAs::Kubeadm,
+            ReleaseInputs { option: Some("1.37".into()), ..told() },
+            (37, Rule::Option),
+        );
         host.file(PIN, "latest\n");
         let refused = choose(&host, CalledAs::Kubeadm, &nothing()).unwrap_err();
         let expected =

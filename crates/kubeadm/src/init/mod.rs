@@ -28,7 +28,7 @@ use crate::actions::certificates::key_forge::KeyForge;
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::components::former_control_plane;
 use crate::actions::error::ChangeError;
-use crate::actions::etcd::founding::keep_from_founding;
+use crate::actions::etcd::founding::prevent_empty_etcd_cluster;
 use crate::change::{Change, Run, forge_for};
 use crate::config::selection::{MissingPhases, Selection};
 use crate::context::event::Notice;
@@ -234,7 +234,7 @@ impl<'a> Init<'a> {
         let mut artifacts =
             artifacts::render(context, self.config, self.authority_keys, &self.selection, etcd_user)?;
         if let Some(manifest) = artifacts.etcd.take() {
-            artifacts.etcd = Some(keep_from_founding(context.host, manifest).await?);
+            artifacts.etcd = Some(prevent_empty_etcd_cluster(context.host, manifest).await?);
         }
         Ok(artifacts)
     }

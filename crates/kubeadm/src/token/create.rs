@@ -20,12 +20,12 @@ pub struct CreateRequest {
     pub config: Option<PathBuf>,
     /// The token that the flags describe. Used only without `--config`.
     pub flags: Flags,
-    pub wanted: Wanted,
+    pub wanted: TokenOutput,
 }
 
 /// What `token create` prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wanted {
+pub enum TokenOutput {
     Token,
     /// The command with which a node joins.
     JoinCommand,
@@ -49,8 +49,8 @@ pub async fn create(context: Context<'_>, request: CreateRequest) -> Result<Crea
     let config = load_or_default(context, config.as_deref(), flags, labels, runtimes).await?;
     // DIFFERS: kubeadm notices only afterwards that it cannot build the join command, and leaves the token behind.
     let cluster = match wanted {
-        Wanted::Token => None,
-        Wanted::JoinCommand => Some(cluster_address(context.host, &access.kubeconfig)?),
+        TokenOutput::Token => None,
+        TokenOutput::JoinCommand => Some(cluster_address(context.host, &access.kubeconfig)?),
     };
     for token in &config.bootstrap_tokens {
         let id = token.token.id();

@@ -13,7 +13,7 @@ mod secrets;
 mod tests;
 
 pub use access::{Access, Mode, find_kubeconfig};
-pub use create::{CreateRequest, Created, Wanted, create};
+pub use create::{CreateRequest, Created, TokenOutput, create};
 pub use delete::{MalformedTokenId, TokenId, delete};
 pub use error::TokenError;
 pub use list::{Listed, list};

@@ -33,7 +33,7 @@ impl Lab {
         self.testbed.run(operation).0
     }
 
-    fn create(&self, mode: Mode, wanted: Wanted) -> Result<Created, String> {
+    fn create(&self, mode: Mode, wanted: TokenOutput) -> Result<Created, String> {
         let token = BootstrapToken { token: TOKEN.parse().ok(), ..BootstrapToken::default() };
         let mut flags = Flags::default();
         flags.init.bootstrap_tokens = vec![token];
@@ -53,7 +53,7 @@ fn a_new_token_is_looked_for_before_it_is_made() {
         "GET secrets/bootstrap-token-abcdef" => status(404, "NotFound"),
         _ => (201, json!({})),
     });
-    let created = lab.create(Mode::Real, Wanted::Token).unwrap();
+    let created = lab.create(Mode::Real, TokenOutput::Token).unwrap();
     assert_eq!((created.token.expose().as_str(), created.cluster), (TOKEN, None));
     assert_eq!(lab.api.requests(), ["GET secrets/bootstrap-token-abcdef", "POST secrets"]);
 }
@@ -61,7 +61,7 @@ fn a_new_token_is_looked_for_before_it_is_made() {
 #[test]
 fn a_token_that_exists_is_not_replaced() {
     let lab = Lab::new(|_| (200, json!({})));
-    let error = lab.create(Mode::Real, Wanted::Token).unwrap_err();
+    let error = lab.create(Mode::Real, TokenOutput::Token).unwrap_err();
     assert_eq!(error, "a token with id \"abcdef\" already exists");
     assert_eq!(lab.api.requests(), ["GET secrets/bootstrap-token-abcdef"]);
 }
@@ -69,7 +69,7 @@ fn a_token_that_exists_is_not_replaced() {
 #[test]
 fn without_a_join_command_there_is_no_token_either() {
     let lab = Lab::new(|_| status(404, "NotFound"));
-    let error = lab.create(Mode::Real, Wanted::JoinCommand).unwrap_err();
+    let error = lab.create(Mode::Real, TokenOutput::JoinCommand).unwrap_err();
     assert_eq!(error, "failed to get join command: no CA certificates found in kubeconfig");
     assert!(lab.api.requests().is_empty());
 }
@@ -80,7 +80,7 @@ fn a_refusal_for_good_is_not_waited_out() {
         "POST secrets" => status(422, "Invalid"),
         _ => status(404, "NotFound"),
     });
-    let error = lab.create(Mode::Real, Wanted::Token).unwrap_err();
+    let error = lab.create(Mode::Real, TokenOutput::Token).unwrap_err();
     assert_eq!(error, "failed to create or update bootstrap token with name bootstrap-token-abcdef: Invalid");
 }
 
@@ -88,7 +88,7 @@ fn a_refusal_for_good_is_not_waited_out() {
 #[test]
 fn a_rehearsal_only_looks() {
     let lab = Lab::new(|_| status(404, "NotFound"));
-    lab.create(Mode::DryRun, Wanted::Token).unwrap();
+    lab.create(Mode::DryRun, TokenOutput::Token).unwrap();
     let ids = ["abcdef".parse().unwrap()];
     lab.run(async |context| delete(context, &access(Mode::DryRun), &ids).await).unwrap();
     assert_eq!(lab.api.requests(), ["GET secrets/bootstrap-token-abcdef"]);

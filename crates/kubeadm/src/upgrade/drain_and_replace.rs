@@ -14,7 +14,7 @@ use host::service::ServiceAction;
 use super::error::UpgradeError;
 use crate::Context;
 use crate::actions::bundled::error::PrepareError;
-use crate::actions::bundled::{Bundled, Package, Pin, Wanted};
+use crate::actions::bundled::{BundleRelease, Bundled, Package, Pin};
 use crate::actions::host::change::HostChange;
 use crate::actions::kubelet::change::KubeletChange;
 use crate::actions::kubelet::service;
@@ -52,7 +52,7 @@ impl Care {
         version: &str,
     ) -> Result<Option<Arc<Package>>, PrepareError> {
         let open = |(path, pin): &(PathBuf, Pin)| {
-            Package::open(context, path, pin, architecture(), Wanted::ReleaseOf(version))
+            Package::open(context, path, pin, architecture(), BundleRelease::ReleaseOf(version))
         };
         Ok(self.bundle.as_ref().map(open).transpose()?.map(Arc::new))
     }

@@ -20,7 +20,7 @@ use crate::actions::act::{DryRun, Executor};
 use crate::actions::certificates::key_forge::KeyForge;
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::error::ChangeError;
-use crate::actions::etcd::founding::keep_from_founding;
+use crate::actions::etcd::founding::prevent_empty_etcd_cluster;
 use crate::actions::host::etcd_user;
 use crate::actions::unit;
 use crate::change::{Change, Run};
@@ -147,7 +147,7 @@ impl<'a> Upgrade<'a> {
             edits::keep(edits::find(context, config, self.former.as_ref())?, &mut rendered);
         }
         if let Some(manifest) = rendered.etcd.take() {
-            rendered.etcd = Some(keep_from_founding(context.host, manifest).await?);
+            rendered.etcd = Some(prevent_empty_etcd_cluster(context.host, manifest).await?);
         }
         Ok(rendered)
     }

@@ -23,7 +23,7 @@ use std::path::{Path, PathBuf};
 use cluster::artifacts::layout::THIS_PROGRAM;
 use fleet::file::ClusterFile;
 use fleet::hosts::{Arrival, Fleet};
-use fleet::plan::{Action, Plan, Seen};
+use fleet::plan::{Action, FleetState, Plan};
 use fleet::programs::Programs;
 use fleet::{FleetError, document};
 use host::Code;
@@ -123,7 +123,7 @@ fn compare<'f>(
     command: &Command<'_>,
     path: &Path,
     file: &'f ClusterFile,
-) -> Result<(Fleet<'f>, Seen, Plan), Failure> {
+) -> Result<(Fleet<'f>, FleetState, Plan), Failure> {
     let failed = |e: FleetError| Failure::of(&e);
     let arrival = connect(command, file)?;
     // A running cluster was made with its settings, whatever would be said of them today.

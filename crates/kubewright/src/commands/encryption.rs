@@ -6,8 +6,8 @@ use cluster::etcd::KeyName;
 use host::Code;
 use kubeadm::Event;
 use lifecycle::encryption::{
-    ChangeRequest, Cipher, Limits, Outcome, ProviderChoice, ResourceStatus, ServerState, ServerStatus,
-    Status, Wanted, begin, resume, status,
+    ChangeRequest, Cipher, EncryptionGoal, EncryptionOutcome, Limits, ProviderChoice, ResourceStatus,
+    ServerState, ServerStatus, Status, begin, resume, status,
 };
 use lifecycle::etcd::snapshot::schedule;
 use serde_json::json;
@@ -23,23 +23,23 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let outcome = match command.invocation.command.as_slice() {
         ["encryption", "status"] => return run_status(command),
         ["encryption", "enable"] => change(command, enable(command)?)?,
-        ["encryption", "rotate"] => change(command, Wanted::Rotate)?,
-        ["encryption", "disable"] => change(command, Wanted::Disable)?,
+        ["encryption", "rotate"] => change(command, EncryptionGoal::Rotate)?,
+        ["encryption", "disable"] => change(command, EncryptionGoal::Disable)?,
         ["encryption", "continue"] => {
             wait(resume(command.context, limits(command)))?.map_err(|e| Failure::of(&e))?
         }
         other => return Err(Failure::unfinished(&other.join(" "))),
     };
     let (text, report) = match outcome {
-        Outcome::NothingToDo => {
+        EncryptionOutcome::NothingToDo => {
             ("Nothing to do.\n".into(), json!({ "result": "already-done", "otherNodes": [] }))
         }
-        Outcome::Finished { key, rewritten } => {
+        EncryptionOutcome::Finished { key, rewritten } => {
             let report =
                 json!({ "result": "done", "key": key.to_string(), "rewritten": rewritten, "otherNodes": [] });
             (finished(&key), report)
         }
-        Outcome::Awaited { step, nodes } => {
+        EncryptionOutcome::Awaited { step, nodes } => {
             let text = format!(
                 "\nThe change is not finished. Now run this on {}:\n  kubewright encryption continue\n",
                 nodes.join(", ")
@@ -51,7 +51,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-fn enable(command: &Command<'_>) -> Result<Wanted, Failure> {
+fn enable(command: &Command<'_>) -> Result<EncryptionGoal, Failure> {
     let flags = &command.invocation.flags;
     let usage =
         |message: String, help: &str| Failure::invalid(Code("encryption.usage"), message, Some(help.into()));
@@ -67,7 +67,7 @@ fn enable(command: &Command<'_>) -> Result<Wanted, Failure> {
         }
         _ => return Err(usage("--provider and --kms exclude each other".into(), "leave out one of them")),
     };
-    Ok(Wanted::Enable { provider, resources: flags.list(names::RESOURCES) })
+    Ok(EncryptionGoal::Enable { provider, resources: flags.list(names::RESOURCES) })
 }
 
 fn limits(command: &Command<'_>) -> Limits {
@@ -78,9 +78,9 @@ fn limits(command: &Command<'_>) -> Limits {
     }
 }
 
-fn change(command: &Command<'_>, wanted: Wanted) -> Result<Outcome, Failure> {
+fn change(command: &Command<'_>, wanted: EncryptionGoal) -> Result<EncryptionOutcome, Failure> {
     let context = command.context;
-    if wanted != Wanted::Disable && schedule::omits_keys(context).map_err(|e| Failure::of(&e))? {
+    if wanted != EncryptionGoal::Disable && schedule::omits_keys(context).map_err(|e| Failure::of(&e))? {
         context.tell(Event::warning(
             "this node saves etcd snapshots without the keys, so they cannot be restored after a rotation or on other machines. Add \
              --with-pki: kubewright etcd snapshot schedule",

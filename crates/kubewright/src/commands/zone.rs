@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use host::Code;
 use kubeadm::token::find_kubeconfig;
 use lifecycle::zones::{
-    Capacity, Endpoint, LabelRequest, Labelled, Loss, Outcome, Part, Remaining, Verdict, Warning, Zones,
-    label, zones,
+    Capacity, Endpoint, LabelRequest, Labelled, Loss, Part, Remaining, Survival, Warning, ZoneTolerance,
+    Zones, label, zones,
 };
 use serde_json::{Value, json};
 
@@ -138,16 +138,16 @@ fn text(found: &Zones) -> String {
                 "{}\t{}\t{}\t{}\t{}\t{}\t{}\n",
                 table::cell(&loss.zone),
                 match loss.control_plane() {
-                    Outcome::Kept => "works",
-                    Outcome::Lost => "fails",
-                    Outcome::Unknown => "unknown",
+                    Survival::Kept => "works",
+                    Survival::Lost => "fails",
+                    Survival::Unknown => "unknown",
                 },
                 quorum(loss),
                 left(loss.api_servers),
                 match loss.endpoint {
-                    Outcome::Kept => "works",
-                    Outcome::Lost => "lost",
-                    Outcome::Unknown => "unknown",
+                    Survival::Kept => "works",
+                    Survival::Lost => "lost",
+                    Survival::Unknown => "unknown",
                 },
                 left(loss.dns),
                 left(loss.workers),
@@ -170,9 +170,9 @@ fn text(found: &Zones) -> String {
 
 fn quorum(loss: &Loss) -> String {
     let word = match loss.quorum {
-        Outcome::Kept => "majority",
-        Outcome::Lost => "no majority",
-        Outcome::Unknown => "unknown",
+        Survival::Kept => "majority",
+        Survival::Lost => "no majority",
+        Survival::Unknown => "unknown",
     };
     format!("{word}, {}", left(loss.etcd))
 }
@@ -185,15 +185,15 @@ fn left(remaining: Remaining) -> String {
 fn sentence(found: &Zones) -> String {
     let endpoint = found.endpoint.address();
     match found.verdict() {
-        Verdict::AnyZone => {
+        ZoneTolerance::AnyZone => {
             "The control plane is highly available: it survives the loss of any one zone.".into()
         }
-        Verdict::AnyZoneIfEndpoint => format!(
+        ZoneTolerance::AnyZoneIfEndpoint => format!(
             "The control plane survives the loss of any one zone if {endpoint} then leads to the API servers that are left."
         ),
-        Verdict::NotEveryZone => {
+        ZoneTolerance::NotEveryZone => {
             let losses = found.losses();
-            let lost = losses.iter().filter(|loss| loss.control_plane() == Outcome::Lost);
+            let lost = losses.iter().filter(|loss| loss.control_plane() == Survival::Lost);
             let zones: Vec<&str> = lost.map(|loss| loss.zone.as_str()).collect();
             let zones = table::cell(&zones.join(" or "));
             let help = match (&found.endpoint, found.control_plane_zones().len()) {
@@ -205,10 +205,10 @@ fn sentence(found: &Zones) -> String {
             };
             format!("The control plane is not highly available: it fails if zone {zones} is lost. {help}")
         }
-        Verdict::Unknown if found.names().is_empty() => {
+        ZoneTolerance::Unknown if found.names().is_empty() => {
             "No node has a zone, so nobody can tell what the loss of one means.".into()
         }
-        Verdict::Unknown => {
+        ZoneTolerance::Unknown => {
             "Nobody can tell whether the control plane survives the loss of every zone.".into()
         }
     }
@@ -219,9 +219,9 @@ fn document(found: &Zones) -> Document {
     let large = |amount: u64| Document::Number(i64::try_from(amount).unwrap_or(i64::MAX));
     let optional = |text: Option<&str>| text.map_or(Document::Null, Document::text);
     let outcome = |outcome| match outcome {
-        Outcome::Kept => Document::Bool(true),
-        Outcome::Lost => Document::Bool(false),
-        Outcome::Unknown => Document::Null,
+        Survival::Kept => Document::Bool(true),
+        Survival::Lost => Document::Bool(false),
+        Survival::Unknown => Document::Null,
     };
     let zone = |row: Row<'_>| {
         Document::Object(vec![
@@ -257,9 +257,9 @@ fn document(found: &Zones) -> Document {
         ])
     };
     let available = match found.verdict() {
-        Verdict::AnyZone => Document::Bool(true),
-        Verdict::NotEveryZone => Document::Bool(false),
-        Verdict::AnyZoneIfEndpoint | Verdict::Unknown => Document::Null,
+        ZoneTolerance::AnyZone => Document::Bool(true),
+        ZoneTolerance::NotEveryZone => Document::Bool(false),
+        ZoneTolerance::AnyZoneIfEndpoint | ZoneTolerance::Unknown => Document::Null,
     };
     let fields = [
         ("highlyAvailable", available),

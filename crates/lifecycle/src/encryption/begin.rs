@@ -13,10 +13,10 @@ use kubeadm::{Context, Event};
 
 use super::EncryptionError;
 use super::keyring::{Keyring, SECRETS};
-use super::plan::{Plan, Step, Wanted, hash};
+use super::plan::{EncryptionGoal, Plan, Step, hash};
 use super::provider::{Cipher, Provider, ProviderChoice};
 use super::resources::{Storage, refuse_elsewhere};
-use super::resume::{Limits, Outcome, carry_out};
+use super::resume::{EncryptionOutcome, Limits, carry_out};
 use super::servers::survey;
 use super::site::{Site, UsedFile};
 use super::wiring::{self, Wiring};
@@ -26,16 +26,19 @@ const OLDEST_MINOR: u64 = 34;
 
 /// A change that a user asks for.
 pub struct ChangeRequest<'a> {
-    pub wanted: Wanted,
+    pub wanted: EncryptionGoal,
     pub limits: Limits,
     pub is_confirmed: bool,
     pub answers: &'a mut dyn BufRead,
 }
 
 /// Begins a change, and carries it out as far as this node can. The same change resumes if it is unfinished; another one is replaced.
-pub async fn begin(context: Context<'_>, request: ChangeRequest<'_>) -> Result<Outcome, EncryptionError> {
+pub async fn begin(
+    context: Context<'_>,
+    request: ChangeRequest<'_>,
+) -> Result<EncryptionOutcome, EncryptionError> {
     let ChangeRequest { wanted, limits, is_confirmed, answers } = request;
-    if let Wanted::Enable { provider: Some(ProviderChoice::Kms(endpoint)), .. } = &wanted
+    if let EncryptionGoal::Enable { provider: Some(ProviderChoice::Kms(endpoint)), .. } = &wanted
         && Socket::parse(endpoint).is_none()
     {
         return Err(EncryptionError::Endpoint { endpoint: endpoint.clone() });
@@ -70,7 +73,7 @@ pub async fn begin(context: Context<'_>, request: ChangeRequest<'_>) -> Result<O
     let loaded = used.as_ref().map(|used| hash(used.content.expose()));
     let all_agree = servers.iter().all(|it| it.report.as_ref().is_ok_and(|report| report.file == loaded));
     if unfinished.is_none() && all_agree && is_settled(&plan.wanted, (&before, &first), used.as_ref()) {
-        return Ok(Outcome::NothingToDo);
+        return Ok(EncryptionOutcome::NothingToDo);
     }
     let restarts = check(&site, &first, &resources).await?;
     warn(&site, (&target, &resources), used.as_ref()).await?;
@@ -84,23 +87,23 @@ pub async fn begin(context: Context<'_>, request: ChangeRequest<'_>) -> Result<O
 
 /// The key that is to stay, and the resources that are to be encrypted too.
 fn target(
-    wanted: &Wanted,
+    wanted: &EncryptionGoal,
     before: &Keyring,
     now: Timestamp,
 ) -> Result<(Provider, Vec<String>), EncryptionError> {
     let writer = &before.writer;
     let (choice, resources) = match (wanted, writer) {
-        (Wanted::Disable, _) => return Ok((Provider::Identity, Vec::new())),
-        (Wanted::Rotate, Provider::Identity) => return Err(EncryptionError::NotEnabled),
-        (Wanted::Rotate, Provider::Static { cipher, .. }) => {
+        (EncryptionGoal::Disable, _) => return Ok((Provider::Identity, Vec::new())),
+        (EncryptionGoal::Rotate, Provider::Identity) => return Err(EncryptionError::NotEnabled),
+        (EncryptionGoal::Rotate, Provider::Static { cipher, .. }) => {
             return Ok((Provider::generate(&ProviderChoice::Static(*cipher), now)?, Vec::new()));
         }
         // The KMS changes its key itself, and values name the key that they need.
-        (Wanted::Rotate, _) if writer.plugin().is_some() => return Ok((writer.clone(), Vec::new())),
-        (Wanted::Rotate, _) => {
+        (EncryptionGoal::Rotate, _) if writer.plugin().is_some() => return Ok((writer.clone(), Vec::new())),
+        (EncryptionGoal::Rotate, _) => {
             return Err(EncryptionError::Unsupported("values of KMS v1 do not name their key".into()));
         }
-        (Wanted::Enable { provider, resources }, _) => (provider, resources),
+        (EncryptionGoal::Enable { provider, resources }, _) => (provider, resources),
     };
     let kept = match choice {
         None => Some(writer).filter(|writer| **writer != Provider::Identity),
@@ -118,13 +121,17 @@ fn target(
 }
 
 /// Whether the cluster is as a user wants it. `first` is the keyring of the first step.
-fn is_settled(wanted: &Wanted, (before, first): (&Keyring, &Keyring), used: Option<&UsedFile>) -> bool {
+fn is_settled(
+    wanted: &EncryptionGoal,
+    (before, first): (&Keyring, &Keyring),
+    used: Option<&UsedFile>,
+) -> bool {
     match wanted {
-        Wanted::Enable { .. } => {
+        EncryptionGoal::Enable { .. } => {
             used.is_some_and(UsedFile::is_managed) && first == before && before.providers().count() == 1
         }
-        Wanted::Rotate => false,
-        Wanted::Disable => before.resources.is_empty(),
+        EncryptionGoal::Rotate => false,
+        EncryptionGoal::Disable => before.resources.is_empty(),
     }
 }
 
@@ -174,14 +181,14 @@ async fn warn(
 }
 
 fn question(
-    wanted: &Wanted,
+    wanted: &EncryptionGoal,
     (first, target): (&Keyring, &Provider),
     restarts: bool,
     replaces: bool,
 ) -> String {
     let resources = if first.resources.is_empty() { SECRETS.to_owned() } else { first.resources.join(", ") };
     let mut lines = vec![match wanted {
-        Wanted::Disable => format!("All {resources} will be stored in etcd without encryption."),
+        EncryptionGoal::Disable => format!("All {resources} will be stored in etcd without encryption."),
         _ => format!("All {resources} will be encrypted in etcd with {}.", target.key()),
     }];
     let dropped = first.providers().map(Provider::key).filter(|key| key.encrypts() && *key != target.key());
@@ -204,7 +211,7 @@ mod tests {
     use super::*;
 
     /// The key that stays, with `NEW` for a generated name, and the resources that are added.
-    fn chosen(wanted: &Wanted, before: &str) -> String {
+    fn chosen(wanted: &EncryptionGoal, before: &str) -> String {
         let before = keyring(before);
         let (target, resources) = target(wanted, &before, now()).unwrap();
         let key = target.key().to_string();
@@ -215,7 +222,7 @@ mod tests {
 
     #[test]
     fn enable_keeps_a_key_of_the_provider_that_is_asked_for() {
-        let enable = |provider| Wanted::Enable { provider, resources: Vec::new() };
+        let enable = |provider| EncryptionGoal::Enable { provider, resources: Vec::new() };
         let cipher = |cipher| enable(Some(ProviderChoice::Static(cipher)));
         let kms = |endpoint: &str| enable(Some(ProviderChoice::Kms(endpoint.into())));
         assert_eq!(chosen(&enable(None), "secrets = identity"), "secretbox:NEW [\"secrets\"]");
@@ -229,9 +236,9 @@ mod tests {
 
     #[test]
     fn rotate_keeps_the_provider() {
-        assert_eq!(chosen(&Wanted::Rotate, "secrets = a"), "aescbc:NEW []");
-        assert_eq!(chosen(&Wanted::Rotate, "secrets = kms"), "kms:kms []");
-        let plain = target(&Wanted::Rotate, &Keyring::default(), now());
+        assert_eq!(chosen(&EncryptionGoal::Rotate, "secrets = a"), "aescbc:NEW []");
+        assert_eq!(chosen(&EncryptionGoal::Rotate, "secrets = kms"), "kms:kms []");
+        let plain = target(&EncryptionGoal::Rotate, &Keyring::default(), now());
         assert!(matches!(plain, Err(EncryptionError::NotEnabled)));
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Each of these is the same change, from the keys that the cluster has to one other key, in the steps of [`Step`]. A step ends when
 //! every API server reports the hash of its file. The cluster keeps the plan, so [`resume`] on any control-plane node does what is due
-//! there. To change a whole cluster, call [`begin`] on one node, then [`resume`] on the nodes that [`Outcome::Awaited`] names, until
+//! there. To change a whole cluster, call [`begin`] on one node, then [`resume`] on the nodes that [`EncryptionOutcome::Awaited`] names, until
 //! none is named.
 
 mod begin;
@@ -22,7 +22,7 @@ mod wiring;
 pub use begin::{ChangeRequest, begin};
 pub use error::EncryptionError;
 pub(crate) use plan::CONFIG_MAP as PLAN;
-pub use plan::{Step, Wanted};
+pub use plan::{EncryptionGoal, Step};
 pub use provider::{Cipher, ProviderChoice};
-pub use resume::{Limits, Outcome, resume};
+pub use resume::{EncryptionOutcome, Limits, resume};
 pub use status::{ResourceStatus, ServerState, ServerStatus, Status, status};

@@ -25,7 +25,7 @@ const ENTRY: &str = "plan-v1";
 /// What a user asks for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Wanted {
+pub enum EncryptionGoal {
     /// Encrypt these resources, besides those that are encrypted already.
     Enable {
         /// `None`: the provider that the cluster has, or else secretbox.
@@ -39,7 +39,7 @@ pub enum Wanted {
     Disable,
 }
 
-impl Wanted {
+impl EncryptionGoal {
     /// The name of the command.
     pub fn verb(&self) -> &'static str {
         match self {
@@ -86,7 +86,7 @@ impl Step {
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Plan {
-    pub wanted: Wanted,
+    pub wanted: EncryptionGoal,
     pub step: Step,
     /// The node that restarts its API server, or did so last.
     pub restarting: Option<String>,
@@ -113,7 +113,7 @@ pub(super) fn hex(bytes: &[u8]) -> String {
 impl Plan {
     /// Plans the change to a target, which also encrypts further resources. It takes the place of an unfinished plan.
     pub fn new(
-        wanted: Wanted,
+        wanted: EncryptionGoal,
         before: &Keyring,
         (target, resources): (&Provider, &[String]),
         unfinished: Option<&Self>,
@@ -233,7 +233,7 @@ mod tests {
     use super::*;
 
     fn plan(before: &str, target: &str, unfinished: Option<&Plan>) -> Plan {
-        Plan::new(Wanted::Rotate, &keyring(before), (&key(target), &[]), unfinished).unwrap()
+        Plan::new(EncryptionGoal::Rotate, &keyring(before), (&key(target), &[]), unfinished).unwrap()
     }
 
     fn names(keyring: Result<Keyring, Fault>) -> String {
@@ -264,7 +264,10 @@ mod tests {
 
     #[test]
     fn a_key_whose_name_another_key_has_cannot_stay() {
-        assert!(Plan::new(Wanted::Rotate, &keyring("secrets = a a/other"), (&key("a"), &[]), None).is_err());
+        assert!(
+            Plan::new(EncryptionGoal::Rotate, &keyring("secrets = a a/other"), (&key("a"), &[]), None)
+                .is_err()
+        );
     }
 
     #[test]

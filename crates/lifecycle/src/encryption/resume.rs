@@ -38,7 +38,7 @@ pub struct Limits {
 
 /// How a run has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum EncryptionOutcome {
     /// The cluster is as wanted, and no change is unfinished.
     NothingToDo,
     /// All API servers have this key alone.
@@ -52,14 +52,14 @@ pub enum Outcome {
 }
 
 /// Does what is due on this node in the change that is unfinished, if there is one.
-pub async fn resume(context: Context<'_>, limits: Limits) -> Result<Outcome, EncryptionError> {
+pub async fn resume(context: Context<'_>, limits: Limits) -> Result<EncryptionOutcome, EncryptionError> {
     let site = Site::observe(context, limits.server).await?;
     let _lock = lock::host_wide(context, "encryption continue")?;
     carry_out(&site, limits).await
 }
 
 /// Each round reads the plan again, because other nodes change it too.
-pub(super) async fn carry_out(site: &Site<'_>, limits: Limits) -> Result<Outcome, EncryptionError> {
+pub(super) async fn carry_out(site: &Site<'_>, limits: Limits) -> Result<EncryptionOutcome, EncryptionError> {
     let (mut target, mut rewritten, mut announced) = (None, 0, None);
     let mut waiting: Option<(Step, Vec<String>, Deadline<'_>)> = None;
     while let Some(plan) = Plan::load(site).await? {
@@ -82,7 +82,7 @@ pub(super) async fn carry_out(site: &Site<'_>, limits: Limits) -> Result<Outcome
             rewritten += end_step(site, plan, (&now, &last)).await?;
             continue;
         }
-        let Some(limit) = limits.others else { return Ok(Outcome::Awaited { step, nodes }) };
+        let Some(limit) = limits.others else { return Ok(EncryptionOutcome::Awaited { step, nodes }) };
         let earlier = waiting.take().filter(|(earlier, ..)| *earlier == step);
         if earlier.as_ref().is_none_or(|(_, earlier, _)| *earlier != nodes) {
             site.context
@@ -95,7 +95,7 @@ pub(super) async fn carry_out(site: &Site<'_>, limits: Limits) -> Result<Outcome
         waiting = Some((step, nodes, deadline));
         sleep(PAUSE).await;
     }
-    Ok(target.map_or(Outcome::NothingToDo, |key| Outcome::Finished { key, rewritten }))
+    Ok(target.map_or(EncryptionOutcome::NothingToDo, |key| EncryptionOutcome::Finished { key, rewritten }))
 }
 
 /// What has become of a step on this node.

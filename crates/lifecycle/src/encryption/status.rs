@@ -10,7 +10,7 @@ use kubeadm::Context;
 
 use super::EncryptionError;
 use super::keyring::{Keyring, SECRETS};
-use super::plan::{Plan, Step, Wanted, hash};
+use super::plan::{EncryptionGoal, Plan, Step, hash};
 use super::resources::Storage;
 use super::servers::survey;
 use super::site::{Site, UsedFile};
@@ -25,7 +25,7 @@ pub struct Status {
     /// The keys in the file, the one that writes first.
     pub keys: Vec<KeyName>,
     /// The change that is not finished.
-    pub change: Option<(Wanted, Step)>,
+    pub change: Option<(EncryptionGoal, Step)>,
     pub servers: Vec<ServerStatus>,
     /// Secrets, and all other encrypted resources.
     pub resources: Vec<ResourceStatus>,

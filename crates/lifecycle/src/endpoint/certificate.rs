@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cluster::api::endpoint::local_url;
 use cluster::kube::{Deadline, Poll};
-use kubeadm::certs::{Outcome, rename_api_server};
+use kubeadm::certs::{RenewalOutcome, rename_api_server};
 
 use super::EndpointError;
 use super::endpoint_host::EndpointHost;
@@ -16,7 +16,7 @@ const CERTIFICATE_RELOAD_TIMEOUT: Duration = Duration::from_secs(90);
 /// Adds a name to the API server's certificate, and waits until the server uses it. The server is not restarted.
 pub(super) async fn add(site: &EndpointHost<'_>, name: &str) -> Result<(), EndpointError> {
     let outcome = rename_api_server(site.context, &site.cluster, |identity| identity.add(name))?;
-    if let Some(Outcome::External { .. }) = outcome {
+    if let Some(RenewalOutcome::External { .. }) = outcome {
         return Err(EndpointError::SignedElsewhere { name: name.to_owned() });
     }
     let own = local_url(&site.local);
@@ -37,7 +37,9 @@ pub(super) async fn add(site: &EndpointHost<'_>, name: &str) -> Result<(), Endpo
 pub(super) fn remove(site: &EndpointHost<'_>, name: &str) -> Result<(), EndpointError> {
     let outcome = rename_api_server(site.context, &site.cluster, |identity| identity.take(name))?;
     match outcome {
-        Some(Outcome::External { .. }) => Err(EndpointError::SignedElsewhere { name: name.to_owned() }),
+        Some(RenewalOutcome::External { .. }) => {
+            Err(EndpointError::SignedElsewhere { name: name.to_owned() })
+        }
         _ => Ok(()),
     }
 }

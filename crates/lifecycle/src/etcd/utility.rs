@@ -9,7 +9,7 @@ use cluster::api::image_reference::tag;
 use cri::{Limits, Program, Runtime};
 use host::{Host, Observe};
 use kubeadm::Context;
-use kubeadm::actions::components::trial::{self, Outcome};
+use kubeadm::actions::components::trial::{self, TrialResult};
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 
 use super::restore::RestoreError;
@@ -117,12 +117,12 @@ async fn works(
     let program = candidate.run(&["version".to_owned()], Vec::new(), Vec::new());
     let outcome = trial::try_once(host, runtime, &program, site.cgroup_driver).await?;
     let works = match outcome {
-        Outcome::Done(log) => {
+        TrialResult::Done(log) => {
             let told = trial::read_log(host, &log, told_version).await;
             is_of_series(version(&site.image), told)
         }
-        Outcome::Refused(_) => false,
-        Outcome::Unclear => true,
+        TrialResult::Refused(_) => false,
+        TrialResult::Unclear => true,
     };
     trial::clear(host);
     Ok(works)

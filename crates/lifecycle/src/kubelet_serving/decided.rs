@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use cluster::api::dns_name::is_valid_subdomain;
 use kubeadm::context::event::Item;
 
-use super::{RequestState, ServingRequest, Verdict};
+use super::{CsrDecision, RequestState, ServingRequest};
 
 /// Formats an untrusted name. An invalid one is quoted, because spaces or line breaks could pass for several columns or lines.
 pub fn name_of_others(name: &str) -> Cow<'_, str> {
@@ -18,14 +18,14 @@ pub(super) fn item(request: &ServingRequest) -> Item {
     let (outcome, text) = match (request.state, request.verdict) {
         (RequestState::Approved | RequestState::Issued, _) => ("approved", "approved".to_owned()),
         (RequestState::Refused, _) => ("refused", "refused".to_owned()),
-        (RequestState::Pending, Verdict::Unconfirmed) if is_valid_subdomain(&name) => (
+        (RequestState::Pending, CsrDecision::Unconfirmed) if is_valid_subdomain(&name) => (
             "pending",
             format!(
                 "not approved: {faults}; if the address is right, approve the request: kubewright certs kubelet-serving approve {name}"
             ),
         ),
         // No kubelet names its CSR like this, and the user should not be invited to paste such a name into a shell.
-        (RequestState::Pending, Verdict::Unconfirmed) => (
+        (RequestState::Pending, CsrDecision::Unconfirmed) => (
             "pending",
             format!(
                 "not approved: {faults}; find out who has sent this request: no kubelet gives it such a name"
@@ -48,7 +48,7 @@ mod tests {
             node: node.into(),
             names: Vec::new(),
             state: RequestState::Pending,
-            verdict: Verdict::Unconfirmed,
+            verdict: CsrDecision::Unconfirmed,
             faults: vec![fault.into()],
         }
     }

@@ -21,7 +21,7 @@ use kubeadm::observed::this_node;
 use kubeadm::{Context, Event};
 use serde_json::{Value, json};
 
-use super::{ServingError, Wanted, approve, open};
+use super::{CsrSelection, ServingError, approve, open};
 
 const CONFIG_MAP: &str = "kubelet-config";
 const MODE: u32 = 0o644;
@@ -113,7 +113,7 @@ async fn approve_and_survey(
     request: &EnableRequest,
 ) -> Result<Vec<NodeServing>, ServingError> {
     let quiet = Context { reporter: &WithoutProgress(context.reporter), ..context };
-    match approve(quiet, &request.kubeconfig, &Wanted::Pending).await {
+    match approve(quiet, &request.kubeconfig, &CsrSelection::Pending).await {
         // If the refused CSR is a kubelet's, the survey shows which node is affected.
         Ok(_) | Err(ServingError::Refused { .. }) => survey(client).await,
         Err(e) => Err(e),

@@ -43,14 +43,14 @@ pub struct ServingRequest {
     /// The requested DNS names and IP addresses.
     pub names: Vec<String>,
     pub state: RequestState,
-    pub verdict: Verdict,
+    pub verdict: CsrDecision,
     /// The reasons why the CSR is not approved automatically.
     pub faults: Vec<String>,
 }
 
 /// Whether a CSR may be approved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum CsrDecision {
     /// The CSR is approved automatically: all its names are known to be the node's.
     Fit,
     /// An administrator must approve the CSR by name, and so confirm names that only the node itself claims.
@@ -71,7 +71,7 @@ pub enum RequestState {
 
 /// Which requests are approved.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Wanted {
+pub enum CsrSelection {
     /// Every pending CSR without a fault.
     Pending,
     /// The CSRs with these names. Their nodes' new names and addresses count as confirmed.
@@ -92,17 +92,17 @@ pub async fn list(context: Context<'_>, kubeconfig: &Path) -> Result<Vec<Serving
 pub async fn approve(
     context: Context<'_>,
     kubeconfig: &Path,
-    wanted: &Wanted,
+    wanted: &CsrSelection,
 ) -> Result<Vec<ServingRequest>, ServingError> {
     let client = open(context, kubeconfig).await?;
     let (mut all, mut nodes) = read(context, &client).await?;
-    if let Wanted::Named(names) = wanted {
+    if let CsrSelection::Named(names) = wanted {
         if let Some(name) = names.iter().find(|name| !all.iter().any(|(request, _)| request.name == **name)) {
             return Err(ServingError::Absent { name: name.clone() });
         }
         all.retain(|(request, _)| names.contains(&request.name));
         // Refuse all if one is unfit: a user who names CSRs expects all of them to be approved.
-        if let Some((request, _)) = all.iter().find(|(request, _)| request.verdict == Verdict::Unfit) {
+        if let Some((request, _)) = all.iter().find(|(request, _)| request.verdict == CsrDecision::Unfit) {
             let mut objections = request.names.iter().filter_map(|it| nodes.objection(&request.node, it));
             let holder = objections.find_map(|objection| match objection {
                 Objection::Forbidden { holder, .. } => holder,
@@ -113,7 +113,7 @@ pub async fn approve(
         }
     }
     all.retain(|(request, _)| request.state == RequestState::Pending);
-    if matches!(wanted, Wanted::Named(_)) {
+    if matches!(wanted, CsrSelection::Named(_)) {
         confirm(&mut nodes, all.iter().map(|(request, _)| request));
     }
     notes::write(&client, &nodes.changes).await?;
@@ -138,7 +138,7 @@ pub async fn approve(
 
 /// Records the names that an administrator confirms by naming CSRs. If a node has several CSRs, all their names count.
 fn confirm<'a>(nodes: &mut Nodes, requests: impl Iterator<Item = &'a ServingRequest> + Clone) {
-    let unconfirmed = requests.clone().filter(|request| request.verdict == Verdict::Unconfirmed);
+    let unconfirmed = requests.clone().filter(|request| request.verdict == CsrDecision::Unconfirmed);
     for node in unconfirmed.map(|request| &request.node).collect::<BTreeSet<_>>() {
         let of_node = requests.clone().filter(|request| request.node == *node);
         let names: Vec<String> = of_node.flat_map(|request| request.names.clone()).collect();
@@ -160,7 +160,7 @@ async fn decide(
     let mut attempt = 1;
     loop {
         let mut request = verdict::request(&object, nodes);
-        if request.state != RequestState::Pending || request.verdict != Verdict::Fit {
+        if request.state != RequestState::Pending || request.verdict != CsrDecision::Fit {
             return Ok(Some(request));
         }
         let path = ObjectPath::of(&object)?;

@@ -125,15 +125,15 @@ impl Cluster {
         Self { state, testbed: Testbed::new(machine) }
     }
 
-    fn approve(&self, wanted: &Wanted) -> Result<Vec<(String, RequestState)>, String> {
+    fn approve(&self, wanted: &CsrSelection) -> Result<Vec<(String, RequestState)>, String> {
         let approve = async |context: Context<'_>| approve(context, Path::new("/k.conf"), wanted).await;
         let decided = self.testbed.run(approve).0.map_err(|e| Diagnostic::of(&e).one_line())?;
         Ok(decided.into_iter().map(|request| (request.name, request.state)).collect())
     }
 }
 
-fn named(name: &str) -> Wanted {
-    Wanted::Named(vec![name.into()])
+fn named(name: &str) -> CsrSelection {
+    CsrSelection::Named(vec![name.into()])
 }
 
 #[test]
@@ -142,7 +142,7 @@ fn a_node_that_changes_its_addresses_waits_for_a_person() {
     state.ask("first", "a", [10, 0, 0, 5]);
     let cluster = Cluster::new(state);
     let approved = |name: &str| Ok(vec![(name.to_owned(), RequestState::Approved)]);
-    assert_eq!(cluster.approve(&Wanted::Pending), approved("first"));
+    assert_eq!(cluster.approve(&CsrSelection::Pending), approved("first"));
     {
         let mut state = cluster.state.lock().unwrap();
         assert_eq!(state.notes, Some(json!({ "a": "a 10.0.0.5" })));
@@ -150,7 +150,7 @@ fn a_node_that_changes_its_addresses_waits_for_a_person() {
         state.ask("second", "a", [10, 0, 0, 6]);
     }
     let waits = Ok(vec![("second".to_owned(), RequestState::Pending)]);
-    assert_eq!(cluster.approve(&Wanted::Pending), waits);
+    assert_eq!(cluster.approve(&CsrSelection::Pending), waits);
     assert_eq!(cluster.approve(&named("second")), approved("second"));
     assert_eq!(cluster.state.lock().unwrap().notes, Some(json!({ "a": "a 10.0.0.6" })));
 }
@@ -165,7 +165,7 @@ fn all_that_is_named_of_a_node_is_confirmed() {
     let cluster = Cluster::new(state);
     let names = ["first", "second", "third"].map(str::to_owned);
     let approved = names.clone().map(|name| (name, RequestState::Approved));
-    assert_eq!(cluster.approve(&Wanted::Named(names.into())), Ok(approved.into()));
+    assert_eq!(cluster.approve(&CsrSelection::Named(names.into())), Ok(approved.into()));
     let notes = cluster.state.lock().unwrap().notes.clone();
     assert_eq!(notes, Some(json!({ "a": "a 10.0.0.5 10.0.0.6 10.0.0.7" })));
 }
@@ -175,7 +175,7 @@ fn nobody_confirms_that_a_node_is_an_api_server() {
     let mut state = State { nodes: vec![node("a", &["10.0.0.1", "a"])], ..State::default() };
     state.ask("evil", "a", [10, 0, 0, 1]);
     let cluster = Cluster::new(state);
-    assert_eq!(cluster.approve(&Wanted::Pending), Ok(vec![("evil".to_owned(), RequestState::Pending)]));
+    assert_eq!(cluster.approve(&CsrSelection::Pending), Ok(vec![("evil".to_owned(), RequestState::Pending)]));
     let refused = cluster.approve(&named("evil"));
     let reason = "the certificate signing request \"evil\" asks for something that its node may not have: 10.0.0.1 belongs to the API servers";
     assert_eq!(refused, Err(reason.to_owned()));
@@ -206,7 +206,7 @@ fn all_are_approved_although_others_approve_as_well() {
     state.ask("second", "a", [10, 0, 0, 5]);
     let cluster = Cluster::new(state);
     let approved = ["first", "second"].map(|name| (name.to_owned(), RequestState::Approved));
-    assert_eq!(cluster.approve(&Wanted::Pending), Ok(approved.into()));
+    assert_eq!(cluster.approve(&CsrSelection::Pending), Ok(approved.into()));
 }
 
 #[test]
@@ -216,7 +216,7 @@ fn an_odd_request_keeps_no_other_waiting() {
         state.ask(name, "a", [10, 0, 0, 5]);
     }
     let cluster = Cluster::new(state);
-    let refused = cluster.approve(&Wanted::Pending).unwrap_err();
+    let refused = cluster.approve(&CsrSelection::Pending).unwrap_err();
     assert!(
         refused.starts_with("the API server refused to approve the certificate signing requests \"refused;")
     );

@@ -7,7 +7,7 @@ use pki::CertificateRequest;
 use serde_json::Value;
 
 use super::nodes::{Nodes, Objection};
-use super::{RequestState, ServingRequest, Verdict};
+use super::{CsrDecision, RequestState, ServingRequest};
 
 /// The signer of the kubelets' serving certificates.
 pub(super) const SIGNER: &str = "kubernetes.io/kubelet-serving";
@@ -46,9 +46,9 @@ pub(super) fn request(object: &Value, nodes: &Nodes) -> ServingRequest {
         }
     }
     let verdict = match (faults.is_empty(), unconfirmed.is_empty()) {
-        (true, true) => Verdict::Fit,
-        (true, false) => Verdict::Unconfirmed,
-        (false, _) => Verdict::Unfit,
+        (true, true) => CsrDecision::Fit,
+        (true, false) => CsrDecision::Unconfirmed,
+        (false, _) => CsrDecision::Unfit,
     };
     faults.extend(unconfirmed);
     ServingRequest {
@@ -128,14 +128,18 @@ mod tests {
         let request = ask("system:node:a", identity(), &USAGES);
         assert_eq!((request.node.as_str(), request.state), ("a", RequestState::Pending));
         assert_eq!(request.names, ["a", "10.0.0.5"]);
-        assert_eq!((request.verdict, request.faults), (Verdict::Fit, Vec::new()));
+        assert_eq!((request.verdict, request.faults), (CsrDecision::Fit, Vec::new()));
     }
 
     #[test]
     fn forged_requests_are_told_apart() {
         let check = |user: &str, identity: Identity, usages: &[&str], expected: &str| {
             let found = ask(user, identity, usages);
-            assert_eq!((found.verdict, found.faults), (Verdict::Unfit, vec![expected.to_owned()]), "{user}");
+            assert_eq!(
+                (found.verdict, found.faults),
+                (CsrDecision::Unfit, vec![expected.to_owned()]),
+                "{user}"
+            );
         };
         let api_server = Identity { dns_names: vec!["kubernetes".into()], ..identity() };
         check("system:node:a", api_server, &USAGES, "kubernetes belongs to the API servers");
@@ -166,13 +170,13 @@ mod tests {
         let fit = pem(&identity());
         let other = pem(&Identity { dns_names: vec!["kubernetes".into()], ..identity() });
         let (begin, rest) = other.split_once('\n').unwrap();
-        let check = |text: &str, expected: Verdict| {
+        let check = |text: &str, expected: CsrDecision| {
             assert_eq!(ask_by("system:node:a", text, &USAGES).verdict, expected, "{text}");
         };
-        check(&format!("\n{fit}\n"), Verdict::Fit);
-        check(&format!("{begin}\n-----END a: b\n{rest}{fit}"), Verdict::Unfit);
-        check(&format!("{fit}{other}"), Verdict::Unfit);
-        check(&format!("a comment\n{fit}"), Verdict::Unfit);
+        check(&format!("\n{fit}\n"), CsrDecision::Fit);
+        check(&format!("{begin}\n-----END a: b\n{rest}{fit}"), CsrDecision::Unfit);
+        check(&format!("{fit}{other}"), CsrDecision::Unfit);
+        check(&format!("a comment\n{fit}"), CsrDecision::Unfit);
     }
 
     #[test]
@@ -183,7 +187,7 @@ mod tests {
             &USAGES,
         );
         let reason = "10.0.0.6 is new: until now the node had a, 10.0.0.5".to_owned();
-        assert_eq!((found.verdict, found.faults), (Verdict::Unconfirmed, vec![reason]));
+        assert_eq!((found.verdict, found.faults), (CsrDecision::Unconfirmed, vec![reason]));
     }
 
     #[test]

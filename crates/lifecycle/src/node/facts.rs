@@ -20,9 +20,9 @@ use kubeadm::plan::{Record, RunState};
 use kubeadm::preflight::listener;
 use serde::{Deserialize, Serialize};
 
+use super::drift::is_unsettled;
 pub use super::prepare::facts::INTERFACE;
 use super::prepare::{facts, sign_of_use};
-use super::settled::is_unsettled;
 use crate::endpoint::{proxy, reaches};
 
 /// What can be finished by giving the same command again.

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::error::NodeError;
 use super::facts::HostFacts;
-use super::marks::Marks;
+use super::labels_and_taints::Marks;
 use super::remove::administrator;
 use super::shared_settings::has_old_settings;
 

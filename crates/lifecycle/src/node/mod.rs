@@ -2,18 +2,18 @@
 
 mod cgroup_driver;
 pub mod check;
+pub mod drift;
 mod error;
 pub mod facts;
+pub mod host_lock;
 mod known;
-pub mod marks;
+pub mod labels_and_taints;
 pub mod own_settings;
 mod packages;
 pub mod prepare;
 pub mod reach;
 mod remove;
-pub mod settled;
 pub mod shared_settings;
-pub mod turn;
 pub(crate) mod unfinished;
 
 pub use cgroup_driver::{MigrateRequest, Migration, migrate_cgroup_driver};

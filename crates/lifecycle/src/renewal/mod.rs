@@ -16,7 +16,7 @@ use kubeadm::context::lock;
 use kubeadm::control_plane::certificate_timers;
 use kubeadm::observed::this_node::has_control_plane;
 
-use crate::node::turn::{Reservation, Turn, reserve_cluster};
+use crate::node::host_lock::{Reservation, Turn, reserve_cluster};
 use crate::node::unfinished::unfinished;
 
 pub use error::RenewalError;

@@ -7,7 +7,7 @@ use kubeadm::actions::node::settled_notes;
 use kubeadm::{Context, Event};
 
 use crate::node::NodeError;
-use crate::node::settled::{self, Edit};
+use crate::node::drift::{self, Edit};
 
 /// Notes what others have changed so far. `None`: `cluster apply` does not manage this node.
 pub(super) async fn begin(context: Context<'_>) -> Option<BTreeSet<Edit>> {
@@ -15,8 +15,8 @@ pub(super) async fn begin(context: Context<'_>) -> Option<BTreeSet<Edit>> {
         return None;
     }
     let noted = async {
-        let edits = settled::edits(context).await?.into_iter().collect();
-        settled::begin(context, &edits).await.map(|()| edits)
+        let edits = drift::edits(context).await?.into_iter().collect();
+        drift::begin(context, &edits).await.map(|()| edits)
     };
     noted.await.inspect_err(|e| warn(context, e)).ok()
 }
@@ -24,7 +24,7 @@ pub(super) async fn begin(context: Context<'_>) -> Option<BTreeSet<Edit>> {
 /// Accepts all changes but those that [`begin`] has found.
 pub(super) async fn end(context: Context<'_>, edits_of_others: Option<BTreeSet<Edit>>) {
     if let Some(edits) = edits_of_others
-        && let Err(e) = settled::settle(context, &edits).await
+        && let Err(e) = drift::settle(context, &edits).await
     {
         warn(context, &e);
     }

@@ -15,7 +15,7 @@ use super::node::{ControlPlaneNode, RESTART_TIMEOUT};
 use super::record::Record;
 use super::run::{Run, begin};
 use super::trial::{Baseline, Watch};
-use super::{Outcome, Phase, Root, RotationError, turned_away, workloads};
+use super::{Phase, Root, RotationError, RotationOutcome, turned_away, workloads};
 
 /// Time between two looks at the API server's counters.
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
@@ -38,11 +38,11 @@ pub async fn finish(
     context: Context<'_>,
     request: &FinishRequest,
     answers: &mut dyn BufRead,
-) -> Result<Outcome, RotationError> {
+) -> Result<RotationOutcome, RotationError> {
     let _lock = begin(context)?;
     let node = ControlPlaneNode::observe(context)?.ok_or(RotationError::NoControlPlane)?;
     node.complete_interrupted_step().await?;
-    let Some(mut run) = Run::open(node, None).await? else { return Ok(Outcome::NotUnderWay) };
+    let Some(mut run) = Run::open(node, None).await? else { return Ok(RotationOutcome::NotUnderWay) };
     let outcome = run.advance().await?;
     if run.phase() == Phase::Done {
         return Ok(outcome);

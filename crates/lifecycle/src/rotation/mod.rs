@@ -42,7 +42,7 @@ use serde::{Deserialize, Serialize};
 pub use dependents::{Dependents, StalePod};
 pub use error::RotationError;
 pub use finish::{FinishRequest, finish};
-pub use progress::{Next, NodeProgress, Outcome, Progress, Step, reminder, status};
+pub use progress::{Next, NodeProgress, Progress, RotationOutcome, Step, reminder, status};
 pub use root::Root;
 pub use run::{abort, resume};
 pub use start::{StartRequest, start};

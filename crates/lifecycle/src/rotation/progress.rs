@@ -12,7 +12,7 @@ use super::{Phase, Root, RotationError};
 
 /// What a command has come to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum RotationOutcome {
     NotUnderWay,
     UnderWay(Progress),
     /// The rotation has just ended on all nodes.

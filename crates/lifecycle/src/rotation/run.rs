@@ -16,17 +16,20 @@ use super::members::Members;
 use super::node::ControlPlaneNode;
 use super::record::Record;
 use super::state::NodeState;
-use super::{Outcome, Phase, Progress, Root, RotationError, old_copies, published, transfer, worker};
+use super::{Phase, Progress, Root, RotationError, RotationOutcome, old_copies, published, transfer, worker};
 use crate::node::unfinished::unfinished;
 
 /// Takes this node as far as it can go before `finish`. A control-plane node needs the certificate key the first time.
-pub async fn resume(context: Context<'_>, key: Option<&CertificateKey>) -> Result<Outcome, RotationError> {
+pub async fn resume(
+    context: Context<'_>,
+    key: Option<&CertificateKey>,
+) -> Result<RotationOutcome, RotationError> {
     let _lock = begin(context)?;
     let Some(node) = ControlPlaneNode::observe(context)? else { return worker::follow(context).await };
     node.complete_interrupted_step().await?;
     match Run::open(node, key).await? {
         Some(mut run) => run.advance().await,
-        None => Ok(Outcome::NotUnderWay),
+        None => Ok(RotationOutcome::NotUnderWay),
     }
 }
 
@@ -35,7 +38,7 @@ pub async fn abort(
     context: Context<'_>,
     is_agreed: bool,
     answers: &mut dyn BufRead,
-) -> Result<Outcome, RotationError> {
+) -> Result<RotationOutcome, RotationError> {
     let _lock = begin(context)?;
     let node = ControlPlaneNode::observe(context)?.ok_or(RotationError::NoControlPlane)?;
     let mut run = Run::find(node).await?.ok_or(RotationError::NotUnderWay)?;
@@ -166,7 +169,7 @@ impl<'a> Run<'a> {
     }
 
     /// Takes every step that needs no `finish`.
-    pub async fn advance(&mut self) -> Result<Outcome, RotationError> {
+    pub async fn advance(&mut self) -> Result<RotationOutcome, RotationError> {
         let mut members = Members::observe(&self.client, &self.record).await?;
         loop {
             let phase = self.next_phase(&members);
@@ -177,7 +180,7 @@ impl<'a> Run<'a> {
             members = self.note_what_all_have_reached().await?;
             if self.next_phase(&members) == phase {
                 self.warn_of_other_files()?;
-                return Ok(Outcome::UnderWay(Progress::of(&self.record, &members)));
+                return Ok(RotationOutcome::UnderWay(Progress::of(&self.record, &members)));
             }
         }
     }
@@ -229,15 +232,15 @@ impl<'a> Run<'a> {
     }
 
     /// The last node to be done removes the replaced keys from the objects of the cluster.
-    async fn end(&mut self) -> Result<Outcome, RotationError> {
+    async fn end(&mut self) -> Result<RotationOutcome, RotationError> {
         let Self { record, client, .. } = self;
         let members = Members::observe(client, record).await?;
         if !members.before(Phase::Done, record).is_empty() {
-            return Ok(Outcome::UnderWay(Progress::of(record, &members)));
+            return Ok(RotationOutcome::UnderWay(Progress::of(record, &members)));
         }
         published::remove_replaced(client, record).await?;
         Record::delete(client).await?;
-        Ok(Outcome::Ended { is_aborted: record.is_aborted })
+        Ok(RotationOutcome::Ended { is_aborted: record.is_aborted })
     }
 
     /// Names the files of this node that the rotation cannot change.

@@ -17,7 +17,7 @@ use super::node::ControlPlaneNode;
 use super::record::Record;
 use super::run::{Run, begin};
 use super::state::NodeState;
-use super::{Outcome, Phase, Root, RotationError, published, transfer};
+use super::{Phase, Root, RotationError, RotationOutcome, published, transfer};
 use crate::encryption;
 
 /// What to rotate.
@@ -35,7 +35,7 @@ pub async fn start(
     context: Context<'_>,
     request: &StartRequest,
     answers: &mut dyn BufRead,
-) -> Result<Outcome, RotationError> {
+) -> Result<RotationOutcome, RotationError> {
     let _lock = begin(context)?;
     let node = ControlPlaneNode::observe(context)?.ok_or(RotationError::NoControlPlane)?;
     node.complete_interrupted_step().await?;

@@ -27,7 +27,7 @@ use super::keys::Succession;
 use super::new_file::{self, NewFile};
 use super::node::RESTART_TIMEOUT;
 use super::record::{API_TIMEOUT, Record, patiently};
-use super::{Outcome, Root, RotationError, drift, old_copies};
+use super::{Root, RotationError, RotationOutcome, drift, old_copies};
 
 /// Timeout for a certificate to be approved and signed. The approver of serving certificates runs every 20 s.
 const SIGNING_TIMEOUT: Duration = Duration::from_secs(120);
@@ -36,7 +36,7 @@ const SIGNING_ATTEMPTS: usize = 5;
 const SIGNING_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Moves this worker node to the CA that stays, if all control-plane nodes sign with it.
-pub(super) async fn follow(context: Context<'_>) -> Result<Outcome, RotationError> {
+pub(super) async fn follow(context: Context<'_>) -> Result<RotationOutcome, RotationError> {
     let host = context.host;
     let name = this_node::name_on_disk(host).ok_or(RotationError::NoNode)?;
     let client = kubelet_client(host, None).await?;
@@ -47,9 +47,9 @@ pub(super) async fn follow(context: Context<'_>) -> Result<Outcome, RotationErro
     };
     let Some(record) = record else { return catch_up(context, &client).await };
     let Some(ca) = record.cas.get(&Root::Cluster).filter(|_| !record.is_aborted_early()) else {
-        return Ok(Outcome::WorkerFollows);
+        return Ok(RotationOutcome::WorkerFollows);
     };
-    let Some(signed_at) = record.signed_at else { return Ok(Outcome::WorkerWaits) };
+    let Some(signed_at) = record.signed_at else { return Ok(RotationOutcome::WorkerWaits) };
     mutation::enter("rotate/worker");
     let files = changes(context, &client, ca, signed_at).await?;
     let node = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from)?.named(&name);
@@ -63,18 +63,18 @@ pub(super) async fn follow(context: Context<'_>) -> Result<Outcome, RotationErro
         Poll::shared().retry(Deadline::after(API_TIMEOUT), mark).await?;
     }
     old_copies::warn_of_files(context, &record);
-    Ok(Outcome::WorkerFollows)
+    Ok(RotationOutcome::WorkerFollows)
 }
 
 /// A node that has joined during a rotation, and has missed its end, still trusts both CAs. It keeps the one that the API server uses.
-async fn catch_up(context: Context<'_>, client: &Client) -> Result<Outcome, RotationError> {
+async fn catch_up(context: Context<'_>, client: &Client) -> Result<RotationOutcome, RotationError> {
     let bundle = load_certificates(context.host, &client_ca_file(context.host))?;
     let succession = || {
         let bridge = rotation::bridge(&bundle)?;
         let from = bundle.iter().find(|ca| bridge.is_signed_by(ca))?;
         Some(Succession { from: from.clone(), to: bundle.first()?.clone(), bridge: bridge.clone() })
     };
-    let Some(finished) = succession() else { return Ok(Outcome::NotUnderWay) };
+    let Some(finished) = succession() else { return Ok(RotationOutcome::NotUnderWay) };
     let now = context.clock.now();
     let files = match changes(context, client, &finished, now).await {
         Err(RotationError::Unverified { .. }) => {
@@ -84,7 +84,7 @@ async fn catch_up(context: Context<'_>, client: &Client) -> Result<Outcome, Rota
         files => files?,
     };
     install(context, &files).await?;
-    Ok(Outcome::WorkerFollows)
+    Ok(RotationOutcome::WorkerFollows)
 }
 
 async fn install(context: Context<'_>, files: &[NewFile]) -> Result<(), RotationError> {

@@ -4,7 +4,7 @@ use super::{Endpoint, Part, Zones};
 
 /// Whether something survives the loss of a zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum Survival {
     Kept,
     Lost,
     /// The outcome depends on something that cannot be observed from here.
@@ -27,10 +27,10 @@ pub struct Loss {
     pub zone: String,
     pub etcd: Remaining,
     /// Whether etcd keeps its quorum.
-    pub quorum: Outcome,
+    pub quorum: Survival,
     pub api_servers: Remaining,
     /// Whether the endpoint leads to a remaining API server.
-    pub endpoint: Outcome,
+    pub endpoint: Survival,
     pub dns: Remaining,
     /// Nodes that take Pods.
     pub workers: Remaining,
@@ -38,7 +38,7 @@ pub struct Loss {
 
 /// Which zone losses the control plane survives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum ZoneTolerance {
     /// The loss of any single zone.
     AnyZone,
     /// The loss of any single zone, provided that the endpoint leads to the remaining API servers.
@@ -65,13 +65,13 @@ impl Remaining {
     }
 
     /// Whether at least `needed` remain.
-    fn reaches(self, needed: usize) -> Outcome {
+    fn reaches(self, needed: usize) -> Survival {
         if self.left >= needed {
-            Outcome::Kept
+            Survival::Kept
         } else if self.left + self.unplaced >= needed {
-            Outcome::Unknown
+            Survival::Unknown
         } else {
-            Outcome::Lost
+            Survival::Lost
         }
     }
 }
@@ -82,10 +82,10 @@ fn places(parts: &[Part]) -> impl Iterator<Item = (Option<&str>, bool)> {
 
 impl Loss {
     /// Whether the control plane still works.
-    pub fn control_plane(&self) -> Outcome {
+    pub fn control_plane(&self) -> Survival {
         let all = [self.quorum, self.api_servers.reaches(1), self.endpoint];
-        let worst = [Outcome::Lost, Outcome::Unknown].into_iter().find(|outcome| all.contains(outcome));
-        worst.unwrap_or(Outcome::Kept)
+        let worst = [Survival::Lost, Survival::Unknown].into_iter().find(|outcome| all.contains(outcome));
+        worst.unwrap_or(Survival::Kept)
     }
 }
 
@@ -102,12 +102,12 @@ impl Zones {
         Loss {
             zone: zone.to_owned(),
             etcd,
-            quorum: if etcd.all == 0 { Outcome::Unknown } else { etcd.reaches(etcd.all / 2 + 1) },
+            quorum: if etcd.all == 0 { Survival::Unknown } else { etcd.reaches(etcd.all / 2 + 1) },
             api_servers: Remaining::of(places(&self.api_servers), zone),
             endpoint: match &self.endpoint {
-                Endpoint::EachNode(_) => Outcome::Kept,
+                Endpoint::EachNode(_) => Survival::Kept,
                 Endpoint::Nodes(_, parts) => Remaining::of(places(parts), zone).reaches(1),
-                Endpoint::Elsewhere(_) => Outcome::Unknown,
+                Endpoint::Elsewhere(_) => Survival::Unknown,
             },
             dns: Remaining::of(places(&self.dns), zone),
             workers: Remaining::of(workers, zone),
@@ -115,20 +115,20 @@ impl Zones {
     }
 
     /// Which zone losses the control plane survives.
-    pub fn verdict(&self) -> Verdict {
+    pub fn verdict(&self) -> ZoneTolerance {
         let losses = self.losses();
         let is = |outcome| losses.iter().filter(move |loss| loss.control_plane() == outcome);
         let is_endpoint = |loss: &Loss| {
-            loss.quorum == Outcome::Kept && loss.api_servers.left > 0 && loss.endpoint == Outcome::Unknown
+            loss.quorum == Survival::Kept && loss.api_servers.left > 0 && loss.endpoint == Survival::Unknown
         };
-        if is(Outcome::Lost).next().is_some() {
-            Verdict::NotEveryZone
-        } else if losses.is_empty() || !is(Outcome::Unknown).all(is_endpoint) {
-            Verdict::Unknown
-        } else if is(Outcome::Unknown).next().is_some() {
-            Verdict::AnyZoneIfEndpoint
+        if is(Survival::Lost).next().is_some() {
+            ZoneTolerance::NotEveryZone
+        } else if losses.is_empty() || !is(Survival::Unknown).all(is_endpoint) {
+            ZoneTolerance::Unknown
+        } else if is(Survival::Unknown).next().is_some() {
+            ZoneTolerance::AnyZoneIfEndpoint
         } else {
-            Verdict::AnyZone
+            ZoneTolerance::AnyZone
         }
     }
 }

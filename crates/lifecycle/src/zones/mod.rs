@@ -19,7 +19,7 @@ use thiserror::Error;
 pub use capacity::Capacity;
 pub use endpoint::Endpoint;
 pub use label::{LabelRequest, Labelled, label};
-pub use loss::{Loss, Outcome, Remaining, Verdict};
+pub use loss::{Loss, Remaining, Survival, ZoneTolerance};
 pub use warnings::Warning;
 
 /// A cluster by its zones.

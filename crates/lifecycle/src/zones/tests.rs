@@ -47,36 +47,36 @@ fn only_three_zones_survive_the_loss_of_any() {
     let proxies = || Endpoint::EachNode("127.0.0.1:7443".into());
     let check =
         |zones: &str, endpoint, expected| assert_eq!(cluster(zones, endpoint).verdict(), expected, "{zones}");
-    check("abc", proxies(), Verdict::AnyZone);
-    check("abc", balancer(), Verdict::AnyZoneIfEndpoint);
-    check("aabbc", proxies(), Verdict::AnyZone);
+    check("abc", proxies(), ZoneTolerance::AnyZone);
+    check("abc", balancer(), ZoneTolerance::AnyZoneIfEndpoint);
+    check("aabbc", proxies(), ZoneTolerance::AnyZone);
     // With two zones, one always has at least half of the members.
     for zones in ["ab", "aab", "aabb", "aaabb", "aaabbb"] {
-        check(zones, proxies(), Verdict::NotEveryZone);
-        check(zones, balancer(), Verdict::NotEveryZone);
+        check(zones, proxies(), ZoneTolerance::NotEveryZone);
+        check(zones, balancer(), ZoneTolerance::NotEveryZone);
     }
-    check("a", proxies(), Verdict::NotEveryZone);
+    check("a", proxies(), ZoneTolerance::NotEveryZone);
     // A member that is already down does not count.
-    check("abC", proxies(), Verdict::NotEveryZone);
-    check("ab?", proxies(), Verdict::Unknown);
-    check("", proxies(), Verdict::Unknown);
+    check("abC", proxies(), ZoneTolerance::NotEveryZone);
+    check("ab?", proxies(), ZoneTolerance::Unknown);
+    check("", proxies(), ZoneTolerance::Unknown);
 }
 
 #[test]
 fn an_endpoint_that_is_one_node_is_lost_with_it() {
     let mut found = cluster("abc", Endpoint::Nodes("10.0.0.1:6443".into(), parts("a")));
     let outcomes = |found: &Zones| found.losses().iter().map(Loss::control_plane).collect::<Vec<_>>();
-    assert_eq!(outcomes(&found), [Outcome::Lost, Outcome::Kept, Outcome::Kept]);
+    assert_eq!(outcomes(&found), [Survival::Lost, Survival::Kept, Survival::Kept]);
     found.endpoint = Endpoint::Nodes("api:6443".into(), parts("abc"));
-    assert_eq!(found.verdict(), Verdict::AnyZone);
+    assert_eq!(found.verdict(), ZoneTolerance::AnyZone);
 }
 
 #[test]
 fn what_is_left_is_counted() {
     let found = cluster("aab", Endpoint::EachNode(String::new()));
     let [a, b] = <[Loss; 2]>::try_from(found.losses()).unwrap();
-    assert_eq!((a.quorum, a.etcd), (Outcome::Lost, Remaining { left: 1, unplaced: 0, all: 3 }));
-    assert_eq!((b.quorum, b.api_servers.left, b.dns.left, b.workers.left), (Outcome::Kept, 2, 1, 1));
+    assert_eq!((a.quorum, a.etcd), (Survival::Lost, Remaining { left: 1, unplaced: 0, all: 3 }));
+    assert_eq!((b.quorum, b.api_servers.left, b.dns.left, b.workers.left), (Survival::Kept, 2, 1, 1));
 }
 
 #[test]

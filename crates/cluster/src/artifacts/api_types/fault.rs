@@ -7,7 +7,7 @@ use super::{DecodeError, Shape, fields};
 
 /// A field that would be dropped or rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fault {
+pub struct DecodeFault {
     /// The field, `spec.containers[0].resource`.
     pub path: String,
     pub problem: String,
@@ -16,11 +16,11 @@ pub struct Fault {
 }
 
 /// The first unknown field or invalid value. Patch directives such as `$patch` do not count.
-pub fn first_fault(type_name: &'static str, document: &Value) -> Option<Fault> {
+pub fn first_fault(type_name: &'static str, document: &Value) -> Option<DecodeFault> {
     fault(&Shape::Object(type_name), document, "")
 }
 
-fn fault(shape: &Shape, value: &Value, path: &str) -> Option<Fault> {
+fn fault(shape: &Shape, value: &Value, path: &str) -> Option<DecodeFault> {
     let below = |name: &str| if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
     match (shape, value) {
         (_, Value::Null) | (Shape::Raw, _) => None,
@@ -30,7 +30,7 @@ fn fault(shape: &Shape, value: &Value, path: &str) -> Option<Fault> {
             let mut given = given.iter().filter(|(name, _)| !name.starts_with('$'));
             given.find_map(|(name, value)| match known.get(name.as_str()) {
                 Some(field) => fault(&field.shape, value, &below(name)),
-                None => Some(Fault {
+                None => Some(DecodeFault {
                     path: below(name),
                     problem: "unknown field".into(),
                     suggestion: host::nearest(name, known.keys().copied()).map(str::to_owned),
@@ -49,7 +49,7 @@ fn fault(shape: &Shape, value: &Value, path: &str) -> Option<Fault> {
                 DecodeError::Type { found, wanted, .. } => format!("wanted {wanted}, found {found}"),
                 DecodeError::Malformed { reason, .. } => reason,
             };
-            Some(Fault { path: path.to_owned(), problem, suggestion: None })
+            Some(DecodeFault { path: path.to_owned(), problem, suggestion: None })
         }
     }
 }

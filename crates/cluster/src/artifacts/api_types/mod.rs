@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 pub use complete::{DecodeError, complete};
-pub use fault::{Fault, first_fault};
+pub use fault::{DecodeFault, first_fault};
 
 /// The fields of a type, by JSON name.
 pub type Fields = BTreeMap<&'static str, Field>;

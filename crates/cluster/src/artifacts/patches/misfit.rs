@@ -9,7 +9,7 @@ use yaml::{Node, Span};
 use super::{PatchTarget, PatchType};
 use crate::api::component::kubelet;
 use crate::api::locate;
-use crate::artifacts::api_types::{self, Fault};
+use crate::artifacts::api_types::{self, DecodeFault};
 use crate::release::Release;
 
 /// The paths of container lists, in Pods and in Pod templates.
@@ -37,7 +37,7 @@ pub struct Misfit {
     pub file: String,
     pub span: Span,
     /// What is wrong with which field.
-    pub fault: Fault,
+    pub fault: DecodeFault,
 }
 
 impl fmt::Display for Misfit {
@@ -59,7 +59,7 @@ pub(super) fn check(
     let subject = if patch_type == PatchType::Json { after } else { &patch.value };
     let fault = match target {
         PatchTarget::KubeletConfiguration => {
-            kubelet::COMPONENT.first_problem(subject, release).map(|problem| Fault {
+            kubelet::COMPONENT.first_problem(subject, release).map(|problem| DecodeFault {
                 problem: problem.message(),
                 suggestion: problem.suggestion().map(str::to_owned),
                 path: problem.path,
@@ -74,7 +74,7 @@ pub(super) fn check(
 }
 
 /// Finds a container without an image. A patch usually adds one by misspelling the name of the intended container.
-fn without_image(before: &Value, after: &Value, patch: &Value) -> Option<Fault> {
+fn without_image(before: &Value, after: &Value, patch: &Value) -> Option<DecodeFault> {
     let all = |document: &Value, list: &str| {
         document.pointer(list).and_then(Value::as_array).cloned().unwrap_or_default()
     };
@@ -88,7 +88,7 @@ fn without_image(before: &Value, after: &Value, patch: &Value) -> Option<Fault> 
         let suggestion = host::nearest(&useless, there.iter().map(String::as_str)).map(str::to_owned);
         let problem =
             format!("the Pod has no container {useless:?} to patch, and a new container needs an image");
-        Some(Fault { path, problem, suggestion })
+        Some(DecodeFault { path, problem, suggestion })
     })
 }
 

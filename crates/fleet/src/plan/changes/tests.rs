@@ -24,7 +24,7 @@ fn file(fields: &str, of_host: &str) -> ClusterFile {
 }
 
 /// A cluster of one node, as an earlier release has left it.
-fn cluster() -> Seen {
+fn cluster() -> FleetState {
     let facts = HostFacts {
         node: Some("cp1".into()),
         authority: Some("sha256:1".into()),
@@ -33,15 +33,15 @@ fn cluster() -> Seen {
         reaches: Some("old:6443".into()),
         ..HostFacts::default()
     };
-    Seen {
+    FleetState {
         hosts: [("cp1".into(), (facts, 0))].into(),
         nodes: vec![KnownNode { name: "cp1".into(), is_ready: true, ..KnownNode::default() }],
         own: [("cp1".into(), OwnChanges::default())].into(),
-        ..Seen::default()
+        ..FleetState::default()
     }
 }
 
-fn own(seen: &mut Seen) -> &mut OwnChanges {
+fn own(seen: &mut FleetState) -> &mut OwnChanges {
     seen.own.get_mut("cp1").unwrap()
 }
 
@@ -51,7 +51,7 @@ fn altered(name: &str, from: &str, to: &str) -> Vec<Altered> {
 
 /// Steps and notes begin with these words.
 #[track_caller]
-fn check(file: &ClusterFile, seen: &Seen, expected: &[&str]) -> Plan {
+fn check(file: &ClusterFile, seen: &FleetState, expected: &[&str]) -> Plan {
     let plan = plan(file, seen).unwrap();
     let steps = plan.steps.iter().map(ToString::to_string);
     let lines: Vec<String> =

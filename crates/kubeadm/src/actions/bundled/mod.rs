@@ -49,7 +49,7 @@ impl Pin {
 
 /// The Kubernetes release for which a bundle is wanted.
 #[derive(Clone, Copy, Debug)]
-pub enum Wanted<'a> {
+pub enum BundleRelease<'a> {
     /// Any: there is no cluster yet that it has to fit, or it changes none.
     Any,
     /// The one of this version. Its patch versions fit each other.
@@ -117,7 +117,7 @@ impl Package {
         path: &Path,
         pin: &Pin,
         architecture: &'static str,
-        wanted: Wanted<'_>,
+        wanted: BundleRelease<'_>,
     ) -> Result<Self, PrepareError> {
         let verified = verify(context.host, path, pin)?;
         let layout = Layout::observe(context.host)?;
@@ -128,7 +128,7 @@ impl Package {
             return Err(PrepareError::Architecture { path, wanted, found: architecture });
         }
         let found = release(&manifest.kubernetes_version);
-        if let Wanted::ReleaseOf(version) = wanted
+        if let BundleRelease::ReleaseOf(version) = wanted
             && (found.is_none() || found != release(version))
         {
             let (path, found) = (path.to_owned(), manifest.kubernetes_version.clone());
@@ -329,7 +329,11 @@ mod tests {
     const PATH: &str = "/root/node.bundle";
 
     /// Opens a bundle of v1.37.1 for amd64; the error if it is refused, and the warnings.
-    fn open(pin: &Pin, architecture: &'static str, wanted: Wanted<'_>) -> (Option<String>, Vec<String>) {
+    fn open(
+        pin: &Pin,
+        architecture: &'static str,
+        wanted: BundleRelease<'_>,
+    ) -> (Option<String>, Vec<String>) {
         let mut bytes = Vec::new();
         bundle::write(&mut bytes, "v1.37.1", "amd64", &[]).unwrap();
         let mut machine = FakeHost::ready();
@@ -346,12 +350,12 @@ mod tests {
             let (refused, _) = open(&Pin::Unpinned, architecture, wanted);
             assert_eq!(refused.as_deref(), expected);
         };
-        check("amd64", Wanted::Any, None);
-        check("amd64", Wanted::ReleaseOf("v1.37.0"), None);
+        check("amd64", BundleRelease::Any, None);
+        check("amd64", BundleRelease::ReleaseOf("v1.37.0"), None);
         let other = "/root/node.bundle contains Kubernetes v1.37.1, but this cluster runs v1.36.3";
-        check("amd64", Wanted::ReleaseOf("v1.36.3"), Some(other));
+        check("amd64", BundleRelease::ReleaseOf("v1.36.3"), Some(other));
         let other = "/root/node.bundle is for amd64, but this machine is arm64";
-        check("arm64", Wanted::ReleaseOf("v1.37.0"), Some(other));
+        check("arm64", BundleRelease::ReleaseOf("v1.37.0"), Some(other));
     }
 
     #[test]
@@ -371,9 +375,9 @@ mod tests {
 
     #[test]
     fn who_pins_no_bundle_is_told_how() {
-        let (_, warnings) = open(&Pin::Unpinned, "amd64", Wanted::Any);
+        let (_, warnings) = open(&Pin::Unpinned, "amd64", BundleRelease::Any);
         let (_, digest) = warnings[0].split_once("--digest ").unwrap();
-        let pinned = |digest: &str| open(&Pin::parse(digest).unwrap(), "amd64", Wanted::Any);
+        let pinned = |digest: &str| open(&Pin::parse(digest).unwrap(), "amd64", BundleRelease::Any);
         assert_eq!(pinned(digest), (None, Vec::new()));
         assert_eq!(pinned(&digest.to_uppercase()), (None, Vec::new()));
         let (refused, _) = pinned(&"0".repeat(64));

@@ -54,15 +54,15 @@ pub async fn obtain(
         let failure = if created {
             patience.expect(format!("certificate signing request {name} is not approved yet"));
             match patience.attempt(follow(&client, &path, deadline)).await {
-                Ok(Verdict::Issued(certificate)) => return Ok(certificate),
-                Ok(Verdict::Refused(reason)) => {
+                Ok(SigningState::Issued(certificate)) => return Ok(certificate),
+                Ok(SigningState::Refused(reason)) => {
                     return Err(ChangeError::Refused {
                         reason: format!("the certificate signing request {name} was denied: {reason}"),
                         help: "ask an administrator of the cluster why it was denied, then run the same command again"
                             .into(),
                     });
                 }
-                Ok(Verdict::Pending) => None,
+                Ok(SigningState::Pending) => None,
                 Err(e) => Some(e),
             }
         } else {
@@ -97,27 +97,31 @@ pub async fn obtain(
 
 /// Watches a CSR until it is decided or the watch ends. A watch sees the certificate as soon as it is issued, and costs the
 /// server one request where polling costs many.
-async fn follow(client: &Client, path: &ObjectPath, deadline: Deadline<'_>) -> Result<Verdict, ApiError> {
+async fn follow(
+    client: &Client,
+    path: &ObjectPath,
+    deadline: Deadline<'_>,
+) -> Result<SigningState, ApiError> {
     let following = async {
         let mut changes = client.follow(path).await?;
         while let Some(request) = changes.next().await? {
             match verdict_of(&request) {
-                Verdict::Pending => {}
+                SigningState::Pending => {}
                 decided => return Ok(decided),
             }
         }
-        Ok(Verdict::Pending)
+        Ok(SigningState::Pending)
     };
-    tokio::time::timeout(deadline.left(), following).await.unwrap_or(Ok(Verdict::Pending))
+    tokio::time::timeout(deadline.left(), following).await.unwrap_or(Ok(SigningState::Pending))
 }
 
-enum Verdict {
+enum SigningState {
     Pending,
     Refused(String),
     Issued(Vec<u8>),
 }
 
-fn verdict_of(answer: &Value) -> Verdict {
+fn verdict_of(answer: &Value) -> SigningState {
     let conditions = answer.pointer("/status/conditions").and_then(Value::as_array);
     let refused = conditions
         .into_iter()
@@ -125,12 +129,12 @@ fn verdict_of(answer: &Value) -> Verdict {
         .find(|condition| matches!(condition.get("type").and_then(Value::as_str), Some("Denied" | "Failed")));
     if let Some(condition) = refused {
         let text = |field: &str| condition.get(field).and_then(Value::as_str).unwrap_or_default();
-        return Verdict::Refused(format!("{} {}", text("reason"), text("message")));
+        return SigningState::Refused(format!("{} {}", text("reason"), text("message")));
     }
     let issued = answer.pointer("/status/certificate").and_then(Value::as_str);
     match issued.and_then(|text| STANDARD.decode(text).ok()) {
-        Some(certificate) if !certificate.is_empty() => Verdict::Issued(certificate),
-        _ => Verdict::Pending,
+        Some(certificate) if !certificate.is_empty() => SigningState::Issued(certificate),
+        _ => SigningState::Pending,
     }
 }
 
@@ -140,10 +144,10 @@ mod tests {
 
     #[test]
     fn a_request_is_judged_by_its_conditions() {
-        assert!(matches!(verdict_of(&json!({})), Verdict::Pending));
+        assert!(matches!(verdict_of(&json!({})), SigningState::Pending));
         let denied = json!({"status": {"conditions": [{"type": "Denied", "reason": "No"}]}});
-        assert!(matches!(verdict_of(&denied), Verdict::Refused(reason) if reason.starts_with("No")));
+        assert!(matches!(verdict_of(&denied), SigningState::Refused(reason) if reason.starts_with("No")));
         let issued = json!({"status": {"conditions": [{"type": "Approved"}], "certificate": "YWJj"}});
-        assert!(matches!(verdict_of(&issued), Verdict::Issued(certificate) if certificate == b"abc"));
+        assert!(matches!(verdict_of(&issued), SigningState::Issued(certificate) if certificate == b"abc"));
     }
 }

@@ -93,14 +93,14 @@ async fn refusal(
     driver: Option<CgroupDriver>,
 ) -> Result<Option<String>, cri::Error> {
     Ok(match try_once(host, runtime, program, driver).await? {
-        Outcome::Refused(reason) => Some(reason),
-        Outcome::Done(_) | Outcome::Unclear => None,
+        TrialResult::Refused(reason) => Some(reason),
+        TrialResult::Done(_) | TrialResult::Unclear => None,
     })
 }
 
 /// The result of a short-lived container.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum TrialResult {
     /// The container succeeded, and wrote this log file.
     Done(PathBuf),
     /// The container failed, for this reason.
@@ -115,23 +115,23 @@ pub async fn try_once(
     runtime: &Runtime,
     program: &Program,
     driver: Option<CgroupDriver>,
-) -> Result<Outcome, cri::Error> {
-    let mut outcome = Outcome::Unclear;
+) -> Result<TrialResult, cri::Error> {
+    let mut outcome = TrialResult::Unclear;
     for _ in 0..ATTEMPTS {
         let workbench = runtime.workbench(POD, Path::new(LOGS), driver).await?;
         let ended = workbench.run(program, RUN_TIMEOUT).await;
         // The kubelet may have removed the Pod already.
         let _ = workbench.remove().await;
         match ended {
-            Ok(ended) if KILLED.contains(&ended.exit_code) => outcome = Outcome::Unclear,
-            Ok(ended) if ended.exit_code == 0 => return Ok(Outcome::Done(ended.log)),
+            Ok(ended) if KILLED.contains(&ended.exit_code) => outcome = TrialResult::Unclear,
+            Ok(ended) if ended.exit_code == 0 => return Ok(TrialResult::Done(ended.log)),
             Ok(ended) => {
                 let said = last_words(host, &ended.log).await;
-                return Ok(Outcome::Refused(
+                return Ok(TrialResult::Refused(
                     said.unwrap_or_else(|| format!("it exited with {}", ended.exit_code)),
                 ));
             }
-            Err(e) => outcome = Outcome::Refused(e.to_string()),
+            Err(e) => outcome = TrialResult::Refused(e.to_string()),
         }
     }
     Ok(outcome)

@@ -24,7 +24,10 @@ pub fn found_no_cluster(host: &dyn Host) -> Result<(), HostError> {
 /// members by now.
 ///
 /// DIFFERS: kubeadm drops that argument at the first upgrade, and never sets it for the first member.
-pub(crate) async fn keep_from_founding(host: &dyn Observe, manifest: String) -> Result<String, HostError> {
+pub(crate) async fn prevent_empty_etcd_cluster(
+    host: &dyn Observe,
+    manifest: String,
+) -> Result<String, HostError> {
     let Some(site) = EtcdMemberHost::observe(host)? else { return Ok(manifest) };
     // An administrator who has removed the data wants a new cluster.
     if host.info(&site.data())?.is_none() {
@@ -72,7 +75,7 @@ mod tests {
         );
         host.file("/etc/kubernetes/manifests/etcd.yaml", &there).file(data, "");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        assert_eq!(runtime.block_on(keep_from_founding(&host, NEW.to_owned())).unwrap(), expected);
+        assert_eq!(runtime.block_on(prevent_empty_etcd_cluster(&host, NEW.to_owned())).unwrap(), expected);
     }
 
     #[test]

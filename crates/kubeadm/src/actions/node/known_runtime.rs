@@ -5,7 +5,7 @@ use host::action::Importer;
 use host::{HostError, Observe};
 
 use super::containerd::{self, Unfit};
-use super::driver_elsewhere::{self, Elsewhere, Wanted};
+use super::driver_elsewhere::{self, Elsewhere, IntendedDriver};
 use super::{crio, docker};
 
 /// A container runtime.
@@ -22,7 +22,7 @@ pub struct KnownRuntime {
     /// Sets the sandbox image in the text of that file, if the runtime supports that.
     pub with_sandbox: fn(&dyn Observe, &str, &str) -> Result<String, Unfit>,
     /// Finds a setting that would override the driver in that file.
-    pub overridden: fn(&dyn Observe, &Wanted<'_>) -> Result<Option<Elsewhere>, HostError>,
+    pub overridden: fn(&dyn Observe, &IntendedDriver<'_>) -> Result<Option<Elsewhere>, HostError>,
     /// The other places that can set the driver, for messages.
     pub elsewhere: &'static str,
     /// The tools that import image archives. If one fails, the next is tried.

@@ -44,7 +44,7 @@ fn rotated(certificate: &[u8], key: &[u8]) -> Kubeconfig {
     kubeconfig
 }
 
-fn outcome(renewed: Result<Vec<Renewal>, CertsError>) -> Option<Outcome> {
+fn outcome(renewed: Result<Vec<Renewal>, CertsError>) -> Option<RenewalOutcome> {
     renewed.unwrap().into_iter().find(|one| one.name == "kubelet.conf").map(|one| one.outcome)
 }
 
@@ -54,7 +54,7 @@ fn one_that_has_expired_is_renewed_where_it_is() {
     fn check(kubeconfig: fn(&[u8], &[u8]) -> Kubeconfig, changed: &[&str]) {
         let node = node(-1, kubeconfig);
         let (renewed, host) = run(&node, Selection::All);
-        assert_eq!(outcome(renewed), Some(Outcome::Renewed));
+        assert_eq!(outcome(renewed), Some(RenewalOutcome::Renewed));
         let files = host.files();
         let kubelet = files.iter().filter(|(path, _)| path.to_string_lossy().contains("kubelet"));
         let (paths, contents): (Vec<_>, Vec<_>) = kubelet
@@ -84,7 +84,7 @@ fn one_that_is_valid_is_left_to_the_kubelet_unless_asked_for() {
     let node = node(1, rotated);
     assert_eq!(outcome(run(&node, Selection::All).0), None);
     assert_eq!(outcome(run(&node, Selection::One("admin.conf")).0), None);
-    assert_eq!(outcome(run(&node, Selection::One("kubelet.conf")).0), Some(Outcome::Renewed));
+    assert_eq!(outcome(run(&node, Selection::One("kubelet.conf")).0), Some(RenewalOutcome::Renewed));
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn the_reference_leaves_it_alone() {
 fn without_the_key_of_the_authority_somebody_else_renews_it() {
     let mut node = node(-1, rotated);
     node.machine.without_file("/etc/kubernetes/pki/ca.key");
-    assert_eq!(outcome(run(&node, Selection::All).0), Some(Outcome::External { authority: "ca" }));
+    assert_eq!(outcome(run(&node, Selection::All).0), Some(RenewalOutcome::External { authority: "ca" }));
 }
 
 #[test]

@@ -60,7 +60,7 @@ fn what_is_not_there_is_missing_and_stops_nothing() {
     let missing = found.certificates.iter().filter(|one| one.state == State::Missing);
     assert_eq!(missing.map(|one| one.name).collect::<Vec<_>>(), ["etcd-peer", "scheduler.conf"]);
     let (renewed, _) = run(&node, Selection::All);
-    let missing = renewed.unwrap().into_iter().filter(|one| one.outcome == Outcome::Missing);
+    let missing = renewed.unwrap().into_iter().filter(|one| one.outcome == RenewalOutcome::Missing);
     assert_eq!(missing.map(|one| one.name).collect::<Vec<_>>(), ["etcd-peer", "scheduler.conf"]);
 }
 
@@ -101,10 +101,10 @@ fn what_somebody_made_by_hand_does_not_stop_the_others() {
     assert_eq!(found.unreadable().map(|(name, _)| name).collect::<Vec<_>>(), ["etcd-peer"]);
     let (renewed, host) = run(&node, Selection::All);
     let renewed = renewed.unwrap();
-    let left: Vec<_> = renewed.iter().filter(|one| one.outcome != Outcome::Renewed).collect();
+    let left: Vec<_> = renewed.iter().filter(|one| one.outcome != RenewalOutcome::Renewed).collect();
     assert_eq!(
         left.iter().map(|one| (one.name, one.outcome)).collect::<Vec<_>>(),
-        [("etcd-peer", Outcome::Unreadable)]
+        [("etcd-peer", RenewalOutcome::Unreadable)]
     );
     assert_eq!(certificate(&host, "apiserver").extended_usages(), [ExtendedUsage::ServerAuth]);
     let admin = host.read(Path::new("/etc/kubernetes/admin.conf")).unwrap().unwrap();
@@ -128,7 +128,7 @@ fn as_kubeadm_it_does_as_in_the_reference() {
 fn renewal_keeps_who_it_is_for_and_takes_a_new_key() {
     let node = Testbed::new(machine());
     let (renewed, host) = run(&node, Selection::One("apiserver"));
-    assert_eq!(renewed.unwrap()[0].outcome, Outcome::Renewed);
+    assert_eq!(renewed.unwrap()[0].outcome, RenewalOutcome::Renewed);
     let (old, new) = (certificate(&node.machine, "apiserver"), certificate(&host, "apiserver"));
     assert_eq!((new.identity(), new.extended_usages()), (old.identity(), old.extended_usages()));
     assert_ne!(new.public_key(), old.public_key());
@@ -167,8 +167,10 @@ fn what_an_authority_elsewhere_signs_is_left_alone() {
     let mut node = Testbed::new(machine());
     node.machine.without_file("/etc/kubernetes/pki/etcd/ca.key");
     let (renewed, host) = run(&node, Selection::All);
-    let external =
-        renewed.unwrap().into_iter().filter(|one| one.outcome == Outcome::External { authority: "etcd/ca" });
+    let external = renewed
+        .unwrap()
+        .into_iter()
+        .filter(|one| one.outcome == RenewalOutcome::External { authority: "etcd/ca" });
     assert_eq!(external.count(), 4);
     assert!(host.files().keys().all(|path| !path.starts_with("/etc/kubernetes/pki/etcd")));
     let found = expirations(&node);
@@ -279,7 +281,7 @@ fn what_is_wrong_is_said_as_the_reference_says_it() {
 fn an_expired_authority_signs_only_for_the_reference() {
     let mut node = Testbed::new(machine_with_authorities(period(100, -1)));
     let (renewed, _) = run(&node, Selection::One("apiserver"));
-    assert_eq!(renewed.unwrap()[0].outcome, Outcome::Renewed);
+    assert_eq!(renewed.unwrap()[0].outcome, RenewalOutcome::Renewed);
     let period = "NotBefore: 2026-11-16 08:00:00 +0000 UTC, NotAfter: 2026-11-20 11:00:00 +0000 UTC";
     let warning = |name| {
         format!(
@@ -369,7 +371,7 @@ fn a_cluster_with_etcd_elsewhere_has_none_of_its_certificates() {
     let all = || found.certificates.iter().chain(&found.authorities);
     assert_eq!((all().count(), all().filter(|one| one.name.contains("etcd")).count()), (9, 0));
     let (renewed, host) = run(&node, Selection::One("etcd-server"));
-    let (name, purpose, outcome) = ("etcd-server", "certificate for serving etcd", Outcome::Missing);
+    let (name, purpose, outcome) = ("etcd-server", "certificate for serving etcd", RenewalOutcome::Missing);
     assert_eq!(renewed.unwrap(), [Renewal { name, purpose, outcome }]);
     assert!(host.files().is_empty());
 }

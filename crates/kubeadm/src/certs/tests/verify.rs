@@ -44,7 +44,7 @@ fn compare(machine: FakeHost) -> Verified {
 }
 
 /// The differences of at least this severity, as `file: field`.
-fn found(verified: &Verified, at_least: Verdict) -> Vec<String> {
+fn found(verified: &Verified, at_least: PkiSeverity) -> Vec<String> {
     let shown =
         |it: &Difference| format!("{}: {}", it.file.strip_prefix("/root/made").unwrap().display(), it.field);
     verified.differences.iter().filter(|it| it.verdict >= at_least).map(shown).collect()
@@ -68,7 +68,7 @@ fn what_openssl_makes_by_the_documentation_is_right() {
     let verified = compare(made_by_hand());
     assert_eq!(verified.files, 27);
     assert_eq!(
-        found(&verified, Verdict::Harmless),
+        found(&verified, PkiSeverity::Harmless),
         [
             "pki/apiserver.crt: alternative names",
             "pki/apiserver-kubelet-client.crt: organization",
@@ -78,7 +78,7 @@ fn what_openssl_makes_by_the_documentation_is_right() {
             "pki/etcd/peer.crt: alternative names",
         ]
     );
-    assert_eq!(verified.verdict(), Some(Verdict::Harmless));
+    assert_eq!(verified.verdict(), Some(PkiSeverity::Harmless));
     let surplus = &verified.differences[0];
     assert_eq!((&*surplus.found, &*surplus.wanted), ("kubernetes.default.svc.cluster", "none"));
 }
@@ -89,7 +89,7 @@ fn every_single_defect_is_named() {
     let check = |change: Change, expected: &[&str]| {
         let mut machine = made_by_hand();
         change(&mut machine);
-        assert_eq!(found(&compare(machine), Verdict::Missing), expected);
+        assert_eq!(found(&compare(machine), PkiSeverity::Missing), expected);
     };
     check(
         |machine| _ = machine.file("/root/made/pki/apiserver.crt", "garbage"),
@@ -147,9 +147,9 @@ fn a_ca_with_its_key_is_one_certificate() {
     let mut bundle = machine.read(Path::new("/root/made/pki/ca.crt")).unwrap().unwrap();
     bundle.extend(machine.read(Path::new("/root/made/pki/front-proxy-ca.crt")).unwrap().unwrap());
     machine.file("/root/made/pki/ca.crt", bundle);
-    assert_eq!(found(&compare(machine.clone()), Verdict::Missing), ["pki/ca.crt: file"]);
+    assert_eq!(found(&compare(machine.clone()), PkiSeverity::Missing), ["pki/ca.crt: file"]);
     machine.without_file("/root/made/pki/ca.key");
-    assert_eq!(found(&compare(machine), Verdict::Missing), [""; 0]);
+    assert_eq!(found(&compare(machine), PkiSeverity::Missing), [""; 0]);
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn a_private_key_is_found_wherever_others_can_read_it() {
         let mut text = machine.read(Path::new(&path)).unwrap().unwrap_or_default();
         text.extend(machine.read(Path::new("/root/made/pki/sa.key")).unwrap().unwrap());
         machine.file(&path, text).owned(&path, 0, 0, mode);
-        assert_eq!(found(&compare(machine), Verdict::Missing), expected, "{name}");
+        assert_eq!(found(&compare(machine), PkiSeverity::Missing), expected, "{name}");
     };
     check("apiserver.crt", 0o644, &["pki/apiserver.crt: permissions"]);
     check("apiserver.crt", 0o600, &[]);
@@ -172,13 +172,13 @@ fn what_init_can_make_is_missing_and_what_it_cannot_is_wrong() {
     let mut machine = made_by_hand();
     machine.without_file("/root/made/pki/apiserver.crt").without_file("/root/made/admin.conf");
     let verified = compare(machine.clone());
-    assert_eq!(found(&verified, Verdict::Missing), ["pki/apiserver.crt: file", "admin.conf: file"]);
-    assert_eq!(verified.verdict(), Some(Verdict::Missing));
+    assert_eq!(found(&verified, PkiSeverity::Missing), ["pki/apiserver.crt: file", "admin.conf: file"]);
+    assert_eq!(verified.verdict(), Some(PkiSeverity::Missing));
 
     machine.without_file("/root/made/pki/ca.key");
     let verified = compare(machine);
-    assert_eq!(found(&verified, Verdict::Wrong), ["pki/apiserver.crt: file", "admin.conf: file"]);
-    assert!(found(&verified, Verdict::Harmless).contains(&"pki/ca.key: file".to_owned()));
+    assert_eq!(found(&verified, PkiSeverity::Wrong), ["pki/apiserver.crt: file", "admin.conf: file"]);
+    assert!(found(&verified, PkiSeverity::Harmless).contains(&"pki/ca.key: file".to_owned()));
 }
 
 #[test]

@@ -11,7 +11,7 @@ use cluster::artifacts::pki_plan::PlannedCertificate;
 use jiff::Timestamp;
 use pki::{Certificate, ExtendedUsage, Identity};
 
-use super::{Difference, Verdict};
+use super::{Difference, PkiSeverity};
 
 /// The group that bypasses authorization.
 const MASTERS: &str = "system:masters";
@@ -35,7 +35,7 @@ pub(super) struct Remark {
     pub field: &'static str,
     pub found: String,
     pub wanted: String,
-    pub verdict: Verdict,
+    pub verdict: PkiSeverity,
 }
 
 impl Remark {
@@ -61,12 +61,12 @@ pub(super) fn compare(found: &[Certificate], expected: &Expected<'_>) -> Vec<Rem
     }
     let key_type = certificate.public_key().key_type().to_string();
     if key_type != expected.key_type {
-        remarks.push(remark("key", &key_type, expected.key_type, Verdict::Harmless));
+        remarks.push(remark("key", &key_type, expected.key_type, PkiSeverity::Harmless));
     }
     remarks
 }
 
-fn remark(field: &'static str, found: &str, wanted: &str, verdict: Verdict) -> Remark {
+fn remark(field: &'static str, found: &str, wanted: &str, verdict: PkiSeverity) -> Remark {
     let or_none = |text: &str| if text.is_empty() { "none".to_owned() } else { text.to_owned() };
     Remark { field, found: or_none(found), wanted: or_none(wanted), verdict }
 }
@@ -75,15 +75,17 @@ fn validity(certificate: &Certificate, now: Timestamp) -> Vec<Remark> {
     let validity = certificate.validity();
     let found = format!("{} to {}", validity.not_before, validity.not_after);
     let is_over = validity.check(now).is_err();
-    is_over.then(|| remark("validity", &found, "valid now", Verdict::Wrong)).into_iter().collect()
+    is_over.then(|| remark("validity", &found, "valid now", PkiSeverity::Wrong)).into_iter().collect()
 }
 
 fn authority(certificate: &Certificate) -> Option<Remark> {
     let may_sign =
         certificate.key_usage().is_none_or(|usage| usage.names().any(|name| name == "keyCertSign"));
     match (certificate.is_ca(), may_sign) {
-        (false, _) => Some(remark("basic constraints", "not a CA", "CA:TRUE", Verdict::Wrong)),
-        (true, false) => Some(remark("key usage", &key_usage(certificate), "keyCertSign", Verdict::Wrong)),
+        (false, _) => Some(remark("basic constraints", "not a CA", "CA:TRUE", PkiSeverity::Wrong)),
+        (true, false) => {
+            Some(remark("key usage", &key_usage(certificate), "keyCertSign", PkiSeverity::Wrong))
+        }
         (true, true) => None,
     }
 }
@@ -100,7 +102,12 @@ fn issuer(
     let at = if is_valid { expected.now } else { certificate.not_after() };
     let error = pki::verify_chain(certificate, intermediates, authority, at, &[ExtendedUsage::Any]).err()?;
     let found = format!("{} ({error})", certificate.issuer());
-    Some(remark("issuer", &found, &format!("{}, in {}", authority.subject(), file.display()), Verdict::Wrong))
+    Some(remark(
+        "issuer",
+        &found,
+        &format!("{}, in {}", authority.subject(), file.display()),
+        PkiSeverity::Wrong,
+    ))
 }
 
 /// Which part of a subject decides what its holder may do.
@@ -130,7 +137,7 @@ fn subject(found: &Identity, wanted: &PlannedCertificate) -> Vec<Remark> {
     let known = known(wanted);
     let wanted = &wanted.identity;
     let is_master = found.organizations.iter().any(|group| group == MASTERS) && known != KnownBy::Both;
-    let verdict = |counts: bool| if counts { Verdict::Wrong } else { Verdict::Harmless };
+    let verdict = |counts: bool| if counts { PkiSeverity::Wrong } else { PkiSeverity::Harmless };
     let mut remarks = Vec::new();
     if found.common_name != wanted.common_name {
         let counts = matches!(known, KnownBy::Name | KnownBy::Both) && !is_master;
@@ -157,7 +164,7 @@ fn names(found: &Identity, wanted: &Identity) -> Vec<Remark> {
     if !missing.is_empty() {
         let unused = unused_loopback(&wanted.ip_addresses);
         let is_unused = |name: &String| unused.is_some_and(|address| address.to_string() == *name);
-        let verdict = if missing.iter().all(is_unused) { Verdict::Harmless } else { Verdict::Wrong };
+        let verdict = if missing.iter().all(is_unused) { PkiSeverity::Harmless } else { PkiSeverity::Wrong };
         remarks.push(Remark {
             field: ALTERNATIVE_NAMES,
             found: format!("without {}", missing.join(", ")),
@@ -166,7 +173,7 @@ fn names(found: &Identity, wanted: &Identity) -> Vec<Remark> {
         });
     }
     if !surplus.is_empty() {
-        remarks.push(remark(ALTERNATIVE_NAMES, &surplus.join(", "), "", Verdict::Harmless));
+        remarks.push(remark(ALTERNATIVE_NAMES, &surplus.join(", "), "", PkiSeverity::Harmless));
     }
     remarks
 }
@@ -191,7 +198,7 @@ fn usages(certificate: &Certificate, wanted: &[ExtendedUsage]) -> Vec<Remark> {
         let is_unlimited = found.is_empty() && certificate.unknown_extended_usages().is_empty();
         let allows = |usage: &ExtendedUsage| found.contains(usage) || found.contains(&ExtendedUsage::Any);
         let suffices = is_unlimited || wanted.iter().all(allows);
-        let verdict = if suffices { Verdict::Harmless } else { Verdict::Wrong };
+        let verdict = if suffices { PkiSeverity::Harmless } else { PkiSeverity::Wrong };
         let has_all = suffices && found.len() == wanted.len();
         if !has_all {
             remarks.push(remark("extended key usage", &texts(found), &texts(wanted), verdict));
@@ -200,7 +207,7 @@ fn usages(certificate: &Certificate, wanted: &[ExtendedUsage]) -> Vec<Remark> {
     let signs = |usage: pki::KeyUsage| usage.names().any(|name| name == SIGNING);
     if !certificate.key_usage().is_none_or(signs) {
         // This is harmless, because Go clients do not check the key usage.
-        remarks.push(remark("key usage", &key_usage(certificate), SIGNING, Verdict::Harmless));
+        remarks.push(remark("key usage", &key_usage(certificate), SIGNING, PkiSeverity::Harmless));
     }
     remarks
 }

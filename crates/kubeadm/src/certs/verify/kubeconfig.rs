@@ -7,7 +7,7 @@ use cluster::artifacts::pki_plan::{PkiEntry, PkiFile, PlannedCertificate};
 use host::Observe;
 use pki::{Certificate, PrivateKey};
 
-use super::{Checker, Verdict};
+use super::{Checker, PkiSeverity};
 use crate::certs::stored::load_kubeconfig;
 
 impl Checker<'_> {
@@ -43,7 +43,7 @@ impl Checker<'_> {
             return self.wrong(path, "current-context", "no cluster", "the context of a cluster and a user");
         };
         if found.server() != wanted {
-            self.add(path, "server", found.server(), wanted, Verdict::Harmless);
+            self.add(path, "server", found.server(), wanted, PkiSeverity::Harmless);
         }
         let trusted = content(self.host, path, found.ca_data(), found.ca_file());
         let trusted = Certificate::parse_all_pem(&trusted).unwrap_or_default();
@@ -64,9 +64,9 @@ impl Checker<'_> {
         let Ok(certificates) = Certificate::parse_all_pem(&pem.unwrap_or_default()) else {
             // Tokens and exec plugins also authenticate, but their identity cannot be checked here.
             let (found, verdict) = if user.is_some_and(|user| user.has_credentials()) {
-                ("other credentials", Verdict::Harmless)
+                ("other credentials", PkiSeverity::Harmless)
             } else {
-                ("none", Verdict::Wrong)
+                ("none", PkiSeverity::Wrong)
             };
             return self.add(path, "client-certificate", found, "a client certificate", verdict);
         };

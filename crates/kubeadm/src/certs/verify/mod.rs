@@ -32,7 +32,7 @@ pub struct VerifyRequest {
 
 /// The severity of a difference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Verdict {
+pub enum PkiSeverity {
     /// The cluster works despite the difference.
     Harmless,
     /// A file is missing, and `init` will create it.
@@ -48,7 +48,7 @@ pub struct Difference {
     pub field: &'static str,
     pub found: String,
     pub wanted: String,
-    pub verdict: Verdict,
+    pub verdict: PkiSeverity,
 }
 
 /// The result of a comparison.
@@ -62,7 +62,7 @@ pub struct Verified {
 
 impl Verified {
     /// The worst severity; `None` if there are no differences.
-    pub fn verdict(&self) -> Option<Verdict> {
+    pub fn verdict(&self) -> Option<PkiSeverity> {
         self.differences.iter().map(|difference| difference.verdict).max()
     }
 }
@@ -210,8 +210,8 @@ impl Checker<'_> {
             let is_elsewhere = wanted.authority.is_none() && certificates.is_ok();
             let verdict = match (is_elsewhere, &certificates) {
                 // The key of an external CA is not expected here.
-                (true, _) => Verdict::Harmless,
-                (_, Ok(_)) => Verdict::Wrong,
+                (true, _) => PkiSeverity::Harmless,
+                (_, Ok(_)) => PkiSeverity::Wrong,
                 (_, Err(_)) => absent,
             };
             self.unusable(Path::new(&key_file.path), fault, "a private key", verdict);
@@ -228,7 +228,7 @@ impl Checker<'_> {
     }
 
     /// The severity of a missing certificate, which depends on whether `init` can create it.
-    fn absent(&self, entry: &PkiEntry, wanted: &PlannedCertificate) -> Verdict {
+    fn absent(&self, entry: &PkiEntry, wanted: &PlannedCertificate) -> PkiSeverity {
         let signer = wanted.authority.unwrap_or(entry.name);
         let signer = self.authorities.iter().find(|authority| authority.name == signer);
         let can_be_made = signer.is_some_and(|signer| match wanted.authority {
@@ -236,7 +236,7 @@ impl Checker<'_> {
             // A new CA would not match the existing certificates.
             None => !signer.has_signed,
         });
-        if can_be_made { Verdict::Missing } else { Verdict::Wrong }
+        if can_be_made { PkiSeverity::Missing } else { PkiSeverity::Wrong }
     }
 
     fn certificate(&mut self, file: &Path, found: &[Certificate], wanted: &PlannedCertificate) {
@@ -256,7 +256,7 @@ impl Checker<'_> {
         let found = self.host.read(public_path).ok().flatten();
         match load_key(self.host, Path::new(&private.path)) {
             Ok(key) => match found.map(|pem| pki::PublicKey::parse_all_pem(&pem)) {
-                None => self.add(public_path, "file", "missing", "a public key", Verdict::Missing),
+                None => self.add(public_path, "file", "missing", "a public key", PkiSeverity::Missing),
                 Some(Ok(keys)) if keys.contains(key.public_key()) => {}
                 Some(_) => {
                     let wanted = format!("the public half of {}", private.path);
@@ -264,7 +264,7 @@ impl Checker<'_> {
                 }
             },
             Err(fault) => {
-                let verdict = if found.is_some() { Verdict::Wrong } else { Verdict::Missing };
+                let verdict = if found.is_some() { PkiSeverity::Wrong } else { PkiSeverity::Missing };
                 self.unusable(Path::new(&private.path), &fault, "a private key", verdict);
                 if found.is_none() {
                     self.add(public_path, "file", "missing", "a public key", verdict);
@@ -307,7 +307,7 @@ impl Checker<'_> {
                 let path = folder.join(name);
                 let is_file = self.host.info(&path)?.is_some_and(|info| info.kind != FileKind::Directory);
                 if is_file && !planned.contains(path.as_path()) {
-                    self.add(&path, "file", "a file that nothing reads", "none", Verdict::Harmless);
+                    self.add(&path, "file", "a file that nothing reads", "none", PkiSeverity::Harmless);
                     self.hidden_key(&path);
                 }
             }
@@ -316,7 +316,7 @@ impl Checker<'_> {
     }
 
     /// Reports a file that is missing or unusable. `absent` is the severity if it is missing.
-    fn unusable(&mut self, path: &Path, fault: &FileFault, wanted: &str, absent: Verdict) {
+    fn unusable(&mut self, path: &Path, fault: &FileFault, wanted: &str, absent: PkiSeverity) {
         match fault {
             FileFault::Missing { .. } => self.add(path, "file", "missing", wanted, absent),
             other => {
@@ -327,10 +327,10 @@ impl Checker<'_> {
     }
 
     fn wrong(&mut self, path: &Path, field: &'static str, found: &str, wanted: &str) {
-        self.add(path, field, found, wanted, Verdict::Wrong);
+        self.add(path, field, found, wanted, PkiSeverity::Wrong);
     }
 
-    fn add(&mut self, path: &Path, field: &'static str, found: &str, wanted: &str, verdict: Verdict) {
+    fn add(&mut self, path: &Path, field: &'static str, found: &str, wanted: &str, verdict: PkiSeverity) {
         let (found, wanted) = (found.to_owned(), wanted.to_owned());
         self.differences.push(Difference { file: path.into(), field, found, wanted, verdict });
     }

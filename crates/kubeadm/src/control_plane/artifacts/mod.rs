@@ -33,7 +33,7 @@ pub use kubelet::KubeletArtifacts;
 pub(crate) use kubelet::{kubelet_artifacts, kubelet_artifacts_with};
 pub(crate) use patches::load_patches;
 pub use printed::print_addons;
-pub use told::Told;
+pub use told::PhaseEvents;
 
 use super::plan::AuthorityKeys;
 use crate::actions::host::etcd_user::{self, RunAs};
@@ -77,7 +77,7 @@ pub struct Artifacts {
     pub coredns: CoreDnsAddon,
     pub kube_proxy: Vec<MadeObject>,
     /// The events that rendering produced.
-    pub told: Told,
+    pub told: PhaseEvents,
 }
 
 /// The phases whose artifacts are patched, in their order.
@@ -107,7 +107,7 @@ pub fn render(
             .map_err(in_phase("preflight"))?,
         run_as: etcd_user.map_or(RunAs::Root, RunAs::EtcdUser),
         patches: Patches::default(),
-        told: Told::default(),
+        told: PhaseEvents::default(),
     };
     renderer.plan_users()?;
     renderer.load_patches()?;
@@ -167,7 +167,7 @@ struct Renderer<'a> {
     host: HostFacts,
     run_as: RunAs,
     patches: Patches,
-    told: Told,
+    told: PhaseEvents,
 }
 
 impl Renderer<'_> {

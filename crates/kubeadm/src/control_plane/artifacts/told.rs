@@ -6,9 +6,9 @@ use crate::Event;
 
 /// Events from rendering, grouped by the phase that reports them.
 #[derive(Clone, Debug, Default)]
-pub struct Told(BTreeMap<&'static str, Vec<Event>>);
+pub struct PhaseEvents(BTreeMap<&'static str, Vec<Event>>);
 
-impl Told {
+impl PhaseEvents {
     pub(super) fn add<E: Into<Event>>(&mut self, phase: &'static str, events: impl IntoIterator<Item = E>) {
         self.0.entry(phase).or_default().extend(events.into_iter().map(Into::into));
     }

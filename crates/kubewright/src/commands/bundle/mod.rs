@@ -21,7 +21,7 @@ use host::facts::architecture;
 use host::{Code, Diagnostic};
 use jiff::Timestamp;
 use kubeadm::actions::bundled::error::PrepareError;
-use kubeadm::actions::bundled::{ITSELF, Package, Pin, Wanted, import_images, verify};
+use kubeadm::actions::bundled::{BundleRelease, ITSELF, Package, Pin, import_images, verify};
 use serde_json::json;
 
 use published::{News, Published};
@@ -62,8 +62,9 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         ["bundle", "load"] => {
             // A node is given the images of its next release before it is upgraded.
             let pin = pin(&command.invocation.flags)?;
-            let package = Package::open(command.context, file(command)?, &pin, architecture(), Wanted::Any)
-                .map_err(|e| Failure::of(&e))?;
+            let package =
+                Package::open(command.context, file(command)?, &pin, architecture(), BundleRelease::Any)
+                    .map_err(|e| Failure::of(&e))?;
             let count = wait(import_images(command.context, package))?.map_err(|e| Failure::of(&e))?;
             let text = format!("{count} image archives imported\n");
             command.report(&text, json!({ "result": "done", "images": count }));

@@ -5,8 +5,8 @@ use std::path::Path;
 use host::Code;
 use host::diagnostic::ExitStatus;
 use lifecycle::kubelet_serving::{
-    EnableRequest, NodeServing, RequestState, Serving, ServingRequest, Verdict, Wanted, approve, enable,
-    list, name_of_others,
+    CsrDecision, CsrSelection, EnableRequest, NodeServing, RequestState, Serving, ServingRequest, approve,
+    enable, list, name_of_others,
 };
 use serde_json::{Value, json};
 
@@ -78,8 +78,8 @@ pub fn run_list(command: &Command<'_>) -> Result<(), Failure> {
 pub fn run_approve(command: &Command<'_>) -> Result<(), Failure> {
     let kubeconfig = Path::new(command.invocation.flags.string(names::KUBECONFIG));
     let wanted = match command.invocation.positionals.as_slice() {
-        [] => Wanted::Pending,
-        names => Wanted::Named(names.to_vec()),
+        [] => CsrSelection::Pending,
+        names => CsrSelection::Named(names.to_vec()),
     };
     let decided = wait(approve(command.context, kubeconfig, &wanted))?.map_err(|e| Failure::of(&e))?;
     let text = if decided.is_empty() { "No request is pending.\n" } else { "" };
@@ -118,7 +118,7 @@ fn document(request: &ServingRequest) -> Document {
             ("state", Document::text(state(request))),
             ("names", texts(&request.names)),
             ("faults", texts(&request.faults)),
-            ("confirmable", Document::Bool(request.verdict == Verdict::Unconfirmed)),
+            ("confirmable", Document::Bool(request.verdict == CsrDecision::Unconfirmed)),
         ],
     )
 }
@@ -134,7 +134,7 @@ mod tests {
             node: "evil\ncsr-2     a".into(),
             names: vec!["10.0.0.6".into()],
             state: RequestState::Pending,
-            verdict: Verdict::Unconfirmed,
+            verdict: CsrDecision::Unconfirmed,
             faults: vec!["10.0.0.6 is new".into()],
         };
         assert_eq!(text(std::slice::from_ref(&request)).lines().count(), 2);

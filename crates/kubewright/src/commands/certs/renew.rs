@@ -2,7 +2,7 @@
 
 use host::Code;
 use kubeadm::Difference;
-use kubeadm::certs::{Aftermath, Components, Issuer, Outcome, RenewRequest, Selection, renew};
+use kubeadm::certs::{Aftermath, Components, Issuer, RenewRequest, RenewalOutcome, Selection, renew};
 use serde_json::json;
 
 use super::{request, requests};
@@ -37,9 +37,10 @@ fn run(command: &Command<'_>, selection: Selection) -> Result<(), Failure> {
         components: components(flags),
     };
     let aftermath = wait(renew(command.context, &request))?.map_err(|e| Failure::of(&e))?;
-    let with = |outcome: Outcome| aftermath.renewals.iter().filter(move |renewal| renewal.outcome == outcome);
-    let is_changed = with(Outcome::Renewed).next().is_some();
-    let unreadable: Vec<_> = with(Outcome::Unreadable).map(|renewal| renewal.name).collect();
+    let with =
+        |outcome: RenewalOutcome| aftermath.renewals.iter().filter(move |renewal| renewal.outcome == outcome);
+    let is_changed = with(RenewalOutcome::Renewed).next().is_some();
+    let unreadable: Vec<_> = with(RenewalOutcome::Unreadable).map(|renewal| renewal.name).collect();
     let (text, mut report) =
         (left_to_do(&aftermath), json!({ "changed": is_changed, "restart": aftermath.stale }));
     if unreadable.is_empty() {

@@ -4,7 +4,7 @@ use std::io::{self, BufRead};
 
 use host::{Code, Secret};
 use lifecycle::rotation::{
-    self, Dependents, FinishRequest, Next, NodeProgress, Outcome, Phase, Progress, RotationError,
+    self, Dependents, FinishRequest, Next, NodeProgress, Phase, Progress, RotationError, RotationOutcome,
     StartRequest, Step,
 };
 use pki::CertificateKey;
@@ -86,13 +86,13 @@ fn certificate_key(command: &Command<'_>) -> Result<Option<CertificateKey>, Fail
 
 fn report(
     command: &Command<'_>,
-    outcome: Result<Outcome, RotationError>,
+    outcome: Result<RotationOutcome, RotationError>,
     key: Option<&CertificateKey>,
 ) -> Result<(), Failure> {
     let mut report = json!({ "result": "done" });
     let (state, text) = match outcome.map_err(|e| Failure::of(&e))? {
-        Outcome::NotUnderWay => ("none", NOT_UNDER_WAY.into()),
-        Outcome::UnderWay(progress) => {
+        RotationOutcome::NotUnderWay => ("none", NOT_UNDER_WAY.into()),
+        RotationOutcome::UnderWay(progress) => {
             let lacks_keys = |node: &NodeProgress| node.phase < Some(Phase::Trust);
             let key = key
                 .filter(|_| progress.control_planes.iter().any(lacks_keys))
@@ -102,17 +102,19 @@ fn report(
             report["certificateKey"] = key.map_or(Value::Null, Value::from);
             ("under-way", next_step(&progress, key))
         }
-        Outcome::Ended { is_aborted: true } => {
+        RotationOutcome::Ended { is_aborted: true } => {
             ("aborted", "The rotation is undone. The cluster trusts its old keys alone.\n".into())
         }
-        Outcome::Ended { is_aborted: false } => (
+        RotationOutcome::Ended { is_aborted: false } => (
             "finished",
             "The rotation is finished, and the old keys are deleted.\n\
              Take a new snapshot of etcd: keys that were backed up before are of no use any more.\n"
                 .into(),
         ),
-        Outcome::WorkerFollows => ("followed", "This node is ready for the end of the rotation.\n".into()),
-        Outcome::WorkerWaits => (
+        RotationOutcome::WorkerFollows => {
+            ("followed", "This node is ready for the end of the rotation.\n".into())
+        }
+        RotationOutcome::WorkerWaits => (
             "waiting",
             format!(
                 "The control-plane nodes are not ready yet, so nothing was changed. See there: {COMMAND} status\n"

@@ -6,11 +6,11 @@ use std::path::Path;
 use bundle::Verified;
 use fleet::FleetError;
 use fleet::apply::Supply;
-use fleet::connection::Parcel;
+use fleet::connection::Upload;
 use fleet::file::ClusterFile;
 use fleet::hosts::Fleet;
-use fleet::plan::{Action, Plan, Seen, Step, plan};
-use fleet::run::{Order, Outcome, Told};
+use fleet::plan::{Action, FleetState, Plan, Step, plan};
+use fleet::run::{HostEvent, Order, RunSummary};
 use host::{Code, ShellWord};
 use kubeadm::actions::bundled::{Pin, verify};
 use serde_json::Value;
@@ -91,7 +91,7 @@ pub(super) fn carry_out(
             fleet.remember(&seen, &shown).map_err(failed)?;
         }
         identify(command, path, file, &fleet, shown.member.as_ref());
-        return story.end(file, &shown, Outcome::default(), "");
+        return story.end(file, &shown, RunSummary::default(), "");
     }
     // One that is missing is no surprise in the middle.
     let bundles = supplies(command, file, &seen, &shown)?;
@@ -110,7 +110,7 @@ pub(super) fn carry_out(
     if current.steps.iter().any(|step| is_init(&step)) && file.ca_cert_hash.is_some() {
         forget_identity(command, path)?;
     }
-    let told = |host: &str, told: Told<'_>| story.told(host, told);
+    let told = |host: &str, told: HostEvent<'_>| story.told(host, told);
     let order = Order { plan: &current, bundles: &bundles, holder: &holder, told: &told };
     let outcome = story.follow(|| fleet.apply(order));
     let founder = outcome.done.iter().find(is_init).map(|step| &step.host);
@@ -182,7 +182,7 @@ fn agreed(command: &Command<'_>) -> Result<Option<Plan>, Failure> {
 fn supplies(
     command: &Command<'_>,
     file: &ClusterFile,
-    seen: &Seen,
+    seen: &FleetState,
     plan: &Plan,
 ) -> Result<BTreeMap<&'static str, Supply>, Failure> {
     let steps = plan.steps.iter().filter(|step| step.action.needs_bundle());
@@ -204,6 +204,6 @@ fn supply(command: &Command<'_>, path: &Path, file: &ClusterFile) -> Result<Supp
         let help = format!("kubewright bundle create --kubernetes-version {wanted}");
         return Err(Failure::invalid(Code("cluster.usage"), message, Some(help)));
     }
-    let file = Parcel::new(path).map_err(|e| Failure::of(&e))?;
+    let file = Upload::new(path).map_err(|e| Failure::of(&e))?;
     Ok(Supply { file, digest: format!("sha256:{digest}"), contents: manifest.into() })
 }

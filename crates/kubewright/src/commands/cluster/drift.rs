@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use fleet::FleetError;
 use fleet::hosts::Fleet;
-use fleet::plan::{Edited, Seen, is_lost_with_upgrades};
+use fleet::plan::{Edited, FleetState, is_lost_with_upgrades};
 use host::Code;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use lifecycle::node::settled::{DriftDecision, Edit};
+use lifecycle::node::drift::{DriftDecision, Edit};
 
 use super::plan::{HELP_TO_KEEP, edited, edits};
 use super::{Command, Failure, compare, confirm, file, holder, refuse_empty};
@@ -117,7 +117,7 @@ fn taken_back(listed: &[Edited], only: &[String]) -> Vec<Edited> {
 }
 
 /// Takes back what was listed, once all hosts have said that it is possible.
-fn revert(fleet: &Fleet<'_>, seen: &Seen, shown: &[Edited]) -> Result<(), FleetError> {
+fn revert(fleet: &Fleet<'_>, seen: &FleetState, shown: &[Edited]) -> Result<(), FleetError> {
     fleet.judge(seen, |host| DriftDecision::Rehearse(of_host(shown, host)))?;
     fleet.judge(seen, |host| DriftDecision::Revert(of_host(shown, host)))
 }

@@ -4,7 +4,7 @@ use fleet::drift::Difference;
 use fleet::file::ClusterFile;
 use fleet::plan::{Action, Basis, Edited, Foreign, Note, Plan, Step};
 use lifecycle::node::KnownNode;
-use lifecycle::node::settled::Edit;
+use lifecycle::node::drift::Edit;
 
 use super::stages::stages;
 use super::{Command, Failure, compare, file};

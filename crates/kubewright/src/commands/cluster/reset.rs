@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use fleet::FleetError;
-use fleet::plan::{Seen, teardown};
-use fleet::run::{Order, Outcome, Told};
+use fleet::plan::{FleetState, teardown};
+use fleet::run::{HostEvent, Order, RunSummary};
 
 use super::record::forget_identity;
 use super::still_needed::refuse_half;
@@ -26,7 +26,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         if command.output == Output::Text {
             render::print("No host is a node.\n");
         }
-        command.report("", story.end(&file, &shown, Outcome::default(), "")?);
+        command.report("", story.end(&file, &shown, RunSummary::default(), "")?);
         return Ok(());
     }
     // The cluster may be what is broken. Then there is nobody to be asked.
@@ -41,14 +41,14 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
     confirm(command)?;
     let holder = holder(command, &path);
-    let seen = Seen { hosts, ..Seen::default() };
+    let seen = FleetState { hosts, ..FleetState::default() };
     let _hold = fleet.hold(&seen, &holder).map_err(failed)?;
     let current = teardown(&file, &fleet.facts(waits).map_err(failed)?).map_err(failed)?;
     let hosts = current.changed_since(&shown);
     if !hosts.is_empty() {
         return Err(failed(FleetError::Stale { hosts }));
     }
-    let told = |host: &str, told: Told<'_>| story.told(host, told);
+    let told = |host: &str, told: HostEvent<'_>| story.told(host, told);
     let order = Order { plan: &current, bundles: &BTreeMap::new(), holder: &holder, told: &told };
     let outcome = story.follow(|| fleet.apply(order));
     if file.ca_cert_hash.is_some() && outcome.failed.is_empty() {

@@ -2,7 +2,7 @@
 
 use fleet::FleetError;
 use fleet::file::{Role, State};
-use fleet::plan::{Seen, member};
+use fleet::plan::{FleetState, member};
 use fleet::rotation::{Rotation, RotationEnd, RotationOrder};
 use host::diagnostic::ExitStatus;
 use host::{Code, Diagnostic, ShellWord};
@@ -35,7 +35,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         let reason = Diagnostic::of(error).one_line();
         command.context.tell(Event::warning(format!("{} is left out: {reason}", host.name)));
     }
-    let (fleet, seen) = (&arrival.fleet, Seen { hosts: arrival.hosts, ..Seen::default() });
+    let (fleet, seen) = (&arrival.fleet, FleetState { hosts: arrival.hosts, ..FleetState::default() });
     let rotation = Rotation::of(fleet, &seen.hosts).map_err(failed)?;
     let Some((order, question)) = order else {
         return match command.output {

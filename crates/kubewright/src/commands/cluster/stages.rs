@@ -2,7 +2,7 @@
 
 use cluster::api::version::KubernetesVersion;
 use fleet::file::{Bundles, ClusterFile, State};
-use fleet::plan::{Seen, oldest};
+use fleet::plan::{FleetState, oldest};
 use host::Code;
 use kubeadm::actions::bundled::manifest;
 
@@ -50,7 +50,7 @@ pub(super) fn stages(command: &Command<'_>, file: &ClusterFile) -> Result<Vec<Cl
 }
 
 /// Refuses to begin if a host would lack its bundle at a later version.
-fn require_bundles(stage: &ClusterFile, seen: &Seen) -> Result<(), Failure> {
+fn require_bundles(stage: &ClusterFile, seen: &FleetState) -> Result<(), Failure> {
     for host in stage.hosts.iter().filter(|host| host.state == State::Present) {
         if let Some(processor) = seen.processors.get(&host.name)
             && stage.bundle.for_processor(processor).is_none()

@@ -8,7 +8,7 @@ use dev::progress::Screen;
 use fleet::FleetError;
 use fleet::file::ClusterFile;
 use fleet::plan::Plan;
-use fleet::run::{Outcome, Told};
+use fleet::run::{HostEvent, RunSummary};
 use host::Diagnostic;
 use serde_json::{Value, json};
 
@@ -68,25 +68,25 @@ impl Story {
     }
 
     /// Says what happens on a host.
-    pub(super) fn told(&self, host: &str, told: Told<'_>) {
+    pub(super) fn told(&self, host: &str, told: HostEvent<'_>) {
         let events = match self {
             Self::Events(events) => events,
             Self::Lines { lines, .. } => {
                 return match told {
-                    Told::Begun(action) => lines.begun(host, &action.to_string()),
-                    Told::Event(event) => lines.event(host, event),
-                    Told::Done(_) => lines.ended(host, "done"),
-                    Told::PassedOver(error) => lines.ended(host, &format!("later: {error}")),
-                    Told::Failed(error) => lines.ended(host, &format!("failed: {error}")),
+                    HostEvent::Begun(action) => lines.begun(host, &action.to_string()),
+                    HostEvent::Event(event) => lines.event(host, event),
+                    HostEvent::Done(_) => lines.ended(host, "done"),
+                    HostEvent::PassedOver(error) => lines.ended(host, &format!("later: {error}")),
+                    HostEvent::Failed(error) => lines.ended(host, &format!("failed: {error}")),
                 };
             }
         };
         let event = match told {
-            Told::Begun(action) => json!({ "event": "step-started", "action": action }),
-            Told::Event(event) => event.clone(),
-            Told::Done(action) => json!({ "event": "step-finished", "action": action }),
-            Told::PassedOver(error) => json!({ "event": "passed-over", "message": error.to_string() }),
-            Told::Failed(error) => json!({ "event": "step-failed", "message": error.to_string() }),
+            HostEvent::Begun(action) => json!({ "event": "step-started", "action": action }),
+            HostEvent::Event(event) => event.clone(),
+            HostEvent::Done(action) => json!({ "event": "step-finished", "action": action }),
+            HostEvent::PassedOver(error) => json!({ "event": "passed-over", "message": error.to_string() }),
+            HostEvent::Failed(error) => json!({ "event": "step-failed", "message": error.to_string() }),
         };
         events.on(host, event);
     }
@@ -96,7 +96,7 @@ impl Story {
         &self,
         file: &ClusterFile,
         plan: &Plan,
-        mut outcome: Outcome,
+        mut outcome: RunSummary,
         all_is_well: &str,
     ) -> Result<Value, Failure> {
         let mut came_to = summary(&outcome);
@@ -123,7 +123,7 @@ impl Story {
 }
 
 /// Names the hosts on which something is left to do.
-fn partly(file: &ClusterFile, plan: &Plan, outcome: &Outcome) -> FleetError {
+fn partly(file: &ClusterFile, plan: &Plan, outcome: &RunSummary) -> FleetError {
     let is_left =
         |name: &&String| plan.steps.iter().any(|step| step.host == **name && !outcome.done.contains(step));
     let hosts = file.hosts.iter().map(|host| &host.name).filter(is_left).cloned().collect();
@@ -131,7 +131,7 @@ fn partly(file: &ClusterFile, plan: &Plan, outcome: &Outcome) -> FleetError {
 }
 
 /// What a run came to, for its report.
-fn summary(outcome: &Outcome) -> Value {
+fn summary(outcome: &RunSummary) -> Value {
     let failure = |(host, error): &(String, FleetError)| {
         let Diagnostic { code, help, .. } = Diagnostic::of(error);
         json!({ "host": host, "code": code, "message": error.to_string(), "help": help })

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use conformance::course::in_words;
-use conformance::outcome::{Failed, Outcome, Passed, Skipped, beginning};
+use conformance::outcome::{Failed, Passed, Skipped, TestResults, beginning};
 use host::Code;
 use host::files::FileSpec;
 
@@ -17,7 +17,7 @@ pub(super) fn seconds(time: Duration) -> Document {
 }
 
 /// The summary for the terminal. `title` says what was tested.
-pub(super) fn text(title: &str, results: &Path, outcome: &Outcome, took: Duration) -> String {
+pub(super) fn text(title: &str, results: &Path, outcome: &TestResults, took: Duration) -> String {
     let mut text = String::new();
     for Failed { name, message, place, .. } in &outcome.failed {
         text.push_str(&format!(
@@ -48,7 +48,7 @@ pub(super) fn text(title: &str, results: &Path, outcome: &Outcome, took: Duratio
 }
 
 /// The JSON fields `failed`, `skipped` and `passed`, each with its tests.
-pub(super) fn tests(outcome: &Outcome) -> [(&'static str, Document); 3] {
+pub(super) fn tests(outcome: &TestResults) -> [(&'static str, Document); 3] {
     let passed = |Passed { name, took }: &Passed| {
         Document::Object(vec![("name", Document::text(name.as_str())), ("seconds", seconds(*took))])
     };
@@ -79,7 +79,7 @@ pub(super) fn save(command: &Command<'_>, results: &Path, report: &Document) -> 
 }
 
 /// Fails the command if a test failed or the run was interrupted.
-pub(super) fn verdict(outcome: &Outcome, is_interrupted: bool, results: &Path) -> Result<(), Failure> {
+pub(super) fn verdict(outcome: &TestResults, is_interrupted: bool, results: &Path) -> Result<(), Failure> {
     match outcome.failed.len() {
         _ if is_interrupted => Err(Failure::plain(
             Code("conformance.interrupted"),

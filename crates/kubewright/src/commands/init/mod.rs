@@ -17,7 +17,7 @@ use kubeadm::network::Source;
 use serde_json::{Value, json};
 
 use super::certs::requests;
-use super::network::{self, Outcome};
+use super::network::{self, AppliedNetwork};
 use super::{Command, Failure, Output, wait};
 use crate::cli::Flags;
 use crate::cli::names::{self, Name};
@@ -43,7 +43,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             let network =
                 request.network.map(|source| network::after_init(command, source, &request.kubeconfig));
             let (text, network) = match network.transpose()? {
-                Some(Outcome { text, json }) => (text, json),
+                Some(AppliedNetwork { text, json }) => (text, json),
                 None => (String::new(), Value::Null),
             };
             let mut report = json!({ "result": "already-done", "changed": network["changed"] == true });
@@ -79,7 +79,7 @@ fn finish(command: &Command<'_>, request: InitRequest, mut joinable: Joinable) -
     let mut report = report::joinable_json(&joinable);
     match network.transpose() {
         Ok(network) => {
-            if let Some(Outcome { json, .. }) = network {
+            if let Some(AppliedNetwork { json, .. }) = network {
                 report["network"] = json;
             }
             command.report(&text, report);

@@ -20,7 +20,7 @@ use crate::render::table;
 const NETWORK_READY_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The result of applying a network, as text and as JSON.
-pub struct Outcome {
+pub struct AppliedNetwork {
     pub text: String,
     pub json: Value,
 }
@@ -48,13 +48,17 @@ fn run_apply(command: &Command<'_>) -> Result<(), Failure> {
         limit: flags.duration(names::TIMEOUT).or_zero(),
         dry_run: flags.bool(names::DRY_RUN),
     };
-    let Outcome { text, json } = outcome(command, &request)?;
+    let AppliedNetwork { text, json } = outcome(command, &request)?;
     command.report(&text, json);
     Ok(())
 }
 
 /// Installs the Pod network for `init --network`.
-pub fn after_init(command: &Command<'_>, source: Source, kubeconfig: &Path) -> Result<Outcome, Failure> {
+pub fn after_init(
+    command: &Command<'_>,
+    source: Source,
+    kubeconfig: &Path,
+) -> Result<AppliedNetwork, Failure> {
     let kubeconfig = kubeconfig.into();
     outcome(
         command,
@@ -62,14 +66,14 @@ pub fn after_init(command: &Command<'_>, source: Source, kubeconfig: &Path) -> R
     )
 }
 
-fn outcome(command: &Command<'_>, request: &ApplyRequest) -> Result<Outcome, Failure> {
+fn outcome(command: &Command<'_>, request: &ApplyRequest) -> Result<AppliedNetwork, Failure> {
     let applied = wait(apply(command.context, request))?.map_err(|e| Failure::of(&e))?;
     Ok(match applied {
         Applied::DryRun(manifest) => {
             let json = json!({ "result": "dry-run", "changed": false, "manifest": manifest });
-            Outcome { text: manifest, json }
+            AppliedNetwork { text: manifest, json }
         }
-        Applied::Done { title, change, status } => Outcome {
+        Applied::Done { title, change, status } => AppliedNetwork {
             json: json!({
                 "result": if change == Change::Nothing { "already-done" } else { "done" },
                 "changed": change != Change::Nothing,

@@ -2,7 +2,7 @@
 
 use host::Code;
 use host::diagnostic::ExitStatus;
-use lifecycle::node::check::{CheckRequest, Checked, Fact, Found, Remark, Verdict, check};
+use lifecycle::node::check::{CheckRequest, CheckResult, Checked, Fact, HostReadiness, Remark, check};
 
 use crate::cli::names;
 use crate::commands::format::format;
@@ -23,13 +23,13 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let rendered = format.render(&[document(&checked)]).map_err(|e| Failure::of(&e))?;
     render::print(&rendered.unwrap_or_else(|| text(&checked)));
     match checked.verdict() {
-        Verdict::Ok | Verdict::Note => Ok(()),
-        Verdict::Prepare => {
+        HostReadiness::Ok | HostReadiness::Note => Ok(()),
+        HostReadiness::Prepare => {
             let help = "run `kubewright node prepare`; with --dry-run it only prints what it would change";
             let message = "this machine is not prepared yet";
             Err(failure(Code("node.unprepared"), message, help, ExitStatus::Unfinished))
         }
-        Verdict::Fix => {
+        HostReadiness::Fix => {
             let help = "change what is marked with \"fix\" above, and run the command again";
             let message = "this machine cannot become a node as it is";
             Err(failure(Code("node.unfit"), message, help, ExitStatus::Preflight))
@@ -62,12 +62,12 @@ fn sentence(name: &str, remark: &Remark) -> String {
 
 fn found(fact: &Fact) -> String {
     match &fact.found {
-        Found::Unknown => "unknown".into(),
-        Found::Text(text) => text.clone(),
-        Found::Number(number) => number.to_string(),
-        Found::Bytes(bytes) => size::text(i64::try_from(*bytes).unwrap_or(i64::MAX)),
-        Found::List(texts) if texts.is_empty() => "none".into(),
-        Found::List(texts) => texts.join(", "),
+        CheckResult::Unknown => "unknown".into(),
+        CheckResult::Text(text) => text.clone(),
+        CheckResult::Number(number) => number.to_string(),
+        CheckResult::Bytes(bytes) => size::text(i64::try_from(*bytes).unwrap_or(i64::MAX)),
+        CheckResult::List(texts) if texts.is_empty() => "none".into(),
+        CheckResult::List(texts) => texts.join(", "),
     }
 }
 
@@ -83,12 +83,12 @@ fn document(checked: &Checked) -> Document {
 
 fn of_fact(fact: &Fact) -> Document {
     let found = match &fact.found {
-        Found::Unknown => Document::Null,
-        Found::Text(text) => Document::text(text.as_str()),
-        Found::Number(number) | Found::Bytes(number) => {
+        CheckResult::Unknown => Document::Null,
+        CheckResult::Text(text) => Document::text(text.as_str()),
+        CheckResult::Number(number) | CheckResult::Bytes(number) => {
             Document::Number(i64::try_from(*number).unwrap_or(i64::MAX))
         }
-        Found::List(texts) => Document::texts(texts.iter().map(String::as_str)),
+        CheckResult::List(texts) => Document::texts(texts.iter().map(String::as_str)),
     };
     let remark = |remark: &Remark| {
         Document::Object(vec![

@@ -4,7 +4,8 @@ use std::path::PathBuf;
 
 use host::Code;
 use lifecycle::node::prepare::{
-    Obstacle, Outcome, Preparation, PrepareRequest, Prepared, Repository, ServiceRoute, Source, prepare,
+    Obstacle, Preparation, PrepareOutcome, PrepareRequest, Prepared, Repository, ServiceRoute, Source,
+    prepare,
 };
 use serde_json::{Value, json};
 
@@ -35,7 +36,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             .map(|interface| ServiceRoute { interface, range: flags.string(names::SERVICE_CIDR).to_owned() }),
         dry_run: flags.bool(names::DRY_RUN),
     };
-    let Outcome { preparation, obstacles } =
+    let PrepareOutcome { preparation, obstacles } =
         wait(prepare(command.context, &request))?.map_err(|e| Failure::of(&e))?;
     let left = json!(obstacles.iter().map(of_obstacle).collect::<Vec<_>>());
     match preparation {

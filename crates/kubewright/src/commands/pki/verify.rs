@@ -2,7 +2,7 @@
 
 use host::diagnostic::ExitStatus;
 use host::{Code, Diagnostic};
-use kubeadm::certs::{Difference, Verdict, Verified, VerifyRequest, verify};
+use kubeadm::certs::{Difference, PkiSeverity, Verified, VerifyRequest, verify};
 
 use super::request;
 use crate::commands::format::format;
@@ -21,14 +21,14 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let rendered = format.render(&[document(&verified)]).map_err(|e| Failure::of(&e))?;
     render::print(&rendered.unwrap_or_else(|| text(&verified)));
     match verified.verdict() {
-        None | Some(Verdict::Harmless) => Ok(()),
-        Some(Verdict::Missing) => Err(failure(
+        None | Some(PkiSeverity::Harmless) => Ok(()),
+        Some(PkiSeverity::Missing) => Err(failure(
             Code("pki.missing"),
             "some files do not exist yet",
             "`kubewright init` creates them with the CA keys that are there; or create them as `kubewright pki plan` says",
             ExitStatus::Unfinished,
         )),
-        Some(Verdict::Wrong) => Err(failure(
+        Some(PkiSeverity::Wrong) => Err(failure(
             Code("pki.wrong"),
             "a cluster does not work with these files, or is not safe",
             "correct what is marked with \"wrong\" above, and run the command again",
@@ -42,11 +42,11 @@ fn failure(code: Code, message: &str, help: &str, status: ExitStatus) -> Failure
     Failure { diagnostic: Diagnostic { exit_status: status as u8, ..failure.diagnostic }, ..failure }
 }
 
-fn name(verdict: Verdict) -> &'static str {
+fn name(verdict: PkiSeverity) -> &'static str {
     match verdict {
-        Verdict::Harmless => "harmless",
-        Verdict::Missing => "missing",
-        Verdict::Wrong => "wrong",
+        PkiSeverity::Harmless => "harmless",
+        PkiSeverity::Missing => "missing",
+        PkiSeverity::Wrong => "wrong",
     }
 }
 
@@ -96,7 +96,7 @@ mod tests {
             field: "common name",
             found: "x\nharmless\t".into(),
             wanted: "y".into(),
-            verdict: Verdict::Wrong,
+            verdict: PkiSeverity::Wrong,
         };
         let mut verified = Verified { directory: "/pki".into(), files: 27, differences: vec![difference] };
         assert_eq!(text(&verified).lines().count(), 2);

@@ -8,7 +8,7 @@ use cluster::api::v1beta4::types::BootstrapToken;
 use cluster::api::validate_mixed_arguments;
 use host::Code;
 use kubeadm::config::settings as configuration;
-use kubeadm::token::{CreateRequest, Wanted, create};
+use kubeadm::token::{CreateRequest, TokenOutput, create};
 
 use super::{access, failure};
 use crate::cli::Flags;
@@ -22,10 +22,11 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let typed: Vec<&str> = flags.typed().collect();
     validate_mixed_arguments(&typed).map_err(|e| Failure::of(&e))?;
     let token = described(flags, command.invocation.positionals.first())?;
-    let wanted = if flags.bool(names::PRINT_JOIN_COMMAND) { Wanted::JoinCommand } else { Wanted::Token };
+    let wanted =
+        if flags.bool(names::PRINT_JOIN_COMMAND) { TokenOutput::JoinCommand } else { TokenOutput::Token };
     let key = Some(flags.string(names::CERTIFICATE_KEY)).filter(|key| !key.is_empty());
     // DIFFERS: kubeadm reports this error only after it has created the token.
-    if key.is_some() && wanted == Wanted::Token {
+    if key.is_some() && wanted == TokenOutput::Token {
         let message = "cannot use --certificate-key without --print-join-command";
         let help = "add --print-join-command, or omit --certificate-key";
         return Err(Failure::invalid(Code("usage.conflict"), message, Some(help.into())));

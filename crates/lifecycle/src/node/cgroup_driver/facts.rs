@@ -13,7 +13,7 @@ use host::Observe;
 use host::service::Query;
 use kubeadm::Context;
 use kubeadm::actions::kubelet::fields::with_fields;
-use kubeadm::actions::node::driver_elsewhere::{Elsewhere, Wanted};
+use kubeadm::actions::node::driver_elsewhere::{Elsewhere, IntendedDriver};
 use kubeadm::actions::node::known_runtime::KnownRuntime;
 use kubeadm::context::event::Notice;
 use kubeadm::context::event::node::NodeNotice;
@@ -156,7 +156,9 @@ async fn runtime_config(
     let text = host.read(Path::new(known.config))?.unwrap_or_default();
     let former = String::from_utf8_lossy(&text).into_owned();
     let wanted = (known.with_driver)(&former, driver).map_err(unfit)?;
-    if let Some(found) = (known.overridden)(host, &Wanted { config: &wanted, driver, version: &version })? {
+    if let Some(found) =
+        (known.overridden)(host, &IntendedDriver { config: &wanted, driver, version: &version })?
+    {
         let Elsewhere { reason, help } = found;
         return Err(NodeError::DriverElsewhere { program: name, reason, help });
     }

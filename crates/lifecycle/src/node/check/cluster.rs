@@ -7,7 +7,7 @@ use kubeadm::Context;
 use kubeadm::joining_machine;
 use kubeadm::observed::node_object::is_ready;
 
-use super::{Fact, Found, Look, Remark, Verdict};
+use super::{CheckResult, Fact, HostReadiness, Look, Remark};
 use crate::node::NodeError;
 
 pub(super) async fn fact(
@@ -24,10 +24,10 @@ pub(super) async fn fact(
     let path = ObjectPath::collection("v1", "Node", "").map_err(|e| failed(e.into()))?.named(&name);
     let namesake = client.find(&path).await.map_err(failed)?.filter(|node| !look.is_node && is_ready(node));
     let taken = namesake.map(|_| {
-        Remark::new(Verdict::Fix, format!("the cluster already has a node {name}, and it is Ready"))
+        Remark::new(HostReadiness::Fix, format!("the cluster already has a node {name}, and it is Ready"))
             .fixed_by("choose another name: hostnamectl set-hostname NAME")
     });
     let objections = joining_machine::objections(context, &client, &name).await.map_err(failed)?;
     let found = if taken.is_some() || !objections.is_empty() { "does not fit" } else { "fits" };
-    Ok(Fact::new("cluster", Found::Text(found.into())).with(taken).with(look.find(&objections)))
+    Ok(Fact::new("cluster", CheckResult::Text(found.into())).with(taken).with(look.find(&objections)))
 }

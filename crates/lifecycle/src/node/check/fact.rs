@@ -4,7 +4,7 @@ use kubeadm::context::finding::{Finding, Severity};
 
 /// Who has to act, from the best to the worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Verdict {
+pub enum HostReadiness {
     /// It is right.
     Ok,
     /// A node works with it, but somebody should know.
@@ -17,7 +17,7 @@ pub enum Verdict {
 
 /// What was found.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Found {
+pub enum CheckResult {
     /// It cannot be told.
     Unknown,
     Text(String),
@@ -29,7 +29,7 @@ pub enum Found {
 /// What is to be said of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Remark {
-    pub verdict: Verdict,
+    pub verdict: HostReadiness,
     /// The preflight check that finds it: `init` and `join` can be told to ignore it.
     pub check: Option<String>,
     pub message: String,
@@ -44,11 +44,11 @@ pub struct Remark {
 pub struct Fact {
     /// As scripts know it.
     pub name: &'static str,
-    pub found: Found,
+    pub found: CheckResult,
     pub remarks: Vec<Remark>,
 }
 
-impl Verdict {
+impl HostReadiness {
     /// As scripts know it.
     pub fn name(self) -> &'static str {
         match self {
@@ -61,7 +61,7 @@ impl Verdict {
 }
 
 impl Fact {
-    pub(super) fn new(name: &'static str, found: Found) -> Self {
+    pub(super) fn new(name: &'static str, found: CheckResult) -> Self {
         Self { name, found, remarks: Vec::new() }
     }
 
@@ -72,13 +72,13 @@ impl Fact {
     }
 
     /// Who has to act: the worst of what is to be said.
-    pub fn verdict(&self) -> Verdict {
-        self.remarks.iter().map(|remark| remark.verdict).max().unwrap_or(Verdict::Ok)
+    pub fn verdict(&self) -> HostReadiness {
+        self.remarks.iter().map(|remark| remark.verdict).max().unwrap_or(HostReadiness::Ok)
     }
 }
 
 impl Remark {
-    pub(super) fn new(verdict: Verdict, message: impl Into<String>) -> Self {
+    pub(super) fn new(verdict: HostReadiness, message: impl Into<String>) -> Self {
         Self { verdict, check: None, message: message.into(), help: None, flags: None }
     }
 
@@ -93,8 +93,8 @@ impl Remark {
     /// What a preflight check has found, which stops `init` and `join` or does not.
     pub(super) fn of(finding: Finding) -> Self {
         let verdict = match finding.severity {
-            Severity::Warning => Verdict::Note,
-            Severity::Error => Verdict::Fix,
+            Severity::Warning => HostReadiness::Note,
+            Severity::Error => HostReadiness::Fix,
         };
         let message = match finding.cause {
             Some(cause) => format!("{}: {cause}", finding.message),
@@ -105,11 +105,11 @@ impl Remark {
 
     /// The same where `node prepare` cares for it.
     pub(super) fn prepared(self) -> Self {
-        Self { verdict: Verdict::Prepare, help: None, ..self }
+        Self { verdict: HostReadiness::Prepare, help: None, ..self }
     }
 }
 
-impl Found {
+impl CheckResult {
     pub(super) fn texts<T: ToString>(texts: impl IntoIterator<Item = T>) -> Self {
         Self::List(texts.into_iter().map(|text| text.to_string()).collect())
     }

@@ -7,7 +7,7 @@ use host::{HostError, Observe};
 use kubeadm::preflight::check::KubeletOf;
 use kubeadm::preflight::{Check, Hierarchy, hierarchy};
 
-use super::{Fact, Found, Look, Remark, Verdict};
+use super::{CheckResult, Fact, HostReadiness, Look, Remark};
 use crate::node::prepare::parameters::{self, Parameter};
 use crate::node::prepare::{facts, swap};
 
@@ -18,9 +18,9 @@ pub(super) fn facts(look: &Look<'_>) -> Result<Vec<Fact>, HostError> {
     let kubelet = if is_asked { KubeletOf::Now } else { KubeletOf::Nobody };
     let release = host.facts()?.kernel_release;
     let cgroups = match hierarchy(host) {
-        Ok(Hierarchy::V1) => Found::Text("v1".into()),
-        Ok(Hierarchy::V2(_)) => Found::Text("v2".into()),
-        Err(_) => Found::Unknown,
+        Ok(Hierarchy::V1) => CheckResult::Text("v1".into()),
+        Ok(Hierarchy::V2(_)) => CheckResult::Text("v2".into()),
+        Err(_) => CheckResult::Unknown,
     };
     let missing = facts::missing_modules(host)?;
     let loaded = facts::MODULES.iter().map(|(name, _)| *name).filter(|name| !missing.contains(name));
@@ -31,19 +31,22 @@ pub(super) fn facts(look: &Look<'_>) -> Result<Vec<Fact>, HostError> {
     let right =
         parameters::needed(host, has_ipv6)?.into_iter().filter(|parameter| !wrong.contains(parameter));
     Ok(vec![
-        Fact::new("kernel", Found::Text(release.trim().to_owned()))
+        Fact::new("kernel", CheckResult::Text(release.trim().to_owned()))
             .with(look.find(&[Check::System { kubelet }])),
         Fact::new("cgroups", cgroups),
-        Fact::new("kernel-modules", Found::texts(loaded)).with(modules),
-        Fact::new("kernel-parameters", Found::texts(right.map(|it| format!("{}={}", it.name, it.value))))
-            .with(wrong.iter().map(has_to_be)),
+        Fact::new("kernel-modules", CheckResult::texts(loaded)).with(modules),
+        Fact::new(
+            "kernel-parameters",
+            CheckResult::texts(right.map(|it| format!("{}={}", it.name, it.value))),
+        )
+        .with(wrong.iter().map(has_to_be)),
         swap_space(look)?,
         selinux(host)?,
     ])
 }
 
 fn to_prepare(message: String) -> Remark {
-    Remark::new(Verdict::Prepare, message)
+    Remark::new(HostReadiness::Prepare, message)
 }
 
 fn swap_space(look: &Look<'_>) -> Result<Fact, HostError> {
@@ -51,7 +54,7 @@ fn swap_space(look: &Look<'_>) -> Result<Fact, HostError> {
     let in_use = look.find(&[Check::Swap]).into_iter().map(Remark::prepared);
     let at_boot = swap::at_boot(look.host)?.into_iter();
     let at_boot = at_boot.map(|it| to_prepare(format!("{} turns swap on at boot", it.source)));
-    let found = Found::texts(used.iter().map(|space| space.display()));
+    let found = CheckResult::texts(used.iter().map(|space| space.display()));
     Ok(Fact::new("swap", found).with(in_use).with(at_boot))
 }
 
@@ -64,8 +67,8 @@ fn selinux(host: &dyn Observe) -> Result<Fact, HostError> {
     };
     let remark = (mode == "enforcing").then(|| {
         let message = "containers can read files of the host only if these have the right labels";
-        Remark::new(Verdict::Note, message)
+        Remark::new(HostReadiness::Note, message)
             .fixed_by("install the package container-selinux; or only log violations: kubewright node prepare --selinux permissive")
     });
-    Ok(Fact::new("selinux", Found::Text(mode.into())).with(remark))
+    Ok(Fact::new("selinux", CheckResult::Text(mode.into())).with(remark))
 }

@@ -9,7 +9,7 @@ use kubeadm::observed::distribution::Family;
 use kubeadm::preflight::Check;
 use kubeadm::preflight::checks;
 
-use super::{Fact, Found, Look, Remark, Verdict};
+use super::{CheckResult, Fact, HostReadiness, Look, Remark};
 use crate::node::prepare::facts::identity;
 
 pub(super) fn facts(look: &Look<'_>) -> Result<Vec<Fact>, HostError> {
@@ -20,21 +20,21 @@ pub(super) fn facts(look: &Look<'_>) -> Result<Vec<Fact>, HostError> {
     let (processors, memory): (Vec<_>, Vec<_>) =
         size.into_iter().partition(|check| matches!(check, Check::Processors { .. }));
     Ok(vec![
-        Fact::new("user", Found::Number(found.uid.into())).with(look.find(&checks::root())),
+        Fact::new("user", CheckResult::Number(found.uid.into())).with(look.find(&checks::root())),
         distribution(look),
-        Fact::new("usr", Found::Text(if is_read_only { "read-only" } else { "writable" }.into())),
-        Fact::new("cpus", Found::Number(found.processors as u64)).with(look.find(&processors)),
-        Fact::new("memory", Found::Bytes(found.memory)).with(look.find(&memory)),
+        Fact::new("usr", CheckResult::Text(if is_read_only { "read-only" } else { "writable" }.into())),
+        Fact::new("cpus", CheckResult::Number(found.processors as u64)).with(look.find(&processors)),
+        Fact::new("memory", CheckResult::Bytes(found.memory)).with(look.find(&memory)),
         host_name(look, &found.host_name),
-        Fact::new("unique-values", Found::List(identity(host))),
+        Fact::new("unique-values", CheckResult::List(identity(host))),
         clock(look),
     ])
 }
 
 fn distribution(look: &Look<'_>) -> Fact {
-    let found = Fact::new("distribution", Found::Text(look.distribution.name.clone()));
+    let found = Fact::new("distribution", CheckResult::Text(look.distribution.name.clone()));
     found.with((look.distribution.family == Family::Unknown).then(|| {
-        Remark::new(Verdict::Note, "this distribution is unknown, so its packages cannot be installed")
+        Remark::new(HostReadiness::Note, "this distribution is unknown, so its packages cannot be installed")
             .fixed_by("install the programs from a bundle: kubewright node prepare --bundle FILE")
     }))
 }
@@ -44,13 +44,16 @@ fn host_name(look: &Look<'_>, name: &str) -> Fact {
     let node_name = name.trim().to_lowercase();
     let help = "choose another name: hostnamectl set-hostname NAME";
     let remarks = if !is_valid_subdomain(&node_name) {
-        vec![Remark::new(Verdict::Fix, format!("{name:?} is not valid as the name of a node")).fixed_by(help)]
+        vec![
+            Remark::new(HostReadiness::Fix, format!("{name:?} is not valid as the name of a node"))
+                .fixed_by(help),
+        ]
     } else if matches!(node_name.as_str(), "localhost" | "localhost.localdomain") {
-        vec![Remark::new(Verdict::Fix, "other machines have the same name").fixed_by(help)]
+        vec![Remark::new(HostReadiness::Fix, "other machines have the same name").fixed_by(help)]
     } else {
         look.find(&[Check::Hostname { node_name }])
     };
-    Fact::new("host-name", Found::Text(name.trim().to_owned())).with(remarks)
+    Fact::new("host-name", CheckResult::Text(name.trim().to_owned())).with(remarks)
 }
 
 /// Certificates that one machine has just signed are not valid yet on another whose clock is late.
@@ -58,13 +61,13 @@ fn clock(look: &Look<'_>) -> Fact {
     let answer = look.host.query(Query::ClockSynchronized);
     let said = answer.ok().filter(|answer| answer.success).map(|answer| answer.stdout.trim().to_owned());
     let (found, remark) = match said.as_deref() {
-        Some("yes") => (Found::Text("synchronized".into()), None),
+        Some("yes") => (CheckResult::Text("synchronized".into()), None),
         Some("no") => {
-            let remark = Remark::new(Verdict::Note, "no time server keeps the clock right")
+            let remark = Remark::new(HostReadiness::Note, "no time server keeps the clock right")
                 .fixed_by("install chrony or turn on systemd-timesyncd: timedatectl set-ntp true");
-            (Found::Text("not synchronized".into()), Some(remark))
+            (CheckResult::Text("not synchronized".into()), Some(remark))
         }
-        _ => (Found::Unknown, None),
+        _ => (CheckResult::Unknown, None),
     };
     Fact::new("clock", found).with(remark)
 }

@@ -21,7 +21,7 @@ use kubeadm::observed::distribution::Distribution;
 use kubeadm::preflight::runtime::RuntimeAnswers;
 use kubeadm::preflight::{self, Check, Exemptions, IgnoredChecks, View, checks};
 
-pub use fact::{Fact, Found, Remark, Verdict};
+pub use fact::{CheckResult, Fact, HostReadiness, Remark};
 pub(in crate::node) use network::ADAPTERS;
 
 use super::NodeError;
@@ -48,8 +48,8 @@ pub struct Checked {
 
 impl Checked {
     /// Who has to act before the machine can be a node.
-    pub fn verdict(&self) -> Verdict {
-        self.facts.iter().map(Fact::verdict).max().unwrap_or(Verdict::Ok)
+    pub fn verdict(&self) -> HostReadiness {
+        self.facts.iter().map(Fact::verdict).max().unwrap_or(HostReadiness::Ok)
     }
 }
 

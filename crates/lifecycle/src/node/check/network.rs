@@ -11,7 +11,7 @@ use kubeadm::network::choose_range;
 use kubeadm::observed::this_node::has_control_plane;
 use kubeadm::preflight::{Check, OTHER_NETWORKS, checks, opened_ufw};
 
-use super::{Fact, Found, Look, Remark, Verdict};
+use super::{CheckResult, Fact, HostReadiness, Look, Remark};
 use crate::node::facts::chosen_address;
 
 /// Whether ufw is on: its service always runs.
@@ -33,12 +33,12 @@ fn iptables(look: &Look<'_>) -> Result<Fact, HostError> {
         None => {
             let message = "network plugins that map ports or hide addresses of Pods need iptables";
             let help = "install the package iptables";
-            (Found::Text("none".into()), Some(Remark::new(Verdict::Note, message).fixed_by(help)))
+            (CheckResult::Text("none".into()), Some(Remark::new(HostReadiness::Note, message).fixed_by(help)))
         }
-        Some(name) if name.contains("legacy") => (Found::Text("legacy".into()), None),
-        Some(name) if name.contains("nft") => (Found::Text("nft".into()), None),
+        Some(name) if name.contains("legacy") => (CheckResult::Text("legacy".into()), None),
+        Some(name) if name.contains("nft") => (CheckResult::Text("nft".into()), None),
         // Before 1.8 there was one kind.
-        Some(_) => (Found::Text("legacy".into()), None),
+        Some(_) => (CheckResult::Text("legacy".into()), None),
     };
     Ok(Fact::new("iptables", found).with(remark))
 }
@@ -60,9 +60,9 @@ fn firewalls(look: &Look<'_>) -> Result<Fact, HostError> {
         let message = format!(
             "ufw is active; other nodes must reach the ports {list}, and Pods each other; {OTHER_NETWORKS}"
         );
-        remarks.push(Remark::new(Verdict::Note, message).fixed_by(opened_ufw(&ports, &ranges)));
+        remarks.push(Remark::new(HostReadiness::Note, message).fixed_by(opened_ufw(&ports, &ranges)));
     }
-    Ok(Fact::new("firewalls", Found::texts(active)).with(remarks))
+    Ok(Fact::new("firewalls", CheckResult::texts(active)).with(remarks))
 }
 
 /// The addresses of Pods: those that the cluster has, or that `init` would give it.
@@ -82,14 +82,14 @@ fn is_ufw_on(host: &dyn Observe) -> Result<bool, HostError> {
 }
 
 fn taken_ports(look: &Look<'_>) -> Fact {
-    let mut fact = Fact::new("ports-in-use", Found::List(Vec::new()));
+    let mut fact = Fact::new("ports-in-use", CheckResult::List(Vec::new()));
     let mut taken = Vec::new();
     for port in checks::ports(look.is_worker) {
         let remarks = look.find(&[Check::PortFree { port, address: String::new() }]);
         taken.extend((!remarks.is_empty()).then_some(port));
         fact = fact.with(remarks);
     }
-    Fact { found: Found::texts(taken), ..fact }
+    Fact { found: CheckResult::texts(taken), ..fact }
 }
 
 /// Adapters by which others can be reached. Kubernetes uses the one of the default route unless it is told another address.
@@ -103,7 +103,7 @@ fn adapters(look: &Look<'_>) -> Result<Fact, HostError> {
             adapters.extend(address(interface).map(|address| (interface.name.as_str(), address)));
         }
     }
-    let found = Found::texts(adapters.iter().map(|(name, address)| format!("{name} {address}")));
+    let found = CheckResult::texts(adapters.iter().map(|(name, address)| format!("{name} {address}")));
     Ok(Fact::new(ADAPTERS, found).with(judge_adapters(&network, &adapters)))
 }
 
@@ -115,12 +115,12 @@ pub(super) fn judge_adapters(network: &NetworkFacts, adapters: &[(&str, IpAddr)]
         chosen.and_then(|address| Some((address, network.interfaces.iter().find(|it| has(it, address))?)));
     let Some((used, Interface { name: adapter, .. })) = chosen else {
         let Some((name, address)) = adapters.first() else {
-            let remark = Remark::new(Verdict::Fix, "no network adapter has an address");
+            let remark = Remark::new(HostReadiness::Fix, "no network adapter has an address");
             return Some(remark.fixed_by("configure the network first"));
         };
         let message =
             "no adapter with an address has the default route, so the address of the node is not known";
-        return Some(Remark::new(Verdict::Note, message).fixed_by(format!(
+        return Some(Remark::new(HostReadiness::Note, message).fixed_by(format!(
             "add a route for Services, kubewright node prepare --route {name}, and name the address on control-plane \
              nodes: --apiserver-advertise-address {address}"
         )));
@@ -134,7 +134,7 @@ pub(super) fn judge_adapters(network: &NetworkFacts, adapters: &[(&str, IpAddr)]
     }
     let (name, address) = adapters.iter().find(|(name, _)| *name != adapter)?;
     Some(
-        Remark::new(Verdict::Note, format!("of several network adapters, Kubernetes uses {adapter}, which has the default route"))
+        Remark::new(HostReadiness::Note, format!("of several network adapters, Kubernetes uses {adapter}, which has the default route"))
             .fixed_by(format!(
                 "if other nodes are reached by {name}: kubewright node prepare --route {name}, then init or join with \
                  --apiserver-advertise-address {address} on control-plane nodes"
@@ -158,7 +158,7 @@ fn judge_ipv6(network: &NetworkFacts, used: IpAddr) -> Remark {
             "--service-cidr fd00:10:96::/112 --pod-network-cidr fd00:10:244::/56".to_owned(),
         ),
     };
-    Remark::new(Verdict::Note, message)
+    Remark::new(HostReadiness::Note, message)
         .fixed_by(format!("{remedy}: kubewright init {flags}"))
         .settled_by(flags)
 }

@@ -12,7 +12,7 @@ use kubeadm::preflight::extra::Extra;
 use kubeadm::preflight::{Check, checks};
 use serde_json::Value;
 
-use super::{Fact, Found, Look, Remark, Verdict};
+use super::{CheckResult, Fact, HostReadiness, Look, Remark};
 use crate::node::packages;
 
 /// Programs of runtimes.
@@ -25,8 +25,8 @@ pub(super) fn facts(look: &Look<'_>) -> Result<Vec<Fact>, HostError> {
     Ok(facts)
 }
 
-fn found_programs(look: &Look<'_>) -> Found {
-    Found::texts(checks::PROGRAMS.iter().filter(|name| look.has_program(name)))
+fn found_programs(look: &Look<'_>) -> CheckResult {
+    CheckResult::texts(checks::PROGRAMS.iter().filter(|name| look.has_program(name)))
 }
 
 fn runtimes(look: &Look<'_>) -> Vec<Fact> {
@@ -36,38 +36,40 @@ fn runtimes(look: &Look<'_>) -> Vec<Fact> {
     let mut remarks = match look.runtimes.as_slice() {
         // As packages of Docker bring it.
         [CONTAINERD, ..] if is_turned_off => {
-            vec![Remark::new(Verdict::Prepare, "containerd is not configured to serve kubelets")]
+            vec![Remark::new(HostReadiness::Prepare, "containerd is not configured to serve kubelets")]
         }
-        [] if installed.is_empty() => vec![Remark::new(Verdict::Prepare, "there is no container runtime")],
+        [] if installed.is_empty() => {
+            vec![Remark::new(HostReadiness::Prepare, "there is no container runtime")]
+        }
         [] | [_] => look.find(&[Check::Runtime]),
         _ => {
             let message = "several container runtimes are running";
-            vec![Remark::new(Verdict::Note, message).fixed_by("choose one of them with --cri-socket")]
+            vec![Remark::new(HostReadiness::Note, message).fixed_by("choose one of them with --cri-socket")]
         }
     };
     if installed.contains(&"dockerd") && !look.runtimes.contains(&CRI_DOCKERD) {
         let message =
             "Docker Engine can only serve a kubelet together with cri-dockerd, so another runtime is used";
-        remarks.push(Remark::new(Verdict::Note, message));
+        remarks.push(Remark::new(HostReadiness::Note, message));
     }
     let driver = answers.ok().and_then(|answers| answers.config.as_ref().ok()?.as_ref()?.cgroup_driver);
-    let driver = driver.map_or(Found::Unknown, |driver| Found::Text(driver.name().into()));
+    let driver = driver.map_or(CheckResult::Unknown, |driver| CheckResult::Text(driver.name().into()));
     let agreed = look.find(&[Check::Extra(Extra::CgroupDriver { configured: "systemd".into() })]);
     vec![
-        Fact::new("container-runtimes", Found::texts(installed)).with(remarks),
-        Fact::new("running-runtimes", Found::texts(&look.versions)),
+        Fact::new("container-runtimes", CheckResult::texts(installed)).with(remarks),
+        Fact::new("running-runtimes", CheckResult::texts(&look.versions)),
         Fact::new("cgroup-driver", driver).with(agreed),
     ]
 }
 
 fn kubelet(look: &Look<'_>) -> Fact {
     if !look.has_program("kubelet") {
-        let missing = Remark::new(Verdict::Prepare, "the kubelet is not installed");
-        return Fact::new("kubelet", Found::Text("none".into())).with([missing]);
+        let missing = Remark::new(HostReadiness::Prepare, "the kubelet is not installed");
+        return Fact::new("kubelet", CheckResult::Text("none".into())).with([missing]);
     }
     let found = match look.view.kubelet_version() {
-        Ok(version) => Found::Text(version.to_string()),
-        Err(_) => Found::Unknown,
+        Ok(version) => CheckResult::Text(version.to_string()),
+        Err(_) => CheckResult::Unknown,
     };
     let minimum = minimum_kubelet_version(&Release::newest().version);
     let version = look.find(&[Check::KubeletVersion { control_plane: None, minimum }]);
@@ -81,12 +83,12 @@ fn kubelet(look: &Look<'_>) -> Fact {
 /// Optional on nodes.
 fn kubectl(look: &Look<'_>) -> Fact {
     if !look.has_program("kubectl") {
-        return Fact::new("kubectl", Found::Text("none".into()));
+        return Fact::new("kubectl", CheckResult::Text("none".into()));
     }
     let answer = look.host.query(Query::KubectlVersion).ok();
     let answer: Option<Value> = answer.and_then(|answer| serde_json::from_str(&answer.stdout).ok());
     let version = answer.and_then(|it| Some(it.pointer("/clientVersion/gitVersion")?.as_str()?.to_owned()));
-    Fact::new("kubectl", version.map_or(Found::Unknown, Found::Text))
+    Fact::new("kubectl", version.map_or(CheckResult::Unknown, CheckResult::Text))
 }
 
 /// Clusters are upgraded step by step, not with everything else that the system has.
@@ -100,18 +102,18 @@ fn kubernetes_packages(look: &Look<'_>) -> Result<Fact, HostError> {
         } else {
             format!("add to the repository in /etc/yum.repos.d: exclude={names}")
         };
-        Remark::new(Verdict::Note, format!("an upgrade of the system would also upgrade {names}"))
+        Remark::new(HostReadiness::Note, format!("an upgrade of the system would also upgrade {names}"))
             .fixed_by(help)
     });
     let found = installed.iter().map(|it| format!("{} {}", it.name, it.version));
-    Ok(Fact::new("kubernetes-packages", Found::texts(found)).with(remark))
+    Ok(Fact::new("kubernetes-packages", CheckResult::texts(found)).with(remark))
 }
 
 fn plugins(look: &Look<'_>) -> Result<Fact, HostError> {
     let names = look.host.list(Path::new(CNI_PLUGINS_DIR))?.unwrap_or_default();
     let missing = names
         .is_empty()
-        .then(|| Remark::new(Verdict::Prepare, format!("{CNI_PLUGINS_DIR} has no network plugins")));
-    Ok(Fact::new("network-plugins", Found::texts(names.iter().map(|name| name.to_string_lossy())))
+        .then(|| Remark::new(HostReadiness::Prepare, format!("{CNI_PLUGINS_DIR} has no network plugins")));
+    Ok(Fact::new("network-plugins", CheckResult::texts(names.iter().map(|name| name.to_string_lossy())))
         .with(missing))
 }

@@ -13,14 +13,14 @@ fn look_at(machine: FakeHost, request: &CheckRequest) -> Checked {
 }
 
 /// What is found, and who has to act.
-fn fact(machine: &FakeHost, name: &str) -> (Found, Verdict) {
+fn fact(machine: &FakeHost, name: &str) -> (CheckResult, HostReadiness) {
     let checked = look_at(machine.clone(), &CheckRequest::default());
     let fact = checked.facts.into_iter().find(|fact| fact.name == name).unwrap();
     (fact.found.clone(), fact.verdict())
 }
 
-fn text(text: &str) -> Found {
-    Found::Text(text.into())
+fn text(text: &str) -> CheckResult {
+    CheckResult::Text(text.into())
 }
 
 #[test]
@@ -30,9 +30,9 @@ fn selinux_is_noted_where_a_policy_is_applied() {
         mode.iter().for_each(|mode| _ = host.file("/sys/fs/selinux/enforce", mode));
         assert_eq!(fact(&host, "selinux"), (text(expected), verdict));
     };
-    check(None, "disabled", Verdict::Ok);
-    check(Some("0"), "permissive", Verdict::Ok);
-    check(Some("1"), "enforcing", Verdict::Note);
+    check(None, "disabled", HostReadiness::Ok);
+    check(Some("0"), "permissive", HostReadiness::Ok);
+    check(Some("1"), "enforcing", HostReadiness::Note);
 }
 
 #[test]
@@ -45,9 +45,9 @@ fn the_kind_of_iptables_is_that_of_its_program() {
         }
         assert_eq!(fact(&host, "iptables"), (text(expected), verdict));
     };
-    check(Some("/usr/sbin/xtables-nft-multi"), "nft", Verdict::Ok);
-    check(Some("/usr/sbin/xtables-legacy-multi"), "legacy", Verdict::Ok);
-    check(None, "none", Verdict::Note);
+    check(Some("/usr/sbin/xtables-nft-multi"), "nft", HostReadiness::Ok);
+    check(Some("/usr/sbin/xtables-legacy-multi"), "legacy", HostReadiness::Ok);
+    check(None, "none", HostReadiness::Note);
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn firewalls_are_named_with_the_ports_that_others_must_reach() {
     let request = CheckRequest { is_worker: true, ..CheckRequest::default() };
     let checked = look_at(host, &request);
     let fact = checked.facts.iter().find(|fact| fact.name == "firewalls").unwrap();
-    assert_eq!(fact.found, Found::texts(["firewalld", "ufw"]));
+    assert_eq!(fact.found, CheckResult::texts(["firewalld", "ufw"]));
     let is_complete = |remark: &Remark| remark.message.ends_with(OTHER_NETWORKS);
     assert!(fact.remarks.iter().all(is_complete), "{:?}", fact.remarks);
     let help: Vec<_> = fact.remarks.iter().filter_map(|remark| remark.help.as_deref()).collect();
@@ -79,10 +79,13 @@ fn firewalls_are_named_with_the_ports_that_others_must_reach() {
 #[test]
 fn modules_may_be_built_into_the_kernel() {
     let mut host = FakeHost::ready();
-    assert_eq!(fact(&host, "kernel-modules"), (Found::List(Vec::new()), Verdict::Prepare));
+    assert_eq!(fact(&host, "kernel-modules"), (CheckResult::List(Vec::new()), HostReadiness::Prepare));
     let built_in = "kernel/fs/overlayfs/overlay.ko\nkernel/net/bridge/br_netfilter.ko\n";
     host.file("/lib/modules/6.18.44/modules.builtin", built_in);
-    assert_eq!(fact(&host, "kernel-modules"), (Found::texts(["overlay", "br_netfilter"]), Verdict::Ok));
+    assert_eq!(
+        fact(&host, "kernel-modules"),
+        (CheckResult::texts(["overlay", "br_netfilter"]), HostReadiness::Ok)
+    );
 }
 
 #[test]
@@ -92,9 +95,9 @@ fn a_host_name_has_to_name_one_machine() {
         host.facts.host_name = name.into();
         assert_eq!(fact(&host, "host-name"), (text(name), verdict));
     };
-    check("Node-1", Verdict::Ok);
-    check("node_1", Verdict::Fix);
-    check("localhost", Verdict::Fix);
+    check("Node-1", HostReadiness::Ok);
+    check("node_1", HostReadiness::Fix);
+    check("localhost", HostReadiness::Fix);
 }
 
 #[test]
@@ -103,9 +106,9 @@ fn packages_that_are_not_held_are_noted() {
     let package =
         |state: &str| format!("Package: kubelet\nStatus: {state} ok installed\nVersion: 1.37.0-1.1\n");
     host.file("/var/lib/dpkg/status", package("install"));
-    assert_eq!(fact(&host, "kubernetes-packages").1, Verdict::Note);
+    assert_eq!(fact(&host, "kubernetes-packages").1, HostReadiness::Note);
     host.file("/var/lib/dpkg/status", package("hold"));
-    assert_eq!(fact(&host, "kubernetes-packages").1, Verdict::Ok);
+    assert_eq!(fact(&host, "kubernetes-packages").1, HostReadiness::Ok);
 }
 
 #[test]
@@ -118,8 +121,8 @@ fn a_worker_needs_less_than_a_control_plane() {
         let verdict = |name| checked.facts.iter().find(|fact| fact.name == name).unwrap().verdict();
         (verdict("cpus"), verdict("ports-in-use"))
     };
-    assert_eq!(verdict(false), (Verdict::Fix, Verdict::Fix));
-    assert_eq!(verdict(true), (Verdict::Ok, Verdict::Ok));
+    assert_eq!(verdict(false), (HostReadiness::Fix, HostReadiness::Fix));
+    assert_eq!(verdict(true), (HostReadiness::Ok, HostReadiness::Ok));
 }
 
 #[test]
@@ -155,9 +158,9 @@ fn the_parameters_are_those_that_init_wants_for_its_address() {
     host.file("/proc/sys/net/bridge/bridge-nf-call-iptables", "1")
         .file("/proc/sys/net/bridge/bridge-nf-call-ip6tables", "1")
         .file("/proc/sys/net/ipv6/conf/default/forwarding", "0\n");
-    assert_eq!(fact(&host, "kernel-parameters").1, Verdict::Ok);
+    assert_eq!(fact(&host, "kernel-parameters").1, HostReadiness::Ok);
     host.routes = vec![(("::".parse().unwrap(), 0), "eth0")];
-    assert_eq!(fact(&host, "kernel-parameters").1, Verdict::Prepare);
+    assert_eq!(fact(&host, "kernel-parameters").1, HostReadiness::Prepare);
     let checked = look_at(host, &CheckRequest::default());
     let adapters = checked.facts.iter().find(|fact| fact.name == "network-adapters").unwrap();
     let help = adapters.remarks[0].help.as_deref().unwrap();

@@ -21,7 +21,7 @@ use super::kept::{Kept, keep, restore};
 use super::network::{self, BRIDGE};
 use super::parameters::{self, Parameter};
 use super::step::Step;
-use super::{choices, turn};
+use super::{choices, package_lock};
 use crate::node::packages;
 
 /// What is noted, in a directory with copies of the files that are replaced.
@@ -161,11 +161,11 @@ impl Earlier {
     ) -> Result<(), PrepareError> {
         let (host, state) = (context.host, context.state_directory);
         let act = |action| {
-            turn::wait(context, manager)?;
+            package_lock::wait(context, manager)?;
             host.act(Action::Packages(manager, action)).map_err(PrepareError::Packages)
         };
         act(PackageAction::Refresh)?;
-        turn::wait(context, manager)?;
+        package_lock::wait(context, manager)?;
         let before = packages::all(host, manager)?;
         self.brought_by(manager).expect(names, &before);
         self.store(host, state)?;
@@ -232,7 +232,8 @@ impl Earlier {
             left.extend(restore(context, path, kept.as_ref()).unwrap_or_else(|e| failed(&mut failures, e)));
         }
         if let Some(packages) = &self.packages {
-            let gone = turn::wait(context, packages.manager()).and_then(|()| packages.take_away(host));
+            let gone =
+                package_lock::wait(context, packages.manager()).and_then(|()| packages.take_away(host));
             gone.unwrap_or_else(|e| failed(&mut failures, e));
         }
         // What was replaced comes back once the packages are gone that have it as well.

@@ -119,7 +119,7 @@ mod tests {
     use host::Host as _;
     use host::facts::architecture;
     use host::files::FileSpec;
-    use kubeadm::actions::bundled::{ITSELF, Pin, Wanted};
+    use kubeadm::actions::bundled::{BundleRelease, ITSELF, Pin};
     use kubeadm::testbed::Testbed;
     use kubeadm::testbed::fake_host::FakeHost;
 
@@ -173,7 +173,7 @@ mod tests {
         let testbed = Testbed::new(machine);
         let (steps, _) = testbed.run(async |context| {
             let path = Path::new("/node.bundle");
-            let package = Package::open(context, path, &Pin::Unpinned, architecture(), Wanted::Any)?;
+            let package = Package::open(context, path, &Pin::Unpinned, architecture(), BundleRelease::Any)?;
             let facts = Facts::observe(context.host, false)?;
             let earlier = earlier.map(|notes| serde_json::from_str(notes).unwrap());
             let steps =

@@ -14,6 +14,7 @@ mod kept;
 mod needed_packages;
 mod network;
 mod obstacles;
+mod package_lock;
 pub(in crate::node) mod parameters;
 mod plan;
 mod registries;
@@ -22,7 +23,6 @@ mod runtime;
 mod source;
 mod step;
 pub(in crate::node) mod swap;
-mod turn;
 
 use std::path::{Path, PathBuf};
 
@@ -91,7 +91,7 @@ pub struct Prepared {
 
 /// What was done, and what is left for a person to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outcome {
+pub struct PrepareOutcome {
     pub preparation: Preparation<Prepared>,
     /// What `init` or `join` refuse. Of a dry run nothing is known yet.
     pub obstacles: Vec<Obstacle>,
@@ -109,11 +109,11 @@ pub enum Preparation<T> {
 }
 
 /// Prepares this machine, and finds out whether it can be a node then. Given again, it does what is still to be done.
-pub async fn prepare(context: Context<'_>, request: &PrepareRequest) -> Result<Outcome, PrepareError> {
+pub async fn prepare(context: Context<'_>, request: &PrepareRequest) -> Result<PrepareOutcome, PrepareError> {
     let preparation = carry_out(context, request).await?;
     let is_over = preparation != Preparation::DryRun && sign_of_use(context.host)?.is_none();
     let obstacles = if is_over { obstacles::find(context).await } else { Vec::new() };
-    Ok(Outcome { preparation, obstacles })
+    Ok(PrepareOutcome { preparation, obstacles })
 }
 
 async fn carry_out(

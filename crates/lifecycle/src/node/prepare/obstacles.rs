@@ -3,7 +3,7 @@
 use kubeadm::Context;
 
 use super::facts::serving;
-use crate::node::check::{ADAPTERS, CheckRequest, Remark, Verdict, check};
+use crate::node::check::{ADAPTERS, CheckRequest, HostReadiness, Remark, check};
 use crate::node::facts::address;
 
 /// Something that a person has to change first, or to tell `init` and `join`.
@@ -26,7 +26,7 @@ pub(super) async fn find(context: Context<'_>) -> Vec<Obstacle> {
         let request = CheckRequest { is_worker, ..CheckRequest::default() };
         let facts = check(context, &request).await.map(|checked| checked.facts).unwrap_or_default();
         let is_refused = |name, verdict| match verdict {
-            Verdict::Fix => true,
+            HostReadiness::Fix => true,
             _ => name == ADAPTERS && !has_address && !is_worker,
         };
         let remarks =

@@ -8,7 +8,7 @@ use host::facts::architecture;
 use kubeadm::Context;
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::bundled::layout::Layout;
-use kubeadm::actions::bundled::{Package, Pin, Wanted};
+use kubeadm::actions::bundled::{BundleRelease, Package, Pin};
 
 use super::earlier::Earlier;
 use super::facts::Facts;
@@ -36,7 +36,7 @@ impl Supply {
     pub async fn open(context: Context<'_>, source: &Source, layout: Layout) -> Result<Self, PrepareError> {
         match source {
             Source::Bundle { path, pin } => {
-                let package = Package::open(context, path, pin, architecture(), Wanted::Any)?;
+                let package = Package::open(context, path, pin, architecture(), BundleRelease::Any)?;
                 Ok(Self::Bundle(Arc::new(package.laid_out(layout))))
             }
             Source::Packages(repository) => Ok(Self::Packages(Packages::open(context, repository).await?)),

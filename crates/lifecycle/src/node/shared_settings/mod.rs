@@ -25,10 +25,10 @@ use kubeadm::secrets::{self, Cover};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::drift::Edit;
+use super::drift::fields::{self, Fields};
 use super::error::NodeError;
 use super::remove::administrator;
-use super::settled::Edit;
-use super::settled::fields::{self, Fields};
 pub use cluster_fields::{ClusterFields, NETWORK, cluster_fields, remember_fields};
 use merge::merge;
 pub use names::follow_names;

@@ -3,7 +3,7 @@
 use cluster::api::internal::{InitConfiguration, Timeouts};
 use cluster::artifacts::certificates::CERTIFICATES;
 use kubeadm::Context;
-use kubeadm::certs::{Outcome, rename_api_server};
+use kubeadm::certs::{RenewalOutcome, rename_api_server};
 use kubeadm::config::load;
 use kubeadm::config::remembered::Remembered;
 use kubeadm::config::stored_config::StoredMaps;
@@ -60,7 +60,7 @@ pub async fn follow_names(context: Context<'_>) -> Result<(), NodeError> {
     })?;
     match outcome {
         // One name too many harms nobody.
-        Some(Outcome::External { .. }) if !missing.is_empty() => {
+        Some(RenewalOutcome::External { .. }) if !missing.is_empty() => {
             Err(NodeError::SignedElsewhere { names: missing.join(", ") })
         }
         _ => Ok(()),

@@ -8,7 +8,7 @@ use cri::CgroupDriver;
 use host::{HostError, Observe};
 use toml_edit::{DocumentMut, Item, TableLike};
 
-use super::{Elsewhere, Wanted};
+use super::{Elsewhere, IntendedDriver};
 use crate::actions::node::containerd::files::{self, File};
 use crate::actions::node::containerd::{CONFIG, DEFAULT, SETTING, SHIM};
 use crate::observed::service_words;
@@ -23,7 +23,7 @@ struct Shim {
 }
 
 /// Finds a setting that gives a runtime another driver than the wanted one, or keeps containerd from starting.
-pub fn find(host: &dyn Observe, wanted: &Wanted<'_>) -> Result<Option<Elsewhere>, HostError> {
+pub fn find(host: &dyn Observe, wanted: &IntendedDriver<'_>) -> Result<Option<Elsewhere>, HostError> {
     let words = service_words::of(host, "containerd");
     if let Some(path) = service_words::value(&words, &["--config", "-c"]).filter(|path| *path != CONFIG) {
         return Ok(Some(Elsewhere {
@@ -101,7 +101,7 @@ mod tests {
         let plugin = "io.containerd.cri.v1.runtime";
         let mut host = FakeHost::ready();
         host.file(DROP_IN, drop_in.replace("CRI", plugin)).file("/etc/containerd/conf.d/README", "[no toml");
-        let wanted = Wanted { config: &config(plugin), driver: CgroupDriver::Cgroupfs, version };
+        let wanted = IntendedDriver { config: &config(plugin), driver: CgroupDriver::Cgroupfs, version };
         let found = find(&host, &wanted).unwrap().map(|found| found.reason);
         assert_eq!(found.as_deref(), expected, "{drop_in}");
     }
@@ -127,7 +127,8 @@ mod tests {
                 "it imports /etc/containerd/conf.d/99-gpu.toml, which is damaged: it cannot be read: string values must be quoted, expected literal string",
             ),
         );
-        let wanted = Wanted { config: "imports = ['/a.toml']", driver: CgroupDriver::Systemd, version: "v2" };
+        let wanted =
+            IntendedDriver { config: "imports = ['/a.toml']", driver: CgroupDriver::Systemd, version: "v2" };
         let found = find(&FakeHost::ready(), &wanted).unwrap().unwrap();
         assert_eq!(found.reason, "it imports /a.toml, which does not exist");
         let newer = "version = 3\n";
@@ -145,7 +146,7 @@ mod tests {
         host.file(DROP_IN, "[plugins.'io.containerd.grpc.v1.cri'.registry]\nconfig_path = '/x'\n");
         let config = config("io.containerd.grpc.v1.cri").replace("false", "true");
         let reason = |version| {
-            let wanted = Wanted { config: &config, driver: CgroupDriver::Systemd, version };
+            let wanted = IntendedDriver { config: &config, driver: CgroupDriver::Systemd, version };
             find(&host, &wanted).unwrap().map(|found| found.reason)
         };
         let expected = "/etc/containerd/conf.d/99-gpu.toml gives the runtime runc another one";
@@ -158,7 +159,7 @@ mod tests {
         let mut host = FakeHost::ready();
         host.says("ServiceProcess(\"containerd\")", output(true, "9"))
             .file("/proc/9/cmdline", "containerd\0--config\0/srv/containerd.toml\0");
-        let wanted = Wanted { config: "", driver: CgroupDriver::Systemd, version: "v2" };
+        let wanted = IntendedDriver { config: "", driver: CgroupDriver::Systemd, version: "v2" };
         assert!(find(&host, &wanted).unwrap().unwrap().reason.contains("read /srv/containerd.toml instead"));
     }
 }

@@ -25,7 +25,7 @@ pub struct Elsewhere {
 }
 
 /// The intended driver, and the runtime that is to use it.
-pub struct Wanted<'a> {
+pub struct IntendedDriver<'a> {
     /// The new content of the runtime's configuration.
     pub config: &'a str,
     pub driver: CgroupDriver,
@@ -34,7 +34,10 @@ pub struct Wanted<'a> {
 }
 
 /// Checks CRI-O's flags, and the drop-ins that are read after Kubewright's.
-pub(super) fn in_crio(host: &dyn Observe, wanted: &Wanted<'_>) -> Result<Option<Elsewhere>, HostError> {
+pub(super) fn in_crio(
+    host: &dyn Observe,
+    wanted: &IntendedDriver<'_>,
+) -> Result<Option<Elsewhere>, HostError> {
     let words = service_words::of(host, "crio");
     let other = |name: &&str| *name != wanted.driver.name();
     if let Some(name) = service_words::value(&words, &["--cgroup-manager"]).filter(other) {
@@ -65,7 +68,7 @@ pub(super) fn in_crio(host: &dyn Observe, wanted: &Wanted<'_>) -> Result<Option<
 }
 
 /// Checks Docker's flags. Docker does not start if `exec-opts` is both a flag and in its configuration.
-pub(super) fn in_docker(host: &dyn Observe, _: &Wanted<'_>) -> Result<Option<Elsewhere>, HostError> {
+pub(super) fn in_docker(host: &dyn Observe, _: &IntendedDriver<'_>) -> Result<Option<Elsewhere>, HostError> {
     let words = service_words::of(host, "docker");
     Ok(service_words::value(&words, &["--exec-opt"]).map(|option| Elsewhere {
         reason: format!(
@@ -80,7 +83,8 @@ mod tests {
     use super::*;
     use crate::testbed::fake_host::{FakeHost, output};
 
-    const WANTED: Wanted<'_> = Wanted { config: "", driver: CgroupDriver::Cgroupfs, version: "" };
+    const WANTED: IntendedDriver<'_> =
+        IntendedDriver { config: "", driver: CgroupDriver::Cgroupfs, version: "" };
 
     fn reason(found: Result<Option<Elsewhere>, HostError>) -> Option<String> {
         found.unwrap().map(|found| found.reason)

@@ -13,7 +13,7 @@ use crate::FleetError;
 
 /// A file that hosts get: this program, or a bundle.
 #[derive(Clone, Debug)]
-pub struct Parcel {
+pub struct Upload {
     path: PathBuf,
     /// The SHA-256 of what it holds, in hexadecimal digits.
     pub(crate) digest: String,
@@ -23,7 +23,7 @@ pub struct Parcel {
     packed: Arc<OnceLock<Result<Vec<u8>, String>>>,
 }
 
-impl Parcel {
+impl Upload {
     /// Reads a file once, part by part: bundles are large.
     pub fn new(path: &Path) -> Result<Self, FleetError> {
         let failed = |source| FleetError::Read { path: path.into(), source };

@@ -6,7 +6,11 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 
 /// Does something for each, so many at a time, and returns the results in order.
-pub(crate) fn together<T: Sync, R: Send>(all: &[T], limit: usize, work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+pub(crate) fn in_parallel<T: Sync, R: Send>(
+    all: &[T],
+    limit: usize,
+    work: impl Fn(&T) -> R + Sync,
+) -> Vec<R> {
     let (next, results) = (AtomicUsize::new(0), Mutex::new(BTreeMap::new()));
     thread::scope(|scope| {
         for _ in 0..limit.min(all.len()) {
@@ -31,7 +35,7 @@ mod tests {
     fn results_are_in_order_and_no_more_than_allowed_work_at_once() {
         let (working, most) = (AtomicUsize::new(0), AtomicUsize::new(0));
         let all: Vec<usize> = (0..20).collect();
-        let doubled = together(&all, 3, |number| {
+        let doubled = in_parallel(&all, 3, |number| {
             most.fetch_max(working.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);
             thread::yield_now();
             working.fetch_sub(1, Ordering::SeqCst);
