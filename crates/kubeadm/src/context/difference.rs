@@ -1,6 +1,6 @@
 //! Everything that the program does differently when it is called `kubewright` instead of `kubeadm`.
 //!
-//! `cargo xtask docs` makes `docs/reference/two-names.md` from this file: a comment such as `// Certificates` is a heading there, and
+//! `cargo xtask docs` makes a section of `docs/reference/differences-from-kubeadm.md` from this file: a comment such as `// Certificates` is a heading there, and
 //! each difference a row. Commands and flags that only one name has are in `kubewright/src/cli/tree`.
 
 /// Something that the program does only when it is called `kubewright`.

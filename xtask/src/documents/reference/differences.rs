@@ -8,12 +8,13 @@ use super::sentence;
 
 const HEAD: &str = "# Differences from kubeadm
 
-`cargo xtask docs` makes this page from `tests/differential/differences.toml`; do not edit.
+`cargo xtask docs` makes this page from `tests/differential/differences.toml` and
+`crates/kubeadm/src/context/difference.rs`; do not edit.
 
 Called `kubeadm`, Kubewright does, writes and prints what kubeadm does, apart from the exceptions on this page. The tests
 give the same input to both programs, and fail if there is another difference, or if one of these no longer occurs.
 
-Called `kubewright`, the same program is stricter and has more commands: [Called kubeadm or kubewright](two-names.md).
+[Called `kubewright`](#called-kubeadm-or-kubewright), the same program is stricter and has more commands.
 
 Below each reason are the lines that only kubeadm has (`-`) and those that only Kubewright has (`+`), as regular
 expressions. The line that begins with `@@` names the test cases, and in them the output, file or object.

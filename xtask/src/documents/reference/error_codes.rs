@@ -14,7 +14,7 @@ As `kubewright`, every error and every finding of a preflight check has a code i
     kubewright explain preflight.port-in-use
     kubewright explain -o json                   # all of them, for programs
 
-The [exit status](command-line.md#exit-status) shows the kind of failure.
+The [exit status](commands.md#exit-status) shows the kind of failure.
 ";
 
 /// Makes the page from `codes.txt`.

@@ -4,28 +4,34 @@ mod differences;
 mod error_codes;
 mod two_names;
 
-use std::path::Path;
-
 use super::{Generated, in_tree, read};
 use crate::error::Error;
 
-/// Makes a page from the text of its source.
+/// Makes a part of a page from the text of its source.
 type Render = fn(&str) -> Result<String, String>;
 
-/// Pages, their sources, and how the one becomes the other.
-const PAGES: [(&str, &str, Render); 3] = [
-    ("error-codes.md", "crates/kubewright/src/commands/explain/codes.txt", error_codes::render),
-    ("differences-from-kubeadm.md", "tests/differential/differences.toml", differences::render),
-    ("two-names.md", "crates/kubeadm/src/context/difference.rs", two_names::render),
+/// Each page with its parts. A part is a source file and the function that renders it.
+const PAGES: [(&str, &[(&str, Render)]); 2] = [
+    ("error-codes.md", &[("crates/kubewright/src/commands/explain/codes.txt", error_codes::render)]),
+    (
+        "differences-from-kubeadm.md",
+        &[
+            ("tests/differential/differences.toml", differences::render),
+            ("crates/kubeadm/src/context/difference.rs", two_names::render),
+        ],
+    ),
 ];
 
-/// Makes all of them.
+/// Makes all pages.
 pub fn generate() -> Result<Vec<Generated>, Error> {
-    let make = |(page, source, render): (&str, &str, Render)| {
-        let unusable =
-            |found| Error::Scenario { fact: format!("{source} can become docs/reference/{page}"), found };
-        let text = render(&read(&in_tree(source))?).map_err(unusable)?;
-        Ok(Generated { path: Path::new("docs/reference").join(page).display().to_string(), text })
+    let make = |(page, parts): (&str, &[(&str, Render)])| {
+        let path = format!("docs/reference/{page}");
+        let render = |(source, render): &(&str, Render)| {
+            let unusable = |found| Error::Scenario { fact: format!("{source} can become {path}"), found };
+            render(&read(&in_tree(source))?).map_err(unusable)
+        };
+        let text = parts.iter().map(render).collect::<Result<_, _>>()?;
+        Ok(Generated { path, text })
     };
     PAGES.into_iter().map(make).collect()
 }

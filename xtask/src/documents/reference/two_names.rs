@@ -1,26 +1,24 @@
-//! `two-names.md`: what the program does only as `kubewright`. Pure.
+//! The section of `differences-from-kubeadm.md` about what the program does only as `kubewright`.
 
 use std::fmt::Write as _;
 
 use super::sentence;
 
-const HEAD: &str = "# Called kubeadm or kubewright
+const HEAD: &str = "
+## Called kubeadm or kubewright
 
-`cargo xtask docs` makes this page from `crates/kubeadm/src/context/difference.rs`; do not edit.
-
-The name that you call decides how Kubewright behaves. Called `kubeadm`, it does what kubeadm does, with few
-[exceptions](differences-from-kubeadm.md). This page lists what it does differently when it is called `kubewright`. It
-then also has [more commands and flags](command-line.md).
+Called `kubewright`, the program is stricter, and has [more commands and flags](commands.md). These tables list what it
+then does differently.
 ";
 
-/// Makes the page from the comments of the type that lists the differences.
+/// Makes the section from the comments of the type that lists the differences.
 pub fn render(source: &str) -> Result<String, String> {
     let (_, list) = source.split_once("pub enum Difference {\n").ok_or("it has no list of differences")?;
     let mut page = HEAD.to_owned();
     let mut lines = list.lines().map(str::trim).take_while(|line| *line != "}");
     while let Some(line) = lines.next() {
         if let Some(heading) = line.strip_prefix("// ") {
-            let _ = write!(page, "\n## {heading}\n\n| `kubeadm` | `kubewright` | why |\n|---|---|---|\n");
+            let _ = write!(page, "\n### {heading}\n\n| `kubeadm` | `kubewright` | why |\n|---|---|---|\n");
         } else if !line.is_empty() {
             let rest: Vec<&str> = lines.by_ref().take(3).collect();
             let row = match rest.as_slice() {
@@ -69,9 +67,9 @@ impl Difference {}
     #[test]
     fn a_difference_becomes_a_row_below_its_heading() {
         let page = render(SOURCE).unwrap();
-        let expected = "\n## Reset\n\n| `kubeadm` | `kubewright` | why |\n|---|---|---|\n\
+        let expected = "\n### Reset\n\n| `kubeadm` | `kubewright` | why |\n|---|---|---|\n\
                         | Empties it. | Keeps `a`. | It is yours. |\n\
-                        \n## Join\n\n| `kubeadm` | `kubewright` | why |\n|---|---|---|\n\
+                        \n### Join\n\n| `kubeadm` | `kubewright` | why |\n|---|---|---|\n\
                         | Joins. | Asks. | You may not want to. |\n";
         assert_eq!(page.strip_prefix(HEAD), Some(expected));
     }

@@ -4,6 +4,7 @@
 
 mod inventory;
 mod recording;
+mod reference;
 mod released;
 mod voices;
 
