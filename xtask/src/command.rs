@@ -29,7 +29,7 @@ pub struct Command {
     example: &'static str,
     /// How long a campaign takes on two processors; empty if no time was recorded.
     pub time: &'static str,
-    /// The page below `docs/results` with the results of a campaign; empty if it only prints them.
+    /// The heading of the campaign's section in `docs/results.md`; empty if no result is recorded.
     pub results: &'static str,
     action: Action,
 }
@@ -74,9 +74,15 @@ impl Command {
         Self { time, ..self }
     }
 
-    /// Adds the page with the results of a campaign.
+    /// Adds the heading of the section with the results of a campaign.
     pub const fn results(self, results: &'static str) -> Self {
         Self { results, ..self }
+    }
+
+    /// The link to the results of a campaign, relative to the directory `docs`.
+    pub fn results_link(&self) -> Option<String> {
+        let anchor = self.results.to_lowercase().replace(' ', "-");
+        (!anchor.is_empty()).then(|| format!("results.md#{anchor}"))
     }
 
     /// Runs the command, or prints its help.
@@ -108,8 +114,8 @@ impl Command {
         if !self.time.is_empty() {
             let _ = writeln!(text, "  Time: {}", self.time);
         }
-        if !self.results.is_empty() {
-            let _ = writeln!(text, "  Results: docs/results/{}", self.results);
+        if let Some(link) = self.results_link() {
+            let _ = writeln!(text, "  Results: docs/{link}");
         }
         if !flags.is_empty() {
             text.push_str("\nFlags:\n");
@@ -188,9 +194,9 @@ mod tests {
         const FLAGS: &[Flag] = &[Flag { name: "--rounds", value: Some("N"), help: "how often" }];
         let campaign = Command::campaign("joins", FLAGS, |_| Ok(ExitCode::FAILURE)).about("nodes join");
         let campaign =
-            campaign.takes("[NAME...]").example("--rounds 5").time("35 min").results("many-hosts.md");
+            campaign.takes("[NAME...]").example("--rounds 5").time("35 min").results("High availability");
         let expected = "Usage: cargo xtask campaign joins [FLAGS] [NAME...]\n\n  nodes join\n  Time: 35 min\n  \
-                        Results: docs/results/many-hosts.md\n\nFlags:\n  --rounds N                 how often\n\nExample:\n  \
+                        Results: docs/results.md#high-availability\n\nFlags:\n  --rounds N                 how often\n\nExample:\n  \
                         cargo xtask campaign joins --rounds 5\n";
         assert_eq!(campaign.help(), expected);
     }

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use crate::progress::Progress;
 
-/// Prints each row when it is added, and keeps it for the results page.
+/// Prints each row when it is added, and keeps it for the report.
 pub struct Story<'a> {
     progress: &'a Progress,
     rows: String,

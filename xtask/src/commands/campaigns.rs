@@ -1,4 +1,4 @@
-//! The campaigns: `cargo xtask campaign NAME`. A row holds what its help, the list and `docs/contributing/campaigns.md` say.
+//! The campaigns of `cargo xtask campaign NAME`. Their help, their list and the table in the documentation are generated from these rows.
 
 use super::*;
 use crate::command::{Command, Outcome, dispatch, list};
@@ -8,116 +8,117 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("bench", bench::FLAGS, bench::run)
         .about("times, memory and size beside kubeadm")
         .time("20 to 40 min")
-        .results("benchmarks.md")
+        .results("Benchmarks")
         .takes("[size | start-up | migrate | images | token | expiration | certs | certs-ecdsa | init | early-join | join | control-plane-join]...")
         .example("size start-up init --pairs 3"),
     Command::campaign("releases", test::releases::FLAGS, test::releases::run)
         .about("Kubewright as each kubeadm release, beside that release, with clusters of each")
         .time("70 min")
-        .results("releases.md")
+        .results("Releases of kubeadm")
         .example("--only v1.36.3"),
     Command::campaign("upgrades", upgrades::FLAGS, upgrades::run)
         .about("clusters upgraded by kubeadm and Kubewright in turn, while a client writes")
-        .results("upgrades.md")
+        .results("Upgrades")
         .example("--from v1.36.3 --pairs 1"),
     Command::campaign("upgrade-faults", upgrade_faults::FLAGS, upgrade_faults::run)
         .about("upgrades that fail, and upgrades killed at every recorded change")
         .time("15 min with `--every 30`")
-        .results("upgrades.md")
+        .results("Upgrades")
         .example("--every 30"),
     Command::campaign("upgrade-gates", upgrade_gates::FLAGS, upgrade_gates::run)
         .about("clusters with a problem that an upgrade must find before it changes anything")
-        .results("upgrades.md")
+        .results("Upgrades")
         .example("--only manifest"),
     Command::campaign("upgrade-choices", upgrade_choices::FLAGS, upgrade_choices::run)
         .about("an upgrade keeps an external etcd, the cgroup driver and, if asked, all certificates")
         .time("5 min")
-        .results("upgrades.md"),
+        .results("Upgrades"),
     Command::campaign("joins", joins::FLAGS, joins::run)
         .about("four control-plane nodes join at once, 20 times, and one of them is killed")
         .time("35 min")
-        .results("high-availability.md")
+        .results("High availability")
         .example("--rounds 5"),
     Command::campaign("endpoints", endpoints::FLAGS, endpoints::run)
         .about("one control-plane node becomes three while a client writes; then each loses power, or hangs; with both kinds of endpoint")
         .time("30 min")
-        .results("high-availability.md"),
+        .results("High availability"),
     Command::campaign("faults", faults::FLAGS, faults::run)
         .about("network, tokens, certificates and etcd members fail while nodes join")
         .time("15 min")
-        .results("high-availability.md")
+        .results("High availability")
         .example("--only token"),
     Command::campaign("certificates-renew", certificates_renew::FLAGS, certificates_renew::run)
         .about("certificates that live for 20 minutes stay valid for 90, while a node is off and the API server is away")
         .time("100 min; 12 min with `--short`")
-        .results("high-availability.md")
+        .results("Certificates")
         .example("--short"),
     Command::campaign("rotate-ca", rotate_ca::FLAGS, rotate_ca::run)
         .about("all CAs and the service account key are replaced while clients ask; rotations are aborted, and killed at every change")
         .time("20 min for `rotation`")
-        .results("high-availability.md")
+        .results("Certificates")
         .takes("[rotation | aborts | kills]...")
         .example("kills --control-planes 1"),
     Command::campaign("external-etcd", external_etcd::FLAGS, external_etcd::run)
         .about("etcd on three separate machines, and a control plane that uses it")
         .time("10 min")
-        .results("high-availability.md"),
+        .results("High availability"),
     Command::campaign("kill", kill_campaign::FLAGS, kill_campaign::run)
         .about("a killed command resumes, or is undone")
         .time("`init` 60 min, `join` 5 min")
-        .results("interruptions.md")
+        .results("Interruptions")
         .example("--operation join --every 10"),
     Command::campaign("foreign", foreign::FLAGS, foreign::run)
         .about("`undo` and `reset` leave alone what others have put on a host")
-        .results("interruptions.md"),
+        .results("Interruptions"),
     Command::campaign("failures", failures::FLAGS, failures::run)
         .about("what errors say on hosts with one problem")
-        .results("failures.md"),
+        .results("Diagnoses and errors"),
     Command::campaign("fuzz", fuzz::FLAGS, fuzz::run)
         .about("inputs that a reader of configurations, kubeconfigs, certificates, ... does not survive")
         .time("10 min for each of ten readers")
-        .results("fuzzing.md")
+        .results("Fuzzing")
         .takes("[configuration | corefile | der | discovery | documents | kubeconfig | patches | pem | snapshot | token]...")
         .example("pem --seconds 60"),
     Command::campaign("etcd", etcd::FLAGS, etcd::run)
         .about("lost clusters and lost majorities are restored; snapshots beside `etcdctl`")
-        .results("backups.md")
+        .results("Backups")
         .example("--only majority"),
     Command::campaign("encryption", encryption::FLAGS, encryption::run)
         .about("12,000 Secrets are encrypted by runs that are killed; rotation, a KMS that fails, snapshots with old keys")
         .time("45 min")
+        .results("Certificates")
         .example("--only load --secrets 1000"),
     Command::campaign("hard-way", hard_way::FLAGS, hard_way::run)
         .about("workers join without kubeadm's help, one of them with OpenRC, and are removed"),
     Command::campaign("selfhosting", selfhosting::FLAGS, selfhosting::run)
         .about("control planes move into DaemonSets and back; power cuts and killed runs on the way")
         .time("40 min")
-        .results("high-availability.md")
+        .results("High availability")
         .example("--only 1 --cuts 2"),
     Command::campaign("hardened", hardened::FLAGS, hardened::run)
         .about("a cluster with `--hardened` meets the CIS benchmark")
-        .results("installation.md")
+        .results("Installation")
         .example("--from v1.36.3"),
     Command::campaign("cluster-file", cluster_file::FLAGS, cluster_file::run)
         .about("plain Debian with an SSH server becomes a cluster by one file, and changes with it")
-        .results("installation.md#clusters-from-one-file")
+        .results("Clusters from one file")
         .example("--routes"),
     Command::campaign("cluster-changes", cluster_file::changes::FLAGS, cluster_file::changes::run)
         .about("every field of the file changes while its cluster runs")
         .time("15 min")
-        .results("installation.md#clusters-from-one-file"),
+        .results("Clusters from one file"),
     Command::campaign("cluster-rotate-ca", cluster_file::rotation::FLAGS, cluster_file::rotation::run)
         .about("`cluster rotate-ca` replaces the CAs, and the file goes on describing its cluster")
         .example("--control-planes 1"),
     Command::campaign("cluster-drift", cluster_file::drift::FLAGS, cluster_file::drift::run)
         .about("`cluster drift` finds and restores settings that somebody has changed on nodes")
         .time("5 min")
-        .results("installation.md#clusters-from-one-file")
+        .results("Clusters from one file")
         .example("--bundle node.bundle"),
     Command::campaign("cluster-kills", cluster_file::kills::FLAGS, cluster_file::kills::run)
         .about("`cluster apply` is killed at each question that it asks a host, and loses connections")
         .time("20 min")
-        .results("interruptions.md")
+        .results("Interruptions")
         .example("--bundle node.bundle"),
     Command::campaign("cluster-neighbours", cluster_file::neighbours::FLAGS, cluster_file::neighbours::run)
         .about("commands for one cluster leave another one alone that shares its provider, network and keys")
@@ -126,43 +127,43 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("cluster-upgrade", cluster_file::upgrade::FLAGS, cluster_file::upgrade::run)
         .about("`cluster apply` upgrades over several minor versions while a client writes")
         .time("30 min")
-        .results("upgrades.md")
+        .results("Upgrades")
         .example("--bundles v1.36.8=36.bundle,v1.37.0=37.bundle"),
     Command::campaign("zones", zones::FLAGS, zones::run)
         .about("each of three zones is cut off while a client writes")
         .time("15 min")
-        .results("high-availability.md")
+        .results("High availability")
         .example("--bundle node.bundle"),
     Command::campaign("thin-hosts", thin_hosts::FLAGS, thin_hosts::run)
         .about("`cluster plan` on a hundred hosts with only an SSH server, some of them hostile")
         .time("2 min")
-        .results("many-hosts.md")
+        .results("Clusters from one file")
         .example("--hosts 20"),
     Command::campaign("conformance", conformance::FLAGS, conformance::run)
         .about("the same upstream conformance tests pass on clusters of Kubewright and kubeadm")
         .time("20 min; 10 more to compile the tests the first time")
-        .results("conformance.md")
+        .results("Conformance")
         .example("--mode full"),
     Command::campaign("diagnoses", diagnoses::FLAGS, diagnoses::run)
         .about("`kubewright doctor` names faults that were made on clusters, and none on healthy ones")
         .time("40 min")
-        .results("diagnoses.md")
+        .results("Diagnoses and errors")
         .example("--kind single --keep"),
     Command::campaign("downloads", downloads::FLAGS, downloads::run)
         .about("a bundle and a cluster can be downloaded from servers that play the official ones")
         .time("12 min")
-        .results("installation.md#downloads"),
+        .results("Installation"),
     Command::campaign("offline", offline::FLAGS, offline::run)
         .about("plain Debian becomes a node from a bundle without a network, and is restored")
-        .results("installation.md"),
+        .results("Installation"),
     Command::campaign("installation", installation::FLAGS, installation::run)
         .about("packages make plain Debian and a machine with `rpm` a cluster, and are removed")
-        .results("installation.md")
+        .results("Installation")
         .example("--system debian-12"),
     Command::campaign("pod-network", pod_network::FLAGS, pod_network::run)
         .about("clusters with the real Flannel, over IPv4 and both IP families")
         .time("15 min; 8 more to compile Flannel the first time")
-        .results("installation.md#pod-networks"),
+        .results("Installation"),
     Command::campaign("examples", examples::FLAGS, examples::run)
         .about("the files in `examples` make clusters: cloud-init, Ansible, OpenTofu")
         .time("10 min")
@@ -173,15 +174,16 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("runtimes", runtimes::FLAGS, runtimes::run)
         .about("machines that have a container runtime already become nodes that use it")
         .time("15 min")
-        .results("installation.md#machines-with-a-container-runtime"),
+        .results("Installation"),
     Command::campaign("power-cuts", power_cuts::FLAGS, power_cuts::run)
         .about("manifests and records survive power loss")
         .time("1 min")
-        .results("interruptions.md#power-loss")
+        .results("Interruptions")
         .example("--cuts 10"),
     Command::campaign("whole-machines", whole_machines::FLAGS, whole_machines::run)
         .about("virtual machines with their own kernel and cgroup v2 become clusters")
         .time("30 min for `node`")
+        .results("Whole machines")
         .takes("[node | life | packages | selinux]...")
         .example("node --suite trixie"),
     Command::campaign("machines-check", machines_check::FLAGS, machines_check::run)
@@ -189,6 +191,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .example("--virtual trixie"),
     Command::campaign("machines", machines_campaign::FLAGS, machines_campaign::run)
         .about("a killed `up` leaves nothing behind after `down`")
+        .results("Interruptions")
         .example("--kills 4"),
     Command::campaign("emulated", emulated::FLAGS, emulated::run)
         .about("unit tests pass on an emulated 32-bit processor"),

@@ -13,7 +13,7 @@ use dev::machine::Machine;
 use super::test::expect;
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{HIGH_AVAILABILITY, Section, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::story::Story;
 
@@ -113,9 +113,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         times.every.as_secs(),
         story.rows()
     );
-    let title = Some("Certificates that renew themselves");
-    let command = "certificates-renew";
-    publish(&arguments, &Section { page: &HIGH_AVAILABILITY, name: command, title, command, body: &body })?;
+    publish(&arguments, "certificates-renew", "Certificates that renew themselves", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 

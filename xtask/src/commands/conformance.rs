@@ -14,7 +14,7 @@ use serde::Deserialize;
 use super::test::expect;
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{CONFORMANCE, Section, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 
 const MODE: Flag = Flag { name: "--mode", value: Some("MODE"), help: "quick or full (default: quick)" };
@@ -98,10 +98,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     }
     std::fs::remove_file(&bundle).map_err(failed)?;
     let (body, is_same) = compare(&reports);
-    let title = format!("--mode {mode}");
-    let section =
-        Section { page: &CONFORMANCE, name: mode, title: Some(&title), command: "conformance", body: &body };
-    publish(&arguments, &section)?;
+    publish(&arguments, "conformance", &format!("Conformance, mode {mode}"), &body)?;
     Ok(if is_same { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 

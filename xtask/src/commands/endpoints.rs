@@ -15,7 +15,7 @@ use super::test::expect;
 use super::writer::{Reads, Writer};
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{HIGH_AVAILABILITY, Section, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::story::Story;
 
@@ -89,9 +89,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
          more control-plane nodes, and then each of them loses power. All the while a client on the worker writes and reads back some ten times a \
          second. No acknowledged write was lost, no read returned an older value, and every failed request could be repeated.\n{tables}"
     );
-    let title = Some("From one control-plane node to three, and power loss of each");
-    let command = "endpoints";
-    publish(&arguments, &Section { page: &HIGH_AVAILABILITY, name: command, title, command, body: &body })?;
+    publish(&arguments, "endpoints", "From one control-plane node to three, and power loss of each", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -14,7 +14,7 @@ use dev::machine::Machine;
 use super::test::expect;
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{HIGH_AVAILABILITY, Section, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 
 pub const FLAGS: &[Flag] = &[VERSION, WRITE, BUILD];
@@ -122,9 +122,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
          and still have their data.\n\n| etcd cluster created with | three voting members after | `init` | `join --control-plane` |\n\
          |---|---|---|---|\n{text}"
     );
-    let title = Some("External etcd");
-    let command = "external-etcd";
-    publish(&arguments, &Section { page: &HIGH_AVAILABILITY, name: command, title, command, body: &body })?;
+    publish(&arguments, "external-etcd", "External etcd", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 

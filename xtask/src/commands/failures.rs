@@ -11,7 +11,7 @@ use dev::machine::Machine;
 
 use super::{BUILD, DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{FAILURES, Section, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::progress::Progress;
 
@@ -183,11 +183,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     }
     drop(cluster);
     lab.down(&spec.name)?;
-    let command = "failures";
-    publish(
-        &arguments,
-        &Section { page: &FAILURES, name: command, title: None, command, body: body.trim_start() },
-    )?;
+    publish(&arguments, "failures", "What errors say", &body)?;
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 

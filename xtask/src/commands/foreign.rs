@@ -13,7 +13,7 @@ use super::kill_campaign::host::describe;
 use super::kill_campaign::round::State;
 use super::{BUILD, DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{INTERRUPTIONS, Section, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::progress::Progress;
 
@@ -174,9 +174,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     drop(cluster);
     lab.down(&spec.name)?;
     body.push_str(&details);
-    let title = Some("What `undo` and `reset` leave alone");
-    let command = "foreign";
-    publish(&arguments, &Section { page: &INTERRUPTIONS, name: command, title, command, body: &body })?;
+    publish(&arguments, "foreign", "What `undo` and `reset` leave alone", &body)?;
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 

@@ -13,7 +13,7 @@ use dev::machine::Machine;
 use super::test::expect;
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{HIGH_AVAILABILITY, Section, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 
 pub const FLAGS: &[Flag] =
@@ -63,9 +63,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     }
     drop(cluster);
     lab.down(&CLUSTER.parse()?)?;
-    let title = Some("Four control-plane nodes join at once");
-    let command = "joins";
-    publish(&arguments, &Section { page: &HIGH_AVAILABILITY, name: command, title, command, body: &body })?;
+    publish(&arguments, "joins", "Four control-plane nodes join at once", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 

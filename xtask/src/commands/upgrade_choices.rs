@@ -13,7 +13,7 @@ use dev::machine::Machine;
 use super::test::expect;
 use super::{BUILD, DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{Section, UPGRADES, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::progress::Progress;
 use crate::story::Story;
@@ -65,9 +65,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         later.version,
         story.rows()
     );
-    let title = Some("What administrators have chosen");
-    let command = "upgrade-choices";
-    publish(&arguments, &Section { page: &UPGRADES, name: command, title, command, body: &body })?;
+    publish(&arguments, "upgrade-choices", "What administrators have chosen", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 

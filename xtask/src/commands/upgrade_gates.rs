@@ -10,7 +10,7 @@ use super::test::expect;
 use super::upgrade_faults::stage::{End, Stage};
 use super::{BUILD, DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{Section, UPGRADES, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::progress::Progress;
 
@@ -229,9 +229,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         let _ = writeln!(body, "| {} | {what} |", case.name);
     }
     stage.close(&lab)?;
-    let title = Some("Problems found before anything changes");
-    let command = "upgrade-gates";
-    publish(&arguments, &Section { page: &UPGRADES, name: command, title, command, body: &body })?;
+    publish(&arguments, "upgrade-gates", "Problems found before anything changes", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -1,11 +1,11 @@
-//! Owns the marks by which a command finds its own part of a page. Pure.
+//! Replaces the generated part of a page, which two HTML comments mark. Has no side effects.
 
-/// A part of a page that one command writes.
+/// A generated part of a page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Block {
-    /// Distinguishes it on its page.
+    /// The name in the marks, which is unique on the page.
     pub name: String,
-    /// What is between its marks.
+    /// The text between the marks.
     pub text: String,
 }
 
@@ -24,26 +24,7 @@ fn end(name: &str) -> String {
     format!("<!-- end {name} -->")
 }
 
-/// The blocks of a page, in order.
-pub fn parse(page: &str) -> Vec<Block> {
-    let marked = page.split("<!-- begin ").skip(1).filter_map(|rest| rest.split_once(" -->"));
-    marked
-        .filter_map(|(name, rest)| {
-            let (text, _) = rest.split_once(&end(name))?;
-            Some(Block { name: name.to_owned(), text: text.trim_matches('\n').to_owned() })
-        })
-        .collect()
-}
-
-/// Puts a block in place of the one with its name, or behind all others.
-pub fn replace(blocks: &mut Vec<Block>, block: Block) {
-    match blocks.iter_mut().find(|other| other.name == block.name) {
-        Some(other) => *other = block,
-        None => blocks.push(block),
-    }
-}
-
-/// Replaces a block in a page that is otherwise written by hand. A page without it gets it at its end.
+/// Replaces a block in a page that is otherwise written by hand. If the page lacks the block, appends it.
 pub fn update(page: &str, block: &Block) -> String {
     let around = page.split_once(&begin(&block.name)).and_then(|(before, rest)| {
         let (_, after) = rest.split_once(&end(&block.name))?;
@@ -59,22 +40,6 @@ mod tests {
 
     fn block(name: &str, text: &str) -> Block {
         Block { name: name.to_owned(), text: text.to_owned() }
-    }
-
-    #[test]
-    fn blocks_are_read_back() {
-        let blocks = vec![block("a", "## A\n\none"), block("b-2", "two")];
-        let page: String = blocks.iter().map(Block::render).collect();
-        assert_eq!(parse(&format!("# Head\n\n{page}")), blocks);
-        assert!(parse("<!-- begin a -->\nwithout an end").is_empty());
-    }
-
-    #[test]
-    fn a_block_replaces_only_the_one_with_its_name() {
-        let mut blocks = vec![block("a", "1"), block("b", "2")];
-        replace(&mut blocks, block("a", "3"));
-        replace(&mut blocks, block("c", "4"));
-        assert_eq!(blocks, [block("a", "3"), block("b", "2"), block("c", "4")]);
     }
 
     #[test]

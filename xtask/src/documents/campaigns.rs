@@ -17,10 +17,10 @@ pub fn generate() -> Result<Generated, Error> {
 }
 
 fn table(campaigns: &[Command]) -> String {
-    let mut text = "| name | what it shows | time | page of results |\n|---|---|---|---|\n".to_owned();
+    let mut text = "| name | what it shows | time | results |\n|---|---|---|---|\n".to_owned();
     for campaign in campaigns {
-        let results = match campaign.results.split_once(".md") {
-            Some((page, _)) => format!("[{}](../results/{})", page.replace('-', " "), campaign.results),
+        let results = match campaign.results_link() {
+            Some(link) => format!("[{}](../{link})", campaign.results),
             None => "terminal".to_owned(),
         };
         let _ =
@@ -38,8 +38,8 @@ mod tests {
     #[test]
     fn a_row_leads_to_the_results() {
         let campaign = |name| Command::campaign(name, &[], |_| Ok(ExitCode::SUCCESS)).about("it works");
-        let rows = table(&[campaign("a").time("5 min").results("high-availability.md#b"), campaign("c")]);
-        let expected = "| `a` | it works | 5 min | [high availability](../results/high-availability.md#b) |\n\
+        let rows = table(&[campaign("a").time("5 min").results("High availability"), campaign("c")]);
+        let expected = "| `a` | it works | 5 min | [High availability](../results.md#high-availability) |\n\
                         | `c` | it works |  | terminal |\n";
         assert!(rows.ends_with(expected), "{rows}");
     }

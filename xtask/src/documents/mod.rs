@@ -1,7 +1,4 @@
-//! The pages below `docs/` that commands write.
-//!
-//! A page of results has a head, which is kept in `heads/`, and below it one block for each campaign. A campaign replaces only its own
-//! block, so that campaigns can share a page. Pages of reference, and the table of campaigns, are made from data in this tree.
+//! Generates the reference pages, the table of campaigns and the SBOM from this repository, and writes the reports of campaigns.
 
 #[cfg(test)]
 mod addresses;
@@ -20,36 +17,30 @@ use std::path::{Path, PathBuf};
 
 use crate::error::Error;
 
-/// This tree.
+/// The root of the repository.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
-/// A page that can be made anew at any time, and what it has to be.
+/// A generated file, with the contents that it must have.
 pub struct Generated {
-    /// Its path from the root of the tree.
+    /// The path, relative to the root of the repository.
     pub path: String,
-    /// Its text.
     pub text: String,
 }
 
-/// Every page of reference and of results, and what the program tells of itself. Results keep the blocks that they have.
+/// Generates every file that `cargo xtask docs` writes.
 pub fn generate() -> Result<Vec<Generated>, Error> {
     let mut pages = reference::generate()?;
     pages.push(sbom::generate()?);
     pages.push(campaigns::generate()?);
-    for page in results::PAGES {
-        let path = format!("docs/results/{}", page.file);
-        let text = page.compose(&read(&in_tree(&path))?);
-        pages.push(Generated { path, text });
-    }
     Ok(pages)
 }
 
-/// Where a file of this tree is.
+/// Resolves a path that is relative to the root of the repository.
 pub fn in_tree(path: &str) -> PathBuf {
     Path::new(ROOT).join(path)
 }
 
-/// The text of a file; nothing if it does not exist.
+/// Reads a file. A missing file counts as empty.
 pub fn read(path: &Path) -> Result<String, Error> {
     match fs::read_to_string(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
@@ -57,7 +48,6 @@ pub fn read(path: &Path) -> Result<String, Error> {
     }
 }
 
-/// Writes a file.
 pub fn write(path: &Path, text: &str) -> Result<(), Error> {
     fs::write(path, text).map_err(|source| Error::File { path: path.to_owned(), source })
 }

@@ -25,7 +25,7 @@ use dev::components;
 
 use super::{DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{BENCHMARKS, Section, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::progress::Progress;
 
@@ -178,8 +178,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     }
     let load = |measure: &str| stored.get(measure).cloned().unwrap_or_default();
     let body = document::render(&circumstances, &load);
-    let command = "bench";
-    publish(&arguments, &Section { page: &BENCHMARKS, name: command, title: None, command, body: &body })?;
+    publish(&arguments, "bench", "Benchmarks", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 

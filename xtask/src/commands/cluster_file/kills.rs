@@ -1,4 +1,4 @@
-//! `cargo xtask campaign cluster-kills`: whoever changes a cluster is killed at everything that it asks of hosts, and its lines are cut.
+//! `cargo xtask campaign cluster-kills`: kills `cluster apply` at each request that it sends to a host, and cuts its connections.
 
 use std::fs;
 use std::path::PathBuf;
@@ -13,33 +13,32 @@ use super::trial::{ClusterSpec, Listed, Trial, attempt};
 use crate::arguments::{Arguments, Flag};
 use crate::commands::test::expect;
 use crate::commands::{BUILD, Ground, build};
-use crate::documents::results::{INTERRUPTIONS, Section, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 
 pub const FLAGS: &[Flag] = &[BUILD, BUNDLE, WRITE];
 
 const NAME: &str = "cluster-kills";
 const READY: &str = "kubectl wait --for=condition=Ready node --all --timeout=300s";
-/// Nodes that take no Pods.
+/// Prints the names of the cordoned nodes.
 const CORDONED: &str =
     "kubectl get nodes --output jsonpath='{.items[?(@.spec.unschedulable)].metadata.name}'";
-/// What another run at work ends with.
+/// The exit status of a run that finds the cluster locked by another run.
 const LOCKED: i32 = 5;
-/// So often a line is cut: at every so manieth question.
+/// The approximate number of requests of a run at which the connection is cut.
 const CUTS: usize = 8;
-/// Drops what this machine sends to the SSH server of another.
+/// Run on a host, this drops all packets to its SSH server.
 const CUT: &str = "nft 'add table ip cut; add chain ip cut i { type filter hook input priority 0; }; \
                    add rule ip cut i tcp dport 22 drop'";
 const MEND: &str = "nft delete table ip cut";
 
-/// What happens to a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
     Kill,
     Cut,
 }
 
-/// A worker leaves the cluster, or joins it.
+/// The changes that are interrupted: a worker leaves the cluster, and joins it again.
 const CHANGES: [(&str, Listed); 2] = [("leaves", Listed::Absent), ("joins", Listed::Present)];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
@@ -75,14 +74,13 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         longest.as_secs_f64(),
         until.as_secs_f64()
     );
-    let title = Some("Clusters from one file");
-    publish(&arguments, &Section { page: &INTERRUPTIONS, name: NAME, title, command: NAME, body: &body })?;
+    publish(&arguments, NAME, "Clusters from one file", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 
 struct Campaign<'a> {
     trial: &'a Trial<'a>,
-    /// The directory with what stands in the place of `ssh`.
+    /// The directory with the script that replaces `ssh`.
     place: PathBuf,
 }
 
@@ -99,8 +97,8 @@ impl Campaign<'_> {
         fs::write(&path, text).map_err(|source| Error::File { path, source })
     }
 
-    /// Kills runs at their first question, at the second, and so on, until one ends before that. Returns how many were killed, and the
-    /// longest time for which the next run was kept away.
+    /// Kills runs at their first request, at the second, and so on, until a run finishes first. Returns the number of kills, and the
+    /// longest time that the next run waited for the lock.
     fn kill(&self) -> Result<(usize, Duration), Error> {
         let (mut killed, mut longest) = (0, Duration::ZERO);
         let mut is_over = [false; 2];
@@ -120,7 +118,7 @@ impl Campaign<'_> {
         Ok((killed, longest))
     }
 
-    /// Cuts lines at questions spread over a run that asks so many.
+    /// Cuts the connection at requests that are spread evenly over a run with `questions` requests.
     fn cut(&self, questions: usize) -> Result<(usize, Duration), Error> {
         let (mut cut, mut longest) = (0, Duration::ZERO);
         for question in (1..=questions).step_by((questions / CUTS).max(1)) {
@@ -139,7 +137,7 @@ impl Campaign<'_> {
         self.trial.describe(|name| if name == "w2" { listed } else { Listed::Present })
     }
 
-    /// Begins a run with something that happens to it at a question.
+    /// Runs `cluster apply`, and injects the fault at the request with this number.
     fn disturb(&self, question: usize, fault: Fault) -> Result<Output, Error> {
         self.write("asked", "")?;
         self.write("chosen", &format!("{question}\n"))?;
@@ -173,7 +171,7 @@ impl Campaign<'_> {
         run.wait_with_output().map_err(failed)
     }
 
-    /// Lets the next run complete the change, and returns how long it was kept away.
+    /// Runs `cluster apply` until it completes the change, and returns how long it waited for the lock.
     fn complete(&self, what: &str, listed: Listed) -> Result<Duration, Error> {
         let begin = Instant::now();
         let mut waited = Duration::ZERO;

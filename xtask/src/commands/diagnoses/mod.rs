@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::{BUILD, build};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{DIAGNOSES, Section, WRITE, publish};
+use crate::documents::results::{CampaignReport, WRITE};
 use crate::error::Error;
 use crate::progress::Progress;
 
@@ -145,18 +145,14 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     })?;
     let mut outcomes = outcomes.into_inner().unwrap_or_else(PoisonError::into_inner);
     outcomes.sort_by_key(|(number, _)| *number);
+    let mut report = CampaignReport::new(&arguments, "diagnoses");
     for kind in &KINDS {
         let rows = outcomes
             .iter()
             .filter(|(number, _)| cases.get(*number).is_some_and(|case| case.kind() == kind.name));
         let rows: Vec<&Outcome> = rows.map(|(_, outcome)| outcome).collect();
         if !rows.is_empty() {
-            let body = kind.table(&rows);
-            let (name, title) = (kind.name, Some(kind.title));
-            publish(
-                &arguments,
-                &Section { page: &DIAGNOSES, name, title, command: "diagnoses", body: &body },
-            )?;
+            report.add(kind.title, &kind.table(&rows))?;
         }
     }
     let is_right = outcomes.len() == cases.len() && outcomes.iter().all(|(_, outcome)| outcome.is_right);
@@ -173,7 +169,7 @@ fn cases() -> Result<Vec<Case>, Error> {
     Ok(fault.iter().cloned().map(Case::Single).chain(pairs).chain(healthy).collect())
 }
 
-/// A kind of case. Each has its own section on the page of results.
+/// A kind of case. Each has its own section in the report.
 struct Kind {
     name: &'static str,
     title: &'static str,

@@ -16,7 +16,7 @@ use super::build;
 use super::test::expect;
 use super::{Ground, VERSION};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{HIGH_AVAILABILITY, Section, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::story::Story;
 use cases::{End, FAULTS, Fault, Place};
@@ -89,9 +89,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         joins.rows(),
         members.rows()
     );
-    let title = Some("Faults while nodes join");
-    let command = "faults";
-    publish(&arguments, &Section { page: &HIGH_AVAILABILITY, name: command, title, command, body: &body })?;
+    publish(&arguments, "faults", "Faults while nodes join", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 

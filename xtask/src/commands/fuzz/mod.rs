@@ -1,6 +1,6 @@
 //! `cargo xtask campaign fuzz`: searches for inputs that make a parser fail.
 //!
-//! The parsers under test and their invariants are in `crates/hostile`. `docs/results/fuzzing.md` has the results.
+//! The parsers under test and their invariants are in `crates/hostile`. `docs/results.md` has the results.
 
 mod build;
 mod hunt;
@@ -12,7 +12,7 @@ use build::build;
 use hunt::Hunt;
 
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{FUZZING, Section, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::progress::Progress;
 
@@ -42,8 +42,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         clean &= outcome.clean;
         table.push_str(&outcome.render(&name));
     }
-    let command = "fuzz";
-    publish(&arguments, &Section { page: &FUZZING, name: command, title: None, command, body: &table })?;
+    publish(&arguments, "fuzz", "Fuzzing", &table)?;
     Ok(if clean { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 

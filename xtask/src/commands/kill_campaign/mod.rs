@@ -22,7 +22,7 @@ use round::{Unbroken, Verdict};
 use super::build;
 use super::{DEFAULT_VERSION, VERSION, open_lab};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{INTERRUPTIONS, Section, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::progress::Progress;
 
@@ -80,21 +80,17 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     }
     arena.close()?;
     let (visited, equal) = ledger.tally();
-    let (suffix, how, judged) = match sequel {
-        Sequel::Again => ("", "", "ended like an uninterrupted run"),
-        Sequel::AgainWithoutRecord => {
-            ("-without-record", ", with the record deleted", "ended like an uninterrupted run")
-        }
-        Sequel::Undo => ("-undo", ", then `undo`", "left the host as it was before"),
+    let (how, judged) = match sequel {
+        Sequel::Again => ("", "ended like an uninterrupted run"),
+        Sequel::AgainWithoutRecord => (", with the record deleted", "ended like an uninterrupted run"),
+        Sequel::Undo => (", then `undo`", "left the host as it was before"),
     };
     let body = format!(
         "{mutations} changes, {counted} points. {visited} points were visited, and {equal} {judged}.\n{}",
         ledger.render_faults(&unbroken, &points)
     );
-    let name = format!("{}{suffix}", operation.name());
     let title = format!("{}{how}", operation.title());
-    let title = Some(title.as_str());
-    publish(&arguments, &Section { page: &INTERRUPTIONS, name: &name, title, command: "kill", body: &body })?;
+    publish(&arguments, "kill", &title, &body)?;
     // Judge only the chosen points. For a whole campaign, those are all that were counted.
     let all_equal = chosen.iter().all(|number| ledger.has_passed(*number));
     Ok(if all_equal { ExitCode::SUCCESS } else { ExitCode::FAILURE })

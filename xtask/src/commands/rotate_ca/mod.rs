@@ -14,7 +14,7 @@ use dev::cluster::{Cluster, ClusterSpec, Kubeadm};
 
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{HIGH_AVAILABILITY, Section, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::story::Story;
 use stage::Stage;
@@ -63,18 +63,9 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     missed.iter().for_each(|aim| story.tell("missed", aim));
     drop(cluster);
     lab.down(&spec.name)?;
-    let names = selected.iter().map(|(name, _)| *name).collect::<Vec<_>>().join("-");
     let kind = if is_hardened { "hardened" } else { "plain" };
-    let name = format!("rotate-ca-{names}-{control_planes}-{kind}-{}", set.version);
     let title = format!("Rotation of CAs: {}, {kind}, control-plane nodes: {control_planes}", set.version);
     let body = format!("| what happens | result |\n|---|---|\n{}", story.rows());
-    let section = Section {
-        page: &HIGH_AVAILABILITY,
-        name: &name,
-        title: Some(&title),
-        command: "rotate-ca",
-        body: &body,
-    };
-    publish(&arguments, &section)?;
+    publish(&arguments, "rotate-ca", &title, &body)?;
     Ok(if missed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

@@ -14,7 +14,7 @@ use super::proxied;
 use super::test::expect;
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{HIGH_AVAILABILITY, Section, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::story::Story;
 use reader::{Answer, Reader, failures};
@@ -67,9 +67,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         set.version,
         story.rows()
     );
-    let command = "selfhosting";
-    let title = Some("Self-hosted control planes");
-    publish(&arguments, &Section { page: &HIGH_AVAILABILITY, name: command, title, command, body: &body })?;
+    publish(&arguments, "selfhosting", "Self-hosted control planes", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 

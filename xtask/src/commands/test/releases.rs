@@ -15,7 +15,7 @@ use super::end_to_end::{EndToEnd, STEP_TIMEOUT};
 use super::report::{Outcome, Report};
 use super::{DEFAULT_VERSION, build, differential, open_lab};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{RELEASES, Section, WRITE, publish};
+use crate::documents::results::{CampaignReport, WRITE};
 use crate::error::Error;
 use crate::progress::Progress;
 
@@ -43,6 +43,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let comparer = build::tool("acceptance")?;
     let lab = open_lab()?;
     let only = arguments.text("--only");
+    let mut report = CampaignReport::new(&arguments, "releases");
     let mut clean = true;
     for version in components::releases().filter(|version| only.is_none_or(|only| only == version)) {
         tell(&format!("as kubeadm {version}"));
@@ -76,11 +77,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             ran.add(format!("end-to-end:ours/kubelet-of-{oldest}"), outcome);
         }
         let body = render(&compared, &ran) + &older;
-        let title = Some(version.as_str());
-        publish(
-            &arguments,
-            &Section { page: &RELEASES, name: &version, title, command: "releases", body: &body },
-        )?;
+        report.add(&version, &body)?;
         clean &= compared.failed() + ran.failed() == 0;
     }
     Ok(if clean { ExitCode::SUCCESS } else { ExitCode::FAILURE })

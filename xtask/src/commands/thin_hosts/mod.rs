@@ -17,7 +17,7 @@ use super::examples::ansible::ensure_modules;
 use super::test::expect;
 use super::{BUILD, build, open_lab};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{MANY_HOSTS, Section, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::progress::Progress;
 
@@ -167,8 +167,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     }
     drop(claim);
     lab.down(&cluster)?;
-    let (title, command) = (Some("Hosts with only an SSH server"), "thin-hosts");
-    publish(&arguments, &Section { page: &MANY_HOSTS, name: command, title, command, body: &body })?;
+    publish(&arguments, "thin-hosts", "Hosts with only an SSH server", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -15,7 +15,7 @@ use super::kill_campaign::trace::{self, Mutation};
 use super::test::expect;
 use super::{DEFAULT_VERSION, open_lab};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{Section, UPGRADES, WRITE, publish};
+use crate::documents::results::{CampaignReport, WRITE};
 use crate::error::Error;
 use crate::progress::Progress;
 use cases::{FAULTS, Fault};
@@ -37,7 +37,6 @@ pub const FLAGS: &[Flag] = &[
     },
 ];
 
-const COMMAND: &str = "upgrade-faults";
 const FROM: &str = "v1.36.3";
 /// The report's sentence about what is checked after every fault and kill.
 const ALWAYS: &str = " etcd's revision had not gone back, and no manifest had been missing at any time.";
@@ -62,6 +61,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let make = || Stage::new(&lab, &earlier, &later, &program);
     let to = &later.version;
     let mut stage = make()?;
+    let mut report = CampaignReport::new(&arguments, "upgrade-faults");
     if !arguments.has("--kills") {
         let rows =
             FAULTS.iter().map(|fault| meet(&mut stage, fault, &tell)).collect::<Result<String, _>>()?;
@@ -69,11 +69,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             "`kubewright upgrade apply {to}` fails on a control-plane node of {from}. Each time the earlier version was healthy again without \
              help.{ALWAYS}\n\n| fault | the error came after | the earlier version was healthy after another |\n|---|---|---|\n{rows}"
         );
-        let title = Some("Upgrades that fail");
-        publish(
-            &arguments,
-            &Section { page: &UPGRADES, name: "faults", title, command: COMMAND, body: &body },
-        )?;
+        report.add("Upgrades that fail", &body)?;
     }
 
     let every = arguments.number("--every", 1_usize)?.max(1);
@@ -100,8 +96,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         body.push_str(&kill(&mut stage, &format!("after:{point}"), &what, End::Later, &tell)?);
     }
     stage.close(&lab)?;
-    let title = Some("Upgrades that are killed");
-    publish(&arguments, &Section { page: &UPGRADES, name: "kills", title, command: COMMAND, body: &body })?;
+    report.add("Upgrades that are killed", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 

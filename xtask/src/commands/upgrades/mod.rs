@@ -13,7 +13,7 @@ use super::bench::pairs::{self, Arm, Pair};
 use super::bench::statistics::{Ratio, Summary};
 use super::{BUILD, DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{Section, UPGRADES, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::progress::Progress;
 use round::{Maker, Stand};
@@ -74,9 +74,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let measured =
         pairs::measure(arguments.number("--pairs", 5)?, &mut tell, |arm| stand.upgrade(arm, &mut lines))?;
     let body = render(from, to, &measured);
-    let title = Some("Beside kubeadm");
-    let command = "upgrades";
-    publish(&arguments, &Section { page: &UPGRADES, name: command, title, command, body: &body })?;
+    publish(&arguments, "upgrades", "Beside kubeadm", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 

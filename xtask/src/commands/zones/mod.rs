@@ -15,7 +15,7 @@ use super::test::expect;
 use super::writer::{Reads, Writer};
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
-use crate::documents::results::{HIGH_AVAILABILITY, Section, WRITE, publish};
+use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::story::Story;
 
@@ -72,8 +72,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     if let Some(bundle) = arguments.text(BUNDLE.name) {
         walk::walk(&program, bundle.as_ref(), &progress)?;
     }
-    let (title, command) = (Some("Loss of a zone"), "zones");
-    publish(&arguments, &Section { page: &HIGH_AVAILABILITY, name: command, title, command, body: &body })?;
+    publish(&arguments, "zones", "Loss of a zone", &body)?;
     Ok(ExitCode::SUCCESS)
 }
 
