@@ -1,6 +1,6 @@
 //! A module for each command and campaign, and what they share: common flags, the lab, the components.
 //!
-//! `table.rs` and `campaigns.rs` list them.
+//! `table.rs` lists the commands, and `campaigns.rs` the campaigns.
 
 mod bench;
 mod build;
@@ -61,11 +61,11 @@ use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
 use crate::progress::Progress;
 
-/// The Kubernetes release of a cluster for which none is asked.
+/// The Kubernetes version of a cluster if `--version` is not given.
 const DEFAULT_VERSION: &str = "v1.37.0";
 const VERSION: Flag =
     Flag { name: "--version", value: Some("VERSION"), help: "the Kubernetes release (default: v1.37.0)" };
-/// Which build a campaign tries.
+/// Selects the build that a campaign tests.
 const BUILD: Flag = Flag {
     name: "--program",
     value: Some("FILE"),
@@ -76,11 +76,11 @@ fn open_lab() -> Result<Lab, Error> {
     Ok(Lab::open(LabDirs { cache: default_cache_dir(), state: default_state_dir() })?)
 }
 
-/// What campaigns on machines begin with.
+/// What every campaign on test machines needs before it starts.
 struct Ground {
     progress: Progress,
     lab: Lab,
-    /// The components of the release that somebody wants, or of the newest.
+    /// The components of the version that `--version` names, or of the default version.
     set: ComponentSet,
 }
 

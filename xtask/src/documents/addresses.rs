@@ -1,4 +1,5 @@
-//! The test that nothing sends people to an address of the project, which has none: whoever takes one can put any program there.
+//! Tests that no file names a web or mail address of the project. The project owns none, so a stranger could register the address
+//! and publish any program there.
 
 use std::path::PathBuf;
 
@@ -6,12 +7,12 @@ use super::links::{SOURCES, TOP, files};
 use super::{in_tree, read};
 
 const NAME: &str = "kubewright";
-/// How hosts end that anybody can have.
+/// Top-level domains that are open for registration.
 const DOMAINS: [&str; 4] = [".com", ".dev", ".io", ".org"];
-/// Nobody can have these.
+/// Reserved domains, which cannot be registered.
 const EXAMPLES: [&str; 2] = ["example.com", "example.org"];
 
-/// Addresses with the name of the project. Without a scheme, `kubewright.dev` is the name of an API.
+/// Finds addresses that contain the name of the project. Without a scheme, `kubewright.dev` is an API group, not an address.
 fn addresses(text: &str) -> Vec<&str> {
     let is_of_address = |letter: char| letter.is_alphanumeric() || "/-_.:@".contains(letter);
     let is_of_project = |word: &&str| {
@@ -42,7 +43,7 @@ fn nothing_names_an_address_of_the_project() {
 
 #[test]
 fn addresses_are_found() {
-    // This file is looked through as well.
+    // The test above also searches this file, so the examples use a placeholder.
     let named = |text: &str| text.replace("NAME", NAME);
     let found = [
         "https://github.com/NAME/x",

@@ -1,17 +1,17 @@
-//! The test that documents lead somewhere: links, their anchors, pages that sources name, and files that documents name.
+//! Tests that references are valid: links and their anchors, pages that sources name, and files that documents name.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::{in_tree, read};
 
-/// Documents at the top of the tree.
+/// The documents in the root of the repository.
 pub(super) const TOP: [&str; 5] =
     ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
-/// Where sources are that name documents.
+/// The directories with source files that can name documents.
 pub(super) const SOURCES: [&str; 4] = ["crates", "fuzz", "tests", "xtask"];
 
-/// All files below a directory whose names end in one of these ways; all if none is named.
+/// The files below a directory that have one of these extensions, or all files if `endings` is empty.
 pub(super) fn files(directory: &Path, endings: &[&str]) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory).unwrap() {
@@ -27,7 +27,7 @@ pub(super) fn files(directory: &Path, endings: &[&str]) -> Vec<PathBuf> {
     found
 }
 
-/// The text without code, in which nothing is a link or a heading.
+/// Removes code blocks, because they contain no links or headings.
 fn without_code(text: &str) -> String {
     let mut fenced = false;
     let is_prose = |line: &&str| {
@@ -59,7 +59,7 @@ fn anchors(text: &str) -> Vec<String> {
     anchors
 }
 
-/// Why a link of a document leads nowhere, if it does.
+/// Returns a message if the target of a link does not exist.
 fn fault(document: &Path, link: &str) -> Option<String> {
     if link.contains("://") || link.starts_with("mailto:") {
         return None;
@@ -73,7 +73,7 @@ fn fault(document: &Path, link: &str) -> Option<String> {
     is_missing.then(|| format!("{}: {link}", document.display()))
 }
 
-/// The paths below a directory of this tree that a text names. What stands behind a slash belongs to an address or another path.
+/// The paths in a text that begin with `directory`. A match inside a URL or a longer path does not count.
 fn named(text: &str, directory: &str) -> Vec<String> {
     let occurrences = text.match_indices(directory).filter(|(at, _)| {
         let before = text.get(..*at).and_then(|before| before.chars().next_back());
@@ -87,14 +87,13 @@ fn named(text: &str, directory: &str) -> Vec<String> {
     occurrences.map(path).collect()
 }
 
-/// Every document.
 fn documents() -> Vec<PathBuf> {
     let mut documents = [files(&in_tree("docs"), &["md"]), files(&in_tree("examples"), &["md"])].concat();
     documents.extend(TOP.map(in_tree));
     documents
 }
 
-/// Paths below these directories that files name and that do not exist.
+/// The paths below `directories` that `files` name, but that do not exist.
 fn missing(files: &[PathBuf], directories: &[&str]) -> Vec<String> {
     let of_file = |file: &PathBuf| {
         let text = read(file).unwrap();

@@ -1,4 +1,4 @@
-//! What figures depend on: the command line, the day, the commit and the machine.
+//! Describes the origin of a report: the command line, the date, the commit and the machine.
 
 use std::fs;
 use std::process::Command;
@@ -12,12 +12,12 @@ pub fn describe(campaign: &str, arguments: &Arguments) -> String {
     let line =
         [&["cargo", "xtask", "campaign", campaign].map(str::to_owned)[..], &arguments.retyped(WRITE.name)]
             .concat();
-    // What was changed and not committed is told by the word "dirty".
+    // With uncommitted changes, the commit gets the suffix "-dirty".
     let commit = output("git", &["describe", "--always", "--dirty", "--exclude", "*"]);
     format!("`{}`, {}, commit {commit}, {}.", line.join(" "), output("date", &["--utc", "+%F"]), machine())
 }
 
-/// This machine by what matters for times. No names, no paths.
+/// Describes the processors, memory and kernel of this machine, without host names or paths.
 fn machine() -> String {
     let count = std::thread::available_parallelism().map_or(0, usize::from);
     let (processor, memory) = (processor(&read("/proc/cpuinfo")), memory(&read("/proc/meminfo")));
@@ -32,7 +32,7 @@ fn read(path: &str) -> String {
 }
 
 fn output(program: &str, arguments: &[&str]) -> String {
-    // Whoever runs a campaign may be somewhere else.
+    // The working directory may be outside the repository.
     let output = Command::new(program).args(arguments).current_dir(in_tree(".")).output();
     let output = output.ok().filter(|output| output.status.success());
     output.map_or("unknown".to_owned(), |output| String::from_utf8_lossy(&output.stdout).trim().to_owned())

@@ -1,4 +1,4 @@
-//! What `kubewright version --sbom` is made from: the packages that are linked into the program.
+//! Generates the data for `kubewright version --sbom`: the packages that are linked into the program.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::{Command, Stdio};
@@ -7,7 +7,7 @@ use super::{Generated, in_tree, read};
 use crate::error::Error;
 
 const PATH: &str = "crates/kubewright/src/commands/version/linked.tsv";
-/// The same on every processor.
+/// The arguments of `cargo tree`. The target is fixed, so that the list is the same on every machine.
 const TREE: [&str; 13] = [
     "tree",
     "--locked",
@@ -24,7 +24,7 @@ const TREE: [&str; 13] = [
     concat!(env!("CARGO_MANIFEST_DIR"), "/../Cargo.toml"),
 ];
 
-/// A line for each package: name, version, SHA-256 and license. Those of this tree are the program itself.
+/// Generates a line for each package: name, version, SHA-256 and license. The crates of this repository are left out.
 pub fn generate() -> Result<Generated, Error> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let command = || format!("cargo {}", TREE.join(" "));
@@ -56,7 +56,7 @@ fn describe(line: &str, digests: &BTreeMap<(String, String), String>) -> Option<
     let (package, license) = line.split_once('\t')?;
     let (name, version) = package.split_once(" v")?;
     let sha256 = digests.get(&(name.to_owned(), version.to_owned()))?;
-    // The older way to write a choice.
+    // A slash is the older notation for a choice of licenses.
     let license = license.replace('/', " OR ");
     Some(format!("{name}\t{version}\t{sha256}\t{license}\n"))
 }

@@ -1,8 +1,8 @@
 #!/bin/sh
-# Stands in the place of `ssh`. Counts everything that hosts are asked for, and ends whoever asks, or the line, at the chosen number.
+# Replaces `ssh`, and counts the requests to hosts. At the chosen number, it kills the caller or has the connection cut.
 here=${0%/*}
 asked() {
-    # Several hosts are asked at once.
+    # The lock is needed because requests go to several hosts at once.
     number=$(flock "$here/lock" sh -c 'echo >>"$0/asked"; wc -l <"$0/asked"' "$here")
     [ "$number" -eq "$(cat "$here/chosen")" ] || return 0
     case $(cat "$here/fault") in
@@ -18,11 +18,11 @@ asked() {
 }
 case $* in
 *'cluster agent'*)
-    # So this is `ssh` in the end, and ends when it does.
+    # The FIFO lets this process exec `ssh`, so that the caller sees it exit when `ssh` does.
     mkfifo "$here/questions.$$"
     exec 3<&0
     while IFS= read -r question <&3; do
-        # An empty line is a sign of life.
+        # An empty line is a keepalive, not a request.
         [ -z "$question" ] || asked "$@"
         printf '%s\n' "$question"
     done >"$here/questions.$$" 2>/dev/null &

@@ -1,4 +1,4 @@
-//! `cargo xtask campaign cluster-changes`: every field of the file changes while its cluster runs.
+//! `cargo xtask campaign cluster-changes`: changes every field of the cluster file while the cluster runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -20,52 +20,53 @@ pub const FLAGS: &[Flag] = &[BUILD];
 
 const NAME: &str = "cluster-changes";
 const TABLE: &str = include_str!("changes.toml");
-/// Prints the processes whose restart somebody would notice. Controller manager and scheduler also restart if they lose a lease.
+/// Prints the processes whose restarts are checked. The controller manager and the scheduler are left out, because they also
+/// restart when they lose a lease.
 const PROCESSES: &str =
     "for name in containerd etcd kube-apiserver kubelet; do echo $name $(pidof $name); done";
-/// A field that only repeats those of hosts, and one that has the documents of kubeadm.
+/// Fields whose parts need no change of their own: `groups` repeats the fields of hosts, and `kubeadm` holds kubeadm's documents.
 const WHOLE: [&str; 2] = ["groups", "kubeadm"];
 
 #[derive(Deserialize)]
 struct Table {
     /// The file with which the cluster is created.
     file: String,
-    /// A script that makes what this file names.
+    /// A script that creates the files that the cluster file refers to.
     before: String,
     change: Vec<Change>,
 }
 
-/// A change of the file, and what must follow from it.
+/// A change of the cluster file, and its expected effects.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Change {
     fields: Vec<String>,
-    /// A script that runs before, in the directory of the file.
+    /// A script that runs before the change, in the directory of the cluster file.
     before: String,
-    /// Texts of the file, each with what takes its place.
+    /// Pairs of a text in the cluster file and its replacement.
     replace: Vec<(String, String)>,
     outcome: Outcome,
-    /// What the plan, or the error, has to contain.
+    /// Texts that the plan, or the error, must contain.
     says: Vec<String>,
     /// Exactly these processes restart or end, as `HOST NAME`.
     restarts: BTreeSet<String>,
     /// Scripts that have to succeed afterwards, by host.
     then: BTreeMap<String, String>,
-    /// These scripts change settings of nodes, which `cluster drift` then accepts.
+    /// Whether the scripts in `then` change settings of nodes, which `cluster drift` must then accept.
     accepts_drift: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum Outcome {
-    /// The plan has steps, and afterwards it has none.
+    /// The plan has steps, and is empty once they are applied.
     #[default]
     Done,
     /// The plan is empty.
     Nothing,
-    /// The plan has a note and no step. The file is restored afterwards, as in the next two cases.
+    /// The plan has a note and no step. The file is restored afterwards, as for `Refused` and `Fails`.
     Noted,
-    /// There is no plan.
+    /// `plan` refuses the file.
     Refused,
     /// The plan has steps, and one of them fails.
     Fails,
@@ -73,7 +74,7 @@ enum Outcome {
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
-    // Some commands run in the directory of the file.
+    // The path must be absolute, because some commands run in the directory of the cluster file.
     let program = build::chosen(&arguments)?;
     let program = path::absolute(&program).map_err(|source| Error::File { path: program, source })?;
     let trial = Trial::begin(&lab, &set.rootfs, &progress, (program, ClusterSpec::default()), (NAME, 1, 1))?;
@@ -93,7 +94,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The table, with the values of these machines.
+/// Parses `changes.toml`, with its placeholders replaced by the values of these machines.
 fn table(trial: &Trial<'_>, version: &str) -> Result<Table, Error> {
     let mut text = TABLE.replace("@place", &trial.place.display().to_string());
     text = text.replace("@version", version).replace("@program", &trial.program.display().to_string());
@@ -114,7 +115,7 @@ fn require_all_fields(table: &Table, schema: &str) -> Result<(), Error> {
     expect("every field changes", missing.is_empty(), &missing.join(", "))
 }
 
-/// The fields of a schema that have no fields themselves.
+/// The paths of the leaf fields of a schema.
 fn fields(path: &str, schema: &Value) -> Vec<String> {
     let forms =
         [schema, &schema["items"]].into_iter().chain(schema["anyOf"].as_array().into_iter().flatten());
@@ -181,7 +182,7 @@ fn beside_file(trial: &Trial<'_>, script: &str) -> Result<(), Error> {
     answer(Command::new("sh").args(["-ec", script]).current_dir(&trial.place)).map(drop)
 }
 
-/// How many steps the plan has, and how many notes.
+/// Counts the steps and the notes of the plan.
 fn counts(trial: &Trial<'_>) -> Result<(usize, usize), Error> {
     let plan =
         answer(Command::new(&trial.program).args(["cluster", "plan", "-o", "json"]).arg(trial.file()))?;
@@ -190,7 +191,7 @@ fn counts(trial: &Trial<'_>) -> Result<(usize, usize), Error> {
     Ok((count("steps"), count("notes") + count("fixed") + count("unlisted")))
 }
 
-/// The ids of the processes that run, by host and name.
+/// The IDs of the running processes, by host and name.
 fn processes(trial: &Trial<'_>) -> Result<BTreeMap<String, String>, Error> {
     let mut all = BTreeMap::new();
     for machine in &trial.machines {

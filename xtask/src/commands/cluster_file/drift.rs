@@ -1,4 +1,4 @@
-//! `cargo xtask campaign cluster-drift`: people change settings on the nodes of a cluster, and are told of each.
+//! `cargo xtask campaign cluster-drift`: changes settings on the nodes of a cluster, and checks that `cluster drift` reports each.
 
 use std::process::{Command, ExitCode};
 
@@ -20,22 +20,22 @@ pub const FLAGS: &[Flag] = &[BUILD, BUNDLE];
 const NAME: &str = "cluster-drift";
 const EDITS: &str = include_str!("edits.toml");
 const READY: &str = "kubectl wait --for=condition=Ready node --all --timeout=300s";
-/// Pod networks write their file when the cluster is there.
+/// A file like the one that a Pod network writes after the cluster has been created.
 const OF_NETWORK: &str = "/etc/cni/net.d/99-network.conflist";
-/// The API server is one of those that were changed.
+/// Waits until the API server has restarted with its edited manifest.
 const SETTLED: &str = "until kubectl -n kube-system get pod kube-apiserver-cp1 -o yaml 2>/dev/null | grep -q event-ttl=2h; do sleep 1; done";
 
-/// What somebody changes.
+/// A manual change on a node, and how `cluster drift` must report it.
 #[derive(Deserialize)]
 struct Edit {
     host: String,
-    /// A command on that host.
+    /// The command that makes the change on `host`.
     run: String,
     place: String,
     field: Option<String>,
     from: Option<String>,
     to: Option<String>,
-    /// A file that was not there.
+    /// Whether the change creates a file.
     #[serde(default)]
     is_new: bool,
 }
@@ -46,7 +46,7 @@ struct Edits {
 }
 
 impl Edit {
-    /// Whether that is what is told of it.
+    /// Whether an entry in the output of `cluster drift` describes this edit.
     fn is(&self, host: &str, told: &Value) -> bool {
         let same = |name: &str, value: &Option<String>| told[name].as_str() == value.as_deref();
         let is_field = match (&self.field, told["field"].as_str()) {
@@ -109,7 +109,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Without the present keys, nobody could read the Secrets of a cluster any more.
+/// Checks that `--revert` keeps the current encryption keys, without which the Secrets would be unreadable.
 fn keys_stay(trial: &Trial<'_>) -> Result<(), Error> {
     const FILE: &str = "/etc/kubernetes/encryption.yaml";
     let write = |key: &str| format!("printf 'kind: EncryptionConfiguration\\nkey: {key}\\n' >{FILE}");
@@ -122,7 +122,7 @@ fn keys_stay(trial: &Trial<'_>) -> Result<(), Error> {
     told(trial, &[])
 }
 
-/// At an earlier address, nobody may answer.
+/// Checks that `--revert` keeps a changed server address, because the earlier address may be unreachable.
 fn servers_stay(trial: &Trial<'_>) -> Result<(), Error> {
     const FILE: &str = "/etc/kubernetes/kubelet.conf";
     let change = format!("sed -i 's/server: .*/server: https:\\/\\/10.0.0.99:6443/' {FILE}");
@@ -132,7 +132,6 @@ fn servers_stay(trial: &Trial<'_>) -> Result<(), Error> {
     told(trial, &[])
 }
 
-/// Runs a script on a machine.
 fn on(trial: &Trial<'_>, host: &str, script: &str) -> Result<(), Error> {
     let script = format!("export KUBECONFIG=/etc/kubernetes/super-admin.conf\nset -e\n{script}");
     if let Some(machine) = trial.machines.iter().find(|machine| machine.name() == host) {
@@ -145,7 +144,7 @@ fn drift(trial: &Trial<'_>, flags: &[&str]) -> Result<String, Error> {
     answer(Command::new(&trial.program).args(["cluster", "drift"]).arg(trial.file()).args(flags))
 }
 
-/// Makes sure that these changes are told, and no others.
+/// Checks that `cluster drift` reports exactly these edits.
 fn told(trial: &Trial<'_>, edits: &[Edit]) -> Result<(), Error> {
     let text = drift(trial, &["-o", "json"])?;
     let found: Value = serde_json::from_str(&text)

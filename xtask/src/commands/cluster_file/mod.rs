@@ -1,4 +1,4 @@
-//! `cargo xtask campaign cluster-file`: machines with only Debian and an SSH server become a cluster by one file, and change with it.
+//! `cargo xtask campaign cluster-file`: creates a cluster from one file on machines with only Debian and an SSH server, and changes it.
 
 pub mod changes;
 pub mod drift;
@@ -41,7 +41,7 @@ pub const FLAGS: &[Flag] = &[BUILD, CONTROL_PLANES, WORKERS, NAME, ROUTES];
 const READY: &str = "kubectl wait --for=condition=Ready node --all --timeout=300s";
 const NODES: &str = "kubectl get nodes";
 const CLEAN: &str = "/var/lib/kubewright/fleet/kubewright-* reset --force";
-/// So often two runs begin in the same moment.
+/// The number of rounds in which two runs start at the same moment.
 const RIVALS: usize = 50;
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
@@ -93,7 +93,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         trial.on_first("all nodes are Ready again", READY)?;
         trial.nothing_to_do()?;
         if let Some(machine) = machines.last() {
-            // What a run leaves that is killed after this.
+            // This imitates a removal that was killed after it had cleaned the host.
             machine.command(&["sh", "-c", CLEAN]).timeout(Duration::from_secs(120)).succeed()?;
         }
         trial.describe(|name| if name == last { Listed::Absent } else { Listed::Present })?;
@@ -107,8 +107,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The endpoint is the address of the first node, so the cluster depends on its zone alone. On a busy machine, etcd may be too
-/// slow at first to count.
+/// Checks that `zone status` calls only the first zone indispensable: the endpoint is the address of its node. The check is
+/// repeated, because on a busy machine etcd members may at first respond too slowly to count as healthy.
 fn judge_zones(trial: &Trial<'_>, control_planes: usize) -> Result<(), Error> {
     let expected = if control_planes == 3 { "false true true" } else { "false" };
     let look = format!(
@@ -123,7 +123,7 @@ fn judge_zones(trial: &Trial<'_>, control_planes: usize) -> Result<(), Error> {
     expect("only the zone of the endpoint is indispensable", found.trim().starts_with(expected), &found)
 }
 
-/// Makes a file from the running cluster.
+/// Generates a cluster file from the running cluster.
 fn describe_again(trial: &Trial<'_>) -> Result<(), Error> {
     let Some(first) = trial.machines.first() else { return Ok(()) };
     let place = trial.place.display();
@@ -140,7 +140,7 @@ fn describe_again(trial: &Trial<'_>) -> Result<(), Error> {
     expect("the file says what there is", planned.starts_with("All hosts are what the file says."), &planned)
 }
 
-/// Two runs begin in the same moment, again and again, and set a label. Exactly one of them works.
+/// Repeatedly starts two runs that set a label at the same moment. Exactly one of them must make the change.
 fn rival(trial: &Trial<'_>) -> Result<(), Error> {
     let described = fs::read_to_string(trial.file());
     let described = described.map_err(|source| Error::File { path: trial.file(), source })?;
@@ -165,7 +165,7 @@ fn rival(trial: &Trial<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Begins a run, and kills it while a host joins.
+/// Starts a run, and kills it while a host joins.
 fn interrupt(trial: &Trial<'_>) -> Result<(), Error> {
     let failed = |source| Error::File { path: trial.program.clone(), source };
     let mut run = trial.command().stdout(Stdio::null()).spawn().map_err(failed)?;

@@ -1,5 +1,5 @@
-//! `cargo xtask campaign cluster-neighbours`: commands for one cluster leave another one alone, though both have the same name at their provider, the
-//! same network and the same keys.
+//! `cargo xtask campaign cluster-neighbours`: checks that commands for one cluster leave another one alone, although both have the
+//! same name at their provider, the same network and the same keys.
 
 use std::fs;
 use std::panic::resume_unwind;
@@ -21,24 +21,24 @@ use crate::progress::Progress;
 
 pub const FLAGS: &[Flag] = &[BUILD, BUNDLE];
 
-/// What the provider calls both clusters, as the first releases let it.
+/// The name of both clusters at the provider. The first releases allowed clusters to share one.
 const NAME: &str = "neighbours";
-/// The file of the first cluster, a copy that somebody made before there were workers, and the file of the second.
+/// The file of the first cluster, a copy of it from before it had workers, and the file of the second cluster.
 const OURS: &str = "ours.yaml";
 const OLDER: &str = "older.yaml";
 const THEIRS: &str = "theirs.yaml";
-/// Their first control-plane nodes.
+/// The first control-plane node of each cluster.
 const FIRST: &str = "cp1";
 const OTHER: &str = "b-cp1";
 
-/// The identity of a machine, its files, and the nodes, Secrets and permissions that its API server has.
+/// Prints the ID of a machine, digests of its files, and the nodes, Secrets and permissions that its API server has.
 const STATE: &str = r#"set -e
 cat /etc/machine-id
 find /etc/kubernetes /etc/cni /var/lib/kubelet/config.yaml -type f -exec sha256sum {} + | sort
 [ -e $KUBECONFIG ] || exit 0
 kubectl get nodes --output jsonpath='{range .items[*]}{.metadata.name} {.metadata.uid} {.status.nodeInfo.machineID} {.spec.unschedulable}{"\n"}{end}'
 kubectl get secrets,roles,rolebindings,clusterroles,clusterrolebindings --all-namespaces --output name"#;
-/// Hosts have joined with tokens, and nobody else can. Kubernetes itself deletes the one of `init`, which has expired.
+/// Checks that hosts joined with tokens, and that no token is left. Kubernetes itself deletes the expired token of `init`.
 const CREDENTIALS: &str = r#"set -e
 kubectl get certificatesigningrequests --output yaml | grep 'username: system:bootstrap:'
 for i in $(seq 60); do
@@ -49,7 +49,7 @@ done
 exit 1"#;
 
 const REMOVE_WORKERS: &str = "scale --yes --workers 0";
-/// Takes the cluster over from a run that waits for the Pods of a node. It looks every two seconds whether somebody does.
+/// Takes the cluster lock from a run that is draining a node. The run checks its lock every two seconds.
 const TAKE_OVER: &str = r#"set -e
 kubectl wait --for=jsonpath='{.spec.unschedulable}'=true node w1 --timeout=120s
 kubectl -n kube-system patch lease kubewright-operation --type merge --patch '{"spec":{"holderIdentity":"somebody else"}}'
@@ -59,7 +59,7 @@ const GIVE_BACK: &str = "set -e
 kubectl -n kube-system get lease kubewright-operation --output yaml | grep 'somebody else'
 kubectl -n kube-system delete lease kubewright-operation";
 
-/// What somebody changes on a node, and what becomes of it.
+/// Pairs of a script that changes a node, and the `cluster` command that runs after it.
 const CHANGES: [(&str, &str); 3] = [
     (
         "printf 'kind: EncryptionConfiguration\\nkey: earlier\\n' >/etc/kubernetes/encryption.yaml
@@ -98,11 +98,11 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Two clusters beside each other.
+/// The two clusters of the campaign.
 struct Street<'a> {
     program: PathBuf,
     bundle: PathBuf,
-    /// The directory with the files of both.
+    /// The directory with the files of both clusters.
     place: PathBuf,
     name: ClusterName,
     lab: &'a Lab,
@@ -120,7 +120,7 @@ impl Street<'_> {
         answer(self.command(words, file).arg("--bundle").arg(&self.bundle)).map(drop)
     }
 
-    /// Makes sure that a command fails for a reason.
+    /// Checks that a command fails, and prints this reason.
     fn refuse(&self, words: &str, file: &str, reason: &str) -> Result<(), Error> {
         let (status, said) = attempt(&mut self.command(words, file))?;
         expect(&format!("{words:?} fails: {reason}"), status != Some(0) && said.contains(reason), &said)
@@ -140,7 +140,7 @@ impl Street<'_> {
         as_administrator(&self.lab.machine(&self.name, &machine.parse()?)?, script)
     }
 
-    /// Makes sure that something changes no other machines than these.
+    /// Checks that an action changes only the named machines.
     fn spare(
         &self,
         fact: &str,
@@ -163,7 +163,7 @@ impl Street<'_> {
         Ok(())
     }
 
-    /// Makes both clusters.
+    /// Creates both clusters.
     fn build(&self) -> Result<(), Error> {
         self.lab.down(&self.name)?;
         let _ = fs::remove_dir_all(&self.place);
@@ -191,7 +191,7 @@ impl Street<'_> {
         Ok(())
     }
 
-    /// Lets a file name a machine of the other cluster, or one of its own by another name.
+    /// Tries files that name a machine of the other cluster, or a machine of their own cluster under another name.
     fn mistake(&self) -> Result<(), Error> {
         const FOREIGN: &str = "it is a node of another cluster: its CA is";
         const STRANGER: &str = "it is not known as a node of this cluster, so it is not cleaned";

@@ -1,4 +1,4 @@
-//! `cargo xtask campaign cluster-rotate-ca`: the CAs of a cluster are replaced by its file, and the file goes on describing it.
+//! `cargo xtask campaign cluster-rotate-ca`: runs `cluster rotate-ca`, and checks that the cluster file still describes its cluster.
 
 use std::process::{Command, ExitCode};
 use std::time::Instant;

@@ -13,7 +13,7 @@ use crate::commands::test::expect;
 use crate::error::Error;
 use crate::progress::Progress;
 
-/// What the kernel of this machine lacks, and how little of its disk is free.
+/// Settings for test machines, whose kernel lacks some features and whose disk has little free space.
 pub const SETTINGS: &str = "\
 ignorePreflightErrors: [SystemVerification]
 kubeadm:
@@ -30,38 +30,37 @@ kubeadm:
   kind: ClusterConfiguration
   networking: {podSubnet: 10.244.0.0/16}
 ";
-/// Hosts are in three zones in turn.
+/// The groups for three zones, to which hosts are assigned in turn.
 const GROUPS: &str = "\
 groups:
   zone-a: {zone: a, region: north}
   zone-b: {zone: b, region: north}
   zone-c: {zone: c, region: north, labels: {disk: ssd}}
 ";
-/// How a host stands in the file.
+/// How the cluster file lists a host.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Listed {
-    /// As one that belongs to the cluster.
+    /// The host belongs to the cluster.
     Present,
-    /// As one that leaves it.
+    /// The host must leave the cluster.
     Absent,
-    /// Not at all.
+    /// The file does not list the host.
     Not,
 }
 
-/// What the file asks for.
+/// The settings that are written into the cluster file.
 #[derive(Clone, Debug, Default)]
 pub struct ClusterSpec {
-    /// The Kubernetes version.
     pub version: String,
-    /// The file of its bundle.
+    /// The bundle of the Kubernetes version `version`.
     pub bundle: PathBuf,
-    /// Bundles of versions between.
+    /// The bundles of the intermediate versions of an upgrade.
     pub through: Vec<PathBuf>,
     /// The Pod network. Without one, the machines have routes for Pods.
     pub network: Option<&'static str>,
-    /// Further options of SSH.
+    /// Additional SSH options, as entries of a YAML flow mapping.
     pub ssh_options: &'static str,
-    /// Further fields of the file.
+    /// Additional top-level fields, as YAML.
     pub further: &'static str,
 }
 
@@ -79,7 +78,7 @@ pub struct Trial<'a> {
 }
 
 impl<'a> Trial<'a> {
-    /// Boots machines.
+    /// Boots the machines, and gives this host SSH access to them.
     pub fn begin(
         lab: &'a Lab,
         rootfs: &Path,
@@ -110,7 +109,7 @@ impl<'a> Trial<'a> {
         Ok(trial)
     }
 
-    /// Removes everything.
+    /// Removes the machines and the files of the trial.
     pub fn end(self) -> Result<(), Error> {
         let Self { claim, lab, name, place, .. } = self;
         drop(claim);
@@ -118,12 +117,12 @@ impl<'a> Trial<'a> {
         fs::remove_dir_all(&place).map_err(|source| Error::File { path: place, source })
     }
 
-    /// The file of the cluster.
+    /// The path of the cluster file.
     pub fn file(&self) -> PathBuf {
         self.place.join("cluster.yaml")
     }
 
-    /// Makes a key with which everybody lets this machine in, and notes who they are.
+    /// Creates an SSH key, authorizes it on every machine, and records the host keys.
     fn let_in(&self) -> Result<(), Error> {
         let key = self.place.join("key");
         answer(Command::new("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f"]).arg(&key))?;
@@ -139,7 +138,7 @@ impl<'a> Trial<'a> {
         fs::write(&path, known).map_err(|source| Error::File { path, source })
     }
 
-    /// Writes the file of the cluster.
+    /// Writes the cluster file. `listed` decides by its name how each host is listed.
     pub fn describe(&self, listed: impl Fn(&str) -> Listed) -> Result<(), Error> {
         let endpoint =
             self.machines.first().map(|machine| machine.addresses().v4.to_string()).unwrap_or_default();
@@ -168,14 +167,14 @@ impl<'a> Trial<'a> {
         fs::write(self.file(), text).map_err(|source| Error::File { path: self.file(), source })
     }
 
-    /// Makes the hosts what the file says.
+    /// The command `cluster apply` for the cluster file.
     pub fn command(&self) -> Command {
         let mut command = Command::new(&self.program);
         command.args(["cluster", "apply", "--yes"]).arg(self.file());
         command
     }
 
-    /// The same, with the time that it takes.
+    /// Runs `cluster apply`, prints how long it took, and checks that its output contains `says`.
     pub fn apply(&self, what: &str, says: &str) -> Result<(), Error> {
         let begin = Instant::now();
         let told = answer(&mut self.command())?;
@@ -183,7 +182,7 @@ impl<'a> Trial<'a> {
         expect(what, told.contains(says), &told)
     }
 
-    /// Makes sure that all hosts are what the file says.
+    /// Checks that `cluster apply` finds all hosts as the file describes them.
     pub fn nothing_to_do(&self) -> Result<(), Error> {
         self.apply("once more, with nothing to do", "All hosts are what the file says.")
     }
@@ -193,7 +192,7 @@ impl<'a> Trial<'a> {
         self.machines.first().map_or(Ok(String::new()), |first| as_administrator(first, script))
     }
 
-    /// The same, with the time that it takes.
+    /// Runs a script on the first control-plane node, and prints how long it took.
     pub fn on_first(&self, what: &str, script: &str) -> Result<String, Error> {
         let begin = Instant::now();
         let output = self.ask_first(script)?;
@@ -208,7 +207,7 @@ pub fn as_administrator(machine: &Machine, script: &str) -> Result<String, Error
     Ok(machine.command(&["sh", "-c", &script]).timeout(Duration::from_secs(400)).succeed()?.text())
 }
 
-/// Runs a command that may fail, and returns its status and everything that it said.
+/// Runs a command that may fail, and returns its exit status and all its output.
 pub fn attempt(command: &mut Command) -> Result<(Option<i32>, String), Error> {
     let output = command.stdin(Stdio::null()).output();
     let failed = |source| Error::File { path: command.get_program().into(), source };

@@ -1,4 +1,4 @@
-//! `cargo xtask campaign cluster-upgrade`: a file takes a cluster over several minor versions, while a client writes.
+//! `cargo xtask campaign cluster-upgrade`: upgrades a cluster over several minor versions with `cluster apply`, while a client writes.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -26,9 +26,9 @@ const WORKERS: Flag =
 pub const FLAGS: &[Flag] = &[BUILD, BUNDLES, CONTROL_PLANES, WORKERS];
 
 const NAME: &str = "cluster-upgrade";
-/// The versions of all kubelets.
+/// Prints the version of each kubelet.
 const VERSIONS: &str = "kubectl get nodes --output jsonpath='{range .items[*]}{.metadata.name}={.status.nodeInfo.kubeletVersion}{\"\\n\"}{end}'";
-/// A Pod that may never be missing, on the first worker.
+/// Creates a Pod on the first worker, with a PodDisruptionBudget that forbids its eviction.
 pub const GUARDED: &str = r#"set -e
 version=$(kubectl get node w1 --output jsonpath={.status.nodeInfo.kubeletVersion})
 image=$(kubeadm config images list --kubernetes-version "$version" | grep /pause:)
@@ -36,7 +36,7 @@ kubectl create deployment guarded --image="$image" --replicas=0
 kubectl patch deployment guarded --patch '{"spec":{"replicas":1,"template":{"spec":{"nodeSelector":{"kubernetes.io/hostname":"w1"}}}}}'
 kubectl rollout status deployment guarded --timeout=120s
 kubectl create poddisruptionbudget guarded --selector=app=guarded --min-available=1"#;
-/// What an apply ends with that has left some hosts as they were.
+/// The exit status of a `cluster apply` that has left some hosts unchanged.
 const PARTLY: i32 = 10;
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
@@ -84,7 +84,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         writes.acknowledged,
         writes.outage.as_secs_f64()
     ));
-    // An API server knows no roles in its first moments.
+    // An API server that has just started refuses requests until it has loaded the roles.
     let is_early = |status: &String| status == "403";
     expect("no write is refused for good", writes.refused.iter().all(is_early), &writes.refused.join(" "))?;
     let versions = trial.on_first("the versions", VERSIONS)?;

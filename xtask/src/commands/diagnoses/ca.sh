@@ -1,4 +1,4 @@
-# sign NAME BEGIN END: signs a certificate of the cluster anew, with the same names and key, for another time.
+# sign NAME BEGIN END: reissues a certificate of the cluster with the same names and key, for another validity period.
 sign() {
     cd /etc/kubernetes/pki
     authority=ca

@@ -1,4 +1,4 @@
-# A registry that only those may read who sign in, and an image that only it has.
+# Sets up a registry that requires a login, with an image that no other registry has.
 set -eu
 mkdir -p /run/registry && cd /run/registry
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=registry \

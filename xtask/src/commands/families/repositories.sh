@@ -1,5 +1,5 @@
-# Makes repositories as a distribution and Kubernetes have them, with packages that have the real names and contents.
-# Arguments: the tree of a node, nfpm, the directory that gets them, a version of Kubernetes without its "v", crictl.
+# Creates repositories like those of a distribution and of Kubernetes. Their packages have the real names and contents.
+# Arguments: the root file system of a node, nfpm, the output directory, a Kubernetes version without its "v", crictl.
 set -eu
 layer=$1 nfpm=$2 result=$3 version=$4 crictl=$5
 minor=v${version%.*}
@@ -11,7 +11,7 @@ trap 'gpgconf --kill gpg-agent; rm -rf "$GNUPGHOME" "$result"/*.yaml "$result"/c
 gpg --batch --quiet --passphrase '' --quick-generate-key 'Packages <packages@example.com>' rsa3072 sign never
 gpg --armor --export >"$result/key.asc"
 
-# Makes a package for one format: its name, its directory, the format. Its contents come by standard input.
+# Builds one package. Arguments: its name, its directory, its format. The list of contents comes from standard input.
 package() {
     { printf 'name: %s\nversion: %s\nrelease: 1.1\narch: amd64\nmaintainer: Packages <packages@example.com>\n' "$1" "$version"
       printf 'description: %s, for tests\n' "$1"; cat; } >"$result/$1.yaml"
@@ -19,7 +19,7 @@ package() {
 }
 
 sed 's|/usr/local/bin|/usr/bin|' "$layer/usr/lib/systemd/system/containerd.service" >"$result/containerd.service"
-# What Debian's package says, and what Docker's does.
+# These are the containerd configurations of Debian's package and of Docker's.
 printf 'version = 2\n\n[plugins]\n  [plugins."io.containerd.grpc.v1.cri"]\n    [plugins."io.containerd.grpc.v1.cri".cni]\n      bin_dir = "/usr/lib/cni"\n      conf_dir = "/etc/cni/net.d"\n' >"$result/containerd.deb.toml"
 printf '# Configured by Docker.\n\ndisabled_plugins = ["cri"]\n\n#root = "/var/lib/containerd"\n' >"$result/containerd.rpm.toml"
 printf '#!/bin/sh\nsystemctl daemon-reload\nsystemctl enable --now containerd\n' >"$result/containerd.start"
@@ -53,7 +53,7 @@ END
         done
         echo "  - {src: $result/containerd.service, dst: /usr/lib/systemd/system/containerd.service}"
         echo "  - {src: $result/containerd.$format.toml, dst: /etc/containerd/config.toml, type: config}"
-        # A distribution of Debian's family starts what it installs.
+        # Debian and its derivatives start a service when its package is installed.
         [ "$format" = rpm ] || echo "scripts: {postinstall: $result/containerd.start, preremove: $result/containerd.stop}"
     } | package "$name" "distribution/$format" "$format"
 done

@@ -1,4 +1,4 @@
-# Docker Engine behind cri-dockerd, which is told the image of sandboxes as Kubernetes' documentation says.
+# Sets up Docker Engine behind cri-dockerd, with the sandbox image configured as the Kubernetes documentation describes.
 set -eu
 mkdir -p /etc/docker
 cat >/etc/docker/daemon.json <<END

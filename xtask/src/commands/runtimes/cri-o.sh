@@ -1,5 +1,5 @@
-# CRI-O as its packages set it up, but with the other cgroup driver, and with images as and where this machine can have them: test machines
-# may not make the devices that `overlay` needs.
+# Sets up CRI-O as its packages do, but with the other cgroup driver and with different image storage, because test machines
+# may not create the devices that `overlay` needs.
 set -eu
 mkdir -p /etc/crio/crio.conf.d /etc/containers
 printf '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\ngraphroot = "/var/lib/containerd/storage"\n' \

@@ -1,6 +1,6 @@
 #!/usr/bin/perl
-# runc, but for what test machines may not do: give containers capabilities that they lack themselves, or a better score than their own for
-# the end of memory. containerd has settings for that.
+# Wraps runc, and removes what test machines may not give a container: capabilities that they lack themselves, and an OOM score
+# below their own. containerd needs no wrapper, because it has settings for both.
 use strict;
 use warnings;
 

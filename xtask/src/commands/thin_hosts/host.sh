@@ -1,4 +1,4 @@
-# Becomes one of these hosts. What a file of its name says is done to it first.
+# Starts the SSH server of one thin host. If the script NAME.sh exists, it runs first and can damage the host.
 set -e
 name=$1 root=$PWD/$1/root
 hostname "$name"

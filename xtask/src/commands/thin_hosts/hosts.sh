@@ -1,4 +1,4 @@
-# Makes hosts that have nothing of their own but a network namespace, an overlay of this machine, and sshd.
+# Creates thin hosts: each has only a network namespace, an overlay of this machine, and sshd.
 # hosts.sh NUMBER
 set -e
 cd "$(dirname "$0")"

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Answers as `ssh` to nodes of a cluster that do not exist. What is measured with it is the work of whoever asks. Names of hosts are n1,
-# n2, ...; `nodes.json` beside it has the answer of the API server.
+# Replaces `ssh`, and answers for simulated nodes, so that only the work of the caller is measured. The hosts are named n1,
+# n2, and so on. `nodes.json` in the same directory has the answer of the API server.
 last=
 for word; do
     [ "$last" != -- ] || host=$word
@@ -19,7 +19,7 @@ if [ "$number" -le 3 ]; then
 else
     facts="$facts,\"isControlPlane\":false,\"apiServer\":null,\"endpoint\":null"
 fi
-# The last one is no node yet.
+# The last host is not a node yet.
 if [ -e "$here/new-$host" ]; then
     facts="$facts,\"node\":null,\"authority\":null"
 else
