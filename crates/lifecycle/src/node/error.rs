@@ -1,4 +1,4 @@
-//! Why a node could not be changed.
+//! The errors of the `node` commands.
 
 use std::path::PathBuf;
 
@@ -15,112 +15,99 @@ use kubeadm::plan::{RecordError, RunError};
 use kubeadm::reset::MemberError;
 use thiserror::Error;
 
-/// Why a node could not be changed.
 #[derive(Debug, Error)]
 pub enum NodeError {
-    /// The host cannot be looked at, or another run is at work.
+    /// A host operation failed, or another run holds the lock.
     #[error(transparent)]
     Host(#[from] HostError),
     #[error(transparent)]
     SelfHosted(#[from] SelfHosted),
-    /// The host is no node of a cluster.
     #[error("this host is not a node of a cluster: {path} does not exist")]
     NoNode { path: PathBuf },
-    /// There is no kubeconfig.
     #[error("{path} does not exist")]
     NoKubeconfig { path: PathBuf },
-    /// The kubeconfig cannot be used.
     #[error(transparent)]
     Connect(#[from] ConnectError),
-    /// The API server refused, or did not answer.
+    /// The API server rejected a request or was unreachable.
     #[error("{context}")]
     Api { context: String, source: ApiError },
-    /// The runtime does not tell what it is.
     #[error("the container runtime does not respond")]
     Runtime(#[from] cri::Error),
-    /// A flag counts before the configuration.
     #[error("{path} starts the kubelet with --cgroup-driver={value}, which overrides its configuration")]
     Flag {
-        /// Where it stands.
+        /// The file that sets the flag.
         path: PathBuf,
         value: String,
     },
-    /// The cluster wants another driver, and only a control-plane node can change that.
+    /// The cluster is configured for another driver, and only a control-plane node can change that.
     #[error("the cluster configures its kubelets for the cgroup driver {configured}, not {wanted}")]
     ClusterFirst {
-        /// What ConfigMap kubelet-config says.
+        /// The driver in ConfigMap `kubelet-config`.
         configured: String,
         wanted: &'static str,
     },
-    /// Nobody here knows how that runtime is configured.
     #[error(
         "the container runtime {name} uses another cgroup driver, and this command can only reconfigure containerd, CRI-O and Docker"
     )]
     UnknownRuntime { name: String },
-    /// The runtime's configuration can't be changed.
     #[error("{path} cannot be changed: {reason}")]
     RuntimeConfig { path: &'static str, reason: Unfit },
-    /// What would be changed does not decide.
+    /// Another setting overrides the file that the migration would change.
     #[error("{program} would not use another cgroup driver: {reason}")]
     DriverElsewhere {
         /// The runtime or the kubelet.
         program: String,
         reason: String,
-        /// What to do about it.
         help: String,
     },
-    /// The kubelet's configuration is no YAML.
+    /// The kubelet's configuration is not valid YAML.
     #[error("{path} cannot be read: {reason}")]
     KubeletConfig { path: String, reason: String },
-    /// The kubelet has refused the arguments of a cluster file.
+    /// The kubelet did not start with the arguments from a cluster file.
     #[error("the kubelet does not start with its new arguments, so it has the former ones again: {reason}")]
     KubeletArguments { reason: String },
-    /// The node that is to be removed is there.
     #[error("node {node} is still running: {sign}")]
     Alive {
         node: String,
-        /// What tells it.
+        /// The evidence that the node is running.
         sign: String,
     },
-    /// There is no such node.
     #[error("there is no node and no etcd member named {node}")]
     Unknown { node: String },
-    /// Who removes it must reach etcd.
+    /// Removing a control-plane node requires access to etcd.
     #[error("{node} is a control-plane node, and can only be removed from another control-plane node")]
     ControlPlaneFirst { node: String },
-    /// The member of etcd cannot be removed.
     #[error("the etcd member of the node cannot be removed")]
     Member(#[from] MemberError),
-    /// What an earlier run has noted of this node cannot be used.
+    /// A state file from an earlier run cannot be parsed.
     #[error("{path} cannot be used: {reason}")]
     Notes { path: PathBuf, reason: String },
-    /// The settings of the cluster cannot be read.
+    /// The cluster's stored configuration cannot be read.
     #[error(transparent)]
     Stored(#[from] StoredError),
-    /// The API server gets no certificate with other names.
+    /// The API server's certificate cannot be reissued with other names.
     #[error(transparent)]
     Certificates(#[from] CertsError),
-    /// The key of the authority is elsewhere.
+    /// The API server's certificate lacks names, and the CA is external.
     #[error(
         "the certificate of this node's API server lacks {names}, and the key of its authority is elsewhere"
     )]
     SignedElsewhere { names: String },
-    /// They cannot be used, or those of the file.
+    /// The cluster's configuration, or the one from the cluster file, is invalid.
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// The file has a setting that does not exist.
+    /// The cluster file contains an unknown setting.
     #[error("the documents for kubeadm in the file are wrong: {reason}")]
     UnknownSetting { reason: String },
-    /// Settings from before an upgrade cannot come back.
+    /// A manifest from before an upgrade cannot be restored.
     #[error("{component} has the image {present} now, and had {kept} when the settings were noted")]
     OtherImage { component: &'static str, kept: String, present: String },
-    /// Something would not start as it was.
+    /// A file to be restored refers to a file that no longer exists.
     #[error("as it was, {place} needs {missing}, which is gone")]
     MissingFile { place: String, missing: String },
-    /// Somebody has agreed to less.
+    /// The operation would affect a change that the user was not shown.
     #[error("not all changes were listed: {change}")]
     NotShown { change: String },
-    /// The record cannot be used.
     #[error(transparent)]
     Record(#[from] RecordError),
     #[error("{step} failed")]
@@ -237,7 +224,7 @@ impl Explain for NodeError {
         }
     }
 
-    /// Where faults are listed, nothing was changed; that is not certain here.
+    /// Always empty: a list of faults implies that nothing was changed, which is not certain here.
     fn faults(&self) -> Vec<Fault> {
         Vec::new()
     }

@@ -1,4 +1,4 @@
-//! What a machine is to a cluster, in a few words that other machines read.
+//! A summary of a machine's role in a cluster, which is sent to the machine that runs a `cluster` command.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -25,81 +25,79 @@ pub use super::prepare::facts::INTERFACE;
 use super::prepare::{facts, sign_of_use};
 use crate::endpoint::{proxy, reaches};
 
-/// What can be finished by giving the same command again.
+/// The commands that resume when they are run again.
 const RESUMED: [&str; 2] = ["init", "join"];
-/// What stands before the machine id among what identifies a machine.
+/// The prefix of the machine ID in [`HostFacts::identity`].
 const MACHINE_ID: &str = "machine id: ";
 
-/// What a machine is to a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct HostFacts {
-    /// As the kernel has it.
+    /// The host name as the kernel reports it.
     pub host_name: String,
-    /// What must not be the same on two machines: machine id, product UUID, MAC addresses.
+    /// Values that must be unique to each machine: machine ID, product UUID, MAC addresses.
     pub identity: Vec<String>,
-    /// Seconds since 1970.
+    /// The machine's time, in seconds since the Unix epoch.
     pub clock: i64,
-    /// The name of the node that it is; `None`: it is none.
+    /// The node name; `None` if the machine is not a node.
     pub node: Option<String>,
-    /// The digest of the key of the cluster's CA: `sha256:...`.
+    /// The digest of the cluster CA's public key: `sha256:...`.
     pub authority: Option<String>,
-    /// The same of CAs that a rotation replaces, or has replaced.
+    /// The digests of CAs that a rotation is replacing or has replaced.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub former_authorities: Vec<String>,
-    /// The address by which other nodes reach it.
+    /// The address at which other nodes reach this machine.
     pub address: Option<IpAddr>,
-    /// Where its API server is reached: `10.0.0.1:6443`.
+    /// The address of the local API server, such as `10.0.0.1:6443`.
     pub endpoint: Option<String>,
-    /// Where it reaches its cluster.
+    /// The address at which this machine reaches its cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reaches: Option<String>,
-    /// Where its proxy to the API servers is reached, if it has one.
+    /// The address of the local proxy to the API servers, if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy: Option<String>,
-    /// Another program listens where such a proxy would.
+    /// Another program listens on the port that the local proxy would use.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_proxy_port_taken: bool,
-    /// It has an API server.
+    /// The machine runs an API server.
     pub is_control_plane: bool,
-    /// The version of that, by the tag of its image.
+    /// The API server's version, taken from its image tag.
     pub api_server: Option<String>,
-    /// The version of the kubelet's program; `None`: there is none.
+    /// The version of the installed kubelet; `None` if it is not installed.
     pub kubelet: Option<String>,
     /// A container runtime listens.
     pub has_runtime: bool,
-    /// It is no node that kubeadm knows, and yet runs a kubelet, or etcd: it serves a cluster that others have made.
+    /// The machine is not a kubeadm node but runs a kubelet or etcd, so it belongs to a cluster set up by another tool.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub serves_others: bool,
-    /// A command that was begun there and not finished.
+    /// The name of a command that started on the machine and did not finish.
     pub unfinished: Option<String>,
-    /// A run on many hosts has begun to change it, and has not come to its end.
+    /// A `cluster` command started to change the machine and did not finish.
     pub is_unsettled: bool,
-    /// Whether a timer renews the certificates of its control plane; `None`: it has none, or no systemd.
+    /// Whether a timer renews the control-plane certificates; `None` without a control plane or without systemd.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub renews_certificates: Option<bool>,
-    /// A command that changes the machine at this moment.
+    /// The command that is currently changing the machine.
     pub under_way: Option<String>,
 }
 
 impl HostFacts {
-    /// Its machine id, if it has one.
     pub fn machine_id(&self) -> Option<&str> {
         let id = self.identity.iter().find_map(|one| one.strip_prefix(MACHINE_ID));
         id.filter(|id| !id.is_empty())
     }
 
-    /// Whether the CA with this digest is, or was, that of its cluster.
+    /// Whether `digest` belongs to the current or a former CA of the machine's cluster.
     pub fn has_authority(&self, digest: &str) -> bool {
         self.authority.iter().chain(&self.former_authorities).any(|own| own == digest)
     }
 
-    /// Whether two nodes are of one cluster. During a rotation they may have different CAs, and after it a new node has no former one.
+    /// Whether two nodes belong to the same cluster. During a rotation their current CAs may differ, and a node that
+    /// joins afterwards has no former CA.
     pub fn shares_authority(&self, other: &Self) -> bool {
         self.authority.iter().chain(&self.former_authorities).any(|own| other.has_authority(own))
     }
 
-    /// Looks at this machine.
     pub fn observe(context: Context<'_>) -> Self {
         let host: &dyn Observe = context.host;
         let machine = host.read(Path::new("/etc/machine-id")).ok().flatten();
@@ -151,17 +149,17 @@ fn renews_certificates(host: &dyn Observe) -> Option<bool> {
     can_renew.then(|| certificate_timers::is_renewing(host).ok()).flatten()
 }
 
-/// Whether a machine without kubeadm's files of a node runs a part of a cluster.
+/// Whether a machine without kubeadm's node files runs a cluster component.
 fn serves_others(host: &dyn Observe) -> bool {
     listener(host, KUBELET_PORT).is_some() || sign_of_use(host).is_ok_and(|sign| sign.is_some())
 }
 
-/// The address by which other nodes reach this machine.
+/// Returns the address at which other nodes reach this machine.
 pub(super) fn address(host: &dyn Observe) -> Option<IpAddr> {
     chosen_address(&host.network().ok()?)
 }
 
-/// The one that kubelets and API servers choose, unless they are told another.
+/// Returns the address that the kubelet and the API server choose by default.
 pub(super) fn chosen_address(network: &NetworkFacts) -> Option<IpAddr> {
     let (address, _) = choose_advertise_address("", network).ok()?;
     address.parse().ok().filter(|address: &IpAddr| !address.is_unspecified())
@@ -182,7 +180,7 @@ mod tests {
             let (found, _) = Testbed::new(machine).run(async |context| HostFacts::observe(context));
             assert_eq!(found.serves_others, expected, "{found:?}");
         };
-        // As k3s runs one.
+        // A kubelet as k3s runs it.
         let kubelet = |machine: &mut FakeHost| {
             let socket = "0: 00000000:280A 00000000:0000 0A 0:0 0:0 0 0 0 31204\n";
             machine.file("/proc/net/tcp", socket).file("/proc/812/comm", "k3s-server\n");

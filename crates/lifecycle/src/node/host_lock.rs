@@ -1,8 +1,8 @@
-//! One `cluster apply` at a time.
+//! Ensures that only one `cluster apply` runs at a time.
 //!
-//! Whoever works on a cluster from another machine holds a lock on each of its hosts, which the kernel frees when the process there
-//! ends. Two files of one cluster can name different hosts, so there is a Lease as well, once the cluster can have one.
-//! Who wants it watches whether it is renewed, by the own clock: times in it are of another machine.
+//! A run holds a lock on each host of the cluster, which the kernel releases when the process on that host exits. Two
+//! cluster files for the same cluster can name different hosts, so a run also takes a Lease once the cluster exists. A
+//! waiting run watches for renewals with its own clock, because the times in the Lease come from another machine.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -21,23 +21,23 @@ use tokio::time::sleep;
 use super::error::NodeError;
 use super::remove::administrator;
 
-/// Gone after a reboot, as every holder is.
+/// The lock file is in `/run`, so a reboot removes it along with its holder.
 const PATH: &str = "/run/kubewright-cluster.lock";
 const NAME: &str = "kubewright-operation";
 const API_VERSION: &str = "coordination.k8s.io/v1";
-/// A lock is free so soon after its holder was killed, at the latest.
+/// The longest time that a lock stays held after its holder was killed.
 const LOCK_RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
-/// Who has not renewed the Lease for so long is gone.
-const DURATION: Duration = Duration::from_secs(15);
-const RENEWAL: Duration = Duration::from_secs(2);
+/// A holder that has not renewed the Lease for this long is considered dead.
+const LEASE_DURATION: Duration = Duration::from_secs(15);
+const LEASE_RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
 const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Whether somebody may work.
+/// The result of an attempt to take a lock or the Lease.
 #[derive(Debug)]
 pub enum Turn<T> {
-    /// So long as this is kept.
+    /// The caller holds the lock until this value is dropped.
     Own(T),
-    /// Somebody else does: who it is, in the words that were given.
+    /// Another run holds the lock. The string is that run's description of itself.
     Other(String),
 }
 
@@ -56,28 +56,28 @@ pub async fn lock_host(context: Context<'_>, holder: &str) -> Result<Turn<Lock>,
     }
 }
 
-/// The right to work on the cluster of this machine.
+/// The cluster's Lease, held and renewed in the background.
 #[derive(Debug)]
 pub struct Reservation {
     renewal: JoinHandle<()>,
     is_lost: Arc<AtomicBool>,
-    end: Ending,
+    end: LeaseHolder,
 }
 
-/// What gives a Lease back.
+/// The client and the holder identity needed to renew or release the Lease.
 #[derive(Clone)]
-struct Ending {
+struct LeaseHolder {
     client: Client,
     holder: String,
 }
 
-impl std::fmt::Debug for Ending {
+impl std::fmt::Debug for LeaseHolder {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.holder)
     }
 }
 
-/// Takes the Lease of the cluster of this machine.
+/// Takes the Lease in this machine's cluster.
 pub async fn reserve_cluster(context: Context<'_>, holder: &str) -> Result<Turn<Reservation>, NodeError> {
     let client = administrator(context, None).await?;
     let failed =
@@ -85,25 +85,25 @@ pub async fn reserve_cluster(context: Context<'_>, holder: &str) -> Result<Turn<
     take(client, holder).await.map_err(failed)
 }
 
-/// What a look at the Lease tells.
+/// What watching the Lease has shown about its holder.
 #[derive(Debug, PartialEq, Eq)]
-enum Sign {
-    /// Its holder renews it.
+enum HolderState {
+    /// The holder is renewing the Lease.
     Renewed,
-    /// Its holder is gone.
+    /// The holder has not renewed the Lease for [`LEASE_DURATION`].
     Silent,
-    /// That will be seen.
+    /// The Lease has not been watched for long enough.
     Unclear,
 }
 
-fn look(lease: &Value, seen: &mut Option<(Value, Instant)>) -> Sign {
+fn look(lease: &Value, seen: &mut Option<(Value, Instant)>) -> HolderState {
     match seen {
-        Some((spec, _)) if *spec != lease["spec"] => Sign::Renewed,
-        Some((_, since)) if since.elapsed() >= DURATION => Sign::Silent,
-        Some(_) => Sign::Unclear,
+        Some((spec, _)) if *spec != lease["spec"] => HolderState::Renewed,
+        Some((_, since)) if since.elapsed() >= LEASE_DURATION => HolderState::Silent,
+        Some(_) => HolderState::Unclear,
         None => {
             *seen = Some((lease["spec"].clone(), Instant::now()));
-            Sign::Unclear
+            HolderState::Unclear
         }
     }
 }
@@ -114,11 +114,11 @@ async fn take(client: Client, holder: &str) -> Result<Turn<Reservation>, ApiErro
         let taken = match client.find(&path()?).await? {
             None => client.create(&document(holder, &Value::Null)).await,
             Some(lease) => match look(&lease, &mut seen) {
-                Sign::Renewed => return Ok(Turn::Other(holder_of(&lease).to_owned())),
-                Sign::Silent => {
+                HolderState::Renewed => return Ok(Turn::Other(holder_of(&lease).to_owned())),
+                HolderState::Silent => {
                     client.replace(&document(holder, &lease["metadata"]["resourceVersion"])).await
                 }
-                Sign::Unclear => {
+                HolderState::Unclear => {
                     sleep(LOCK_POLL_INTERVAL).await;
                     continue;
                 }
@@ -126,27 +126,27 @@ async fn take(client: Client, holder: &str) -> Result<Turn<Reservation>, ApiErro
         };
         match taken {
             Ok(_) => break,
-            // Somebody was quicker.
+            // Another run took the Lease first.
             Err(e) if e.is_conflict() || e.is_already_exists() => {}
             Err(e) => return Err(e),
         }
     }
-    let end = Ending { client, holder: holder.to_owned() };
+    let end = LeaseHolder { client, holder: holder.to_owned() };
     let is_lost = Arc::new(AtomicBool::new(false));
     let renewal = tokio::spawn(renew(end.clone(), is_lost.clone()));
     Ok(Turn::Own(Reservation { renewal, is_lost, end }))
 }
 
 impl Reservation {
-    /// Whether somebody else has taken it over.
+    /// Whether the Lease was deleted or taken over by another run.
     pub fn is_lost(&self) -> bool {
         self.is_lost.load(Ordering::Relaxed)
     }
 
-    /// Lets the next one begin at once.
+    /// Deletes the Lease, so that the next run can start at once.
     pub async fn release(self) {
         self.renewal.abort();
-        // A renewal that is on its way changes the Lease once more.
+        // A renewal in flight can change the Lease once more, so try twice.
         for _ in 0..2 {
             match self.end.find().await {
                 Ok(Some(lease)) if self.end.client.delete_unchanged(&lease).await.is_err() => {}
@@ -156,17 +156,17 @@ impl Reservation {
     }
 }
 
-impl Ending {
-    /// The Lease, if nobody else has it.
+impl LeaseHolder {
+    /// Returns the Lease if this run still holds it.
     async fn find(&self) -> Result<Option<Value>, ApiError> {
         Ok(self.client.find(&path()?).await?.filter(|lease| holder_of(lease) == self.holder))
     }
 }
 
-/// One renewal that fails is made up for by the next: the API server may be what is being upgraded.
-async fn renew(own: Ending, is_lost: Arc<AtomicBool>) {
+/// Renews the Lease until it is lost. Failed renewals are ignored, because the run may be upgrading the API server.
+async fn renew(own: LeaseHolder, is_lost: Arc<AtomicBool>) {
     loop {
-        sleep(RENEWAL).await;
+        sleep(LEASE_RENEWAL_INTERVAL).await;
         match own.find().await {
             Ok(Some(lease)) => {
                 let renewed = document(&own.holder, &lease["metadata"]["resourceVersion"]);
@@ -187,7 +187,7 @@ fn path() -> Result<ObjectPath, ApiError> {
 }
 
 fn document(holder: &str, resource_version: &Value) -> Value {
-    // As the API has times with parts of a second.
+    // The API's MicroTime format requires six fractional digits.
     let now = Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S.%6fZ").to_string();
     json!({
         "apiVersion": API_VERSION,
@@ -195,7 +195,7 @@ fn document(holder: &str, resource_version: &Value) -> Value {
         "metadata": { "name": NAME, "namespace": KUBE_SYSTEM, "resourceVersion": resource_version },
         "spec": {
             "holderIdentity": holder,
-            "leaseDurationSeconds": DURATION.as_secs(),
+            "leaseDurationSeconds": LEASE_DURATION.as_secs(),
             "renewTime": now,
         },
     })
@@ -209,14 +209,14 @@ mod tests {
     fn who_renews_the_lease_is_there_whatever_its_clock_says() {
         let lease = document("a", &Value::Null);
         let mut seen = None;
-        assert_eq!(look(&lease, &mut seen), Sign::Unclear);
-        assert_eq!(look(&lease, &mut seen), Sign::Unclear);
+        assert_eq!(look(&lease, &mut seen), HolderState::Unclear);
+        assert_eq!(look(&lease, &mut seen), HolderState::Unclear);
         let mut renewed = lease.clone();
         renewed["spec"]["renewTime"] = json!("2020-01-01T00:00:00.000000Z");
-        assert_eq!(look(&renewed, &mut seen), Sign::Renewed);
-        if let (Some((_, since)), Some(long_ago)) = (&mut seen, Instant::now().checked_sub(DURATION)) {
+        assert_eq!(look(&renewed, &mut seen), HolderState::Renewed);
+        if let (Some((_, since)), Some(long_ago)) = (&mut seen, Instant::now().checked_sub(LEASE_DURATION)) {
             *since = long_ago;
         }
-        assert_eq!(look(&lease, &mut seen), Sign::Silent);
+        assert_eq!(look(&lease, &mut seen), HolderState::Silent);
     }
 }

@@ -1,4 +1,4 @@
-//! Nodes as their cluster knows them, for whoever compares them with machines.
+//! Summaries of Node objects, for comparison with the hosts of a cluster file.
 
 use cluster::kube::{ApiError, ObjectPath};
 use kubeadm::Context;
@@ -13,33 +13,33 @@ use super::labels_and_taints::Marks;
 use super::remove::administrator;
 use super::shared_settings::has_old_settings;
 
-/// A Node object, in a few words that other machines read.
+/// The summary of a Node object that is sent to the machine that runs a `cluster` command.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct KnownNode {
     pub name: String,
-    /// The machine id that its kubelet has told.
+    /// The machine ID that the kubelet reported.
     pub machine: String,
-    /// Since when the cluster has it: `2026-11-20T12:00:00Z`.
+    /// The Node's creation time, such as `2026-11-20T12:00:00Z`.
     pub created: String,
     pub is_ready: bool,
     pub is_control_plane: bool,
-    /// Of its kubelet.
+    /// The kubelet's version.
     pub version: String,
-    /// New Pods are kept away from it, by whomever.
+    /// The node is cordoned, whether by Kubewright or by someone else.
     pub is_cordoned: bool,
-    /// This program keeps new Pods away from it.
+    /// Kubewright cordoned the node.
     pub is_cordoned_by_us: bool,
-    /// It has yet to follow a change of the settings that all nodes share.
+    /// A change to the shared settings has not yet been applied to the node.
     pub has_old_settings: bool,
-    /// The labels and taints that it has.
+    /// The current labels and taints.
     pub marks: Marks,
-    /// Those that were set last by a file.
+    /// The labels and taints that were last applied from a cluster file.
     pub applied: Marks,
 }
 
 impl KnownNode {
-    /// Whether this machine is, or was, that node.
+    /// Whether `host` is, or was, this node.
     pub fn is_on(&self, host: &HostFacts) -> bool {
         host.machine_id() == Some(self.machine.as_str())
     }
@@ -64,7 +64,7 @@ impl From<&Value> for KnownNode {
     }
 }
 
-/// Asks the cluster of this machine for its nodes.
+/// Lists the nodes of this machine's cluster.
 pub async fn known_nodes(context: Context<'_>) -> Result<Vec<KnownNode>, NodeError> {
     let failed = |source| NodeError::Api { context: "cannot list the nodes of the cluster".into(), source };
     let client = administrator(context, None).await?;

@@ -1,6 +1,7 @@
-//! Labels and taints of a node that follow a file.
+//! Applies the labels and taints from a cluster file to a node.
 //!
-//! An annotation says what was set last. So what somebody else has changed since can be told from what the file has changed.
+//! An annotation records what was last applied, so that changes to the file can be distinguished from changes by
+//! others.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,7 +15,7 @@ use super::error::NodeError;
 use super::remove::administrator;
 
 const ANNOTATION: &str = "kubewright.dev/applied";
-/// How long a node may take to appear, or the API server to answer.
+/// The timeout for the Node to appear and for the API server to respond.
 const MARKING_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Labels and taints with their values, by name. The name of a taint is its key and its effect: `gpu:NoSchedule`.
@@ -26,7 +27,7 @@ pub struct Marks {
 }
 
 impl Marks {
-    /// Those that a node has.
+    /// Returns the current labels and taints of a Node.
     pub fn of(node: &Value) -> Self {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let labels = node["metadata"]["labels"].as_object().into_iter().flatten();
@@ -37,7 +38,7 @@ impl Marks {
         }
     }
 
-    /// Those that were set last; none if nobody has.
+    /// Returns the labels and taints that were last applied from a cluster file, if any.
     pub fn applied(node: &Value) -> Self {
         let annotation = node["metadata"]["annotations"][ANNOTATION].as_str();
         annotation.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
@@ -49,19 +50,19 @@ fn name_of(taint: &Value) -> String {
     format!("{}:{}", text("key"), text("effect"))
 }
 
-/// What is to be set on a node.
+/// The changes to the labels and taints of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MarkRequest {
     pub node: String,
-    /// Labels that change, with their new value; `None`: they go.
+    /// The changed labels with their new values; `None` removes a label.
     pub labels: BTreeMap<String, Option<String>>,
-    /// The same for taints.
+    /// The changed taints with their new values; `None` removes a taint.
     pub taints: BTreeMap<String, Option<String>>,
-    /// Everything that is set by then.
+    /// All labels and taints from the file, to be recorded in the annotation.
     pub applied: Marks,
 }
 
-/// Sets labels and taints, once the node is there. All others stay.
+/// Waits for the Node to exist, then changes the requested labels and taints. All others are kept.
 pub async fn mark_node(context: Context<'_>, request: &MarkRequest) -> Result<(), NodeError> {
     let client = administrator(context, None).await?;
     let failed = |source| NodeError::Api {
@@ -80,7 +81,8 @@ pub async fn mark_node(context: Context<'_>, request: &MarkRequest) -> Result<()
         .map_err(failed)
 }
 
-/// Taints are one list, so a change by somebody else in between must be a conflict, not a loss.
+/// Builds the patch. Taints are replaced as one list, so `resourceVersion` turns a concurrent change into a conflict
+/// instead of losing it.
 fn patch(node: &Value, request: &MarkRequest) -> Value {
     let applied = serde_json::to_string(&request.applied).unwrap_or_default();
     let mut patch = json!({ "metadata": {

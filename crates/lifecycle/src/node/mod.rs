@@ -1,4 +1,4 @@
-//! What is done to one machine: before it is a node, and while it is one.
+//! Operations on one machine, before and after it becomes a node.
 
 mod cgroup_driver;
 pub mod check;

@@ -1,4 +1,4 @@
-//! The packages of Kubernetes on a machine, and whether an ordinary upgrade of the system would replace them.
+//! The Kubernetes packages on a machine, and whether an ordinary system upgrade would replace them.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -8,30 +8,29 @@ use host::packages::PackageManager;
 use host::service::Query;
 use host::{HostError, Observe};
 
-/// What a cluster is upgraded with, not with the system.
+/// The packages that must be upgraded with the cluster, not with the system.
 pub(super) const KUBERNETES: [&str; 3] = ["kubelet", "kubeadm", "kubectl"];
 
-/// What dpkg knows of each package.
+/// The dpkg package database.
 pub(super) const DPKG: &str = "/var/lib/dpkg/status";
-/// Where apt notes which packages came only because others need them.
+/// The file in which apt marks packages that were installed only as dependencies.
 const AUTOMATIC: &str = "/var/lib/apt/extended_states";
-/// Where dnf, yum and zypper are told to leave packages alone.
+/// The places where dnf, yum and zypper can exclude packages from upgrades.
 const REPOSITORIES: [&str; 2] = ["/etc/yum.repos.d", "/etc/zypp/repos.d"];
 const EXCLUDING: [&str; 4] =
     ["/etc/dnf/dnf.conf", "/etc/yum.conf", "/etc/dnf/plugins/versionlock.list", "/etc/zypp/locks"];
 
-/// An installed package.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Installed {
     pub name: String,
     pub version: String,
-    /// Its installation was not interrupted, nor is it going on.
+    /// The installation has finished.
     pub is_complete: bool,
-    /// It stays when the system is upgraded.
+    /// A system upgrade skips the package.
     pub is_held: bool,
 }
 
-/// Those of Kubernetes that are installed.
+/// Returns the installed Kubernetes packages.
 pub(super) fn kubernetes(host: &dyn Observe) -> Result<Vec<Installed>, HostError> {
     let mut found = match host.read(Path::new(DPKG))? {
         Some(status) => {
@@ -44,7 +43,7 @@ pub(super) fn kubernetes(host: &dyn Observe) -> Result<Vec<Installed>, HostError
     if host.find_program("rpm").is_some() {
         let held = held_by_rpm(host)?;
         let answer = host.query(Query::RpmPackages(&KUBERNETES))?.stdout;
-        // A line without a tab says that there is no such package.
+        // rpm prints a line without a tab for a package that is not installed.
         found.extend(answer.lines().filter_map(|line| line.split_once('\t')).map(|(name, version)| {
             Installed {
                 is_complete: true,
@@ -57,21 +56,22 @@ pub(super) fn kubernetes(host: &dyn Observe) -> Result<Vec<Installed>, HostError
     Ok(found)
 }
 
-/// Keys that rpm trusts are packages with the same name, and differ by their version.
+/// rpm lists every trusted key as a package of this name. Only the versions differ.
 const KEY: &str = "gpg-pubkey";
 
-/// The names of all packages that are on this machine, even if only in part.
+/// Returns the names of all packages, including partly installed ones.
 pub(super) fn all(host: &dyn Observe, manager: PackageManager) -> Result<BTreeSet<String>, HostError> {
     Ok(list(host, manager)?.into_iter().map(|package| package.name).collect())
 }
 
-/// The names of those whose installation is complete.
+/// Returns the names of the fully installed packages.
 pub(super) fn complete(host: &dyn Observe, manager: PackageManager) -> Result<BTreeSet<String>, HostError> {
     let complete = list(host, manager)?.into_iter().filter(|package| package.is_complete);
     Ok(complete.map(|package| package.name).collect())
 }
 
-/// Those that came only because others need them. Who asks for one later has it taken off this list. `None`: that is not known here.
+/// Returns the packages that were installed only as dependencies, or `None` if the manager is not apt. Installing such
+/// a package explicitly removes it from this list.
 pub(super) fn automatic(
     host: &dyn Observe,
     manager: PackageManager,
@@ -85,7 +85,7 @@ pub(super) fn automatic(
     Ok(Some(automatic.filter_map(|it| field(it, "Package")).map(str::to_owned).collect()))
 }
 
-/// A machine with a package manager has packages: a list without any is no list, and would make all of them seem new later.
+/// Lists all packages. An empty dpkg database is an error, because it would later make every package look new.
 fn list(host: &dyn Observe, manager: PackageManager) -> Result<Vec<Installed>, HostError> {
     if manager == PackageManager::Apt {
         let status = host.read(Path::new(DPKG))?.unwrap_or_default();
@@ -107,7 +107,7 @@ fn list(host: &dyn Observe, manager: PackageManager) -> Result<Vec<Installed>, H
     };
     let packages: Vec<_> =
         answer.stdout.lines().filter_map(|line| line.split_once('\t')).map(package).collect();
-    // A machine may have come without any.
+    // An empty rpm database is valid: a machine image may come without one.
     if answer.success {
         Ok(packages)
     } else {
@@ -131,7 +131,7 @@ fn of_dpkg(status: &str) -> impl Iterator<Item = Installed> {
     })
 }
 
-/// What dpkg knows of the packages that are there: their names, and all that it says of each.
+/// Returns the name and the dpkg status paragraph of each package that is present.
 pub(super) fn paragraphs(status: &str) -> impl Iterator<Item = (&str, &str)> {
     status.split("\n\n").filter_map(|paragraph| {
         let state = field(paragraph, "Status")?.rsplit(' ').next()?;
@@ -140,12 +140,12 @@ pub(super) fn paragraphs(status: &str) -> impl Iterator<Item = (&str, &str)> {
     })
 }
 
-/// What a paragraph says under a name.
+/// Returns the value of a field in a dpkg paragraph.
 pub(super) fn field<'a>(paragraph: &'a str, name: &str) -> Option<&'a str> {
     paragraph.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
 }
 
-/// Names and patterns of packages that the package managers of rpm leave alone.
+/// Returns the package names and patterns that dnf, yum and zypper exclude from upgrades.
 fn held_by_rpm(host: &dyn Observe) -> Result<Vec<String>, HostError> {
     let mut files: Vec<_> = EXCLUDING.iter().map(|path| Path::new(path).to_owned()).collect();
     for directory in REPOSITORIES.map(Path::new) {
@@ -160,7 +160,7 @@ fn held_by_rpm(host: &dyn Observe) -> Result<Vec<String>, HostError> {
     Ok(held)
 }
 
-/// What a line excludes: `exclude=a b*`, `solvable_name: a`, or the name of a package and its version.
+/// Returns the packages that a line excludes: `exclude=a b*`, `solvable_name: a`, or a package name with a version.
 fn excluded(line: &str) -> Vec<String> {
     let line = line.trim();
     let value = ["excludepkgs", "exclude", "solvable_name"].iter().find_map(|key| {

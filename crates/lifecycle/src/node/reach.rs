@@ -1,4 +1,4 @@
-//! Whether machines reach each other where the components of a cluster will: one listens as they will, others try to connect.
+//! Tests connectivity on the ports that cluster components will use: one machine listens, and the others connect.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -9,60 +9,57 @@ use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
 
-/// A lost packet is sent again after 1 s and after 3 s.
+/// Long enough for TCP to retransmit a lost packet after 1 s and after 3 s.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
-/// So often a datagram is sent, and each time waited for so long.
+/// The number of UDP attempts. They share [`PROBE_TIMEOUT`] equally.
 const DATAGRAMS: u32 = 4;
-/// What is sent, and what comes back. An answer gets no answer: otherwise one forged datagram would let two listeners talk for ever.
+/// The UDP request and reply. They differ, because otherwise one forged datagram could make two listeners reply to each
+/// other forever.
 const QUESTION: [u8; 1] = [0];
 const ANSWER: [u8; 1] = [1];
-/// More than a packet of any usual network holds.
+/// A payload larger than the MTU of any common network.
 const LARGE: usize = 10_000;
 
-/// How packets travel to a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Protocol {
-    /// With a connection.
     Tcp,
-    /// Each alone.
     Udp,
 }
 
-/// A port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Port {
     pub protocol: Protocol,
     pub number: u16,
 }
 
-/// Where somebody is to be reached.
+/// An address and port to probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Target {
     pub address: IpAddr,
     pub port: Port,
-    /// Whoever listens there sends back what comes.
+    /// The listener echoes what it receives.
     pub echoes: bool,
 }
 
-/// What an attempt came to.
+/// The result of a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reach {
-    /// Somebody answers.
+    /// The target responds.
     Open,
-    /// Nobody does, or something in between refuses.
+    /// The target does not respond, or a firewall rejects the connection.
     Closed,
     /// Small packets arrive, and large ones do not.
     SmallOnly,
 }
 
-/// Listens at ports until it is dropped, and sends back what comes.
+/// Listens on ports and answers probes until it is dropped.
 #[derive(Debug, Default)]
 pub struct Listeners {
     tasks: Vec<JoinHandle<()>>,
 }
 
 impl Listeners {
-    /// Listens at an address; returns the ports at which nobody else did.
+    /// Listens on `address`, and also returns the ports that could be bound.
     pub async fn open(address: IpAddr, ports: &[Port]) -> (Self, Vec<Port>) {
         let (mut this, mut opened) = (Self::default(), Vec::new());
         for port in ports {
@@ -97,7 +94,7 @@ async fn echo_streams(listener: TcpListener) {
 }
 
 async fn answer_datagrams(socket: UdpSocket) {
-    // One more than the question has: what is longer is none.
+    // The buffer is one byte longer than the request, so that longer datagrams are recognized and ignored.
     let mut datagram = [0; 2];
     while let Ok((length, from)) = socket.recv_from(&mut datagram).await {
         if datagram.get(..length) == Some(&QUESTION) {
@@ -106,7 +103,7 @@ async fn answer_datagrams(socket: UdpSocket) {
     }
 }
 
-/// Tries all targets at once, and returns what came of each, in order.
+/// Probes all targets concurrently, and returns the results in order.
 pub async fn reach(targets: Vec<Target>) -> Vec<Reach> {
     let attempts: Vec<JoinHandle<Reach>> =
         targets.into_iter().map(|target| tokio::spawn(attempt(target))).collect();
@@ -133,7 +130,7 @@ async fn attempt(target: Target) -> Reach {
         stream.write_all(&back.clone()).await?;
         stream.read_exact(&mut back).await
     };
-    // Something in between may accept connections for others.
+    // A proxy in between may accept the connection on the target's behalf, so require an echo.
     if !matches!(timeout(PROBE_TIMEOUT, exchange(1)).await, Ok(Ok(_))) {
         return Reach::Closed;
     }
@@ -154,7 +151,7 @@ async fn answers(place: SocketAddr) -> bool {
         let _ = socket.send(&QUESTION).await;
         match timeout(PROBE_TIMEOUT / DATAGRAMS, socket.recv(&mut back)).await {
             Ok(Ok(_)) => return true,
-            // Refused at once, it may be there a moment later.
+            // The datagram was rejected at once, but the listener may be up a moment later.
             Ok(Err(_)) => tokio::time::sleep(PROBE_TIMEOUT / DATAGRAMS).await,
             Err(_) => {}
         }
@@ -171,7 +168,7 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
             let own: IpAddr = [127, 0, 0, 1].into();
-            // Nobody listens at this one once it is dropped.
+            // This port is free once the listener is dropped.
             let free = std::net::TcpListener::bind((own, 0)).unwrap().local_addr().unwrap().port();
             let taken = std::net::TcpListener::bind((own, 0)).unwrap();
             let port = |protocol, number| Port { protocol, number };
@@ -185,7 +182,7 @@ mod tests {
             let socket = UdpSocket::bind((own, 0)).await.unwrap();
             for (sent, is_answered) in [(&QUESTION[..], true), (&ANSWER, false), (&[0, 0], false)] {
                 socket.send_to(sent, (own, free)).await.unwrap();
-                // What is answered late belongs to none of the later ones: each is followed by a question.
+                // A valid request follows each datagram, so that a late reply cannot be attributed to the next case.
                 socket.send_to(&QUESTION, (own, free)).await.unwrap();
                 let mut back = [0; 2];
                 for _ in 0..1 + usize::from(is_answered) {

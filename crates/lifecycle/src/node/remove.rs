@@ -1,6 +1,7 @@
-//! `node remove`: what a cluster keeps of a node whose machine is gone.
+//! `node remove`: removes a node whose machine is gone from the cluster.
 //!
-//! With kubeadm people do that by hand: `etcdctl member remove` and `kubectl delete node`. A node that is alive leaves by `reset`.
+//! With kubeadm, this takes `etcdctl member remove` and `kubectl delete node`. A running node leaves with `reset`
+//! instead.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -19,34 +20,34 @@ use kubeadm::reset::MemberError;
 
 use super::error::NodeError;
 
-/// How long the API server may be away meanwhile.
-const UNCORDON: Duration = Duration::from_secs(60);
+/// The timeout for uncordoning, during which the API server may be unreachable.
+const UNCORDON_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Which node.
+/// The options of `node remove`.
 #[derive(Clone, Debug)]
 pub struct RemoveRequest {
     pub node: String,
-    /// The kubeconfig; without one that of the administrator.
+    /// Defaults to `admin.conf`.
     pub kubeconfig: Option<PathBuf>,
-    /// Its kubelet has just been stopped, which the cluster notices only after a while.
+    /// The node's kubelet was just stopped, so the cluster may still report the node as Ready.
     pub is_stopped: bool,
 }
 
-/// Which node is emptied, and how.
+/// The options for draining a node.
 #[derive(Clone, Debug)]
 pub struct DrainRequest {
     pub node: String,
-    /// The kubeconfig; without one that of the administrator.
+    /// Defaults to `admin.conf`.
     pub kubeconfig: Option<PathBuf>,
-    /// What may be lost.
+    /// The losses that the user accepts when Pods are evicted.
     pub losses: Losses,
-    /// How long the last Pod may take to be gone.
+    /// The timeout for the drain.
     pub limit: Duration,
-    /// What is done to the node next lets it take Pods again.
+    /// The next operation on the node will uncordon it.
     pub is_temporary: bool,
 }
 
-/// Keeps new Pods away from a node, and lets those that can run elsewhere go.
+/// Cordons a node, and evicts the Pods that can run elsewhere.
 pub async fn drain_node(context: Context<'_>, request: &DrainRequest) -> Result<(), NodeError> {
     let client = administrator(context, request.kubeconfig.as_deref()).await?;
     let DrainRequest { node, losses, limit, is_temporary, .. } = request;
@@ -56,23 +57,24 @@ pub async fn drain_node(context: Context<'_>, request: &DrainRequest) -> Result<
     done.map_err(|source| NodeError::Change { step: "drain".into(), source })
 }
 
-/// Lets a node take Pods again if this program keeps them away.
+/// Uncordons a node if Kubewright cordoned it.
 pub async fn uncordon_node(context: Context<'_>, node: &str) -> Result<(), NodeError> {
     let client = administrator(context, None).await?;
-    let done = drain::reopen(&client, node, Deadline::after(UNCORDON), context.reporter).await;
+    let done = drain::reopen(&client, node, Deadline::after(UNCORDON_TIMEOUT), context.reporter).await;
     done.map_err(|source| NodeError::Change { step: "uncordon".into(), source })
 }
 
 /// What was removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Removal {
-    /// Its member of etcd, by its address.
+    /// The peer URL of the removed etcd member.
     pub member: Option<String>,
-    /// Whether it had a Node object.
+    /// Whether a Node object was deleted.
     pub had_node: bool,
 }
 
-/// Removes the member of etcd first: without it, the others can lose one more.
+/// Removes the node's etcd member, then its Node object. The member goes first, because a dead member still counts
+/// toward the quorum.
 pub async fn remove_node(context: Context<'_>, request: &RemoveRequest) -> Result<Removal, NodeError> {
     let client = administrator(context, request.kubeconfig.as_deref()).await?;
     let failed = |source| NodeError::Api { context: format!("cannot look up node {}", request.node), source };
@@ -88,7 +90,7 @@ pub async fn remove_node(context: Context<'_>, request: &RemoveRequest) -> Resul
     let addresses = node.as_ref().map(internal_addresses).unwrap_or_default();
     let member = match this_node::has_control_plane(context.host) {
         true => remove_member(context, &request.node, &addresses).await?,
-        // Its member of etcd would stay, and count.
+        // A worker node cannot remove the etcd member, which would still count toward the quorum.
         false if node.as_ref().is_some_and(is_control_plane) => {
             return Err(NodeError::ControlPlaneFirst { node: request.node.clone() });
         }
@@ -102,8 +104,8 @@ pub async fn remove_node(context: Context<'_>, request: &RemoveRequest) -> Resul
     Ok(Removal { member, had_node })
 }
 
-/// A client with the rights of the administrator. Unless a kubeconfig was named, it asks the API server of this node if there is one that
-/// answers: the endpoint may lead to the node that is lost.
+/// Returns a client with administrator rights. Unless a kubeconfig is named, it prefers this node's API server if that
+/// is live, because the control-plane endpoint may lead to the lost node.
 pub(super) async fn administrator(context: Context<'_>, named: Option<&Path>) -> Result<Client, NodeError> {
     let path = named.unwrap_or(Path::new(ADMIN_KUBECONFIG));
     let kubeconfig = context.host.read_text(path)?.ok_or_else(|| NodeError::NoNode { path: path.into() })?;
@@ -119,7 +121,7 @@ pub(super) async fn administrator(context: Context<'_>, named: Option<&Path>) ->
     Ok(Client::from_kubeconfig(&kubeconfig, &Connection::default()).await?)
 }
 
-/// Removes the member of a node, if it has one. The others must be able to go on.
+/// Removes the node's etcd member, if it has one. Refuses if the remaining members would lose quorum.
 async fn remove_member(
     context: Context<'_>,
     node: &str,
@@ -140,14 +142,14 @@ async fn remove_member(
     Ok(lost.peer_urls.first().cloned())
 }
 
-/// A member that was never started has no name, but an address.
+/// Whether the member belongs to the node. A member that never started has no name, so it is matched by address.
 fn is_of(member: &Member, node: &str, addresses: &[String]) -> bool {
     let is_at = |url: &String| {
         let host =
             url.split("://").nth(1).and_then(|rest| rest.rsplit_once(':')).map_or("", |(host, _)| host);
         addresses.iter().any(|address| address == host.trim_start_matches('[').trim_end_matches(']'))
     };
-    // One that has another name belongs to the machine that has the address now.
+    // A member with another name belongs to whichever machine has the address now.
     member.name == node || member.name.is_empty() && member.peer_urls.iter().any(is_at)
 }
 

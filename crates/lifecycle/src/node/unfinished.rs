@@ -1,20 +1,20 @@
-//! Operations on this machine that a crash or an error has ended halfway.
+//! Finds operations on this machine that a crash or an error interrupted.
 
 use kubeadm::Context;
 use kubeadm::plan::{Record, RunState};
 
-/// The operations that keep a record, and that the same command finishes.
+/// The operations that keep a record, and that resume when the same command is run again.
 const RECORDED: [&str; 4] = ["init", "join", "upgrade", "cgroup-driver"];
 
-/// An operation that was begun.
+/// An operation that started and did not finish.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation {
     pub name: &'static str,
-    /// When, as the record has it.
+    /// The start time, as stored in the record.
     pub began: String,
 }
 
-/// Lists them. A record that cannot be read is left to the command that keeps it.
+/// Lists the unfinished operations. An unreadable record is skipped, and left to the command that owns it.
 pub(crate) fn unfinished(context: Context<'_>) -> Vec<Operation> {
     let look = |name: &'static str| {
         let fold = Record::of(context.state_directory, name).load(context.host).ok()?;

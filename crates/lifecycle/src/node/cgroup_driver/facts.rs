@@ -1,4 +1,4 @@
-//! What a migration finds on the node and in the cluster, and what would end it halfway.
+//! The state of the node and the cluster before a migration, and the checks for what would make it fail halfway.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -27,28 +27,27 @@ use super::{CONFIG_MAP, MigrateRequest, PHASE};
 use crate::node::error::NodeError;
 
 const FIELD: &str = "cgroupDriver";
-/// The flags of the kubelet for the driver, and for a directory of further configurations.
+/// The kubelet's flags for the cgroup driver and for its drop-in directory.
 const FLAG: &str = "cgroup-driver";
 const DROP_INS: &str = "config-dir";
 
-/// What is found on the node and in the cluster.
 pub(super) struct Facts {
     pub node: String,
     pub cri_socket: String,
-    /// What changes in the runtime's configuration; `None`: it has the driver.
+    /// The change to the runtime's configuration; `None` if the runtime already uses the driver.
     pub runtime: Option<(&'static KnownRuntime, Edited)>,
-    /// The same in the kubelet's.
+    /// The change to the kubelet's configuration file, if one is needed.
     pub kubelet: Option<Edited>,
-    /// The same in that which the cluster keeps for all kubelets.
+    /// The change to the cluster-wide kubelet configuration, if one is needed.
     pub cluster: Option<Edited>,
     pub kubelet_runs: bool,
-    /// A run that was killed has stopped the kubelet, after the node was emptied.
+    /// An interrupted run has already drained the node and stopped the kubelet.
     pub is_resumed: bool,
     pub has_control_plane: bool,
     pub settings: KubeletSettings,
 }
 
-/// A configuration, as it is and as it has to be.
+/// The text of a configuration before and after the migration.
 pub(super) struct Edited {
     pub former: String,
     pub wanted: String,
@@ -60,7 +59,7 @@ impl Facts {
     }
 }
 
-/// Looks at everything that the migration needs, so that nothing is found out once the node stands still.
+/// Gathers everything that the migration needs, so that no problem first appears while the node is down.
 pub(super) async fn observe(
     context: Context<'_>,
     request: &MigrateRequest,
@@ -80,13 +79,14 @@ pub(super) async fn observe(
     let is_resumed =
         !kubelet_runs && has_stopped_kubelet(&Record::of(context.state_directory, PHASE).load(host)?);
     let has_control_plane = this_node::has_control_plane(host);
-    let patience =
+    let api_server_timeout =
         if is_resumed { Duration::ZERO } else { Timeouts::default().control_plane_component_health_check };
-    let cluster = match cluster_config(context, kubeconfig, driver, has_control_plane, patience).await {
-        // What a killed run has left to do needs no API server, and the only one may be down because of it.
-        Err(NodeError::Api { .. }) if is_resumed => None,
-        cluster => cluster?,
-    };
+    let cluster =
+        match cluster_config(context, kubeconfig, driver, has_control_plane, api_server_timeout).await {
+            // The remaining steps of an interrupted run need no API server, and that run may have stopped the only one.
+            Err(NodeError::Api { .. }) if is_resumed => None,
+            cluster => cluster?,
+        };
     Ok(Facts {
         node: this_node::name(context).await,
         runtime: runtime_config(host, &cri_socket, driver).await?,
@@ -100,12 +100,12 @@ pub(super) async fn observe(
     })
 }
 
-/// Whether a run has stopped the kubelet, and did not come to its end.
+/// Whether an unfinished run has stopped the kubelet.
 fn has_stopped_kubelet(earlier: &Fold) -> bool {
     earlier.state == RunState::Unfinished && earlier.touched.contains(&Touch::new("stop", "kubelet"))
 }
 
-/// A flag counts before the file, so that changing the file would change nothing.
+/// Refuses a `--cgroup-driver` flag with another value, because the flag overrides the configuration file.
 fn refuse_flags(host: &dyn Observe, driver: CgroupDriver) -> Result<(), NodeError> {
     let path = Path::new(KUBELET_FLAGS_ENV);
     let told = host.read(path)?.unwrap_or_default();
@@ -117,7 +117,7 @@ fn refuse_flags(host: &dyn Observe, driver: CgroupDriver) -> Result<(), NodeErro
     }
 }
 
-/// Files that the kubelet reads after its configuration count before it.
+/// Refuses a drop-in file that sets another driver, because drop-ins override the configuration file.
 fn refuse_drop_ins(host: &dyn Observe, driver: CgroupDriver) -> Result<(), NodeError> {
     let Some(directory) = administrator_flags::given(host, DROP_INS)? else { return Ok(()) };
     let directory = Path::new(&directory.value);
@@ -139,7 +139,7 @@ fn refuse_drop_ins(host: &dyn Observe, driver: CgroupDriver) -> Result<(), NodeE
     Ok(())
 }
 
-/// What changes in the runtime's configuration; `None`: the runtime uses the driver already.
+/// Returns the change to the runtime's configuration, or `None` if the runtime already uses the driver.
 async fn runtime_config(
     host: &dyn Observe,
     cri_socket: &str,
@@ -162,24 +162,25 @@ async fn runtime_config(
         let Elsewhere { reason, help } = found;
         return Err(NodeError::DriverElsewhere { program: name, reason, help });
     }
-    // One too old to tell which driver it uses has it if its configuration says so.
+    // If the runtime is too old to report its driver, its configuration file decides.
     Ok((used.is_some() || wanted != former).then_some((known, Edited { former, wanted })))
 }
 
-/// What changes in ConfigMap `kubelet-config`; `None`: it has the driver. A worker may only read it.
+/// Returns the change to ConfigMap `kubelet-config`, or `None` if it already names the driver. Fails on a worker node
+/// if a change is needed, because a worker may only read the ConfigMap.
 async fn cluster_config(
     context: Context<'_>,
     kubeconfig: &Path,
     driver: CgroupDriver,
     has_control_plane: bool,
-    patience: Duration,
+    api_server_timeout: Duration,
 ) -> Result<Option<Edited>, NodeError> {
     let text = context.host.read_text(kubeconfig)?;
     let text = text.ok_or_else(|| NodeError::NoNode { path: kubeconfig.to_owned() })?;
     let client = Client::from_kubeconfig(&String::from_utf8_lossy(&text), &Connection::default()).await?;
     let path = ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM).map_err(ApiError::from);
     let found = match path {
-        Ok(path) => patiently(context, &client, &path.named(CONFIG_MAP), patience).await,
+        Ok(path) => get_with_retry(context, &client, &path.named(CONFIG_MAP), api_server_timeout).await,
         Err(e) => Err(e),
     };
     let found = found.map_err(|source| {
@@ -197,14 +198,14 @@ async fn cluster_config(
     Ok(wanted)
 }
 
-/// Reads an object. An API server that was ended by a killed run takes a while to answer again.
-async fn patiently(
+/// Reads an object, and retries while the API server is unreachable: an interrupted run may have just stopped it.
+async fn get_with_retry(
     context: Context<'_>,
     client: &Client,
     path: &ObjectPath,
-    patience: Duration,
+    api_server_timeout: Duration,
 ) -> Result<Value, ApiError> {
-    let deadline = Deadline::after(patience);
+    let deadline = Deadline::after(api_server_timeout);
     let mut poll = Poll::shared();
     let mut told = false;
     loop {
@@ -220,7 +221,7 @@ async fn patiently(
     }
 }
 
-/// What changes in a KubeletConfiguration; `None`: it has the driver.
+/// Returns the change to a KubeletConfiguration, or `None` if it already names the driver.
 fn with_driver(path: &str, config: &str, driver: CgroupDriver) -> Result<Option<Edited>, NodeError> {
     let wanted = with_fields(config, &[(FIELD, driver.name().into())])
         .map_err(|e| NodeError::KubeletConfig { path: path.to_owned(), reason: e.to_string() })?;

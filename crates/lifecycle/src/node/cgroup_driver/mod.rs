@@ -1,8 +1,8 @@
-//! `node cgroup-driver migrate`: who makes the cgroups of containers is changed for the runtime and the kubelet of a node.
+//! `node cgroup-driver migrate`: changes the cgroup driver of a node's container runtime and kubelet.
 //!
-//! Both must agree, and Pods that run already would be counted by one and limited by the other; so the node is emptied
-//! first. Answers to "Migrating to the systemd driver" in Kubernetes' documentation. It is run on one node after the other,
-//! a control-plane node first.
+//! The two must agree. Running Pods would be accounted by one driver and limited by the other, so the node is drained
+//! first. Corresponds to "Migrating to the systemd driver" in the Kubernetes documentation. The command is run on one
+//! node at a time, starting with a control-plane node.
 
 mod facts;
 mod put_back;
@@ -39,39 +39,37 @@ use serde_json::json;
 use super::error::NodeError;
 use facts::Facts;
 
-/// The kubelet's configuration for the whole cluster.
+/// The ConfigMap with the cluster-wide kubelet configuration.
 const CONFIG_MAP: &str = "kubelet-config";
 const PHASE: &str = "cgroup-driver";
 /// The step during which nothing runs on the node.
 const STANDSTILL: &str = "cgroup-driver/change";
 
-/// What is wanted.
+/// The options of `node cgroup-driver migrate`.
 #[derive(Clone, Debug)]
 pub struct MigrateRequest {
-    /// Who is to make cgroups.
     pub driver: CgroupDriver,
-    /// The kubeconfig; without one that of the administrator, or on workers the kubelet's.
+    /// Defaults to `admin.conf` on a control-plane node, and to `kubelet.conf` on a worker node.
     pub kubeconfig: Option<PathBuf>,
-    /// What may be lost when Pods go.
+    /// The losses that the user accepts when Pods are evicted.
     pub losses: Losses,
-    /// How long the last Pod may take to be gone.
+    /// The timeout for the drain.
     pub drain_limit: Duration,
-    /// Change nothing, and tell what would be changed.
+    /// Only report what would change.
     pub dry_run: bool,
 }
 
-/// What it came to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Migration {
-    /// Runtime and kubelet use the driver.
+    /// The runtime and the kubelet now use the driver.
     Done,
-    /// They did already.
+    /// The runtime and the kubelet already used the driver.
     NothingToDo,
-    /// Nothing was changed, and everything that would be was told.
+    /// The changes were only reported.
     DryRun,
 }
 
-/// Changes this node, and on a control-plane node what further nodes are told.
+/// Migrates this node. On a control-plane node, also updates the cluster-wide kubelet configuration.
 pub async fn migrate_cgroup_driver(
     context: Context<'_>,
     request: &MigrateRequest,
@@ -97,7 +95,7 @@ pub async fn migrate_cgroup_driver(
     }
     run.begin(BTreeMap::from([("driver".to_owned(), request.driver.name().to_owned())]))?;
     let api = || ApiAccess::new(kubeconfig.clone(), None, limit);
-    // All that runs here ends, and a member of etcd with it.
+    // The migration stops every Pod here, including the etcd member, so control-plane nodes take turns.
     let turn = if facts.has_control_plane && !facts.is_settled() {
         take_turn(context, &mut api()).await
     } else {
@@ -128,7 +126,7 @@ fn plan(request: &MigrateRequest, facts: &Facts) -> Vec<Step<Change>> {
     }
     if !facts.is_settled() {
         if !facts.is_resumed {
-            // Without it, Pods would never be seen to end.
+            // A drain needs a running kubelet, or the Pods are never reported as terminated.
             let kubelet =
                 (!facts.kubelet_runs).then(|| Change::Kubelet(KubeletChange::Service(ServiceAction::Start)));
             let MigrateRequest { losses, drain_limit: limit, .. } = *request;
@@ -147,7 +145,7 @@ fn step(name: &str, changes: Vec<Change>) -> Step<Change> {
     Step { id: format!("{PHASE}/{name}"), phase: PHASE, changes }
 }
 
-/// What further kubelets are told.
+/// Returns the change that stores `config` in ConfigMap `kubelet-config`.
 fn tell_cluster(config: &str) -> Change {
     let document = json!({
         "apiVersion": "v1",
@@ -173,7 +171,7 @@ fn restart(facts: &Facts, runtime: &'static KnownRuntime, driver: Option<CgroupD
     }))
 }
 
-/// While neither of both runs a Pod.
+/// Returns the changes that stop the kubelet and all Pods, then reconfigure the runtime and the kubelet.
 fn changes(driver: CgroupDriver, facts: &Facts) -> Vec<Change> {
     let mut changes = vec![
         Change::Kubelet(KubeletChange::Service(ServiceAction::Stop)),
@@ -201,7 +199,7 @@ fn start(facts: &Facts) -> Vec<Change> {
         }),
     ];
     let limit = if facts.has_control_plane {
-        // The API server starts again first.
+        // The node cannot become Ready until its API server has restarted.
         timeouts.control_plane_component_health_check * 2
     } else {
         timeouts.kubelet_health_check

@@ -1,5 +1,5 @@
-//! A node gets back what it had if its migration fails while nothing runs on it: left as it is, it would serve nobody, and a cluster with
-//! a single control-plane node would have no API server.
+//! Rolls back a migration that fails while the node is down. Otherwise the node would stay down, and a cluster with a
+//! single control-plane node would have no API server.
 
 use cluster::artifacts::layout::KUBELET_CONFIG;
 use host::Observe;
@@ -13,7 +13,7 @@ use kubeadm::plan::{Plan, Step, run as carry_out};
 
 use super::{Facts, PHASE, restart, rewrite, start, step, tell_cluster};
 
-/// Puts the former settings back, and tells whether the node works with them.
+/// Restores the previous settings, and returns whether the node works with them.
 pub(super) async fn perform(context: Context<'_>, executor: &mut Executor<'_>, facts: &Facts) -> bool {
     context.tell(Warning::new("the migration failed; the node gets its former settings again").into());
     let plan = Plan { operation: PHASE, steps: plan(context.host, facts) };
@@ -29,7 +29,7 @@ pub(super) async fn perform(context: Context<'_>, executor: &mut Executor<'_>, f
 fn plan(host: &dyn Observe, facts: &Facts) -> Vec<Step<Change>> {
     let mut settings = Vec::new();
     if let Some((runtime, config)) = &facts.runtime {
-        // It may have failed before that was changed, and need not be disturbed.
+        // If the migration failed before it changed this file, the runtime needs no restart.
         let found = host.read(runtime.config.as_ref()).ok().flatten().unwrap_or_default();
         if found != config.former.as_bytes() {
             settings = vec![rewrite(runtime.config, &config.former), restart(facts, runtime, None)];

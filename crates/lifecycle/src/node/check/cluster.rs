@@ -1,4 +1,5 @@
-//! The cluster that the machine is to join: whether its name is free there, and what else does not fit.
+//! Checks against the cluster that the machine will join: whether its name is free, and whether anything else
+//! conflicts.
 
 use std::path::Path;
 

@@ -1,24 +1,24 @@
-//! What is known of one property of a machine, and who has to act on it.
+//! The result of checking one property of a machine, and who has to act on it.
 
 use kubeadm::context::finding::{Finding, Severity};
 
-/// Who has to act, from the best to the worst.
+/// Who has to act on a finding, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum HostReadiness {
-    /// It is right.
+    /// No action is needed.
     Ok,
-    /// A node works with it, but somebody should know.
+    /// The node will work, but the administrator should know.
     Note,
-    /// `node prepare` changes it.
+    /// `node prepare` fixes the problem.
     Prepare,
-    /// A person has to change it.
+    /// The administrator has to fix the problem.
     Fix,
 }
 
-/// What was found.
+/// The observed value of a property.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CheckResult {
-    /// It cannot be told.
+    /// The value could not be determined.
     Unknown,
     Text(String),
     Number(u64),
@@ -26,30 +26,30 @@ pub enum CheckResult {
     List(Vec<String>),
 }
 
-/// What is to be said of it.
+/// A problem or note about a property.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Remark {
     pub verdict: HostReadiness,
-    /// The preflight check that finds it: `init` and `join` can be told to ignore it.
+    /// The name of the preflight check that reported this, for `--ignore-preflight-errors`.
     pub check: Option<String>,
     pub message: String,
-    /// What to do, to copy.
+    /// The fix, as a command that can be copied where possible.
     pub help: Option<String>,
-    /// What `init` can be told, so that nothing has to be changed.
+    /// Flags for `init` that avoid the problem without changing the machine.
     pub flags: Option<String>,
 }
 
 /// One property of a machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fact {
-    /// As scripts know it.
+    /// The stable name that scripts rely on.
     pub name: &'static str,
     pub found: CheckResult,
     pub remarks: Vec<Remark>,
 }
 
 impl HostReadiness {
-    /// As scripts know it.
+    /// Returns the stable name that scripts rely on.
     pub fn name(self) -> &'static str {
         match self {
             Self::Ok => "ok",
@@ -65,13 +65,12 @@ impl Fact {
         Self { name, found, remarks: Vec::new() }
     }
 
-    /// With something to be said of it.
     pub(super) fn with(mut self, remarks: impl IntoIterator<Item = Remark>) -> Self {
         self.remarks.extend(remarks);
         self
     }
 
-    /// Who has to act: the worst of what is to be said.
+    /// Returns the worst readiness among the remarks.
     pub fn verdict(&self) -> HostReadiness {
         self.remarks.iter().map(|remark| remark.verdict).max().unwrap_or(HostReadiness::Ok)
     }
@@ -90,7 +89,7 @@ impl Remark {
         Self { flags: Some(flags.into()), ..self }
     }
 
-    /// What a preflight check has found, which stops `init` and `join` or does not.
+    /// Converts a preflight finding: an error needs a fix, and a warning becomes a note.
     pub(super) fn of(finding: Finding) -> Self {
         let verdict = match finding.severity {
             Severity::Warning => HostReadiness::Note,
@@ -103,7 +102,7 @@ impl Remark {
         Self { verdict, check: Some(finding.check.0), message, help: finding.remedy, flags: None }
     }
 
-    /// The same where `node prepare` cares for it.
+    /// Marks the problem as one that `node prepare` fixes.
     pub(super) fn prepared(self) -> Self {
         Self { verdict: HostReadiness::Prepare, help: None, ..self }
     }

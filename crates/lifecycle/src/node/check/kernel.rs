@@ -13,7 +13,8 @@ use crate::node::prepare::{facts, swap};
 
 pub(super) fn facts(look: &Look<'_>) -> Result<Vec<Fact>, HostError> {
     let host = look.host;
-    // Which cgroups will do, the kubelet decides. That of a node has been told to put up with them.
+    // The kubelet's version decides which cgroup versions work. On an existing node, the kubelet is already configured
+    // to accept the host's.
     let is_asked = look.has_program("kubelet") && !look.is_node;
     let kubelet = if is_asked { KubeletOf::Now } else { KubeletOf::Nobody };
     let release = host.facts()?.kernel_release;
@@ -58,7 +59,7 @@ fn swap_space(look: &Look<'_>) -> Result<Fact, HostError> {
     Ok(Fact::new("swap", found).with(in_use).with(at_boot))
 }
 
-/// Whether a policy is applied, and what a container may touch depends on labels.
+/// Reports the SELinux mode. In enforcing mode, a container's access to files depends on their labels.
 fn selinux(host: &dyn Observe) -> Result<Fact, HostError> {
     let mode = match host.read(Path::new(SELINUX_ENFORCE))?.as_deref().map(<[u8]>::trim_ascii) {
         None => "disabled",

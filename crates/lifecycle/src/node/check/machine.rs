@@ -39,7 +39,7 @@ fn distribution(look: &Look<'_>) -> Fact {
     }))
 }
 
-/// The node is called as its host, in lower case.
+/// Checks the host name, which in lower case becomes the node name.
 fn host_name(look: &Look<'_>, name: &str) -> Fact {
     let node_name = name.trim().to_lowercase();
     let help = "choose another name: hostnamectl set-hostname NAME";
@@ -56,7 +56,7 @@ fn host_name(look: &Look<'_>, name: &str) -> Fact {
     Fact::new("host-name", CheckResult::Text(name.trim().to_owned())).with(remarks)
 }
 
-/// Certificates that one machine has just signed are not valid yet on another whose clock is late.
+/// Checks time synchronization. A machine whose clock is behind rejects newly signed certificates as not yet valid.
 fn clock(look: &Look<'_>) -> Fact {
     let answer = look.host.query(Query::ClockSynchronized);
     let said = answer.ok().filter(|answer| answer.success).map(|answer| answer.stdout.trim().to_owned());

@@ -1,6 +1,6 @@
-//! `node check`: what this machine is like, who has to change what before it can be a node, and nothing changed.
+//! `node check`: reports the properties of this machine and what must change before it can be a node. Changes nothing.
 //!
-//! Whatever `init` and `join` check is judged by their own checks.
+//! Properties that `init` and `join` check are evaluated with the same preflight checks.
 
 mod cluster;
 mod fact;
@@ -27,33 +27,33 @@ pub(in crate::node) use network::ADAPTERS;
 use super::NodeError;
 use super::prepare::sign_of_node;
 
-/// What a machine is to become.
+/// The options of `node check`.
 #[derive(Clone, Debug, Default)]
 pub struct CheckRequest {
-    /// A worker node, which needs less than one of the control plane.
+    /// Check for a worker node, which has lower requirements than a control-plane node.
     pub is_worker: bool,
     /// Preflight checks whose errors count as warnings.
     pub ignored: Vec<String>,
-    /// That of the cluster which the machine is to join.
+    /// The kubeconfig of the cluster that the machine will join.
     pub kubeconfig: Option<PathBuf>,
 }
 
-/// What a machine is like.
+/// The result of `node check`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Checked {
-    /// It is a node already.
+    /// The machine is already a node.
     pub is_node: bool,
     pub facts: Vec<Fact>,
 }
 
 impl Checked {
-    /// Who has to act before the machine can be a node.
+    /// Returns the worst readiness among all facts.
     pub fn verdict(&self) -> HostReadiness {
         self.facts.iter().map(Fact::verdict).max().unwrap_or(HostReadiness::Ok)
     }
 }
 
-/// What all facts are found with.
+/// The inputs that all checks share.
 struct Look<'a> {
     host: &'a dyn Observe,
     view: View<'a>,
@@ -61,13 +61,12 @@ struct Look<'a> {
     distribution: Distribution,
     is_node: bool,
     is_worker: bool,
-    /// Runtimes that listen.
+    /// The sockets on which a container runtime listens.
     runtimes: Vec<&'static str>,
-    /// What these call themselves, with their versions.
+    /// The name, version and socket of each running container runtime.
     versions: Vec<String>,
 }
 
-/// Looks at this machine.
 pub async fn check(context: Context<'_>, request: &CheckRequest) -> Result<Checked, NodeError> {
     let host = context.host;
     let is_node = sign_of_node(host)?.is_some();
@@ -82,7 +81,7 @@ pub async fn check(context: Context<'_>, request: &CheckRequest) -> Result<Check
     }
     let mut exempt = Exemptions::default();
     if is_node {
-        // They are taken by the node itself.
+        // The node's own components use these ports.
         exempt.ports = checks::ports(false).iter().filter_map(|port| u16::try_from(*port).ok()).collect();
     }
     let mut view = View::new(host, &answers);
@@ -106,7 +105,7 @@ pub async fn check(context: Context<'_>, request: &CheckRequest) -> Result<Check
     Ok(Checked { is_node, facts })
 }
 
-/// What a runtime calls itself, and where it listens.
+/// Returns a container runtime's name, version and socket.
 async fn describe(socket: &str) -> String {
     let version = match Runtime::connect(socket, Limits::default()).await {
         Ok(runtime) => runtime.version().await.ok(),
@@ -119,7 +118,7 @@ async fn describe(socket: &str) -> String {
 }
 
 impl Look<'_> {
-    /// What checks of `init` and `join` find.
+    /// Runs preflight checks of `init` and `join`, and returns their findings.
     fn find(&self, checks: &[Check]) -> Vec<Remark> {
         let report = preflight::run(checks, &self.view, &self.ignored);
         report.findings.into_iter().map(Remark::of).collect()

@@ -1,4 +1,4 @@
-//! What stands between this machine and other nodes: firewalls, ports, adapters and routes.
+//! Network checks: firewalls, ports, adapters and routes.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -14,17 +14,17 @@ use kubeadm::preflight::{Check, OTHER_NETWORKS, checks, opened_ufw};
 use super::{CheckResult, Fact, HostReadiness, Look, Remark};
 use crate::node::facts::chosen_address;
 
-/// Whether ufw is on: its service always runs.
+/// This file says whether ufw is enabled. Its service is active either way.
 const UFW: &str = "/etc/ufw/ufw.conf";
 
-/// The fact that tells of the node's address.
+/// The name of the fact that covers the node's address.
 pub(in crate::node) const ADAPTERS: &str = "network-adapters";
 
 pub(super) fn facts(look: &Look<'_>) -> Result<Vec<Fact>, HostError> {
     Ok(vec![iptables(look)?, firewalls(look)?, taken_ports(look), adapters(look)?])
 }
 
-/// The program of this name is a link to that of a kind.
+/// Reports the iptables backend. `iptables` is a symlink to the legacy or the nft program.
 fn iptables(look: &Look<'_>) -> Result<Fact, HostError> {
     let program = look.host.find_program("iptables");
     let program = program.map(|path| look.host.canonical(&path)).transpose()?.flatten();
@@ -37,7 +37,7 @@ fn iptables(look: &Look<'_>) -> Result<Fact, HostError> {
         }
         Some(name) if name.contains("legacy") => (CheckResult::Text("legacy".into()), None),
         Some(name) if name.contains("nft") => (CheckResult::Text("nft".into()), None),
-        // Before 1.8 there was one kind.
+        // Before iptables 1.8, only the legacy backend existed.
         Some(_) => (CheckResult::Text("legacy".into()), None),
     };
     Ok(Fact::new("iptables", found).with(remark))
@@ -65,10 +65,10 @@ fn firewalls(look: &Look<'_>) -> Result<Fact, HostError> {
     Ok(Fact::new("firewalls", CheckResult::texts(active)).with(remarks))
 }
 
-/// The addresses of Pods: those that the cluster has, or that `init` would give it.
+/// Returns the Pod address ranges: the cluster's, or those that `init` would choose.
 fn pod_ranges(look: &Look<'_>) -> Result<String, HostError> {
     if look.is_node && !has_control_plane(look.host) {
-        // Only the control plane knows them.
+        // Only control-plane nodes know the ranges, so a worker node prints a placeholder.
         Ok("POD_RANGE".into())
     } else {
         choose_range(look.host, SERVICE_SUBNET)
@@ -92,12 +92,13 @@ fn taken_ports(look: &Look<'_>) -> Fact {
     Fact { found: CheckResult::texts(taken), ..fact }
 }
 
-/// Adapters by which others can be reached. Kubernetes uses the one of the default route unless it is told another address.
+/// Lists the adapters that can reach other nodes. Unless it is given an address, Kubernetes uses the adapter with the
+/// default route.
 fn adapters(look: &Look<'_>) -> Result<Fact, HostError> {
     let network = look.host.network()?;
     let mut adapters = Vec::new();
     for interface in &network.interfaces {
-        // Those are inside of this machine.
+        // Bridges are skipped as internal to this machine.
         let bridge = Path::new("/sys/class/net").join(&interface.name).join("bridge");
         if interface.up && !interface.loopback && look.host.info(&bridge)?.is_none() {
             adapters.extend(address(interface).map(|address| (interface.name.as_str(), address)));
@@ -128,7 +129,7 @@ pub(super) fn judge_adapters(network: &NetworkFacts, adapters: &[(&str, IpAddr)]
     if used.is_ipv6() {
         return Some(judge_ipv6(network, used));
     }
-    // Somebody has routed Services already.
+    // A route for Services through another adapter already exists.
     if network.routes.iter().flatten().any(|route| route.interface != *adapter && has_services(route)) {
         return None;
     }
@@ -142,7 +143,8 @@ pub(super) fn judge_adapters(network: &NetworkFacts, adapters: &[(&str, IpAddr)]
     )
 }
 
-/// An API server takes no address of IPv6 beside Services of IPv4, which clusters have unless they are told otherwise.
+/// Explains the options when the node's address is IPv6. The API server rejects an IPv6 address together with an IPv4
+/// Service range, which is the default.
 fn judge_ipv6(network: &NetworkFacts, used: IpAddr) -> Remark {
     let addresses = network.interfaces.iter().filter(|it| it.up && !it.loopback).flat_map(|it| &it.addresses);
     let mut others =

@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::{CheckResult, Fact, HostReadiness, Look, Remark};
 use crate::node::packages;
 
-/// Programs of runtimes.
+/// The executables of known container runtimes.
 const RUNTIMES: [&str; 3] = ["containerd", "crio", "dockerd"];
 
 pub(super) fn facts(look: &Look<'_>) -> Result<Vec<Fact>, HostError> {
@@ -34,7 +34,7 @@ fn runtimes(look: &Look<'_>) -> Vec<Fact> {
     let answers = look.view.runtime.0.as_ref();
     let is_turned_off = answers.is_err_and(|error| error.failure.is_unimplemented());
     let mut remarks = match look.runtimes.as_slice() {
-        // As packages of Docker bring it.
+        // Docker's containerd package disables the CRI plugin.
         [CONTAINERD, ..] if is_turned_off => {
             vec![Remark::new(HostReadiness::Prepare, "containerd is not configured to serve kubelets")]
         }
@@ -80,7 +80,7 @@ fn kubelet(look: &Look<'_>) -> Fact {
         .with(look.find(&[Check::Extra(Extra::KubeletFlags)]))
 }
 
-/// Optional on nodes.
+/// Reports the version of kubectl, which is optional on nodes.
 fn kubectl(look: &Look<'_>) -> Fact {
     if !look.has_program("kubectl") {
         return Fact::new("kubectl", CheckResult::Text("none".into()));
@@ -91,7 +91,7 @@ fn kubectl(look: &Look<'_>) -> Fact {
     Fact::new("kubectl", version.map_or(CheckResult::Unknown, CheckResult::Text))
 }
 
-/// Clusters are upgraded step by step, not with everything else that the system has.
+/// Warns about Kubernetes packages that are not held. A cluster must be upgraded step by step, not by a system upgrade.
 fn kubernetes_packages(look: &Look<'_>) -> Result<Fact, HostError> {
     let installed = packages::kubernetes(look.host)?;
     let free: Vec<&str> = installed.iter().filter(|it| !it.is_held).map(|it| it.name.as_str()).collect();

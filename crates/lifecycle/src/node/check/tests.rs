@@ -1,4 +1,4 @@
-//! Machines as their files describe them, those that cannot be booted for a test included.
+//! Tests on fake hosts, including kinds of machine that cannot be booted for a test.
 
 use kubeadm::preflight::OTHER_NETWORKS;
 use kubeadm::testbed::Testbed;
@@ -12,7 +12,7 @@ fn look_at(machine: FakeHost, request: &CheckRequest) -> Checked {
     testbed.run(async |context| check(context, request).await).0.unwrap()
 }
 
-/// What is found, and who has to act.
+/// Returns the value and the readiness of the named fact.
 fn fact(machine: &FakeHost, name: &str) -> (CheckResult, HostReadiness) {
     let checked = look_at(machine.clone(), &CheckRequest::default());
     let fact = checked.facts.into_iter().find(|fact| fact.name == name).unwrap();
@@ -149,7 +149,7 @@ fn the_adapter_of_the_default_route_is_the_one_that_counts() {
     assert!(help.contains("--apiserver-advertise-address 10.0.0.2"), "{help}");
 }
 
-/// As on a machine that gets its routes by router advertisements alone.
+/// Models a machine that gets its routes only from router advertisements.
 #[test]
 fn the_parameters_are_those_that_init_wants_for_its_address() {
     let mut host = FakeHost::ready();

@@ -1,4 +1,4 @@
-//! A setting that somebody has changed.
+//! One changed setting, and whether it is safe to revert.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 use super::KERNEL_PARAMETER;
 use super::revert::RUNTIME;
 
-/// Parts of the names of settings that say where data, keys and servers are, and which addresses are in use, without dashes and in lower
-/// case. What they lead to may have moved since.
-const LEADING: [&str; 28] = [
+/// Fragments of the names of settings that locate data, keys or servers, or that assign addresses (lower case, without
+/// dashes). Such settings are not reverted, because their target may have moved.
+const LOCATION_SETTINGS: [&str; 28] = [
     "advertise",
     "cafile",
     "certfile",
@@ -44,43 +44,46 @@ const LEADING: [&str; 28] = [
     "staticpodpath",
     "subnet",
 ];
-/// Where container runtimes keep images and containers. At another place, they would find none of those that run.
+/// The settings for a container runtime's storage directories. With another value, the runtime would not find its
+/// running containers.
 const CONTAINERS: [&str; 5] = ["imagestore", "root", "runroot", "state", "storage_driver"];
 
-/// How the titles of objects begin that give rights.
+/// The prefix of [`Edit::place`] for objects that grant permissions.
 const BINDING: &str = "ClusterRoleBinding ";
 
-/// A setting that somebody has changed.
+/// A setting that differs from the recorded baseline.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Edit {
-    /// A file, an object, or the kernel.
+    /// The path of a file, the kind and name of an object, or `kernel parameter`.
     pub place: String,
-    /// `None`: all of it.
+    /// `None` if the whole file or object changed.
     pub field: Option<String>,
-    /// `None`: there was none.
+    /// `None` if the setting did not exist.
     pub from: Option<String>,
     pub to: Option<String>,
 }
 
 impl Edit {
-    /// Whether it is on this host alone, and no object of the cluster.
+    /// Whether the setting is local to this host, rather than part of an API object.
     pub fn is_of_host(&self) -> bool {
         self.place.starts_with('/') || self.place == KERNEL_PARAMETER
     }
 
-    /// Whether others have made a file that was not there.
+    /// Whether the change created a file.
     pub fn is_new_file(&self) -> bool {
         self.is_of_host() && self.field.is_none() && self.from.is_none()
     }
 
-    /// Whether nobody but its author can take it back. Earlier keys and passwords are worth nothing, or open what somebody has closed;
-    /// without the present keys, and the place that data has now, both are lost; and at an earlier address nobody may answer.
+    /// Whether the change must not be reverted automatically. Old keys and passwords are either useless or restore
+    /// revoked access. Reverting would lose the current keys or the current location of data, and an old address may no
+    /// longer respond.
     pub fn is_final(&self) -> bool {
         let component = Component::ALL.into_iter().find(|component| component.manifest() == self.place);
         match (&self.field, &self.from) {
-            // Objects are changed, and neither created nor deleted.
+            // A revert updates objects, but never creates or deletes them.
             (None, _) if !self.is_of_host() => true,
-            // A manifest that stays may name a new file. A new control plane belongs to a node that has joined again.
+            // A manifest that is not reverted may refer to a new file. A new control-plane manifest means that the node
+            // has rejoined.
             (None, None) => {
                 let directory = Path::new(&self.place).parent();
                 [KUBERNETES_DIR, KUBELET_DIR].iter().any(|named| directory == Some(Path::new(named)))
@@ -89,14 +92,14 @@ impl Edit {
             (field, _) => {
                 let mut values = [&self.from, &self.to].into_iter().flatten();
                 let moves_data = match field {
-                    // The API server may get its present keys from another volume than before.
+                    // The API server may now get its keys from a different volume.
                     Some(field) => {
                         component.is_some() && field.contains(".volume") || self.moves_containers(field)
                     }
-                    // If the cluster works without this etcd, its data are elsewhere.
+                    // If the cluster works without this etcd member, its data is stored elsewhere.
                     None => component == Some(Component::Etcd),
                 };
-                // Whoever has lost the rights of an administrator does not get them back by the way.
+                // A revert must not restore revoked administrator rights as a side effect.
                 let gives_rights = self.place.starts_with(BINDING) && self.from.is_some();
                 values.any(|value| value.contains(HIDDEN))
                     || moves_data
@@ -106,13 +109,14 @@ impl Edit {
         }
     }
 
-    /// Whether it is one of [`CONTAINERS`]: `[crio] root`.
+    /// Whether the field is one of [`CONTAINERS`], for example `[crio] root`.
     fn moves_containers(&self, field: &str) -> bool {
         let is_of_runtime = RUNTIME.iter().any(|(directory, _)| self.place.starts_with(directory));
         is_of_runtime && field.split(' ').next_back().is_some_and(|name| CONTAINERS.contains(&name))
     }
 
-    /// Whether it is one of [`LEADING`], or has one in a part of its value that is new or gone: `--root-dir=/data` among other flags.
+    /// Whether the field's name, or an added or removed word of its value, contains one of [`LOCATION_SETTINGS`]. An
+    /// example is `--root-dir=/data` among other flags.
     fn leads_elsewhere(&self) -> bool {
         let parts = |value: &Option<String>| -> BTreeSet<String> {
             value.iter().flat_map(|value| value.split_whitespace()).map(str::to_owned).collect()
@@ -120,18 +124,18 @@ impl Edit {
         let changed = &parts(&self.from) ^ &parts(&self.to);
         self.field.iter().chain(&changed).any(|text| {
             let text = text.to_lowercase().replace('-', "");
-            LEADING.iter().any(|name| text.contains(name))
+            LOCATION_SETTINGS.iter().any(|name| text.contains(name))
         })
     }
 
-    /// As it is told: secrets have nothing by which they could be compared.
+    /// Returns the edit for display, without the fingerprints that make secrets comparable.
     pub(super) fn for_readers(&self) -> Self {
         let text = |value: &Option<String>| value.as_deref().map(secrets::for_readers);
         Self { from: text(&self.from), to: text(&self.to), ..self.clone() }
     }
 
-    /// Whether it is one that was noted earlier. Others have only been told of it, earlier releases with more values and other names:
-    /// `token:`, where this one says `users[a].user.token`.
+    /// Whether this edit matches a recorded one. The record may hold only the display form. Earlier releases recorded
+    /// more values and used other field names, such as `token:` for `users[a].user.token`.
     pub(super) fn is_noted_as(&self, noted: &Self) -> bool {
         if *noted != noted.for_readers() {
             return self == noted;

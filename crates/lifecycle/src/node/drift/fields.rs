@@ -1,24 +1,23 @@
-//! What a file says, field by field, so that a change can be told in a few words.
+//! Flattens a file into named fields, so that a change can be reported briefly.
 
 use std::collections::BTreeMap;
 
 use kubeadm::secrets::{self, Cover, HIDDEN, for_readers};
 use serde_json::Value;
 
-/// Names and values. Secrets are covered: of those, one sees only whether they are the same.
+/// Values by field name. Secrets are replaced by fingerprints, which only show whether two are equal.
 pub(in crate::node) type Fields = BTreeMap<String, String>;
 
-/// The name of a file of which nobody here knows what it says.
+/// The field name for the entire content of a file in an unknown format.
 const WHOLE: &str = "";
-/// So many letters of a value are shown.
+/// The maximum number of characters shown of a value.
 const WIDTH: usize = 200;
 
-/// Reads the fields of a file.
 pub(super) fn of(place: &str, content: &str) -> Fields {
     of_value(&secrets::file(place, content, Cover::Fingerprint))
 }
 
-/// The fields of a document that has no secrets any more. Items of lists are known by their names, and arguments by theirs.
+/// Flattens a document whose secrets are already masked. List items and command-line arguments are keyed by name.
 pub(in crate::node) fn of_value(value: &Value) -> Fields {
     let mut fields = Fields::new();
     flatten(WHOLE, value, &mut fields);
@@ -55,7 +54,7 @@ fn add(fields: &mut Fields, name: String, value: String) {
     fields.insert(name, value);
 }
 
-/// What differs, with the values before and now. What is new or gone as a whole is told once.
+/// Returns each differing field with its old and new value. An added or removed subtree is reported once.
 pub(super) fn differences(before: &Fields, now: &Fields) -> Vec<(String, Option<String>, Option<String>)> {
     if before.contains_key(WHOLE) != now.contains_key(WHOLE) {
         return vec![(WHOLE.into(), Some(HIDDEN.into()), Some(HIDDEN.into()))];
@@ -71,7 +70,7 @@ pub(super) fn differences(before: &Fields, now: &Fields) -> Vec<(String, Option<
     all
 }
 
-/// Fields that the others lack, by the largest part that they lack.
+/// Returns the fields that `others` lacks, grouped by the largest missing subtree.
 fn surplus(fields: &Fields, others: &Fields) -> BTreeMap<String, String> {
     let is_in = |part: &str, name: &str| {
         name.strip_prefix(part).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
@@ -92,7 +91,7 @@ fn surplus(fields: &Fields, others: &Fields) -> BTreeMap<String, String> {
             let rest = |name: &str| name.get(part.len()..).unwrap_or_default().trim_matches('.').to_owned();
             let texts: Vec<String> =
                 all.iter().map(|(name, value)| format!("{}: {value}", rest(name))).collect();
-            // What is cut off may be a secret too.
+            // The truncated part may hold a secret, and the text must still show that there is one.
             let has_secret = all.iter().any(|(_, value)| value == HIDDEN);
             let text = cut(&texts.join(", "));
             let is_told = !has_secret || text.contains(HIDDEN);

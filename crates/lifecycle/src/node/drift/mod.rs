@@ -1,7 +1,8 @@
-//! What others have changed on a node since a run on many hosts has settled it.
+//! Detects drift: changes made to a node since a `cluster` command last recorded its baseline.
 //!
-//! Copies of everything that decides how a node works are kept on it, and those of objects on control-plane nodes. A change is told by
-//! place, field, and both values. It can be taken as right, taken back, or left alone until a day.
+//! Each node keeps copies of the files that determine its behavior, and control-plane nodes also keep copies of API
+//! objects. A change is reported with its place, field, and old and new value. The user can accept it, revert it, or
+//! ignore it until a given date.
 
 mod edit;
 pub(super) mod fields;
@@ -28,7 +29,7 @@ use super::prepare::facts::parameters as needed_parameters;
 pub use edit::Edit;
 use fields::Fields;
 
-/// Files of which each setting matters, and directories with such files.
+/// The files and directories that are checked for drift.
 const PLACES: [&str; 17] = [
     "/etc/containerd/config.toml",
     "/etc/crictl.yaml",
@@ -49,26 +50,23 @@ const PLACES: [&str; 17] = [
     KUBELET_FLAGS_ENV,
 ];
 const KERNEL_PARAMETER: &str = "kernel parameter";
-/// Where the kernel shows its parameters.
 const KERNEL: &str = "/proc/sys";
-/// What is here belongs to Pod networks, which write it when their Pods start. Earlier releases have noted it.
+/// Pod network plugins write here when their Pods start, so this is not drift. Earlier releases recorded these files.
 const NETWORKS: &str = "/etc/cni/net.d/";
 
-/// What becomes of changes.
+/// What to do with the listed changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DriftDecision {
-    /// These are right, and all else that nobody has changed.
+    /// Adds these changes to the baseline, together with everything that is not drift.
     Accept(BTreeSet<Edit>),
-    /// These and no others become what they were, if that is possible: nothing is changed yet.
+    /// Checks whether exactly these changes can be reverted, without changing anything.
     Rehearse(BTreeSet<Edit>),
-    /// These and no others become what they were.
+    /// Reverts exactly these changes.
     Revert(BTreeSet<Edit>),
-    /// Nobody is told of these before a day. One that is over ends what was decided earlier.
+    /// Hides these changes until a date. A date in the past cancels all earlier `Ignore` decisions.
     Ignore {
-        /// Which.
         shown: BTreeSet<Edit>,
-        /// The day.
         until: Date,
     },
 }
@@ -76,26 +74,26 @@ pub enum DriftDecision {
 /// A file or an object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Content {
-    /// Permissions; 0 for what is no file.
+    /// The file mode; 0 for objects and kernel parameters.
     mode: u32,
     text: String,
 }
 
-/// What is kept of a node.
+/// The stored baseline of a node.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 struct Notes {
     contents: BTreeMap<String, Content>,
-    /// Changes that nobody is told of before a day.
+    /// Changes that are hidden until a date.
     ignored: Vec<(Edit, Date)>,
-    /// What is being taken back. If that is interrupted, services may still run with it.
+    /// The places being reverted. If the revert is interrupted, services may still run with the changed settings.
     reverting: BTreeSet<String>,
-    /// What others had changed when a run began that has not settled this node yet. All else is its own work.
+    /// The drift that existed when a still unfinished run began. All other changes are attributed to that run.
     theirs: Option<BTreeSet<Edit>>,
 }
 
 impl Notes {
-    /// `None`: no run has settled this node.
+    /// Returns `None` if no baseline has been recorded.
     fn load(context: Context<'_>) -> Result<Option<Self>, NodeError> {
         let path = settled_notes::path(context);
         let Some(text) = context.host.read(&path)? else { return Ok(None) };
@@ -111,20 +109,20 @@ impl Notes {
     }
 }
 
-/// Notes that a run begins to change this node, and what others have changed before.
+/// Records that a run is starting to change this node, and which drift existed before.
 pub async fn begin(context: Context<'_>, earlier: &BTreeSet<Edit>) -> Result<(), NodeError> {
     let Some(mut notes) = Notes::load(context)? else { return Ok(()) };
-    // After an interrupted run nobody can tell its changes from later ones.
+    // Keep the set from an interrupted run, because its changes cannot be distinguished from later ones.
     notes.theirs.get_or_insert_with(|| earlier.clone());
     notes.save(context)
 }
 
-/// Whether a run has begun to change this node, and has not settled it.
+/// Whether a run has started to change this node and has not yet recorded a new baseline.
 pub(super) fn is_unsettled(context: Context<'_>) -> bool {
     Notes::load(context).is_ok_and(|notes| notes.is_some_and(|notes| notes.theirs.is_some()))
 }
 
-/// Remembers this node as it is, but for changes that others had made before, and those of which nobody wants to hear yet.
+/// Records the current state as the baseline, except for earlier drift and ignored changes.
 pub async fn settle(context: Context<'_>, earlier: &BTreeSet<Edit>) -> Result<(), NodeError> {
     let notes = Notes::load(context)?.unwrap_or_default();
     let put_off = notes.ignored.iter().map(|(edit, _)| edit.for_readers());
@@ -133,7 +131,7 @@ pub async fn settle(context: Context<'_>, earlier: &BTreeSet<Edit>) -> Result<()
     Notes { contents, theirs: None, ..notes }.save(context)
 }
 
-/// Remembers this node as it is, but for changes that nobody was shown.
+/// Records the current state as the baseline, except for changes that the user was not shown.
 async fn accept(context: Context<'_>, shown: &BTreeSet<Edit>) -> Result<(), NodeError> {
     let now = look(context).await?;
     let Some(notes) = Notes::load(context)? else {
@@ -141,7 +139,7 @@ async fn accept(context: Context<'_>, shown: &BTreeSet<Edit>) -> Result<(), Node
     };
     let mut others: Vec<Edit> = of_others(&notes, &now).iter().map(Edit::for_readers).collect();
     others.retain(|edit| !shown.contains(edit));
-    // A place is remembered as a whole.
+    // A file or object is recorded as a whole, so it cannot be accepted in part.
     if let Some(other) = others.iter().find(|other| shown.iter().any(|edit| edit.place == other.place)) {
         return Err(NodeError::NotShown { change: other.to_string() });
     }
@@ -149,7 +147,8 @@ async fn accept(context: Context<'_>, shown: &BTreeSet<Edit>) -> Result<(), Node
     Notes { contents, ignored: notes.ignored, ..Notes::default() }.save(context)
 }
 
-/// What is right from now on. A place that has more changes than those of others was written by a run, and is right as it is.
+/// Returns the new baseline. If the changes to a place differ from the earlier drift, the run rewrote it, and its
+/// current content is recorded.
 fn settled(
     before: BTreeMap<String, Content>,
     now: BTreeMap<String, Content>,
@@ -166,7 +165,7 @@ fn settled(
     renewed(before, now, is_theirs)
 }
 
-/// Everything as it is now, but for places that stay as they were remembered.
+/// Returns the current contents, but keeps the old baseline for the places that `stays` selects.
 fn renewed(
     mut before: BTreeMap<String, Content>,
     now: BTreeMap<String, Content>,
@@ -177,7 +176,7 @@ fn renewed(
     before
 }
 
-/// What others have changed since, but for what nobody wants to hear of yet. Nothing, if no run has settled this node.
+/// Returns the drift, without ignored changes. The result is empty if no baseline has been recorded.
 pub async fn edits(context: Context<'_>) -> Result<Vec<Edit>, NodeError> {
     let Some(notes) = Notes::load(context)? else { return Ok(Vec::new()) };
     let today = today(context);
@@ -186,14 +185,14 @@ pub async fn edits(context: Context<'_>) -> Result<Vec<Edit>, NodeError> {
     Ok(found.iter().map(Edit::for_readers).collect())
 }
 
-/// What others have changed since, and not a run that was interrupted.
+/// Returns the changes since the baseline, without those of an interrupted run.
 fn of_others(notes: &Notes, now: &BTreeMap<String, Content>) -> Vec<Edit> {
     let mut found = compare(&notes.contents, now);
     found.retain(|edit| notes.theirs.as_ref().is_none_or(|all| all.iter().any(|one| edit.is_noted_as(one))));
     found
 }
 
-/// Decides what becomes of changes.
+/// Applies the user's decision about drift.
 pub async fn judge(context: Context<'_>, verdict: DriftDecision) -> Result<(), NodeError> {
     match verdict {
         DriftDecision::Accept(shown) => accept(context, &shown).await,
@@ -214,7 +213,7 @@ fn today(context: Context<'_>) -> Date {
     context.clock.now().to_zoned(TimeZone::UTC).date()
 }
 
-/// Everything that is compared, by place.
+/// Reads the current content of every checked place.
 async fn look(context: Context<'_>) -> Result<BTreeMap<String, Content>, NodeError> {
     let host: &dyn Observe = context.host;
     let mut found = BTreeMap::new();
@@ -238,7 +237,7 @@ async fn look(context: Context<'_>) -> Result<BTreeMap<String, Content>, NodeErr
 }
 
 fn fields_of(place: &str, content: &Content) -> Fields {
-    // `ConfigMap kube-proxy`
+    // The place of an object starts with its kind, as in `ConfigMap kube-proxy`.
     let kind = place.split(' ').next().unwrap_or_default();
     match serde_json::from_str(&content.text) {
         Ok(object) if content.mode == 0 => {
@@ -251,7 +250,7 @@ fn fields_of(place: &str, content: &Content) -> Fields {
     }
 }
 
-/// What is told of something that is new or gone.
+/// Returns the value to report for an added or removed file or object.
 fn presence(place: &str, content: &Content) -> String {
     let has_secret = fields_of(place, content).values().any(|value| value.contains(HIDDEN));
     if has_secret { HIDDEN.into() } else { "there".into() }
@@ -285,7 +284,7 @@ fn compare(before: &BTreeMap<String, Content>, now: &BTreeMap<String, Content>) 
     edits
 }
 
-/// What the kernel has of the parameters that matter to nodes, a line each.
+/// Returns the current values of the kernel parameters that nodes need, one per line.
 fn parameters(host: &dyn Observe) -> Result<String, HostError> {
     let mut lines = String::new();
     for (name, _) in needed_parameters(true) {

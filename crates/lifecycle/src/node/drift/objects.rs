@@ -1,4 +1,4 @@
-//! Objects that decide how a cluster of kubeadm works. Control-plane nodes compare them.
+//! The API objects that configure a kubeadm cluster. Control-plane nodes check them for drift.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use super::Content;
 use crate::node::error::NodeError;
 use crate::node::remove::administrator;
 
-/// Kind, namespace, name, and what of it counts.
+/// The API version, kind, namespace and name of each object, and the top-level field that is compared.
 const OBJECTS: [(&str, &str, &str, &str, &str); 10] = [
     ("v1", "ConfigMap", "kube-system", "kubeadm-config", "data"),
     ("v1", "ConfigMap", "kube-system", "kubelet-config", "data"),
@@ -31,7 +31,7 @@ fn title(kind: &str, name: &str) -> String {
     format!("{kind} {name}")
 }
 
-/// A rotation of CAs restarts the add-ons by an annotation, which is no setting.
+/// Removes the annotation with which a CA rotation restarts the add-ons, because it is not a setting.
 fn without_rotation_mark(object: &mut Value) {
     let Some(metadata) = object.pointer_mut("/spec/template/metadata").and_then(Value::as_object_mut) else {
         return;
@@ -42,7 +42,7 @@ fn without_rotation_mark(object: &mut Value) {
     }
 }
 
-/// Reads them; none on a node without a control plane.
+/// Reads the objects. Returns none on a worker node.
 pub(super) async fn read(context: Context<'_>) -> Result<BTreeMap<String, Value>, NodeError> {
     let mut found = BTreeMap::new();
     if !this_node::has_control_plane(context.host) {
@@ -62,7 +62,7 @@ pub(super) async fn read(context: Context<'_>) -> Result<BTreeMap<String, Value>
     Ok(found)
 }
 
-/// Makes them what they were, as long as they are `now` what somebody was shown.
+/// Reverts the objects in `places`. Fails if one no longer matches `now`, the state that the user was shown.
 pub(super) async fn revert(
     context: Context<'_>,
     contents: &BTreeMap<String, Content>,
@@ -78,7 +78,7 @@ pub(super) async fn revert(
         let path =
             ObjectPath::collection(api_version, kind, namespace).map_err(ApiError::from).map_err(failed)?;
         let Some(mut object) = client.find(&path.named(name)).await.map_err(failed)? else { continue };
-        // There is no copy of what has come since.
+        // A change made since `now` was read has no backup, so it must not be overwritten.
         let current = json!({ part: object[part] }).to_string();
         if now.get(&title).is_none_or(|now| now.text != current) {
             return Err(NodeError::NotShown { change: format!("{title} has changed just now") });

@@ -1,4 +1,4 @@
-//! Taking back what others have changed: what somebody was shown and no more, with a copy of all that is replaced.
+//! Reverts drift. Only the changes that the user was shown are reverted, and everything that is replaced is backed up.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -22,19 +22,19 @@ use serde_json::Value;
 use super::{Content, Edit, KERNEL_PARAMETER, Notes, compare, fields, look, objects};
 use crate::node::error::NodeError;
 
-/// Whose files a restart of the runtime needs.
+/// The configuration directory of each container runtime, and the service to restart after a change there.
 pub(super) const RUNTIME: [(&str, &str); 2] = [("/etc/containerd/", "containerd"), ("/etc/crio/", "crio")];
 
-/// Finds out whether that can be taken back. Changes nothing.
+/// Checks whether the changes can be reverted, without changing anything.
 pub(super) async fn rehearse(context: Context<'_>, shown: &BTreeSet<Edit>) -> Result<(), NodeError> {
     let Some(notes) = Notes::load(context)? else { return Ok(()) };
     found(context, &notes, &look(context).await?, shown).map(drop)
 }
 
-/// Makes what was shown what it was.
+/// Reverts the changes that the user was shown.
 pub(super) async fn revert(context: Context<'_>, shown: &BTreeSet<Edit>) -> Result<(), NodeError> {
     let host = context.host;
-    // Of a node that no run has settled, nobody knows what it was like: everything would seem to be new.
+    // Without a baseline, every file would look new and be removed.
     let Some(mut notes) = Notes::load(context)? else { return Ok(()) };
     let now = look(context).await?;
     let edits = found(context, &notes, &now, shown)?;
@@ -81,7 +81,7 @@ pub(super) async fn revert(context: Context<'_>, shown: &BTreeSet<Edit>) -> Resu
     notes.save(context)
 }
 
-/// What is to be taken back of what was shown. A place in which something has to stay stays as it is.
+/// Selects the shown changes to revert. A place is skipped entirely if one of its changes must not be reverted.
 fn found(
     context: Context<'_>,
     notes: &Notes,
@@ -99,7 +99,7 @@ fn found(
     Ok(edits)
 }
 
-/// What names a file that stays away would not start.
+/// Refuses to restore a file that refers to another file that stays missing, because the component would not start.
 fn refuse_without_files(
     notes: &Notes,
     now: &BTreeMap<String, Content>,
@@ -118,7 +118,7 @@ fn refuse_without_files(
     Ok(())
 }
 
-/// A control plane that has moved on does not get its earlier Pods.
+/// Refuses to restore static Pod manifests if the control plane has since been upgraded or become self-hosted.
 fn refuse_static_pods(
     context: Context<'_>,
     notes: &Notes,
@@ -130,9 +130,9 @@ fn refuse_static_pods(
         if !edits.iter().any(|edit| edit.place == place) {
             continue;
         }
-        // They would take the ports of the DaemonSets.
+        // Static Pods would take the ports of a self-hosted control plane's DaemonSets.
         self_hosted::refuse::<NodeError>(context, "cluster drift --revert")?;
-        // What an upgrade has brought cannot be taken back: etcd and the API server have stored what earlier versions do not read.
+        // An upgrade cannot be reverted: etcd and the API server have stored data that earlier versions cannot read.
         let image = |contents: &BTreeMap<String, Content>| {
             Some(Manifest::parse(&contents.get(&place)?.text, component)?.image()?.to_owned())
         };
@@ -145,7 +145,7 @@ fn refuse_static_pods(
     Ok(())
 }
 
-/// Writes a file as it was. Who has only changed its permissions may have renewed credentials in it since.
+/// Restores a file. If only its mode differs, the content is kept, because credentials in it may have been renewed.
 fn restore(
     context: Context<'_>,
     place: &str,
@@ -162,14 +162,14 @@ fn restore(
         _ => kept.text.clone(),
     };
     let owner = host.info(path)?.map(|info| (info.uid, info.gid));
-    // The kubelet reads whatever is in its directory.
+    // The kubelet would read a temporary file in the manifests directory.
     let staging = Staging::In(Path::new(KUBERNETES_DIR));
     let staging = if place.starts_with(MANIFESTS_DIR) { staging } else { Staging::Beside };
     let file = FileSpec { staging, owner, ..FileSpec::new(path, kept.mode, text.as_bytes()) };
     Ok(host.write_file(&file)?)
 }
 
-/// An earlier kubeconfig with the credentials of the present one.
+/// Returns the earlier kubeconfig with the credentials of the current one.
 fn with_users(earlier: &str, present: &str) -> String {
     let document = |text: &str| yaml::parse(text).map(|document| document.root.to_json()).unwrap_or_default();
     let (mut earlier, mut present) = (document(earlier), document(present));
@@ -179,7 +179,7 @@ fn with_users(earlier: &str, present: &str) -> String {
     yaml::to_string(&earlier)
 }
 
-/// The parameters of the kernel that are to be set back, with their earlier values.
+/// Returns the kernel parameters to revert, with their baseline values.
 fn parameters<'n>(notes: &'n Notes, edits: &[Edit]) -> Vec<(&'n str, &'n str)> {
     let lines = notes.contents.get(KERNEL_PARAMETER).into_iter().flat_map(|content| content.text.lines());
     let is_meant = |name: &str| {
@@ -188,7 +188,7 @@ fn parameters<'n>(notes: &'n Notes, edits: &[Edit]) -> Vec<(&'n str, &'n str)> {
     lines.filter_map(|line| line.split_once(" = ")).filter(|(name, _)| is_meant(name)).collect()
 }
 
-/// Keeps a copy of what others have written. None takes the place of another one.
+/// Backs up the content that a revert will replace. Never overwrites an earlier backup.
 fn set_aside(context: Context<'_>, place: &str, present: Option<&Content>) -> Result<(), HostError> {
     let host = context.host;
     let Some(Content { text, .. }) = present else { return Ok(()) };

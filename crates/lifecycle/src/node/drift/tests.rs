@@ -38,7 +38,7 @@ fn what_a_run_has_written_is_right() {
     // An upgrade has written the file since.
     let upgraded = state("port: 2\nmaxPods: 4\n");
     assert_eq!(settled(before, upgraded.clone(), &theirs), upgraded);
-    // A file that others have made stays theirs.
+    // A file that an administrator created remains drift.
     let new: BTreeSet<Edit> = compare(&BTreeMap::new(), &edited).into_iter().collect();
     assert!(settled(BTreeMap::new(), edited, &new).is_empty());
 }
@@ -82,7 +82,7 @@ fn a_change_is_told_by_its_field_and_both_values() {
     assert_eq!(told(&edits), expected);
 }
 
-/// A node that was settled, on which somebody has changed some files since.
+/// Returns a node with a baseline, on which some files have since changed.
 fn changed(files: &[(&str, Option<&str>, Option<&str>)]) -> Testbed {
     let mut machine = FakeHost::ready();
     let mut notes = Notes::default();
@@ -99,7 +99,7 @@ fn changed(files: &[(&str, Option<&str>, Option<&str>)]) -> Testbed {
     Testbed::new(machine)
 }
 
-/// What `drift --revert` does with what it has listed.
+/// Lists and reverts the drift, as `drift --revert` does.
 async fn revert_listed(context: Context<'_>) -> Result<Vec<Edit>, NodeError> {
     let shown: BTreeSet<Edit> = edits(context).await?.into_iter().collect();
     judge(context, DriftDecision::Rehearse(shown.clone())).await?;
@@ -107,7 +107,7 @@ async fn revert_listed(context: Context<'_>) -> Result<Vec<Edit>, NodeError> {
     edits(context).await
 }
 
-/// What `drift --ignore-until` does with what it has listed.
+/// Lists and ignores the drift, as `drift --ignore-until` does.
 async fn put_off(context: Context<'_>, until: &str) {
     let shown = edits(context).await.unwrap().into_iter().collect();
     judge(context, DriftDecision::Ignore { shown, until: until.parse().unwrap() }).await.unwrap();
@@ -164,13 +164,13 @@ fn nothing_is_reverted_that_was_not_listed() {
         put_off(context, "2999-01-01").await;
         assert_eq!(revert_listed(context).await.unwrap(), []);
         assert_eq!(read(), Some(b"timeout: 2\ndebug: false\n".to_vec()));
-        // Somebody changes more of the same file.
+        // The same file gets a second change.
         let both = b"timeout: 2\ndebug: true\n";
         context.host.write_file(&FileSpec::new(Path::new(CRICTL), 0o644, both)).unwrap();
         let refused = revert_listed(context).await.unwrap_err();
         assert_eq!(refused.to_string(), "not all changes were listed: /etc/crictl.yaml: timeout is 2, was 1");
         assert_eq!(read(), Some(both.to_vec()));
-        // The next run does not make it right either.
+        // The next run does not add the changes to the baseline either.
         settle(context, &edits(context).await.unwrap().into_iter().collect()).await.unwrap();
         put_off(context, "2000-01-01").await;
         assert_eq!(edits(context).await.unwrap().len(), 2);
@@ -194,11 +194,11 @@ fn nothing_is_accepted_that_was_not_listed() {
         write(FLAGS, "A=1\n");
         judge(context, DriftDecision::Accept(listed)).await.unwrap();
         assert_eq!(told(&edits(context).await.unwrap()), [format!("{FLAGS} is new")]);
-        // What was put off is listed again after its day.
+        // An ignored change is listed again after its date.
         put_off(context, "2000-01-01").await;
         let listed = edits(context).await.unwrap();
         assert_eq!(told(&listed), ["/etc/crictl.yaml: timeout is 2, was 1", "/etc/default/kubelet is new"]);
-        // Somebody changes more of the same file.
+        // The same file gets a second change.
         write(CRICTL, "timeout: 2\ndebug: true\n");
         let refused = judge(context, DriftDecision::Accept(listed.into_iter().collect())).await.unwrap_err();
         let expected = "not all changes were listed: /etc/crictl.yaml: debug is true, was not there";
@@ -217,7 +217,7 @@ fn nothing_is_put_off_that_was_not_listed() {
         context.host.write_file(&FileSpec::new(Path::new(FLAGS), 0o644, b"A=1\n")).unwrap();
         judge(context, DriftDecision::Ignore { shown, until: "2999-01-01".parse().unwrap() }).await.unwrap();
         assert_eq!(told(&edits(context).await.unwrap()), [format!("{FLAGS} is new")]);
-        // Whoever puts that off as well is not told of the first change again.
+        // Ignoring the second change keeps the first one ignored.
         put_off(context, "2998-01-01").await;
         assert_eq!(edits(context).await.unwrap(), []);
         put_off(context, "2000-01-01").await;
@@ -228,7 +228,7 @@ fn nothing_is_put_off_that_was_not_listed() {
 #[test]
 fn what_pod_networks_write_is_theirs() {
     let (former, present) = ("/etc/cni/net.d/10-flannel.conflist", "/etc/cni/net.d/10-calico.conflist");
-    // Earlier releases have noted the first one.
+    // Earlier releases recorded the Flannel file in the baseline.
     let testbed = changed(&[(former, Some("{}"), None), (present, None, Some("{}"))]);
     let (shown, host) = testbed.run(async |context| {
         let shown = edits(context).await.unwrap();
@@ -251,7 +251,7 @@ fn scheduler(arguments: &str) -> String {
 fn files_that_a_manifest_needs_stay() {
     let hardened = scheduler(&format!(", --config={PROFILES}, --tls-cert-file=/a"));
     let profiles = "{kind: Policy, rules: []}";
-    // The manifest stays because it says where a certificate is. Once a run has written it, it is right as it is.
+    // The manifest is not reverted because it names a certificate path. If a run wrote it, it is not drift at all.
     for kept in [&scheduler(""), &hardened] {
         let testbed = changed(&[(SCHEDULER, Some(kept), Some(&hardened)), (PROFILES, None, Some(profiles))]);
         let ((), host) = testbed.run(async |context| {
@@ -267,7 +267,7 @@ fn files_that_a_manifest_needs_stay() {
 #[test]
 fn nothing_comes_back_without_a_file_that_it_needs() {
     let (kept, present) = (scheduler(&format!(", --config={PROFILES}")), scheduler(""));
-    // A file that may have secrets does not come back.
+    // A file that may hold secrets is not restored.
     let testbed = changed(&[(SCHEDULER, Some(&kept), Some(&present)), (PROFILES, Some("a secret"), None)]);
     let (refused, host) = testbed.run(async |context| revert_listed(context).await.unwrap_err().to_string());
     assert_eq!(refused, format!("as it was, {SCHEDULER} needs {PROFILES}, which is gone"));
@@ -288,7 +288,8 @@ fn static_pods_do_not_come_back_beside_daemon_sets() {
 fn an_object_is_replaced_as_it_was_shown() {
     const MAP: &str = "ConfigMap coredns";
     let object = |corefile: &str| json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "coredns", "namespace": "kube-system" }, "data": { "Corefile": corefile } });
-    // How often the object is read before somebody changes it again: when it is listed, rehearsed, looked at, and replaced.
+    // `reads` is the number of reads before the object changes again. It is read for the listing, the dry run, the
+    // revert and the replacement.
     let check = |reads: usize, expected: Result<(), &str>| {
         let present = Arc::new(Mutex::new((0, object("cache 5"))));
         let shared = Arc::clone(&present);
@@ -375,7 +376,7 @@ fn where_data_keys_and_servers_are_is_not_reverted() {
     ] {
         assert_eq!(edit(place, Some(field), Some("a"), Some("b")).is_final(), is_final, "{place} {field}");
     }
-    // Some files have all flags of the kubelet in one value, and what is new as a whole is told at once.
+    // Some files hold all kubelet flags in one value, and an added subtree is reported as one change.
     let (flags, kubelet) = ("/var/lib/kubelet/kubeadm-flags.env", Some("KUBELET_KUBEADM_ARGS"));
     for (place, field, from, to, is_final) in [
         (flags, kubelet, Some("--root-dir=/a --v=2"), Some("--root-dir=/b --v=2"), true),
@@ -405,7 +406,7 @@ fn notes_of_earlier_releases_still_count() {
         .file("/var/lib/kubelet/config.yaml", format!("{KUBELET}maxPods: 60\nport: 1\n"));
     Testbed::new(machine).run(async |context| {
         let found = told(&edits(context).await.unwrap());
-        // The other changes were put off.
+        // The other changes are ignored.
         assert_eq!(found, ["/var/lib/kubelet/config.yaml: port is 1, was not there"]);
     });
 }

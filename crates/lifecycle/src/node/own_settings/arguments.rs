@@ -1,4 +1,4 @@
-//! The arguments that a file gives the kubelet of this node. Those that the file has never named stay.
+//! The kubelet arguments that a cluster file sets for this node. Arguments that the file has never named are kept.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -33,16 +33,16 @@ use crate::node::facts::address;
 /// The values of arguments, by their names without dashes.
 pub type Arguments = BTreeMap<String, Vec<String>>;
 
-/// The argument with the address of the node.
 pub const NODE_IP: &str = "node-ip";
 const RUNTIME: &str = "container-runtime-endpoint";
 const LABELS: &str = "node-labels";
-/// With other values of these, the kubelet would be another node, or lose its Pods or its certificate.
+/// Changing these arguments would make the kubelet a different node, or lose its Pods or its certificate.
 const FIXED: [&str; 7] =
     ["cert-dir", "cgroup-driver", RUNTIME, "hostname-override", NODE_IP, "provider-id", "root-dir"];
 const PHASE: &str = "kubelet-arguments";
 
-/// What differs: arguments that can be changed, and those that cannot. `former` are the names that the file had.
+/// Returns the differing arguments: first those that can be changed, then those that cannot. `former` holds the names
+/// that the cluster file had earlier.
 pub(super) fn compare(
     host: &dyn Observe,
     former: &BTreeSet<String>,
@@ -56,7 +56,8 @@ pub(super) fn compare(
     Ok(differing.partition(|altered| !is_fixed(&altered.name)))
 }
 
-/// The names that belong to the file: those that it has, and those that are yet to be removed.
+/// Returns the names that the cluster file manages: its current arguments, and former ones that still have to be
+/// removed.
 pub(super) fn of_file(
     host: &dyn Observe,
     former: &BTreeSet<String>,
@@ -67,12 +68,13 @@ pub(super) fn of_file(
     Ok(wanted.keys().chain(left).cloned().collect())
 }
 
-/// Whether the kubelet has yet to prove that it starts with its arguments.
+/// Whether the kubelet has not yet started successfully with its new arguments.
 pub(super) fn awaits_restart(host: &dyn Observe) -> bool {
     host.exists(&backup())
 }
 
-/// Restarts the kubelet with these arguments. If it does not start with them, it gets the former ones again. Containers keep running.
+/// Restarts the kubelet with these arguments, and restores the previous ones if it fails to start. Containers keep
+/// running.
 pub async fn set_arguments(context: Context<'_>, wanted: &Arguments) -> Result<(), NodeError> {
     let host = context.host;
     let _lock = lock::host_wide(context, "cluster apply")?;
@@ -104,7 +106,8 @@ pub async fn set_arguments(context: Context<'_>, wanted: &Arguments) -> Result<(
     })
 }
 
-/// Changes labels among the arguments of the kubelet; `None` removes one. At each start, a kubelet sets some of them again, such as the zone.
+/// Updates the kubelet's `--node-labels`; `None` removes a label. This is needed because the kubelet reapplies some
+/// labels, such as the zone, at each start.
 pub fn follow_labels(
     context: Context<'_>,
     changed: &BTreeMap<String, Option<String>>,
@@ -126,7 +129,7 @@ pub fn follow_labels(
     Ok(())
 }
 
-/// Every name that the file has or had, with the values that are to be written.
+/// Returns every current or former argument of the cluster file, with the values to write.
 fn values<'a>(
     former: &'a BTreeSet<String>,
     wanted: &'a Arguments,
@@ -136,11 +139,11 @@ fn values<'a>(
     named.chain(deleted.map(|name| (name, Vec::new())))
 }
 
-/// The values that the kubelet works with, also where no argument gives them.
+/// Returns the values that the kubelet uses, even if no argument sets them.
 fn in_force(host: &dyn Observe, file: &FlagsFile, name: &str) -> Vec<String> {
     let given = file.values(name);
     match (name, given.last()) {
-        // A node can have an address of each family.
+        // A dual-stack node has one address per IP family. Only the first is compared.
         (NODE_IP, Some(list)) => {
             let first = list.split(',').next().unwrap_or_default();
             vec![first.parse::<IpAddr>().map_or_else(|_| first.to_owned(), |address| address.to_string())]
@@ -156,7 +159,7 @@ fn is_fixed(name: &str) -> bool {
     FIXED.iter().any(|fixed| is_same(fixed, name))
 }
 
-/// Values as a plan may show them.
+/// Formats values for display in a plan, with secrets masked.
 fn shown(name: &str, values: &[String]) -> Option<String> {
     let document = json!({ "apiServer": { "extraArgs": [{ "name": name, "value": values.join(" ") }] } });
     let covered = secrets::object("ClusterConfiguration", &document, Cover::Fingerprint);
@@ -179,7 +182,8 @@ async fn restart(context: Context<'_>) -> Result<(), RunError<ChangeError>> {
     carry_out(&mut executor, &plan, None).await
 }
 
-/// The configuration does not change here, so no copy of it is at this place, only one of the arguments beside it.
+/// The path for a backup of the kubelet's configuration. The configuration does not change here, so only the backup of
+/// the arguments next to this path exists.
 fn former_settings() -> PathBuf {
     Path::new(NODE_MEMORY).join("config.yaml")
 }

@@ -1,10 +1,9 @@
-//! The arguments in `kubeadm-flags.env`, as they are written there. Those that are not changed stay as they are, and so do other lines.
+//! Edits the arguments in `kubeadm-flags.env`. Unchanged arguments and other lines are preserved as written.
 
 use cluster::api::go_text::quote;
 
 const VARIABLE: &str = "KUBELET_KUBEADM_ARGS=";
 
-/// The file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct FlagsFile {
     before: String,
@@ -14,7 +13,7 @@ pub(super) struct FlagsFile {
 }
 
 impl FlagsFile {
-    /// Reads the file. If it sets the variable twice, the last line counts.
+    /// Parses the file. If it sets the variable twice, the last line wins.
     pub fn parse(text: &str) -> Self {
         let lines: Vec<&str> = text.split_inclusive('\n').collect();
         let place = lines.iter().rposition(|line| line.trim_start().starts_with(VARIABLE));
@@ -39,7 +38,7 @@ impl FlagsFile {
         all.filter(|(found, _)| is_same(found, name)).map(|(_, value)| value.to_owned()).collect()
     }
 
-    /// Gives an argument these values, as [`written`] makes them. Without any, it is removed.
+    /// Sets an argument to values formatted by [`written`]. An empty list removes the argument.
     pub fn set(&mut self, name: &str, values: &[String]) {
         self.flags.retain(|flag| !is_same(parts(flag).0, name));
         self.flags.extend(values.iter().map(|value| format!("--{name}={value}")));
@@ -50,19 +49,19 @@ impl FlagsFile {
     }
 }
 
-/// A value as `init` and `join` write it.
+/// Formats a value as `init` and `join` write it.
 pub(super) fn written(value: &str) -> String {
     let quoted = quote(value);
     let inner = quoted.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or_default();
     inner.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// The kubelet takes `_` for `-`.
+/// Compares two argument names. The kubelet treats `_` and `-` as equal.
 pub(super) fn is_same(name: &str, other: &str) -> bool {
     name.replace('_', "-") == other.replace('_', "-")
 }
 
-/// Name and value. A switch that stands alone is on.
+/// Splits an argument into name and value. An argument without a value means `true`.
 fn parts(flag: &str) -> (&str, &str) {
     let flag = flag.trim_start_matches('-');
     flag.split_once(['=', ' ']).unwrap_or((flag, "true"))

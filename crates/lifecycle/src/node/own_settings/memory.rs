@@ -1,4 +1,4 @@
-//! What a node has got from a cluster file, as it is stored.
+//! The stored record of what a node has received from a cluster file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -11,13 +11,12 @@ use serde::{Deserialize, Serialize};
 use super::{BundleContents, PatchFiles};
 use crate::node::error::NodeError;
 
-/// What a node has got.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Memory {
     /// The names of the kubelet's arguments that come from the file.
     pub arguments: BTreeSet<String>,
-    /// `None`: an earlier release has made the node, or somebody by hand.
+    /// `None` if the node was set up by an earlier release or by hand.
     pub patches: Option<PatchFiles>,
     pub bundle: Option<BundleContents>,
     pub fields: BTreeMap<String, String>,
@@ -33,7 +32,7 @@ impl Memory {
         serde_json::from_slice(&text).map_err(|e| NodeError::Notes { path: path(), reason: e.to_string() })
     }
 
-    /// Patches can contain secrets, so only root reads the file.
+    /// Writes the record with mode 0600, because patches can contain secrets.
     pub fn save(&self, host: &dyn Host) -> Result<(), NodeError> {
         host.create_directories(Path::new(NODE_MEMORY), 0o700)?;
         let text = serde_json::to_vec(self).unwrap_or_default();

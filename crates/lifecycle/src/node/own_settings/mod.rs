@@ -1,7 +1,7 @@
-//! What a cluster file says of one node alone: the arguments of its kubelet, its patches, and its bundle.
+//! The per-node settings of a cluster file: kubelet arguments, patches and the bundle.
 //!
-//! The node remembers what it has got, so that a change of the file can be told from what others have done. A node without such a
-//! memory is compared with what it has, and is not restarted to find out more.
+//! The node records what it has received, so that changes to the file can be distinguished from changes by others. A
+//! node without such a record is compared by its current state, and is not restarted to find out more.
 
 mod arguments;
 mod flags;
@@ -20,24 +20,24 @@ use memory::Memory;
 pub use patches::{PatchFiles, Phase, keep_patches, show_former_patches};
 pub use programs::{BundleChanges, BundleContents};
 
-/// What the file says of a node.
+/// The settings that the cluster file has for one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OwnSettings {
     pub arguments: Arguments,
     pub patches: PatchFiles,
-    /// `None`: there is no bundle to compare the node with.
+    /// `None` if there is no bundle to compare the node with.
     pub bundle: Option<BundleContents>,
-    /// Further values that the node keeps for whoever has the file, by name.
+    /// Further values, by name, that the node only stores for the `cluster` commands.
     pub fields: BTreeMap<String, String>,
 }
 
-/// Something that the file wants otherwise than the node has it. Secrets are covered.
+/// A value that differs between the cluster file and the node. Secrets are masked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Altered {
     pub name: String,
-    /// `None`: the node does not have it.
+    /// `None` if the node does not have the value.
     pub from: Option<String>,
-    /// `None`: the file does not have it.
+    /// `None` if the cluster file does not have the value.
     pub to: Option<String>,
 }
 
@@ -45,36 +45,36 @@ pub struct Altered {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct OwnChanges {
-    /// Arguments that the kubelet can be restarted with.
+    /// Arguments that can be changed by restarting the kubelet.
     pub arguments: Vec<Altered>,
-    /// Arguments that a node keeps as long as it is one.
+    /// Arguments that cannot be changed while the machine is a node.
     pub fixed_arguments: Vec<Altered>,
     /// An interrupted run has changed the arguments, and the kubelet may still run with the former ones.
     pub awaits_restart: bool,
-    /// Files with patches, each by its digest.
+    /// The changed patch files, with their digests as values.
     pub patches: Vec<Altered>,
     pub bundle: BundleChanges,
-    /// The further values as the node has kept them.
+    /// The stored values of [`OwnSettings::fields`].
     pub fields: BTreeMap<String, String>,
-    /// The node has yet to remember something that needs no change.
+    /// The node's record needs an update, even if the node itself needs no change.
     pub is_news: bool,
 }
 
-/// What a node has got.
+/// The settings to record as received.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Received {
-    /// Everything: it has just become a node.
+    /// All settings, because the machine has just become a node.
     All(OwnSettings),
-    /// Whatever of these settings it has without a change.
+    /// The settings that the node already has, without any change.
     Unchanged(OwnSettings),
-    /// Those of these patches that the phases apply.
+    /// The patches among `files` that `phases` apply.
     Patches { files: PatchFiles, phases: Vec<Phase> },
     /// The programs and images of a bundle.
     Bundle(BundleContents),
 }
 
-/// Compares this node with what the file says of it.
+/// Compares this node with its settings in the cluster file.
 pub async fn compare_own_settings(
     context: Context<'_>,
     settings: &OwnSettings,
@@ -95,7 +95,7 @@ pub async fn compare_own_settings(
     })
 }
 
-/// Remembers what this node has got.
+/// Records the settings that this node has received.
 pub async fn remember_own_settings(context: Context<'_>, received: Received) -> Result<(), NodeError> {
     let mut memory = Memory::load(context.host)?;
     match received {
@@ -127,7 +127,7 @@ async fn compare_bundle(
     }
 }
 
-/// The memory with everything that the node has without a change.
+/// Returns the record, extended by the settings that the node already has without any change.
 fn completed(
     context: Context<'_>,
     memory: Memory,

@@ -1,4 +1,4 @@
-//! The patches that a file gives this node.
+//! The patches that a cluster file sets for this node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -18,10 +18,10 @@ use super::memory::Memory;
 use super::programs::short;
 use crate::node::error::NodeError;
 
-/// The texts of patches, by their paths in their directory.
+/// The contents of patch files, by path relative to the patch directory.
 pub type PatchFiles = BTreeMap<String, String>;
 
-/// Where patches are that were sent to this machine, below the state directory.
+/// The directory for uploaded patches, relative to the state directory.
 const SENT: &str = "fleet/patches";
 
 /// A phase of `upgrade node` that applies patches.
@@ -35,10 +35,10 @@ pub enum Phase {
 }
 
 impl Phase {
-    /// All of them, in the order of an upgrade.
+    /// All phases, in upgrade order.
     pub const ALL: [Self; 4] = [Self::ControlPlane, Self::Kubelet, Self::CoreDns, Self::KubeProxy];
 
-    /// The phase that applies a file; `None`: it is no patch.
+    /// Returns the phase that applies a file, or `None` if the file is not a patch.
     pub fn of(path: &str) -> Option<Self> {
         let name = Path::new(path).file_name()?.to_str()?;
         Some(match PatchFileName::parse(name, Release::newest()).ok()?.ok()?.target {
@@ -52,7 +52,7 @@ impl Phase {
         })
     }
 
-    /// Its name for `--skip-phases`.
+    /// Returns the name for `--skip-phases`.
     pub fn name(self) -> &'static str {
         match self {
             Self::ControlPlane => "control-plane",
@@ -63,15 +63,15 @@ impl Phase {
     }
 }
 
-/// Keeps patches that were sent to this machine, in place of earlier ones, and returns their directory.
+/// Stores uploaded patches, replacing earlier ones, and returns their directory.
 pub fn keep_patches(context: Context<'_>, files: &PatchFiles) -> Result<PathBuf, HostError> {
     let directory = context.state_directory.join(SENT);
     write(context.host, &directory, files)?;
     Ok(directory)
 }
 
-/// Shows the next upgrade which patches have made the manifests, so that it does not take their effects for somebody's changes. This has
-/// to come before other patches are sent.
+/// Saves the patches that produced the current manifests, so that the next upgrade does not mistake their effects for
+/// manual changes. Must be called before new patches are uploaded.
 pub fn show_former_patches(context: Context<'_>) -> Result<(), NodeError> {
     let mut memory = Memory::load(context.host)?;
     let mut former = in_force(context, &memory)?;
@@ -81,12 +81,12 @@ pub fn show_former_patches(context: Context<'_>) -> Result<(), NodeError> {
     Ok(write(context.host, &former_patches_directory(), &former)?)
 }
 
-/// Ends what [`show_former_patches`] has begun.
+/// Removes the patches that [`show_former_patches`] saved.
 pub(super) fn hide_former(host: &dyn Host) -> Result<(), HostError> {
     host.remove_tree(&former_patches_directory(), KeepTop::Remove)
 }
 
-/// The patches that this node has. Earlier releases have left those that they sent last.
+/// Returns the patches applied to this node. Earlier releases kept no record, but left the last uploaded patches.
 pub(super) fn in_force(context: Context<'_>, memory: &Memory) -> Result<PatchFiles, HostError> {
     if let Some(patches) = &memory.patches {
         return Ok(patches.clone());
@@ -96,7 +96,7 @@ pub(super) fn in_force(context: Context<'_>, memory: &Memory) -> Result<PatchFil
     Ok(sent.into_iter().map(text).collect())
 }
 
-/// The files that differ. Only patches of the kubelet concern a worker node.
+/// Returns the patch files that differ. On a worker node, only kubelet patches count.
 pub(super) fn compare(host: &dyn Observe, present: &PatchFiles, wanted: &PatchFiles) -> Vec<Altered> {
     let has_control_plane = this_node::has_control_plane(host);
     let paths: BTreeSet<&String> = present.keys().chain(wanted.keys()).collect();
@@ -109,7 +109,7 @@ pub(super) fn compare(host: &dyn Observe, present: &PatchFiles, wanted: &PatchFi
         .collect()
 }
 
-/// The patches that a node has after these phases have applied new ones.
+/// Returns the patches in effect after `phases` have applied the new ones.
 pub(super) fn after(mut present: PatchFiles, new: PatchFiles, phases: &[Phase]) -> PatchFiles {
     let is_applied = |path: &str| Phase::of(path).is_some_and(|phase| phases.contains(&phase));
     present.retain(|path, _| !is_applied(path));

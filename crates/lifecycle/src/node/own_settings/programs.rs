@@ -1,4 +1,5 @@
-//! How another bundle of the same Kubernetes version differs from what this node has, for example by a newer containerd.
+//! Compares this node with another bundle of the same Kubernetes version, which may have a newer containerd, for
+//! example.
 
 use std::path::PathBuf;
 
@@ -16,17 +17,17 @@ use super::Altered;
 use crate::node::error::NodeError;
 use crate::node::prepare::written_files;
 
-/// The folders of a bundle with programs and units. What is in `/etc` belongs to whoever cares for the node.
+/// The bundle directories with programs and units. `/etc` is left out because it belongs to the administrator.
 const PROGRAMS: [&str; 5] = ["opt/", "usr/bin/", "usr/lib/", "usr/local/", "usr/sbin/"];
 
-/// What matters of a bundle to a node that runs.
+/// The parts of a bundle that matter to a running node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BundleContents {
     /// The Kubernetes version.
     pub version: String,
-    /// As Kubernetes calls it: `amd64`.
+    /// The architecture in Kubernetes' notation, such as `amd64`.
     pub architecture: String,
-    /// Programs, units and images, but not this program: no node is drained for that.
+    /// Programs, units and images. Kubewright itself is left out, because replacing it does not justify a drain.
     files: Vec<Entry>,
 }
 
@@ -40,26 +41,26 @@ impl From<Manifest> for BundleContents {
     }
 }
 
-/// What a bundle has otherwise than a node.
+/// The differences between a bundle and a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct BundleChanges {
-    /// Programs and units, by their places on the node, each with its digest.
+    /// Programs and units by path on the node, with their digests as values.
     pub programs: Vec<Altered>,
-    /// Images, by their names.
+    /// Images by name.
     pub images: Vec<Altered>,
-    /// Programs that differ on a node which does not know its bundle. Somebody may have replaced them with newer ones.
+    /// Programs that differ on a node with no recorded bundle. An administrator may have installed newer ones.
     pub unexplained: Vec<String>,
 }
 
-/// Compares a bundle with the one that this node has got, or else with the node itself.
+/// Compares a bundle with the node's recorded bundle or, without a record, with the node's files.
 pub(super) async fn compare(
     context: Context<'_>,
     received: Option<&BundleContents>,
     wanted: &BundleContents,
 ) -> Result<BundleChanges, NodeError> {
     let host: &dyn Observe = context.host;
-    // Somebody may have upgraded the node by hand since.
+    // A record for another version is ignored, because the node may have been upgraded by hand.
     let received = received.filter(|received| received.version == wanted.version);
     let former = |entry: &Entry| received?.files.iter().find(|former| former.path == entry.path);
     let altered = |name: String, entry: &Entry| Altered {
@@ -71,7 +72,7 @@ pub(super) async fn compare(
     let mut changes = BundleChanges::default();
     let (layout, written) = (Layout::observe(host)?, written_files(context));
     let place = |entry: &Entry| layout.place(entry.path.strip_prefix(ROOT)?);
-    // A container runtime that somebody else has installed is theirs to upgrade.
+    // A container runtime that did not come from a bundle is not upgraded.
     let runtime = wanted.files.iter().find(|entry| entry.path.ends_with("/bin/containerd"));
     let has_runtime = runtime.and_then(place).is_some_and(|path: PathBuf| host.exists(&path));
     for entry in &new {
@@ -99,7 +100,7 @@ pub(super) async fn compare(
     Ok(changes)
 }
 
-/// The container runtime, if there are images for it and it can import them. Other runtimes pull theirs.
+/// Connects to the container runtime if there are images and it can import archives. Other runtimes pull their images.
 async fn image_taker<T>(host: &dyn Observe, images: &[T]) -> Option<Runtime> {
     images.first()?;
     let socket = KubeletSettings::observe(host).cri_socket(host);
@@ -107,7 +108,7 @@ async fn image_taker<T>(host: &dyn Observe, images: &[T]) -> Option<Runtime> {
     Runtime::connect(&socket, Limits::default()).await.ok()
 }
 
-/// As much of a digest as tells two files apart.
+/// Shortens a digest for display.
 pub(super) fn short(digest: &str) -> String {
     digest.chars().take(12).collect()
 }

@@ -1,4 +1,4 @@
-//! Nodes with and without a memory, compared with what a file says.
+//! Compares nodes with and without a record against a cluster file.
 
 use bundle::{Entry, Manifest};
 use cluster::artifacts::layout::{API_SERVER_MANIFEST, KUBELET_FLAGS_ENV};
@@ -30,7 +30,7 @@ fn with_patches(files: &[(&str, &str)]) -> OwnSettings {
     OwnSettings { patches, ..OwnSettings::default() }
 }
 
-/// A bundle whose runc and whose copy of this program have these contents.
+/// Returns settings with a bundle whose runc and Kubewright binaries have the given contents.
 fn with_bundle(version: &str, runc: &str, itself: &str) -> OwnSettings {
     let entry = |(path, content): (&str, &str)| Entry {
         path: format!("root{path}"),
@@ -43,7 +43,7 @@ fn with_bundle(version: &str, runc: &str, itself: &str) -> OwnSettings {
     OwnSettings { bundle: Some(manifest.into()), ..OwnSettings::default() }
 }
 
-/// How a machine differs from the file, after it has got something.
+/// Records `received`, then compares the machine with `settings`.
 fn compare(machine: FakeHost, received: Option<Received>, settings: &OwnSettings) -> OwnChanges {
     let (changes, _) = Testbed::new(machine).run(async |context| {
         if let Some(received) = received {
@@ -82,7 +82,7 @@ fn arguments_that_the_file_has_never_named_stay() {
 #[test]
 fn no_changed_argument_shows_a_secret() {
     for (text, secret) in planted().into_iter().filter(|(text, secret)| !text.starts_with(secret)) {
-        // The kubelet's arguments stand in one line.
+        // The kubelet's arguments are on one line, so skip texts that cannot be written there unchanged.
         if flags::written(&text) == text {
             let changes = compare(node(""), None, &with_arguments(&[("v", &text), ("password", &secret)]));
             assert_eq!(changes.arguments.len(), 2);
@@ -122,7 +122,7 @@ fn a_node_of_an_earlier_release_has_the_patches_that_were_sent_last() {
     let other = with_patches(&[(OF_KUBELET, "a: 2")]);
     assert_eq!(names(&compare(machine(true), None, &other).patches), [OF_SCHEDULER, OF_KUBELET]);
     assert_eq!(names(&compare(machine(false), None, &other).patches), [OF_KUBELET]);
-    // What has been sent is not in force before a phase has applied it.
+    // An uploaded patch takes effect only when a phase has applied it.
     Testbed::new(machine(true)).run(async |context| {
         show_former_patches(context).unwrap();
         keep_patches(context, &other.patches).unwrap();
@@ -148,16 +148,16 @@ fn programs_are_replaced_only_if_the_bundle_has_changed() {
     let nothing = BundleChanges::default();
     assert_eq!(names(&compare(machine("1"), known(), &new).bundle.programs), [RUNC]);
     assert_eq!(compare(machine("1"), known(), &with_bundle("v1.37.0", "1", "2")).bundle, nothing);
-    // Somebody has installed a fix.
+    // An administrator has installed a fix.
     assert_eq!(compare(machine("3"), Some(Received::All(old.clone())), &old).bundle, nothing);
-    // Without a memory, nobody knows which of both is newer.
+    // Without a record, it is unknown which of the two is newer.
     assert_eq!(compare(machine("1"), None, &old).bundle, nothing);
     let unexplained = BundleChanges { unexplained: vec![RUNC.into()], ..BundleChanges::default() };
     assert_eq!(compare(machine("3"), known(), &old).bundle, unexplained);
-    // Somebody has upgraded the node by hand.
+    // The node was upgraded by hand.
     let earlier = Some(Received::All(with_bundle("v1.36.0", "1", "1")));
     assert_eq!(compare(machine("2"), earlier, &new).bundle, nothing);
-    // The container runtime is somebody else's.
+    // The container runtime did not come from a bundle.
     assert_eq!(compare(node(""), known(), &new).bundle, nothing);
 }
 

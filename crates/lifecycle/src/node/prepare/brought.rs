@@ -1,4 +1,4 @@
-//! Packages that preparing a machine has brought, so that they can go again.
+//! Tracks the packages that `node prepare` installed, so that `node unprepare` can remove them.
 
 use std::collections::BTreeSet;
 
@@ -11,18 +11,19 @@ use super::from_packages::{is_asked_for, unpinned};
 use super::needed_packages;
 use crate::node::packages;
 
-/// Packages, and who manages them.
+/// The installed packages and their package manager.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Brought {
     manager: PackageManager,
-    /// Those that were asked for and were not there, and what came with them.
+    /// The requested packages that were missing, and the dependencies installed with them.
     #[serde(default)]
     ours: BTreeSet<String>,
-    /// Notes of earlier releases have this instead: whatever came meanwhile, from others as well.
+    /// Earlier releases recorded this instead of `ours`: every package added since, including those installed by
+    /// others.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     since: BTreeSet<String>,
-    /// Those that are upgraded with the system no longer.
+    /// The packages that `node prepare` held back from system upgrades.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     held: BTreeSet<String>,
 }
@@ -36,13 +37,13 @@ impl Brought {
         self.manager
     }
 
-    /// Notes what is going to be installed beside what is there.
+    /// Records the packages that are about to be installed, except those already present.
     pub fn expect(&mut self, names: &[String], there: &BTreeSet<String>) {
         let names = names.iter().map(|name| unpinned(name)).filter(|name| !there.contains(*name));
         self.ours.extend(names.map(str::to_owned));
     }
 
-    /// Notes what an installation has added to what was there right before.
+    /// Records the packages that an installation added to `before`.
     pub fn settle(&mut self, host: &dyn Observe, before: &BTreeSet<String>) -> Result<(), HostError> {
         self.ours.extend(packages::all(host, self.manager)?.difference(before).cloned());
         Ok(())
@@ -52,7 +53,7 @@ impl Brought {
         self.held.extend(names.iter().cloned());
     }
 
-    /// What would be done to take them away.
+    /// Describes what [`Self::take_away`] would remove.
     pub fn sentences(&self, host: &dyn Observe) -> Result<Vec<String>, HostError> {
         let names = Vec::from_iter(self.removable(host)?);
         Ok((!names.is_empty())
@@ -61,7 +62,7 @@ impl Brought {
             .collect())
     }
 
-    /// Removes what has come, is still there, and is needed by nothing else.
+    /// Removes the recorded packages that are still present and that no other package needs, and releases the holds.
     pub fn take_away(&self, host: &dyn Host) -> Result<(), HostError> {
         let names = Vec::from_iter(self.removable(host)?);
         if !names.is_empty() {
@@ -87,7 +88,7 @@ impl Brought {
         let there = packages::all(host, self.manager)?;
         let automatic = packages::automatic(host, self.manager)?;
         let is_chosen = |name: &String| automatic.as_ref().is_some_and(|automatic| !automatic.contains(name));
-        // What came with others may have been asked for since.
+        // Keep a dependency that the administrator has since installed explicitly.
         let ours = ours.intersection(&there).filter(|name| is_asked_for(name) || !is_chosen(name));
         needed_packages::free(host, self.manager, ours.cloned().collect())
     }
@@ -99,7 +100,7 @@ mod tests {
 
     use super::*;
 
-    /// A machine of Debian's family with these packages.
+    /// Returns a Debian-family machine with these packages.
     fn machine(names: &[&str]) -> FakeHost {
         let package = |name: &&str| format!("Package: {name}\nStatus: install ok installed\n\n");
         let mut machine = FakeHost::ready();
@@ -125,7 +126,7 @@ mod tests {
         // The run was killed.
         check(&brought, &["bash", "containerd", "kubelet", "nginx", "socat"], &["kubelet"]);
         brought.settle(&machine(&["bash", "containerd", "iptables", "kubelet", "socat"]), &before).unwrap();
-        // Somebody has asked for iptables since.
+        // The administrator has since installed iptables explicitly.
         check(&brought, &["iptables", "kubelet", "socat"], &["kubelet", "socat"]);
         check(&brought, &["bash", "containerd", "kubelet", "nginx", "socat"], &["kubelet", "socat"]);
     }

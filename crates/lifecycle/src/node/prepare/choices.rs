@@ -1,4 +1,4 @@
-//! Changes that only those get who ask for them: SELinux that only logs, and iptables of the old kind.
+//! Opt-in changes: permissive SELinux and legacy iptables.
 
 use std::path::Path;
 
@@ -8,13 +8,13 @@ use kubeadm::actions::bundled::error::PrepareError;
 
 use super::step::{Content, Step};
 
-/// What counts from the next boot on.
+/// Sets the SELinux mode for the next boot.
 const SELINUX: &str = "/etc/selinux/config";
-/// Names behind which there are programs of several kinds, and the links that say which.
+/// The programs that have a legacy and an nft variant, selected by the links in [`ALTERNATIVES`].
 const FILTERS: [&str; 4] = ["iptables", "ip6tables", "arptables", "ebtables"];
 const ALTERNATIVES: &str = "/etc/alternatives";
 
-/// What lets SELinux log what it would forbid, now and after the next boot.
+/// Returns the steps that make SELinux permissive, now and after a reboot.
 pub(super) fn permissive(host: &dyn Observe) -> Result<Vec<Step>, PrepareError> {
     let mut steps = Vec::new();
     let found = String::from_utf8_lossy(&host.read(Path::new(SELINUX))?.unwrap_or_default()).into_owned();
@@ -32,7 +32,7 @@ pub(super) fn permissive(host: &dyn Observe) -> Result<Vec<Step>, PrepareError> 
     Ok(steps)
 }
 
-/// What labels programs that go elsewhere than the system's own: there SELinux may let no service start them.
+/// Returns the step that relabels programs outside `/usr`, where SELinux might not let a service start them.
 pub(super) fn labels(host: &dyn Observe, steps: &[Step]) -> Result<Option<Step>, PrepareError> {
     let program = |step: &Step| match step {
         Step::Write { path, mode, .. } if mode & 0o111 != 0 && !path.starts_with("/usr") => {
@@ -46,7 +46,7 @@ pub(super) fn labels(host: &dyn Observe, steps: &[Step]) -> Result<Option<Step>,
     Ok((is_needed && !programs.is_empty()).then_some(Step::Relabel(programs)))
 }
 
-/// What puts the programs of the old kind behind their names.
+/// Returns the steps that select the legacy variants.
 pub(super) fn legacy_iptables(host: &dyn Observe) -> Result<Vec<Step>, PrepareError> {
     let mut steps = Vec::new();
     for name in FILTERS {
@@ -62,7 +62,7 @@ pub(super) fn legacy_iptables(host: &dyn Observe) -> Result<Vec<Step>, PrepareEr
     Ok(steps)
 }
 
-/// The program that somebody has put behind a name; `None`: the distribution has.
+/// Returns the manually selected alternative for `name`, or `None` if the selection is automatic.
 pub(super) fn chosen(host: &dyn Observe, name: &str) -> Result<Option<std::path::PathBuf>, host::HostError> {
     for directory in ["/var/lib/dpkg/alternatives", "/var/lib/alternatives"] {
         let state = host.read(&Path::new(directory).join(name))?.unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What a machine was like before it was prepared, kept on it so that it can be made so again.
+//! The state of a machine before `node prepare`, stored on it so that `node unprepare` can restore it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -24,7 +24,7 @@ use super::step::Step;
 use super::{choices, package_lock};
 use crate::node::packages;
 
-/// What is noted, in a directory with copies of the files that are replaced.
+/// The record. Its directory also holds the backups of replaced files.
 const NOTES: &str = "earlier/notes.json";
 /// Where the runtime, the kubelet and network plugins keep their data.
 const DATA: [&str; 7] = [
@@ -37,44 +37,44 @@ const DATA: [&str; 7] = [
     KUBELET_DIR,
 ];
 
-/// What a machine was like.
+/// The original state of everything that `node prepare` changed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Earlier {
-    /// Files, and where there was one, what it was.
+    /// Each written file with its backup; `None` if the file did not exist.
     files: BTreeMap<PathBuf, Option<Kept>>,
-    /// Directories that were not there.
+    /// Directories that did not exist.
     directories: BTreeSet<PathBuf>,
-    /// Parameters of the kernel.
+    /// The original values of kernel parameters.
     parameters: BTreeMap<String, String>,
     /// Swap space that was in use.
     swap: BTreeSet<PathBuf>,
-    /// Services that did not start at boot.
+    /// Services that were not enabled at boot.
     services: BTreeSet<String>,
-    /// Units that started at boot.
+    /// Units that were enabled at boot.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     disabled: BTreeSet<String>,
-    /// Services of a runtime that somebody else has set up: they go on with their own settings.
+    /// Services of an existing container runtime. They keep running, with their original settings.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     runtime: BTreeSet<String>,
-    /// The runtime was going to be restarted, and no run has come as far: it may not have read its configuration.
+    /// A planned restart of the runtime has not happened yet, so the runtime may not have read its configuration.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     restart_pending: bool,
-    /// Network interfaces that were not there, and will be: the network of the node makes them for its first Pod.
+    /// Network interfaces that did not exist, and that the node's Pod network creates for its first Pod.
     interfaces: BTreeSet<String>,
-    /// Packages that have come.
+    /// The packages that `node prepare` installed.
     #[serde(skip_serializing_if = "Option::is_none")]
     packages: Option<Brought>,
     /// SELinux enforced its policy.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     enforcing: bool,
-    /// Names that several programs have, and which one somebody had chosen.
+    /// The changed alternatives, each with its original manual selection, if any.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     chosen: BTreeMap<String, Option<PathBuf>>,
 }
 
 impl Earlier {
-    /// Reads what was noted; `None`: the machine was not prepared.
+    /// Reads the record. Returns `None` if the machine was not prepared.
     pub fn load(host: &dyn Observe, state: &Path) -> Result<Option<Self>, PrepareError> {
         let path = state.join(NOTES);
         let text = host.read(&path)?;
@@ -82,28 +82,28 @@ impl Earlier {
         text.map(parse).transpose().map_err(|source| PrepareError::Earlier { path, source })
     }
 
-    /// Whether a file is there only because the machine was prepared.
+    /// Whether `node prepare` created the file.
     pub fn has_brought(&self, path: &Path) -> bool {
         self.files.get(path).is_some_and(Option::is_none)
     }
 
-    /// Whether preparing the machine has written a file.
+    /// Whether `node prepare` created or replaced the file.
     pub fn has_written(&self, path: &Path) -> bool {
         self.files.contains_key(path)
     }
 
-    /// Whether the runtime has yet to be restarted after an earlier run.
+    /// Whether an earlier run left a restart of the runtime pending.
     pub fn awaits_restart(&self) -> bool {
         self.restart_pending
     }
 
-    /// Notes that the runtime has read its configuration.
+    /// Records that the runtime has been restarted.
     pub fn restarted(&mut self, host: &dyn Host, state: &Path) -> Result<(), PrepareError> {
         self.restart_pending = false;
         self.store(host, state)
     }
 
-    /// Notes what steps are going to change, before they do. What was noted before counts.
+    /// Records the current state of everything that `steps` will change. Existing entries are kept.
     pub fn note(&mut self, host: &dyn Host, state: &Path, steps: &[Step]) -> Result<(), PrepareError> {
         let directory = state.join("earlier");
         host.create_directories(&directory, 0o700)?;
@@ -152,7 +152,7 @@ impl Earlier {
         self.packages.get_or_insert_with(|| Brought::by(manager))
     }
 
-    /// Installs packages once nobody else changes any, and notes which ones come: what others bring is theirs.
+    /// Waits for the package manager's lock, installs packages, and records only those that this installation added.
     pub fn install(
         &mut self,
         context: Context<'_>,
@@ -170,7 +170,7 @@ impl Earlier {
         self.brought_by(manager).expect(names, &before);
         self.store(host, state)?;
         let installed = act(PackageAction::Install(names));
-        // One that fails may have installed some of them.
+        // A failed installation may still have installed some packages.
         let settled = self.brought_by(manager).settle(host, &before);
         let stored = self.store(host, state);
         installed?;
@@ -184,7 +184,7 @@ impl Earlier {
         Ok(host.write_file(&FileSpec::new(&state.join(NOTES), 0o600, &text))?)
     }
 
-    /// What would be done to bring it back.
+    /// Describes what [`Self::bring_back`] would do.
     pub fn sentences(&self, host: &dyn Observe) -> Result<Vec<String>, HostError> {
         let services = self.services.iter().map(|service| {
             if self.runtime.contains(service) {
@@ -212,13 +212,14 @@ impl Earlier {
         Ok(files.chain(settings).chain(runtime).collect())
     }
 
-    /// Brings it back. Whatever fails, the rest is done, and this program and its notes stay to try again. Returns what is in the place
-    /// of a file and is none: nobody has made it by preparing the machine, so it stays.
+    /// Restores the original state. If a step fails, the others still run, and Kubewright and its record stay for a
+    /// retry. Returns the paths that are no longer regular files. They are kept, because `node prepare` did not create
+    /// them.
     pub fn bring_back(&self, context: Context<'_>, state: &Path) -> Result<Vec<PathBuf>, PrepareError> {
         let host = context.host;
         self.sentences(host)?.iter().for_each(|sentence| context.tell(doing(sentence)));
         for service in &self.services {
-            // It may be gone after an earlier run that was killed.
+            // Errors are only logged, because an interrupted run may already have removed the service.
             if !self.runtime.contains(service) {
                 note(context, host.service(ServiceAction::Stop, service));
             }
@@ -236,7 +237,7 @@ impl Earlier {
                 package_lock::wait(context, packages.manager()).and_then(|()| packages.take_away(host));
             gone.unwrap_or_else(|e| failed(&mut failures, e));
         }
-        // What was replaced comes back once the packages are gone that have it as well.
+        // Restore replaced files only now, because removing a package could delete them again.
         for (path, kept) in replaced {
             left.extend(restore(context, path, kept.as_ref()).unwrap_or_else(|e| failed(&mut failures, e)));
         }
@@ -280,7 +281,8 @@ impl Earlier {
         Ok(left)
     }
 
-    /// Removes directories that have come, with the data of components and without those of others. Returns what could not be done.
+    /// Removes the directories that did not exist before, if they are empty or hold only component data. Returns the
+    /// errors.
     fn remove_directories(&self, host: &dyn Host) -> Vec<HostError> {
         let mut failures = Vec::new();
         let kubelet = Path::new(KUBELET_DIR);
@@ -302,18 +304,18 @@ impl Earlier {
     }
 }
 
-/// Whether a file is this program, under one of its names.
+/// Whether the file is Kubewright itself, under any of its names.
 fn is_itself(path: &Path) -> bool {
     ITSELF.iter().any(|own| Path::new(own).file_name() == path.file_name())
 }
 
-/// Keeps in mind what could not be done.
+/// Collects an error, and returns a default value so that the caller can continue.
 fn failed<T: Default>(failures: &mut Vec<HostError>, failure: HostError) -> T {
     failures.push(failure);
     T::default()
 }
 
-/// Fails with the last of several failures, and tells the others.
+/// Returns the last error, and prints the others as warnings.
 fn report(context: Context<'_>, mut failures: Vec<HostError>) -> Result<(), HostError> {
     let Some(last) = failures.pop() else { return Ok(()) };
     let others = failures.iter().map(|failure| Diagnostic::of(failure).one_line());
@@ -455,7 +457,7 @@ mod tests {
         assert!(testbed.warnings()[0].ends_with("/etc/a.before-kubewright"));
     }
 
-    /// The first release noted links as if nothing had been there, and removed them.
+    /// The first release recorded symlinks as missing files, and later removed them.
     #[test]
     fn notes_of_the_first_release_are_read_and_cost_no_links() {
         let notes = r#"{

@@ -1,5 +1,5 @@
-//! A containerd that reads its configuration elsewhere: systems that come as an image have it where nobody can write. It gets a copy in the
-//! usual place.
+//! Handles a containerd with a non-default configuration path. Image-based systems keep that file on a read-only file
+//! system, so containerd gets a copy at the default path.
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -17,19 +17,19 @@ use super::step::{Content, Step};
 /// The flags that name the configuration.
 const FLAGS: [&str; 2] = ["--config", "-c"];
 
-/// A running containerd with another configuration than the usual one.
+/// A running containerd with a non-default configuration path.
 pub(super) struct Elsewhere {
-    /// The file that it reads.
+    /// The file that containerd currently reads.
     pub config: PathBuf,
-    /// The command that lets it read the usual one.
+    /// containerd's command line, changed to use the default path.
     command: Vec<OsString>,
 }
 
 impl Elsewhere {
-    /// Asks the running service.
+    /// Inspects the command line of the running service.
     pub fn observe(host: &dyn Observe) -> Result<Option<Self>, PrepareError> {
         let process = host.query(Query::ServiceProcess(CONTAINERD))?.stdout;
-        // There is none with the number 0.
+        // systemd reports PID 0 for a service that is not running.
         let Some(process) = process.trim().parse::<u32>().ok().filter(|process| *process > 0) else {
             return Ok(None);
         };
@@ -38,7 +38,7 @@ impl Elsewhere {
         Ok(replace(&words).map(|(config, command)| Self { config, command }))
     }
 
-    /// Tells the service of the usual file.
+    /// Returns the step that writes a systemd drop-in with the changed command line.
     pub fn tell(&self) -> Step {
         let text = format!("[Service]\nExecStart=\nExecStart={}\n", command_line(&self.command));
         Step::Write {
@@ -49,7 +49,7 @@ impl Elsewhere {
     }
 }
 
-/// The configuration that these words name if it is not the usual one, and the words that name that.
+/// If the command line names a non-default configuration, returns that path and the command line with the default path.
 fn replace(words: &[&[u8]]) -> Option<(PathBuf, Vec<OsString>)> {
     let mut found = None;
     let mut is_next = false;

@@ -1,4 +1,4 @@
-//! What a machine is like that is to be prepared.
+//! The current state of a machine that is to be prepared.
 
 use std::path::{Path, PathBuf};
 
@@ -11,43 +11,42 @@ use kubeadm::actions::node::containerd::{self, Needs};
 use super::parameters::{self, Parameter};
 use super::{sign_of_use, swap};
 
-/// Parameters of the kernel that the network of Pods needs, where there are such.
+/// The kernel parameters that Pod networking needs, if the kernel has them.
 const PARAMETERS: [(&str, &str); 3] = [
     ("net.ipv4.ip_forward", "1"),
     ("net.bridge.bridge-nf-call-iptables", "1"),
     ("net.bridge.bridge-nf-call-ip6tables", "1"),
 ];
-/// The same for addresses of IPv6. `init` looks at this one.
+/// The additional parameter for IPv6, which `init` checks.
 const PARAMETERS_OF_IPV6: [(&str, &str); 1] = [("net.ipv6.conf.default.forwarding", "1")];
-/// Modules of the kernel, with what is there once they are loaded.
+/// The required kernel modules, each with a path that exists once it is loaded.
 pub(in crate::node) const MODULES: [(&str, &str); 2] =
     [("overlay", "/sys/module/overlay"), ("br_netfilter", "/proc/sys/net/bridge")];
-/// The bit of CAP_SYS_RESOURCE, without which nobody can protect a process from the end of memory.
+/// The bit of CAP_SYS_RESOURCE, which is needed to protect a process from the OOM killer.
 const SYS_RESOURCE: u64 = 1 << 24;
 
-/// What a machine is like.
 #[derive(Clone, Debug)]
 pub(super) struct Facts {
-    /// A cluster needs what runs here.
+    /// The machine is a node or runs an etcd member.
     pub is_in_use: bool,
     /// Swap space in use.
     pub swap: Vec<PathBuf>,
     /// Modules that are not loaded.
     pub modules: Vec<&'static str>,
-    /// Parameters with other values than they need to have.
+    /// Kernel parameters that have the wrong value.
     pub parameters: Vec<Parameter>,
-    /// Containers cannot be protected from the end of memory, which a runtime has to know.
+    /// CAP_SYS_RESOURCE is missing, so the runtime must be configured not to lower the OOM scores of containers.
     pub no_sys_resource: bool,
     pub runtime_runs: bool,
-    /// The release of containerd, if somebody has asked it.
+    /// The version of containerd, if it has been queried.
     pub containerd: Option<String>,
-    /// Runtimes that listen.
+    /// The sockets on which a container runtime listens.
     pub runtimes: Vec<&'static str>,
-    /// containerd is told of registries by files.
+    /// containerd has per-registry configuration files.
     pub has_registries: bool,
     /// Services that start at boot.
     pub enabled: Vec<&'static str>,
-    /// What must not be the same on any other node.
+    /// Values that must be unique to each node.
     pub identity: Vec<String>,
 }
 
@@ -55,13 +54,12 @@ pub(super) struct Facts {
 const SERVICES: [&str; 2] = [CONTAINERD, "kubelet"];
 pub(super) const CONTAINERD: &str = "containerd";
 
-/// Those of these that are needed everywhere, and for addresses of IPv6.
+/// Returns the required kernel parameters, including those for IPv6 if `has_ipv6` is set.
 pub(in crate::node) fn parameters(has_ipv6: bool) -> impl Iterator<Item = (&'static str, &'static str)> {
     PARAMETERS.into_iter().chain(PARAMETERS_OF_IPV6.into_iter().filter(move |_| has_ipv6))
 }
 
 impl Facts {
-    /// Looks at the machine.
     pub fn observe(host: &dyn Observe, has_ipv6: bool) -> Result<Self, PrepareError> {
         if host.service_manager() != Some(ServiceManager::Systemd) {
             return Err(PrepareError::NoSystemd);
@@ -91,40 +89,40 @@ impl Facts {
         })
     }
 
-    /// What the configuration of containerd has to say here if it is that of a bundle.
+    /// Returns the settings needed in a containerd configuration that comes from a bundle.
     pub fn runtime_needs(&self) -> Needs {
         let Self { no_sys_resource: restricted_scores, has_registries, is_in_use: keeps_driver, .. } = *self;
         Needs { pause: None, restricted_scores, has_registries, keeps_driver }
     }
 
-    /// The same if it comes from somebody else.
+    /// Returns the settings needed in a containerd configuration from any other source.
     pub fn needs_of_others(&self) -> Needs {
         Needs { pause: Some(Release::newest().pause), ..self.runtime_needs() }
     }
 
-    /// Where another runtime than containerd listens, which will serve the kubelet.
+    /// Returns the socket of the runtime that will serve the kubelet, unless that runtime is containerd.
     pub fn other_runtime(&self) -> Option<&'static str> {
         Some(serving(&self.runtimes)).filter(|endpoint| *endpoint != cri::endpoint::CONTAINERD)
     }
 
-    /// The services of a node here.
+    /// Returns the services that this node needs.
     pub fn services(&self) -> &'static [&'static str] {
         if self.other_runtime().is_some() { &SERVICES[1..] } else { &SERVICES }
     }
 }
 
-/// The runtime that serves the kubelet where these listen.
+/// Chooses the runtime for the kubelet among those that are running.
 pub(super) fn serving(runtimes: &[&'static str]) -> &'static str {
     use cri::endpoint::{CONTAINERD, CRI_DOCKERD};
     match runtimes {
-        // Docker brings this containerd, and nobody adds an adapter for Docker who means something else.
+        // This containerd comes with Docker. An administrator who installed cri-dockerd intends to use Docker.
         [CONTAINERD, CRI_DOCKERD] => CRI_DOCKERD,
         [other, ..] if !runtimes.contains(&CONTAINERD) => other,
         _ => CONTAINERD,
     }
 }
 
-/// Modules that Pods need and that are not loaded. What a kernel has built in is always there.
+/// Returns the required modules that are neither loaded nor built into the kernel.
 pub(in crate::node) fn missing_modules(host: &dyn Observe) -> Result<Vec<&'static str>, HostError> {
     let release = host.facts()?.kernel_release;
     let built_in = host.read(&Path::new("/lib/modules").join(release.trim()).join("modules.builtin"))?;
@@ -145,10 +143,10 @@ fn lacks_sys_resource(status: &str) -> bool {
     effective.is_some_and(|mask| mask & SYS_RESOURCE == 0)
 }
 
-/// How the address of a network interface begins among what must not be the same on two nodes.
+/// The prefix of a MAC address in the list of values that must be unique to each node.
 pub const INTERFACE: &str = "MAC address of ";
 
-/// What must not be the same on two nodes.
+/// Returns the values that must be unique to each node: MAC addresses and the product UUID.
 pub(in crate::node) fn identity(host: &dyn Observe) -> Vec<String> {
     let read = |path: PathBuf| {
         let bytes = host.read(&path).ok()??;
@@ -158,7 +156,7 @@ pub(in crate::node) fn identity(host: &dyn Observe) -> Vec<String> {
     let names = host.list(interfaces).ok().flatten().unwrap_or_default();
     let address = |name: &std::ffi::OsString| {
         let address = read(interfaces.join(name).join("address"))?;
-        // Tunnels have none, which the kernel shows as zeros.
+        // Tunnels have no MAC address, which the kernel shows as zeros.
         let is_real = address.contains(|c| !matches!(c, '0' | ':' | '.'));
         is_real.then(|| format!("{INTERFACE}{}: {address}", name.to_string_lossy()))
     };

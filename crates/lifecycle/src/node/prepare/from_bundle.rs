@@ -1,4 +1,4 @@
-//! Programs, units and images of a bundle, as far as they are not there.
+//! Plans the installation of a bundle's missing programs, units and images.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use super::facts::Facts;
 use super::runtime;
 use super::step::{Content, Step};
 
-/// What writes the files that are missing or others.
+/// Returns the steps that write missing or differing files.
 pub(super) fn programs(
     host: &dyn Observe,
     package: &Arc<Package>,
@@ -44,7 +44,7 @@ pub(super) fn programs(
         }
         steps.extend(write(host, package, facts, path, entry)?);
     }
-    // People edit it, so it gets no more than what is missing.
+    // Administrators edit containerd's configuration, so only missing settings are added.
     if has_config && facts.other_runtime().is_none() {
         let was_written = earlier.is_some_and(|earlier| earlier.has_written(config));
         let is_ours = is_configured && was_written && !has_runtime;
@@ -54,13 +54,13 @@ pub(super) fn programs(
     Ok(steps)
 }
 
-/// Whether a runtime serves this machine that did not come from a bundle.
+/// Whether the machine runs a container runtime that did not come from a bundle.
 fn has_runtime(package: &Package, facts: &Facts, earlier: Option<&Earlier>) -> bool {
     let was_written = |program: PathBuf| earlier.is_some_and(|earlier| earlier.has_written(&program));
     !facts.runtimes.is_empty() && !package.place_of_runtime().is_some_and(was_written)
 }
 
-/// What imports the images that the runtime lacks.
+/// Returns the steps that import the images that the runtime lacks.
 pub(super) async fn images(host: &dyn Observe, package: &Arc<Package>, facts: &Facts) -> Vec<Step> {
     let mut steps = Vec::new();
     let Some(runtime) = runtime::image_taker(host, facts).await else { return steps };
@@ -73,7 +73,7 @@ pub(super) async fn images(host: &dyn Observe, package: &Arc<Package>, facts: &F
     steps
 }
 
-/// Whether the shell finds a program of this name already.
+/// Whether a program of this name exists in the default search path or in the target directory.
 fn is_installed(host: &dyn Observe, program: &Path) -> Result<bool, HostError> {
     let Some(name) = program.file_name() else { return Ok(false) };
     for directory in DEFAULT_SEARCH_PATH.split(':').map(Path::new).chain(program.parent()) {
@@ -84,7 +84,7 @@ fn is_installed(host: &dyn Observe, program: &Path) -> Result<bool, HostError> {
     Ok(false)
 }
 
-/// What is to be written for a file of the bundle, unless it is there.
+/// Returns the step that writes one file of the bundle, or `None` if the file is up to date.
 fn write(
     host: &dyn Observe,
     package: &Arc<Package>,
@@ -125,12 +125,12 @@ mod tests {
 
     use super::*;
 
-    /// What is done on a machine with a bundle of these files.
+    /// Returns the planned steps for a bundle with these files.
     fn planned(machine: FakeHost, files: &[&str], layout: Layout, earlier: Option<&str>) -> Vec<Step> {
         with_bundle(machine, files, layout, earlier, |_, steps| steps)
     }
 
-    /// What is written of a bundle with these files.
+    /// Returns the files that would be written for a bundle with these files.
     fn written(
         machine: FakeHost,
         files: &[&str],
@@ -198,7 +198,7 @@ mod tests {
         check(&[], None, &["/usr/bin/kubeadm", "/usr/bin/kubewright"]);
         check(&["/usr/local/bin/kubewright"], None, &["/usr/bin/kubeadm"]);
         check(&["/usr/bin/kubeadm", "/usr/bin/kubewright"], None, &[]);
-        // That of an earlier bundle is replaced.
+        // A Kubewright binary from an earlier bundle is replaced.
         let notes = r#"{ "files": { "/usr/bin/kubewright": null } }"#;
         check(&["/usr/bin/kubeadm", "/usr/bin/kubewright"], Some(notes), &["/usr/bin/kubewright"]);
     }
@@ -228,7 +228,7 @@ mod tests {
         check(&[], None, &all);
         check(&["/var/run/containerd/containerd.sock"], None, &all[..1]);
         check(&["/var/run/crio/crio.sock"], None, &all[..1]);
-        // That of an earlier bundle is replaced.
+        // A containerd from an earlier bundle is replaced.
         let notes = r#"{ "files": { "/usr/local/bin/containerd": null } }"#;
         check(&["/var/run/containerd/containerd.sock"], Some(notes), &all);
     }
@@ -246,7 +246,7 @@ mod tests {
                 .collect::<Vec<_>>()
         };
         assert_eq!(steps(machine.clone(), Some(notes)), [] as [&str; 0]);
-        // What somebody else has written may not serve kubelets.
+        // A configuration from another source may not work for Kubernetes.
         assert_eq!(steps(machine, None), ["configure containerd for Kubernetes"]);
     }
 

@@ -1,4 +1,4 @@
-//! Programs from the packages of the distribution, and from the repository that Kubernetes has for each minor version.
+//! Installs programs from the distribution's packages and from the Kubernetes repository for a minor version.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -16,50 +16,51 @@ use crate::node::packages;
 
 /// Where Kubernetes publishes packages.
 pub const PUBLISHED: &str = "https://pkgs.k8s.io/core:/stable:";
-/// What every node needs; the program itself takes the place of kubeadm.
+/// The packages that every node needs. Kubewright replaces the kubeadm package.
 const NEEDED: [&str; 3] = ["kubelet", "kubectl", "kubernetes-cni"];
 const CRICTL: &str = "cri-tools";
-/// Where distributions with rpm have keys.
+/// The path of the repository key on rpm-based distributions.
 const RPM_KEY: &str = "/etc/pki/rpm-gpg/RPM-GPG-KEY-kubernetes";
-/// What an upgrade of the system is to leave alone.
+/// The packages that a system upgrade must skip.
 const EXCLUDED: &str = "kubelet kubeadm kubectl cri-tools kubernetes-cni";
-/// A key is small, and comes from the place that packages come from.
-const KEY_LIMIT: Duration = Duration::from_secs(30);
-/// Where the packages kubeadm and kubewright-kubeadm have what tells systemd how to start a kubelet, and where it is written without them.
+/// The timeout for downloading the repository key, a small file on the package server.
+const KEY_DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
+/// The paths of the kubelet's systemd drop-in. The packages kubeadm and kubewright-kubeadm install one. If none exists,
+/// the first path is written.
 const DROP_INS: [&str; 2] = [
     "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf",
     "/usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf",
 ];
 
-/// The packages of a Kubernetes release, and who publishes them.
+/// The package repository for a Kubernetes version.
 #[derive(Clone, Debug)]
 pub struct Repository {
-    /// Where there is a directory for each minor version.
+    /// The base URL, with one directory per minor version.
     pub address: String,
-    /// A minor version, `v1.37`, of which the newest patch release is installed, or one of those.
+    /// A patch version, or a minor version such as `v1.37` for its latest patch release.
     pub version: String,
-    /// The key that signs packages; `None`: the one beside them.
+    /// The file with the signing key; `None` to download the key from the repository.
     pub key: Option<PathBuf>,
-    /// `crictl` as well.
+    /// Also install `crictl`.
     pub has_crictl: bool,
 }
 
-/// What is to be installed, and by whom.
+/// The packages to install, and the package manager to use.
 pub(super) struct Packages {
     manager: PackageManager,
     family: Family,
-    /// The package of the runtime in this distribution.
+    /// The distribution's package name for the container runtime.
     runtime: &'static str,
-    /// Files that make the repository known.
+    /// The files that configure the repository.
     files: Vec<(PathBuf, Vec<u8>)>,
-    /// `1.37.2`, if it has to be that one.
+    /// The exact version, such as `1.37.2`, if one was requested.
     patch: Option<String>,
     has_crictl: bool,
     pub version: String,
 }
 
 impl Packages {
-    /// Finds out who installs packages here, and gets the key of the repository.
+    /// Detects the package manager and fetches the repository key.
     pub async fn open(context: Context<'_>, repository: &Repository) -> Result<Self, PrepareError> {
         let host = context.host;
         let distribution = Distribution::observe(host)?;
@@ -81,7 +82,7 @@ impl Packages {
         Ok(Self { manager, family: distribution.family, runtime, files, patch, has_crictl, version })
     }
 
-    /// What installs the packages that are missing, and lets the runtime serve a kubelet.
+    /// Returns the steps that install missing packages and configure the runtime for Kubernetes.
     pub fn programs(&self, host: &dyn Observe, facts: &Facts) -> Result<Vec<Step>, PrepareError> {
         let installed = packages::complete(host, self.manager)?;
         let is_missing = |name: &&str| !installed.contains(*name);
@@ -115,7 +116,7 @@ impl Packages {
         Ok(steps)
     }
 
-    /// The files of other repositories say themselves what they exclude.
+    /// Returns the step that holds packages with apt or zypper. For dnf and yum, the repository file excludes them.
     fn hold(&self, host: &dyn Observe) -> Result<Option<Step>, HostError> {
         if !matches!(self.manager, PackageManager::Apt | PackageManager::Zypper) {
             return Ok(None);
@@ -127,7 +128,7 @@ impl Packages {
         Ok((!names.is_empty()).then_some(Step::Hold { manager: self.manager, names }))
     }
 
-    /// A package in the version that is wanted, in the words of its manager.
+    /// Returns the package name with the requested version, in the package manager's syntax.
     fn pinned(&self, name: &str) -> String {
         match &self.patch {
             Some(patch) if NEEDED[..2].contains(&name) => match self.manager {
@@ -140,18 +141,18 @@ impl Packages {
     }
 }
 
-/// The name of a package, without the version that is wanted.
+/// Returns the package name without a version.
 pub(super) fn unpinned(package: &str) -> &str {
     let is_it = |name: &&str| package.strip_prefix(name).is_some_and(|rest| rest.starts_with(['=', '-']));
     NEEDED[..2].iter().copied().find(is_it).unwrap_or(package)
 }
 
-/// Whether preparing a machine may ask for a package.
+/// Whether `node prepare` ever installs this package explicitly.
 pub(super) fn is_asked_for(name: &str) -> bool {
     NEEDED.into_iter().chain([CRICTL]).chain(RUNTIME_PACKAGES).any(|asked| asked == name)
 }
 
-/// That of the distribution, if it is there.
+/// Returns the distribution's package manager, if it is installed.
 fn choose_manager(host: &dyn Observe, distribution: &Distribution) -> Result<PackageManager, PrepareError> {
     let found = PackageManager::found(host);
     let fits = |manager: &PackageManager| match distribution.family {
@@ -165,7 +166,7 @@ fn choose_manager(host: &dyn Observe, distribution: &Distribution) -> Result<Pac
     found.iter().copied().find(fits).ok_or_else(none)
 }
 
-/// The minor version, and the patch release if one is named: `v1.37`, `1.37.2`.
+/// Returns the minor version and, if one is given, the patch version: `v1.37`, `1.37.2`.
 fn parse_version(text: &str) -> Option<(String, Option<String>)> {
     let numbers = text.trim().trim_start_matches('v');
     let parts: Vec<&str> = numbers.split('.').collect();
@@ -175,16 +176,17 @@ fn parse_version(text: &str) -> Option<(String, Option<String>)> {
         .then(|| (format!("v{}.{}", parts[0], parts[1]), (parts.len() == 3).then(|| numbers.to_owned())))
 }
 
-/// The key that signs packages: a file, or what is published beside them.
+/// Reads the signing key from `file`, or else from the repository.
 async fn key(context: Context<'_>, file: Option<&Path>, address: &str) -> Result<Vec<u8>, PrepareError> {
     let path = file.or_else(|| address.strip_prefix("file://").map(Path::new));
     match path {
         Some(path) => context.host.read(path)?.ok_or_else(|| PrepareError::NoKey { path: path.to_owned() }),
-        None => Ok(context.fetch(address, KEY_LIMIT).await?.into_bytes()),
+        None => Ok(context.fetch(address, KEY_DOWNLOAD_TIMEOUT).await?.into_bytes()),
     }
 }
 
-/// apt trusts a key for one repository alone, and knows by its name whether it is armored.
+/// Returns the key and the source list for apt. The key is trusted for this repository only, and its extension tells
+/// apt whether it is armored.
 fn for_apt(place: &str, key: Vec<u8>) -> Vec<(PathBuf, Vec<u8>)> {
     let kind = if key.starts_with(b"-----BEGIN") { "asc" } else { "gpg" };
     let keyring = format!("/etc/apt/keyrings/kubernetes-apt-keyring.{kind}");
@@ -192,7 +194,8 @@ fn for_apt(place: &str, key: Vec<u8>) -> Vec<(PathBuf, Vec<u8>)> {
     vec![(keyring.into(), key), ("/etc/apt/sources.list.d/kubernetes.list".into(), list.into())]
 }
 
-/// Package managers of rpm would fetch the key themselves, however the repository is reached, so they get a file.
+/// Returns the key and the repository file for rpm-based managers. The key is a local file, because they would
+/// otherwise download it themselves, even over an insecure connection.
 fn for_rpm(manager: PackageManager, place: &str, key: Vec<u8>) -> Vec<(PathBuf, Vec<u8>)> {
     let directory = match manager {
         PackageManager::Zypper => "/etc/zypp/repos.d",
@@ -213,7 +216,7 @@ fn is_any(host: &dyn Observe, paths: &[&str]) -> Result<bool, HostError> {
     Ok(false)
 }
 
-/// What the package kubeadm would bring.
+/// Returns the drop-in that the kubeadm package would install.
 fn drop_in(family: Family) -> String {
     let arguments = match family {
         Family::RedHat | Family::Suse => "/etc/sysconfig/kubelet",
@@ -243,7 +246,7 @@ mod tests {
         Repository { address, version: version.to_owned(), key: None, has_crictl: false }
     }
 
-    /// What would be done, and the files that would be written.
+    /// Returns the planned steps and the files that would be written.
     fn planned(machine: FakeHost, version: &str) -> Result<(Vec<String>, Vec<String>), String> {
         let testbed = Testbed::new(machine);
         let (steps, _) = testbed.run(async |context| {
@@ -296,7 +299,7 @@ mod tests {
         assert!(files[2].contains("EnvironmentFile=-/etc/sysconfig/kubelet\n"));
     }
 
-    /// Whoever is on the way to a repository without encryption would choose the key, too.
+    /// Over plain HTTP, an attacker on the network path could replace the key as well as the packages.
     #[test]
     fn a_key_comes_by_https_or_from_a_file() {
         for (program, id) in [("apt-get", "debian"), ("dnf", "fedora"), ("zypper", "sles")] {

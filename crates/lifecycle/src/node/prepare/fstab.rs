@@ -1,24 +1,25 @@
-//! The table of file systems, with swap space that stays off at boot. Everything else in it stays, whatever its encoding is.
+//! Edits `/etc/fstab` so that swap stays off at boot. All other content is preserved, whatever its encoding.
 //!
-//! The lines go on to count: where the table names no swap space, systemd turns on the partitions that it finds by their type
-//! (systemd-gpt-auto-generator(8)).
+//! Swap lines get `noauto` instead of being commented out: if fstab lists no swap, systemd activates the partitions
+//! that it finds by type (systemd-gpt-auto-generator(8)).
 
 use std::ops::Range;
 
-/// Others write it as well, for as long as the machine lives.
+/// Administrators and other tools also edit this file, at any time.
 pub(super) const PATH: &str = "/etc/fstab";
-/// What the first release has put before such lines, so that they did not count.
+/// The prefix with which the first release commented out swap lines.
 const FORMER: &[u8] = b"# kubewright: ";
-/// Keeps swap space off at boot. The second one means nothing to programs, and tells where the first one comes from.
+/// The options that keep swap off at boot. Programs ignore `x-kubewright`, which marks who added `noauto`.
 const OFF: &str = "noauto,x-kubewright";
-/// The same in a line that was not there.
+/// The options of a line that Kubewright added.
 const ADDED: &str = "noauto,x-kubewright.added";
 
-/// The table with all swap space off at boot; `None`: it is so. A partition that systemd would find needs a line.
+/// Returns the table with all swap off at boot, or `None` if nothing changes. If the table lists no swap, `partition`
+/// gets a line so that systemd does not activate it.
 pub(super) fn without_swap(table: &[u8], partition: Option<&str>) -> Option<Vec<u8>> {
     let mut edited = Vec::new();
     for line in lines(table) {
-        // Once they count, systemd does not look for partitions.
+        // Uncomment the first release's lines, so that systemd does not search for swap partitions.
         let line = line.strip_prefix(FORMER).filter(|_| partition.is_some()).unwrap_or(line);
         edited.extend(if turns_on_swap(line) { off(line) } else { line.to_vec() });
     }
@@ -31,7 +32,7 @@ pub(super) fn without_swap(table: &[u8], partition: Option<&str>) -> Option<Vec<
     (edited != table).then_some(edited)
 }
 
-/// The table with all swap space that has been on at boot before.
+/// Returns the table with Kubewright's changes undone.
 pub(super) fn with_swap(table: &[u8]) -> Vec<u8> {
     let mut restored = Vec::new();
     for line in lines(table) {
@@ -46,7 +47,7 @@ pub(super) fn with_swap(table: &[u8]) -> Vec<u8> {
         }
         let kept = options.strip_suffix(OFF.as_bytes()).map(|kept| kept.strip_suffix(b",").unwrap_or(kept));
         match kept {
-            // Where there were no options, a space was put before them.
+            // The line had no options, so also remove the space that was added before them.
             Some(b"") => restored.extend([&line[..place.start - 1], &line[place.end..]].concat()),
             Some(kept) => restored.extend([&line[..place.start], kept, &line[place.end..]].concat()),
             None => restored.extend(line),
@@ -64,7 +65,7 @@ fn lines(table: &[u8]) -> impl Iterator<Item = &[u8]> {
     table.split_inclusive(|byte| *byte == b'\n')
 }
 
-/// Where the fields of a line are: device, place, type, options, and two numbers.
+/// Returns the byte ranges of a line's fields: device, mount point, type, options, and two numbers.
 fn fields(line: &[u8]) -> Vec<Range<usize>> {
     let mut fields = Vec::new();
     let mut start = 0;
@@ -86,7 +87,7 @@ fn is_swap(line: &[u8]) -> bool {
 fn turns_on_swap(line: &[u8]) -> bool {
     let options = fields(line).get(3).map(|place| &line[place.clone()]).unwrap_or_default();
     let mut words = options.split(|byte| *byte == b',').rev();
-    // The last one counts.
+    // The last of `auto` and `noauto` wins.
     is_swap(line) && words.find(|word| [&b"auto"[..], b"noauto"].contains(word)) != Some(b"noauto")
 }
 
@@ -105,7 +106,7 @@ mod tests {
 
     const PARTITION: Option<&str> = Some("11ee-22");
 
-    /// What a table becomes, after which it stays as it is; and it comes back.
+    /// Checks the edited table, that a second edit changes nothing, and that the edit can be undone.
     #[track_caller]
     fn check(table: &[u8], partition: Option<&str>, expected: &[u8]) {
         let edited = without_swap(table, partition).unwrap_or(table.to_vec());

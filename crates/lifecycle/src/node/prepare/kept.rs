@@ -1,4 +1,4 @@
-//! A file that was replaced when the machine was prepared, and its way back.
+//! Backs up and restores the files that `node prepare` replaces.
 
 use std::path::{Path, PathBuf};
 
@@ -10,17 +10,17 @@ use serde::{Deserialize, Serialize};
 
 use super::fstab;
 
-/// A file that was replaced.
+/// The backup of a replaced file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Kept {
     mode: u32,
     pub copy: PathBuf,
-    /// The numbers of its user and group. Notes of the first release lack them, and root owns what they bring back.
+    /// The UID and GID. Records of the first release lack them, so those files are restored as owned by root.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     owner: Option<(u32, u32)>,
 }
 
-/// Copies a file that is going to be replaced. Nothing else than a file is.
+/// Backs up a file before it is replaced. Only regular files are ever replaced.
 pub(super) fn keep(
     host: &dyn Host,
     directory: &Path,
@@ -34,7 +34,7 @@ pub(super) fn keep(
     Ok(Some(Kept { mode: info.mode, copy, owner: Some((info.uid, info.gid)) }))
 }
 
-/// Makes a file what it was. Returns its path if something is there that is no file, and stays.
+/// Restores a file. If the path is no longer a regular file, leaves it alone and returns it.
 pub(super) fn restore(
     context: Context<'_>,
     path: &Path,
@@ -55,7 +55,7 @@ pub(super) fn restore(
             }
             return Ok(Some(path.to_owned()));
         }
-        // Whatever somebody has added since stays.
+        // Keep the lines that were added to fstab since.
         (kept, Some(found)) if path == Path::new(fstab::PATH) => {
             let table = fstab::with_swap(&host.read(path)?.unwrap_or_default());
             if table.is_empty() && kept.is_none() {
@@ -63,7 +63,7 @@ pub(super) fn restore(
                 return Ok(None);
             }
             let owner = Some((found.uid, found.gid));
-            // Earlier releases have let everybody read it.
+            // Earlier releases made the file world-readable.
             let mode = kept.map_or(found.mode, |kept| found.mode & kept.mode);
             host.write_file(&FileSpec { owner, ..FileSpec::new(path, mode, &table) })?;
         }
@@ -83,7 +83,7 @@ impl Kept {
     }
 }
 
-/// Where a file goes whose place is taken.
+/// Returns the path for a restored file whose original path is occupied.
 fn beside(path: &Path) -> PathBuf {
     let mut beside = path.as_os_str().to_owned();
     beside.push(".before-kubewright");

@@ -1,6 +1,6 @@
-//! `node prepare` and `node unprepare`: a plain machine becomes one that `init` and `join` can use, and what it was before.
+//! `node prepare` makes a plain machine ready for `init` and `join`, and `node unprepare` undoes that.
 //!
-//! Answers to what Kubernetes' documentation asks people to do first: "Installing kubeadm" and "Container runtimes".
+//! Corresponds to "Installing kubeadm" and "Container runtimes" in the Kubernetes documentation.
 
 mod brought;
 mod choices;
@@ -47,37 +47,38 @@ pub use source::Source;
 use source::Supply;
 use step::Step;
 
-/// What shows a node. The last one is of workers without kubeadm's help.
+/// Files that show that a machine is a node. The last one belongs to workers set up without kubeadm.
 const OF_NODES: [&str; 3] = [KUBELET_KUBECONFIG, API_SERVER_MANIFEST, OF_HARD_WAY];
-/// Where programs and their units are, besides directories that somebody has chosen.
+/// The standard directories for programs and their units.
 const PROGRAMS: [&str; 3] = ["/usr", "/opt", "/etc/systemd/system"];
 
-/// Tells whether `node prepare` has written a file. If its notes cannot be read, it has written none.
+/// Returns a predicate for the files that `node prepare` wrote. If the record is unreadable, no file matches.
 pub(super) fn written_files(context: Context<'_>) -> impl Fn(&Path) -> bool + use<> {
     let earlier = Earlier::load(context.host, context.state_directory).ok().flatten();
     move |path| earlier.as_ref().is_some_and(|earlier| earlier.has_written(path))
 }
 
-/// What a machine is to become.
+/// The options of `node prepare`.
 #[derive(Clone, Debug)]
 pub struct PrepareRequest {
     /// Where programs come from.
     pub source: Source,
-    /// Where they go; `None`: to `/usr`, or to `/opt/bin` if that is not for programs of others.
+    /// The directory for programs. The default is `/usr`, or `/opt/bin` if `/usr` is read-only or there is no package
+    /// manager.
     pub programs: Option<PathBuf>,
-    /// Addresses of Pods, for a node that gets them from no network add-on.
+    /// The Pod address range, for a node without a network add-on.
     pub pod_range: Option<String>,
-    /// Pods will have addresses of IPv6. Those of a range of it have them anyway.
+    /// Pods will have IPv6 addresses. An IPv6 `pod_range` implies this.
     pub has_ipv6: bool,
-    /// A file that tells of registries.
+    /// The file with registry mirrors and credentials.
     pub registries: Option<PathBuf>,
-    /// SELinux only logs.
+    /// Make SELinux permissive.
     pub permits: bool,
-    /// iptables of the old kind.
+    /// Switch to legacy iptables.
     pub has_legacy_iptables: bool,
-    /// A way to Services other than the default route.
+    /// A route to Services that differs from the default route.
     pub route: Option<ServiceRoute>,
-    /// Change nothing, and tell what would be changed.
+    /// Only report what would change.
     pub dry_run: bool,
 }
 
@@ -85,30 +86,28 @@ pub struct PrepareRequest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Prepared {
     pub version: String,
-    /// What must not be the same on any other node.
+    /// Values that must be unique to each node.
     pub identity: Vec<String>,
 }
 
-/// What was done, and what is left for a person to do.
+/// The result of `node prepare`, and what the administrator still has to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PrepareOutcome {
     pub preparation: Preparation<Prepared>,
-    /// What `init` or `join` refuse. Of a dry run nothing is known yet.
+    /// The problems that `init` or `join` would reject. Empty after a dry run.
     pub obstacles: Vec<Obstacle>,
 }
 
-/// What it came to.
+/// The result of `node prepare` or `node unprepare`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Preparation<T> {
-    /// It is done.
     Done(T),
-    /// It was already.
     NothingToDo,
-    /// Nothing was changed, and everything that would be was told.
+    /// The changes were only reported.
     DryRun,
 }
 
-/// Prepares this machine, and finds out whether it can be a node then. Given again, it does what is still to be done.
+/// Prepares this machine, then checks whether it can become a node. A second run does only what is left.
 pub async fn prepare(context: Context<'_>, request: &PrepareRequest) -> Result<PrepareOutcome, PrepareError> {
     let preparation = carry_out(context, request).await?;
     let is_over = preparation != Preparation::DryRun && sign_of_use(context.host)?.is_none();
@@ -159,7 +158,7 @@ async fn carry_out(
     if steps.is_empty() {
         return Ok(Preparation::NothingToDo);
     }
-    // What is not known to have been otherwise could not be brought back.
+    // Record the original state first, or an interrupted run could not be undone.
     earlier.note(host, context.state_directory, &steps)?;
     for step in &steps {
         context.tell(doing(&step.sentence()));
@@ -171,7 +170,7 @@ async fn carry_out(
     Ok(Preparation::Done(Prepared { version: supply.version().to_owned(), identity }))
 }
 
-/// Makes this machine what it was before it was prepared, but for what somebody has put in the place of files since, which is returned.
+/// Undoes `node prepare`. Returns the paths that were left alone because they are no longer regular files.
 pub fn unprepare(context: Context<'_>, dry_run: bool) -> Result<Preparation<Vec<PathBuf>>, PrepareError> {
     let host = context.host;
     let Some(earlier) = Earlier::load(host, context.state_directory)? else {
@@ -187,12 +186,12 @@ pub fn unprepare(context: Context<'_>, dry_run: bool) -> Result<Preparation<Vec<
         return Ok(Preparation::DryRun);
     }
     let _lock = lock::host_wide(context, "node unprepare")?;
-    // Whoever has reset the host as kubeadm does has left them, and they would run a program that may go now.
+    // `kubeadm reset` leaves the certificate timers, which would run a program that may be removed now.
     certificate_timers::remove(host)?;
     Ok(Preparation::Done(earlier.bring_back(context, context.state_directory)?))
 }
 
-/// What is done only for those who ask for it.
+/// Returns the steps for the opt-in changes.
 fn choose(context: Context<'_>, request: &PrepareRequest) -> Result<Vec<Step>, PrepareError> {
     let host = context.host;
     let mut steps = Vec::new();
@@ -211,7 +210,7 @@ fn choose(context: Context<'_>, request: &PrepareRequest) -> Result<Vec<Step>, P
     Ok(steps)
 }
 
-/// Programs go apart where `/usr` cannot be written to, or comes as a whole that nobody installs packages into.
+/// Chooses where programs go. They go outside `/usr` if it is read-only, or if the system has no package manager.
 fn choose_layout(host: &dyn Observe, chosen: Option<&Path>) -> Result<Layout, PrepareError> {
     let found = Layout::observe(host)?;
     let is_closed = || {
@@ -228,14 +227,14 @@ fn choose_layout(host: &dyn Observe, chosen: Option<&Path>) -> Result<Layout, Pr
     }
 }
 
-/// What shows that a cluster needs what runs here.
+/// Returns a file that shows that the machine is a node or runs an etcd member.
 pub(in crate::node) fn sign_of_use(host: &dyn Observe) -> Result<Option<&'static str>, HostError> {
-    // A host of an external etcd belongs to no cluster, and runs a part of one.
+    // An external etcd host is not a node, but a cluster depends on it.
     let has_etcd = host.info(Path::new(ETCD_MANIFEST))?.is_some();
     Ok(sign_of_node(host)?.or(has_etcd.then_some(ETCD_MANIFEST)))
 }
 
-/// What shows that the machine is a node.
+/// Returns a file that shows that the machine is a node.
 pub(in crate::node) fn sign_of_node(host: &dyn Observe) -> Result<Option<&'static str>, HostError> {
     for path in OF_NODES {
         if host.info(Path::new(path))?.is_some() {

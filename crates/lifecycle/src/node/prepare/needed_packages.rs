@@ -1,4 +1,5 @@
-//! Which packages others need, so that removing them would take those along. rpm finds that out itself, and refuses.
+//! Finds the packages that others depend on, because apt would remove those others too. rpm checks this itself and
+//! refuses.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,16 +9,16 @@ use host::{HostError, Observe};
 
 use crate::node::packages::{DPKG, field, paragraphs};
 
-/// A package, and what it has to do with others.
+/// A package and its dependencies.
 struct Package<'a> {
     name: &'a str,
-    /// The names under which others may need it.
+    /// The names by which other packages can depend on this one.
     provides: BTreeSet<&'a str>,
-    /// What it needs: one of each group.
+    /// The dependencies. One package from each group is required.
     needs: Vec<Vec<&'a str>>,
 }
 
-/// Those of some packages that can be removed while all others stay and work.
+/// Returns the packages among `names` that can be removed without breaking any other.
 pub(crate) fn free(
     host: &dyn Observe,
     manager: PackageManager,
@@ -42,7 +43,7 @@ fn free_of(status: &str, mut names: BTreeSet<String>) -> BTreeSet<String> {
         if needed.is_empty() {
             return names;
         }
-        // What they need themselves is looked at next.
+        // These packages now stay, so the next iteration checks their dependencies.
         needed.iter().for_each(|it| _ = names.remove(it.name));
     }
 }
@@ -59,7 +60,7 @@ impl<'a> Package<'a> {
     }
 }
 
-/// A package without the version and architecture that are asked for: `python3:any (>= 3.11)`.
+/// Strips the version and architecture from a dependency such as `python3:any (>= 3.11)`.
 fn bare(package: &str) -> Option<&str> {
     package.trim().split([' ', ':', '(']).next().filter(|name| !name.is_empty())
 }
@@ -87,7 +88,7 @@ mod tests {
         check(package("bash", "Depends: base-files (>= 2)\n"), &all);
         check(package("firewalld", "Pre-Depends: x | iptables\n"), &["containerd", "kubelet", "socat"]);
         check(package("docker.io", "Depends: runtime\n"), &all[1..]);
-        // Something else that stays is enough.
+        // Another package that stays satisfies the dependency.
         check(package("nft", "") + &package("firewalld", "Depends: iptables | nft\n"), &all);
     }
 }

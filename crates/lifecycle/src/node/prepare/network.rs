@@ -1,4 +1,5 @@
-//! The simple network of a node that gets none from an add-on, and what keeps others from the adapters of Pods.
+//! The bridge network for a node without a network add-on, and the settings that keep NetworkManager off Pod
+//! interfaces.
 
 use std::path::Path;
 
@@ -7,24 +8,24 @@ use serde_json::json;
 
 use super::step::{Content, Step};
 
-/// Where the runtime learns of it.
+/// The CNI configuration that the container runtime reads.
 pub(super) const FILE: &str = "/etc/cni/net.d/10-kubewright.conflist";
-/// What Pods are connected to.
+/// The bridge that Pods connect to.
 pub(super) const BRIDGE: &str = "cni0";
 const NAME: &str = "kubewright";
-/// Where its plugins note who has which address.
+/// The directory in which the host-local plugin records address allocations.
 const ADDRESSES: &str = "/var/lib/cni/networks/kubewright";
-/// Where runtimes note what the plugins of all networks have answered.
+/// The directory in which runtimes cache the CNI results of all networks.
 const ANSWERS: &str = "/var/lib/cni/results";
 
-/// Tells NetworkManager what is not its own.
+/// The file that lists the interfaces that NetworkManager must not manage.
 pub(super) const MANAGER_FILE: &str = "/etc/NetworkManager/conf.d/90-kubernetes.conf";
 pub(super) const MANAGER: &str = "NetworkManager";
-/// Adapters that Calico and Flannel make. It may take the routes over them away.
+/// The interfaces that Calico and Flannel create. NetworkManager may delete their routes.
 const OF_PODS: [&str; 7] =
     ["cali*", "tunl*", "vxlan.calico", "vxlan-v6.calico", "wireguard.cali", "wg-v6.cali", "flannel*"];
 
-/// What keeps NetworkManager from the adapters of Pods, where it runs.
+/// Returns the steps that exclude Pod interfaces from NetworkManager, if it is running.
 pub(super) fn without_manager(host: &dyn Observe) -> Result<Vec<Step>, HostError> {
     let adapters = OF_PODS.map(|name| format!("interface-name:{name}")).join(";");
     let wanted = format!("[keyfile]\nunmanaged-devices+={adapters}\n").into_bytes();
@@ -36,7 +37,7 @@ pub(super) fn without_manager(host: &dyn Observe) -> Result<Vec<Step>, HostError
     Ok(vec![write, Step::Reload(MANAGER)])
 }
 
-/// A bridge on this node alone: enough for a cluster of one.
+/// Renders the configuration of a node-local bridge, which is enough for a single-node cluster.
 pub(super) fn render(range: &str) -> String {
     let configuration = json!({
         "cniVersion": "1.0.0",
@@ -60,7 +61,7 @@ pub(super) fn render(range: &str) -> String {
     format!("{configuration:#}\n")
 }
 
-/// Removes what it has left, on machines where others use the same directories.
+/// Removes this network's state, and leaves that of other networks in the same directories.
 pub(super) fn forget(host: &dyn Host) -> Result<(), HostError> {
     let answers = Path::new(ANSWERS);
     for name in host.list(answers)?.unwrap_or_default() {

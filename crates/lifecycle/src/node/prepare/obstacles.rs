@@ -1,4 +1,4 @@
-//! What `init` and `join` would still refuse on a prepared machine: whoever reads that it is ready goes on with them.
+//! Finds what `init` and `join` would still reject on a prepared machine, so that it is not wrongly reported as ready.
 
 use kubeadm::Context;
 
@@ -6,21 +6,22 @@ use super::facts::serving;
 use crate::node::check::{ADAPTERS, CheckRequest, HostReadiness, Remark, check};
 use crate::node::facts::address;
 
-/// Something that a person has to change first, or to tell `init` and `join`.
+/// A problem that the administrator must fix first, or work around with flags for `init` and `join`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Obstacle {
     pub message: String,
-    /// What to do, to copy.
+    /// The fix, as a command that can be copied where possible.
     pub help: Option<String>,
-    /// What `init` can be told, and `join` if a worker node has the same obstacle, so that nothing has to be changed.
+    /// Flags that avoid the problem without changing the machine. They are for `init`, and also for `join` if worker
+    /// nodes are affected.
     pub flags: Option<String>,
-    /// The machine can be a worker node all the same.
+    /// The problem does not affect worker nodes.
     pub spares_workers: bool,
 }
 
-/// Looks at the machine as `node check` does. What it cannot look at, `init` and `join` name themselves.
+/// Runs the checks of `node check`. If they cannot run, `init` and `join` will report the problem themselves.
 pub(super) async fn find(context: Context<'_>) -> Vec<Obstacle> {
-    // With Services of IPv4, which clusters have unless they are told otherwise, `init` takes no other address.
+    // With the default IPv4 Service range, `init` accepts only an IPv4 address.
     let has_address = address(context.host).is_some_and(|address| address.is_ipv4());
     let refused = async |is_worker| -> Vec<Remark> {
         let request = CheckRequest { is_worker, ..CheckRequest::default() };
@@ -87,7 +88,7 @@ mod tests {
             },
             &[("several container runtimes are running", false)],
         );
-        // What `init` would take, and could not use.
+        // `init` would choose an address that it cannot use.
         let unknown =
             "no adapter with an address has the default route, so the address of the node is not known";
         check(|machine| machine.routes.clear(), &[(unknown, true)]);

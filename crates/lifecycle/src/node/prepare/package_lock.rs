@@ -1,4 +1,4 @@
-//! Waits until nobody else changes packages, and says who does.
+//! Waits for the package manager's lock, and reports who holds it.
 
 use std::path::Path;
 use std::time::Duration;
@@ -9,10 +9,10 @@ use kubeadm::Context;
 use kubeadm::actions::bundled::doing;
 
 const PACKAGE_LOCK_POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// Upgrades of a whole system take minutes.
+/// A full system upgrade can hold the lock for minutes.
 const PACKAGE_LOCK_TIMEOUT: Duration = Duration::from_secs(900);
 
-/// Returns when a package manager can begin.
+/// Returns when no other process holds the package manager's locks.
 pub(super) fn wait(context: Context<'_>, manager: PackageManager) -> Result<(), HostError> {
     let host = context.host;
     let mut waited = Duration::ZERO;

@@ -1,4 +1,4 @@
-//! Parameters of the kernel that the network of Pods needs.
+//! The kernel parameters that Pod networking needs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -8,18 +8,18 @@ use host::{HostError, Observe};
 use super::facts::parameters;
 use crate::node::facts::address;
 
-/// What the machine is told at boot.
+/// The file that sets the parameters at boot.
 pub(super) const FILE: &str = "/etc/sysctl.d/90-kubernetes.conf";
-/// The routes of IPv6, a line each.
+/// The IPv6 routing table, one route per line.
 const ROUTES: &str = "/proc/net/ipv6_route";
-/// The flag of a route that the kernel has from a router advertisement: `RTF_ADDRCONF`.
+/// `RTF_ADDRCONF`, the flag of a route learned from a router advertisement.
 const ADVERTISED: u32 = 0x0004_0000;
 /// Where the kernel has a directory for each adapter.
 const ADAPTERS: &str = "/proc/sys/net/ipv6/conf";
-/// Lets all adapters forward, those that come later included.
+/// Enables IPv6 forwarding on all adapters, including future ones.
 const ALL: &str = "net.ipv6.conf.all.forwarding";
 
-/// What a parameter has to be.
+/// A kernel parameter and its required value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::node) struct Parameter {
     pub name: String,
@@ -32,21 +32,21 @@ impl Parameter {
     }
 }
 
-/// Whether `init` wants packets of IPv6 to be forwarded here because the address that it chooses is one.
+/// Whether `init` would choose an IPv6 address, and therefore require IPv6 forwarding.
 pub(in crate::node) fn has_ipv6_address(host: &dyn Observe) -> bool {
     address(host).is_some_and(|address| address.is_ipv6())
 }
 
-/// Whether the machine was prepared for IPv6: it stays so if it is prepared again.
+/// Whether an earlier run prepared the machine for IPv6. Later runs keep that choice.
 pub(super) fn were_for_ipv6(host: &dyn Observe) -> Result<bool, HostError> {
     Ok(at_boot(host)?.iter().any(|name| name.starts_with("net.ipv6.")))
 }
 
-/// What is needed where Pods or nodes have addresses of IPv6, or have none, in the order in which it has to be set.
+/// Returns the required parameters, in the order in which they must be set.
 pub(in crate::node) fn needed(host: &dyn Observe, has_ipv6: bool) -> Result<Vec<Parameter>, HostError> {
     let mut needed = Vec::new();
     if has_ipv6 {
-        // Who forwards loses the addresses and routes that came by advertisements, unless told to accept them all the same.
+        // Enabling forwarding drops addresses and routes from router advertisements, unless `accept_ra` is 2.
         let mut accepting: BTreeSet<String> = advertised(host)?.iter().map(|name| accept(name)).collect();
         accepting.extend(at_boot(host)?.into_iter().filter(|name| name.ends_with(".accept_ra")));
         needed.extend(accepting.into_iter().map(|name| Parameter::new(name, "2")));
@@ -56,12 +56,12 @@ pub(in crate::node) fn needed(host: &dyn Observe, has_ipv6: bool) -> Result<Vec<
     Ok(needed)
 }
 
-/// Those that are not as they have to be.
+/// Returns the required parameters that have the wrong value.
 pub(in crate::node) fn wrong(host: &dyn Observe, has_ipv6: bool) -> Result<Vec<Parameter>, HostError> {
     let mut wrong = Vec::new();
     for parameter in needed(host, has_ipv6)? {
         let found = host.read(Path::new(&file(&parameter.name)))?;
-        // Those of bridges appear with their module.
+        // The bridge parameters only appear once their module is loaded.
         let is_wrong = match found {
             Some(found) => found.trim_ascii() != parameter.value.as_bytes(),
             None => parameter.name.starts_with("net.bridge"),
@@ -71,7 +71,8 @@ pub(in crate::node) fn wrong(host: &dyn Observe, has_ipv6: bool) -> Result<Vec<P
     Ok(wrong)
 }
 
-/// What changes if a parameter is set: its own value, and with that of all adapters the one of each.
+/// Returns the current values that setting `name` would overwrite. Setting [`ALL`] also overwrites each adapter's
+/// value.
 pub(super) fn changing_with(host: &dyn Observe, name: &str) -> Result<BTreeMap<String, String>, HostError> {
     let read = |name: &str| -> Result<Option<String>, HostError> {
         Ok(host.read(Path::new(&file(name)))?.map(|value| String::from_utf8_lossy(&value).trim().to_owned()))
@@ -81,7 +82,7 @@ pub(super) fn changing_with(host: &dyn Observe, name: &str) -> Result<BTreeMap<S
     if name == ALL {
         for adapter in host.list(Path::new(ADAPTERS))?.unwrap_or_default() {
             let single = of_adapter(&adapter.to_string_lossy(), "forwarding");
-            // Those that are as all others become so again with them.
+            // Adapters with the same value as `all` are restored along with it.
             if let Some(found) = read(&single)?.filter(|found| *found != value) {
                 changing.insert(single, found);
             }
@@ -91,13 +92,14 @@ pub(super) fn changing_with(host: &dyn Observe, name: &str) -> Result<BTreeMap<S
     Ok(changing)
 }
 
-/// In the order in which values are brought back: that of all adapters changes those of each.
+/// Orders values for restoring. [`ALL`] comes first, because it overwrites each adapter's value.
 pub(super) fn in_order(values: &BTreeMap<String, String>) -> impl Iterator<Item = (&String, &String)> {
     let of_all = values.iter().filter(|(name, _)| *name == ALL);
     of_all.chain(values.iter().filter(|(name, _)| *name != ALL))
 }
 
-/// Where the kernel shows a parameter. A name with dots of its own, such as that of a VLAN, has slashes in their place.
+/// Returns a parameter's path in `/proc/sys`. In a parameter name, a slash stands for a literal dot, as in a VLAN's
+/// name.
 pub(super) fn file(name: &str) -> String {
     let path = name.chars().map(|c| match c {
         '.' => '/',
@@ -115,7 +117,8 @@ fn accept(adapter: &str) -> String {
     of_adapter(adapter, "accept_ra")
 }
 
-/// Adapters with routes that the kernel has from router advertisements. Where another program reads these, it goes on doing so.
+/// Returns the adapters with routes that the kernel learned from router advertisements. A program that handles
+/// advertisements itself is not affected by forwarding.
 fn advertised(host: &dyn Observe) -> Result<BTreeSet<String>, HostError> {
     let routes = host.read(Path::new(ROUTES))?.unwrap_or_default();
     let adapter = |line: &str| {
@@ -126,7 +129,7 @@ fn advertised(host: &dyn Observe) -> Result<BTreeSet<String>, HostError> {
     Ok(String::from_utf8_lossy(&routes).lines().filter_map(adapter).collect())
 }
 
-/// The names in the file for the next boot.
+/// Returns the names of the parameters in [`FILE`].
 fn at_boot(host: &dyn Observe) -> Result<Vec<String>, HostError> {
     let text = host.read(Path::new(FILE))?.unwrap_or_default();
     let name = |line: &str| Some(line.trim_start_matches('-').split_once('=')?.0.trim().to_owned());
@@ -158,7 +161,7 @@ mod tests {
         host.file("/proc/sys/net/ipv6/conf/eth0.7/accept_ra", "1\n");
         assert_eq!(named(wrong(&host, true).unwrap())[0], accepting);
 
-        // Before it has its routes again after a boot, too.
+        // The parameter is also needed after a boot, before the routes are back.
         host.file(FILE, "-net.ipv6.conf.eth0/7.accept_ra = 2\n-net.ipv6.conf.all.forwarding = 1\n");
         host.without_file(ROUTES);
         assert_eq!(named(needed(&host, true).unwrap())[0], accepting);

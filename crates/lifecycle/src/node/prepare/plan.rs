@@ -1,4 +1,4 @@
-//! What is still to be done to a machine, in order.
+//! Plans the remaining steps of `node prepare`, in order.
 
 use std::io;
 use std::path::Path;
@@ -16,15 +16,15 @@ use super::{choices, network, runtime, swap};
 
 const MODULES_FILE: &str = "/etc/modules-load.d/kubernetes.conf";
 
-/// What somebody has asked for besides.
+/// The user's options that affect the plan.
 pub(super) struct Asked<'a> {
     pub pod_range: Option<&'a str>,
     pub has_ipv6: bool,
-    /// What only those get who ask for it.
+    /// The steps for the opt-in changes.
     pub chosen: Vec<Step>,
 }
 
-/// Plans what makes a machine a place for a node.
+/// Returns the steps that make the machine ready to become a node.
 pub(super) async fn plan(
     host: &dyn Observe,
     supply: &Supply,
@@ -41,7 +41,7 @@ pub(super) async fn plan(
     let parameters = parameters::needed(host, has_ipv6)?.into_iter();
     let made = [
         (MODULES_FILE, Some(lines(MODULES.iter().map(|(name, _)| (*name).to_owned())))),
-        // What a kernel does not have is no error at boot.
+        // The leading `-` makes a parameter that the kernel lacks harmless at boot.
         (
             parameters::FILE,
             Some(lines(parameters.map(|Parameter { name, value }| format!("-{name} = {value}")))),
@@ -76,7 +76,8 @@ fn lines(lines: impl Iterator<Item = String>) -> Vec<u8> {
     lines.flat_map(|line| (line + "\n").into_bytes()).collect()
 }
 
-/// Refuses to begin where something is in the place of a file that is none: a link may be somebody's way of having it elsewhere.
+/// Refuses to start if a path to be written is not a regular file. An administrator may have put a symlink there on
+/// purpose.
 pub(super) fn require_places(host: &dyn Observe, steps: &[Step]) -> Result<(), PrepareError> {
     for step in steps {
         let Some(path) = step.file() else { continue };

@@ -1,4 +1,4 @@
-//! Registries by one file: which mirrors stand before them, and how one signs in. containerd reads a file for each.
+//! Converts one file of registry mirrors and credentials into containerd's per-registry `hosts.toml` files.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,21 +17,20 @@ use toml_edit::{Array, DocumentMut, Table, value};
 use super::elsewhere::Elsewhere;
 use super::step::{Content, Step};
 
-/// A registry, by its host name in the file.
+/// The settings of one registry. The file keys them by host name.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 struct Registry {
-    /// Asked first, in this order.
+    /// Tried in this order, before the registry itself.
     #[serde(default)]
     mirrors: Vec<Mirror>,
-    /// The CA certificate that signed those of the mirrors, or of the registry.
+    /// The CA certificate for the mirrors, or for the registry.
     ca: Option<PathBuf>,
-    /// For the registry, or for its mirrors where connections are encrypted.
+    /// The credentials for the registry, or for those of its mirrors that use HTTPS.
     username: Option<String>,
     password: Option<String>,
 }
 
-/// An address to ask in place of a registry.
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum Mirror {
@@ -39,7 +38,7 @@ enum Mirror {
     WithCredentials(OwnCredentials),
 }
 
-/// An address with credentials of its own, which it gets however it is reached.
+/// A mirror with its own credentials, which are sent even over plain HTTP.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 struct OwnCredentials {
@@ -48,13 +47,13 @@ struct OwnCredentials {
     password: String,
 }
 
-/// What tells containerd of the registries in a file.
+/// Returns the steps that configure containerd for the registries in `file`.
 pub(super) fn steps(context: Context<'_>, file: &Path) -> Result<Vec<Step>, PrepareError> {
     let host = context.host;
     let unusable = |reason: String| PrepareError::Registries { path: file.to_owned(), reason };
     let text = host.read_text(file)?.ok_or_else(|| unusable("there is no such file".into()))?;
     let text = Secret::new(String::from_utf8(text).map_err(|_| unusable("it is not UTF-8".into()))?);
-    // Messages may repeat what stands in the file, and that may be a password.
+    // Parser messages can quote the file, which may contain passwords, so only the position is reported.
     let document = yaml::parse(text.expose()).map_err(|e| {
         let place = e.span().map(|place| format!(": {place}")).unwrap_or_default();
         unusable(format!("it is not valid YAML{place}"))
@@ -85,7 +84,7 @@ pub(super) fn steps(context: Context<'_>, file: &Path) -> Result<Vec<Step>, Prep
     Ok(steps)
 }
 
-/// Where this machine's containerd looks for such files.
+/// Returns the directory in which this machine's containerd looks for `hosts.toml` files.
 fn directory(host: &dyn Observe) -> Result<PathBuf, PrepareError> {
     let path = Elsewhere::observe(host)?.map_or_else(|| CONFIG.into(), |elsewhere| elsewhere.config);
     let config = host.read(&path)?.unwrap_or_default();
@@ -102,7 +101,7 @@ impl Mirror {
     }
 }
 
-/// The address of a registry itself.
+/// Returns the URL of the registry itself.
 fn address_of(name: &str) -> String {
     match name {
         "docker.io" => "https://registry-1.docker.io".to_owned(),
@@ -110,7 +109,7 @@ fn address_of(name: &str) -> String {
     }
 }
 
-/// The server of an address, with its port.
+/// Returns the host and port of a URL.
 fn server(address: &str) -> Option<&str> {
     address.split('/').nth(2)
 }
@@ -140,7 +139,7 @@ impl Registry {
             }
             let mut host = Table::new();
             host.insert("capabilities", value(Array::from_iter(["pull", "resolve"])));
-            // Such an address says itself where the API begins.
+            // A URL with `/v2` already includes the API root, so containerd must not append it.
             if address.split('/').skip(3).any(|part| part == "v2") {
                 host.insert("override_path", value(true));
             }
@@ -164,7 +163,7 @@ impl Registry {
         Ok(document.to_string())
     }
 
-    /// Who gets the credentials of the registry, though it is somebody else, and who does not get them.
+    /// Warns about mirrors on other hosts that receive the registry's credentials, and about HTTP mirrors that do not.
     fn warnings(&self, name: &str) -> Vec<String> {
         let shared = self.mirrors.iter().filter_map(|mirror| match mirror {
             Mirror::Address(address) if self.username.is_some() => Some(address.as_str()),
@@ -207,7 +206,7 @@ mod tests {
         on_machine(text, "").0
     }
 
-    /// What is written on a machine with this configuration of containerd, and the warnings.
+    /// Returns the written files and the warnings for a machine with this containerd configuration.
     fn on_machine(text: &str, config: &str) -> (Result<Written, String>, Vec<String>) {
         let mut host = FakeHost::ready();
         host.file("/registries.yaml", text).file(CONFIG, config);
@@ -270,7 +269,7 @@ mod tests {
             Some("https://a.example/v2/hub, https://b.example:5000"),
         );
         check("'https://registry-1.docker.io', 'https://a.example'", Some("https://a.example"));
-        // The registry itself, and mirrors with credentials of their own.
+        // There is no warning for the registry itself, or for mirrors with their own credentials.
         check("", None);
         check("'https://registry-1.docker.io/', {url: 'https://a.example', username: a, password: b}", None);
     }

@@ -1,7 +1,7 @@
-//! A lasting route to the addresses of Services, for machines whose default route leads away from the cluster.
+//! A persistent route to the Service range, for machines whose default route leads away from the cluster.
 //!
-//! A connection to a Service gets its own address before kube-proxy sends it elsewhere: that of the adapter which the route of the
-//! Service names. With the default route alone, answers would go to an adapter that the cluster does not know.
+//! The kernel picks the source address of a connection to a Service from the route, before kube-proxy redirects it.
+//! With only the default route, replies would go to an adapter that the cluster does not know.
 
 use std::path::Path;
 
@@ -12,20 +12,20 @@ use kubeadm::actions::bundled::error::PrepareError;
 
 use super::step::{Content, Step};
 
-/// Makes the route at boot, and takes it away when it stops.
+/// The service that adds the route at boot, and deletes it when stopped.
 pub(super) const SERVICE: &str = "kubewright-route";
 const UNIT: &str = "/etc/systemd/system/kubewright-route.service";
 
-/// By which adapter Services are reached.
+/// The adapter through which Services are reached.
 #[derive(Clone, Debug)]
 pub struct ServiceRoute {
     pub interface: String,
-    /// The range of Services.
+    /// The Service range.
     pub range: String,
 }
 
 impl ServiceRoute {
-    /// What makes the route, as far as it is not there.
+    /// Returns the steps still needed to set up the route.
     pub(super) fn steps(&self, host: &dyn Observe) -> Result<Vec<Step>, PrepareError> {
         let network = host.network()?;
         let interfaces = network.interfaces.iter().filter(|interface| !interface.loopback);
@@ -59,7 +59,7 @@ impl ServiceRoute {
     }
 
     fn unit(&self, program: &Path, range: &Subnet) -> String {
-        // systemd replaces what follows a percent sign.
+        // systemd expands specifiers that begin with `%`.
         let interface = self.interface.replace('%', "%%");
         let (program, range) = (program.display(), format!("{}/{}", range.address, range.prefix));
         format!(

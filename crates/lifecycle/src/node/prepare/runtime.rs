@@ -1,4 +1,4 @@
-//! A container runtime that the machine has already: it stays in charge, and gets the settings with which it can serve kubelets.
+//! Configures an existing container runtime for Kubernetes, instead of replacing it.
 
 use std::path::Path;
 use std::time::Duration;
@@ -15,10 +15,11 @@ use super::elsewhere::Elsewhere;
 use super::facts::Facts;
 use super::step::{Content, Step};
 
-/// How long a runtime may take to answer once its service has started.
-const START: Duration = Duration::from_secs(30);
+/// The timeout for a runtime to respond after its service has started.
+const RUNTIME_START_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What lets the containerd of a distribution, or of Docker, serve kubelets. What a package is going to bring is not known yet.
+/// Returns the steps that configure a containerd from the distribution or from Docker. If it is not installed yet, its
+/// configuration is unknown, so the step is always planned.
 pub(super) fn configure_containerd(
     host: &dyn Observe,
     facts: &Facts,
@@ -33,16 +34,16 @@ pub(super) fn configure_containerd(
         let adapted = adapt(host, facts, needs, usual)?;
         return Ok(adapted.map(|(needs, _)| Step::ConfigureRuntime(needs)).into_iter().collect());
     };
-    // If it serves kubelets already, it may stay where it is.
+    // A configuration that already works for Kubernetes can stay at its path.
     let Some((_, wanted)) = adapt(host, facts, needs, &elsewhere.config)? else { return Ok(Vec::new()) };
     let content = Content::Made(wanted.into_bytes());
-    // It may have passwords for registries.
+    // Keep the original's mode, because the file may contain registry passwords.
     let mode = host.info(&elsewhere.config)?.map_or(0o644, |found| found.mode);
     Ok(vec![Step::Write { path: usual.to_owned(), mode, content }, elsewhere.tell()])
 }
 
-/// Adapts a configuration, and returns also what it needs itself: files that it imports may say the rest. `None`: it stays. Refuses what
-/// containerd would not start with.
+/// Returns the settings that the file itself needs (its imports may provide the rest) and the adapted text, or `None`
+/// if nothing changes. Refuses a configuration that containerd would not start with.
 fn adapt(
     host: &dyn Observe,
     facts: &Facts,
@@ -59,13 +60,13 @@ fn adapt(
     if wanted == found {
         return Ok(None);
     }
-    // It may have got its version just now.
+    // Read the files again, because adapting may have added the `version` field.
     let files = files::read(host, path, &wanted)?.map_err(unfit)?;
     files::refuse_newer(&files, facts.containerd.as_deref()).map_err(unfit)?;
     Ok(Some((needs, wanted)))
 }
 
-/// The release of containerd, if it serves kubelets already.
+/// Returns containerd's version, if it already serves the CRI.
 pub(super) async fn containerd_release(facts: &Facts) -> Option<String> {
     if !facts.runtime_runs {
         return None;
@@ -74,19 +75,19 @@ pub(super) async fn containerd_release(facts: &Facts) -> Option<String> {
     Some(runtime.version().await.ok()?.version)
 }
 
-/// Waits until a runtime answers that was started a moment ago. Of one that does not, `init` and `join` say why.
+/// Waits for a newly started runtime to respond. If it never does, `init` and `join` report why.
 pub(super) async fn await_answer(facts: &Facts) {
     let endpoint = facts.other_runtime().unwrap_or(cri::endpoint::CONTAINERD);
     let ask = async || Runtime::connect(endpoint, Limits::default()).await?.version().await;
-    // One that does not serve kubelets never will.
+    // Do not retry if the runtime does not implement the CRI.
     let may_pass = |e: &cri::Error| !e.failure.is_unimplemented();
-    let _ = Poll::local().retry_while(Deadline::after(START), may_pass, ask).await;
+    let _ = Poll::local().retry_while(Deadline::after(RUNTIME_START_TIMEOUT), may_pass, ask).await;
 }
 
-/// The runtime of this machine, if it can be given archives of images.
+/// Returns this machine's runtime, if it can import image archives.
 pub(super) async fn image_taker(host: &dyn Observe, facts: &Facts) -> Option<&'static KnownRuntime> {
     match facts.other_runtime() {
-        // Its client may be yet to come.
+        // containerd's client may not be installed yet, so it is not checked.
         None => Some(&CONTAINERD),
         Some(endpoint) => {
             let runtime = KnownRuntime::on(endpoint).await.ok().flatten();
@@ -95,8 +96,8 @@ pub(super) async fn image_taker(host: &dyn Observe, facts: &Facts) -> Option<&'s
     }
 }
 
-/// What gives another runtime the cgroup driver of kubelets, unless one uses it already, and the image of their sandboxes. Where its
-/// networks and their programs are, all agree.
+/// Returns the steps that configure a runtime other than containerd: the sandbox image and, unless the machine is in
+/// use, the systemd cgroup driver. The CNI directories need no change, because all runtimes agree on them.
 pub(super) async fn configure_other(
     host: &dyn Observe,
     facts: &Facts,
@@ -105,7 +106,7 @@ pub(super) async fn configure_other(
 ) -> Result<Vec<Step>, PrepareError> {
     let runtime = Runtime::connect(endpoint, Limits::default()).await?;
     let used = runtime.runtime_config().await?.and_then(|config| config.cgroup_driver);
-    // How one is configured that is not known here is for whoever has chosen it to say; `init` checks it.
+    // An unknown runtime is left to the administrator, and `init` checks it.
     let Some(known) = KnownRuntime::find(&runtime.version().await?.name) else { return Ok(Vec::new()) };
     let path = Path::new(known.config);
     let found = host.read(path)?.unwrap_or_default();
@@ -136,7 +137,7 @@ mod tests {
     const IMPORT: &str = "/etc/containerd/conf.d/a.toml";
     const REGISTRY: &str = "version = 2\n[plugins.'io.containerd.grpc.v1.cri'.registry]\n";
 
-    /// The configuration that containerd gets if it imports this; or why it gets none.
+    /// Returns the adapted containerd configuration with this import, or the reason why it is refused.
     fn configured(import: &str, release: Option<&str>) -> Result<String, String> {
         let mut host = FakeHost::ready();
         host.file(containerd::CONFIG, "version = 2\nimports = ['/etc/containerd/conf.d/*.toml']\n")

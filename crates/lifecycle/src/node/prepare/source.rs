@@ -19,20 +19,20 @@ use super::step::Step;
 /// Where the programs of a node come from.
 #[derive(Clone, Debug)]
 pub enum Source {
-    /// A bundle, and which one it has to be.
+    /// A bundle file, and the pin that it must match.
     Bundle { path: PathBuf, pin: Pin },
-    /// Packages of the distribution and of Kubernetes.
+    /// Packages from the distribution and from the Kubernetes repository.
     Packages(Repository),
 }
 
-/// A source that can be used on this machine.
+/// A [`Source`] that has been opened and verified.
 pub(super) enum Supply {
     Bundle(Arc<Package>),
     Packages(Packages),
 }
 
 impl Supply {
-    /// Makes sure of a source before anything is changed.
+    /// Verifies a source before anything is changed.
     pub async fn open(context: Context<'_>, source: &Source, layout: Layout) -> Result<Self, PrepareError> {
         match source {
             Source::Bundle { path, pin } => {
@@ -43,7 +43,7 @@ impl Supply {
         }
     }
 
-    /// The Kubernetes release.
+    /// Returns the Kubernetes version.
     pub fn version(&self) -> &str {
         match self {
             Self::Bundle(package) => package.version(),
@@ -51,7 +51,7 @@ impl Supply {
         }
     }
 
-    /// What brings programs, units and their configuration.
+    /// Returns the steps that install programs, units and their configuration.
     pub fn programs(
         &self,
         host: &dyn Observe,
@@ -64,11 +64,11 @@ impl Supply {
         }
     }
 
-    /// What gives the runtime images, once it runs.
+    /// Returns the steps that import images once the runtime is running.
     pub async fn images(&self, host: &dyn Observe, facts: &Facts) -> Vec<Step> {
         match self {
             Self::Bundle(package) => from_bundle::images(host, package, facts).await,
-            // `init` pulls them.
+            // `init` pulls the images.
             Self::Packages(_) => Vec::new(),
         }
     }

@@ -1,4 +1,4 @@
-//! One thing to do to a machine, and how.
+//! The steps of `node prepare`, and how each is performed.
 
 use std::path::{Path, PathBuf};
 
@@ -17,40 +17,35 @@ use super::earlier::Earlier;
 use super::facts::CONTAINERD;
 use super::parameters::Parameter;
 
-/// One thing to do.
 #[derive(Clone, Debug)]
 pub(super) enum Step {
-    /// Makes a file hold this.
     Write { path: PathBuf, mode: u32, content: Content },
-    /// Installs packages with what they need.
+    /// Installs packages with their dependencies.
     Install { manager: PackageManager, names: Vec<String> },
-    /// Leaves packages alone when the system is upgraded.
+    /// Excludes packages from system upgrades.
     Hold { manager: PackageManager, names: Vec<String> },
-    /// Lets the runtime's configuration, whichever is there by then, say this.
+    /// Adds these settings to whichever containerd configuration exists when the step runs.
     ConfigureRuntime(Needs),
-    /// Lets SELinux only log.
+    /// Makes SELinux permissive.
     Permit,
-    /// Puts a program behind a name that several have.
+    /// Selects `program` as the alternative for `name`.
     Choose { name: &'static str, program: PathBuf },
-    /// Loads a module of the kernel.
     LoadModule(&'static str),
-    /// Sets a parameter of the kernel.
     SetParameter(Parameter),
-    /// Uses swap space no longer.
     SwapOff(PathBuf),
-    /// Lets a service start at boot.
+    /// Enables a service at boot.
     Enable(&'static str),
-    /// Lets a unit start at boot no longer.
+    /// Disables a unit at boot.
     Disable(String),
-    /// Lets a service read its configuration anew.
+    /// Makes a service reload its configuration.
     Reload(&'static str),
-    /// Gives programs the labels that the policy of SELinux has for them: new ones have that of their directory.
+    /// Applies the SELinux policy's labels to programs. A new file only inherits the label of its directory.
     Relabel(Vec<PathBuf>),
-    /// Starts another service than the runtime, anew if it runs.
+    /// Starts or restarts a service other than the runtime.
     Start(&'static str),
-    /// Starts the runtime anew.
+    /// Starts or restarts the container runtime.
     StartRuntime(&'static KnownRuntime),
-    /// Gives the runtime an archive of images.
+    /// Imports an image archive into the runtime.
     ImportImage(Bundled),
 }
 
@@ -58,7 +53,7 @@ pub(super) enum Step {
 #[derive(Clone, Debug)]
 pub(super) enum Content {
     Bundled(Bundled),
-    /// It is made for this machine.
+    /// Generated for this machine.
     Made(Vec<u8>),
 }
 
@@ -68,7 +63,7 @@ impl Step {
         Layout::is_of_runtime(&path.to_string_lossy())
     }
 
-    /// The file that it writes.
+    /// Returns the file that the step writes.
     pub(super) fn file(&self) -> Option<&Path> {
         match self {
             Self::Write { path, .. } => Some(path),
@@ -77,7 +72,7 @@ impl Step {
         }
     }
 
-    /// What it does, without a subject.
+    /// Describes the step as an imperative phrase.
     pub fn sentence(&self) -> String {
         match self {
             Self::Write { path, .. } => format!("write {}", path.display()),
@@ -101,7 +96,7 @@ impl Step {
         }
     }
 
-    /// Does it. `earlier` learns what can only be known meanwhile.
+    /// Performs the step, and records in `earlier` what only becomes known while it runs.
     pub fn perform(&self, context: Context<'_>, earlier: &mut Earlier) -> Result<(), PrepareError> {
         let host = context.host;
         match self {
@@ -125,7 +120,7 @@ impl Step {
             }
             Self::Permit => host.act(Action::Enforce(false))?,
             Self::Choose { name, program } => host.act(Action::Choose(name, Some(program)))?,
-            // A kernel may have it built in, or a container may not be allowed to load it: what counts is whether Pods run.
+            // A failure is only a warning: the module may be built in, or a container may not be allowed to load it.
             Self::LoadModule(name) => warn(context, host.act(Action::LoadModule(name))),
             Self::SetParameter(Parameter { name, value }) => {
                 warn(context, host.act(Action::SetParameter { name, value }));
@@ -136,7 +131,7 @@ impl Step {
                 host.act(Action::Enable(service))?;
             }
             Self::Disable(unit) => host.act(Action::Disable(unit))?,
-            // What it has read counts until it starts anew.
+            // If the reload fails, the service picks up the configuration at its next restart.
             Self::Reload(service) => warn(context, host.service(ServiceAction::Reload, service)),
             Self::Relabel(programs) => warn(context, host.act(Action::Relabel(programs))),
             Self::Start(service) => host.service(ServiceAction::Restart, service)?,

@@ -1,4 +1,4 @@
-//! Swap space: what is in use, and what comes back at the next boot.
+//! Finds the swap space that is in use, and whatever activates swap at boot.
 
 use std::path::{Path, PathBuf};
 
@@ -10,30 +10,30 @@ use kubeadm::actions::unit::DIRECTORY as UNITS;
 use super::fstab;
 use super::step::{Content, Step};
 
-/// Makes compressed memory a swap space at boot, as it does on Fedora.
+/// Sets up swap in compressed memory at boot, for example on Fedora.
 const ZRAM_GENERATOR: &str = "/usr/lib/systemd/system-generators/zram-generator";
-/// The administrator's word on that; a file without sections says that there is to be none.
+/// The administrator's zram configuration. A file without sections disables zram.
 const ZRAM: &str = "/etc/systemd/zram-generator.conf";
 const NO_ZRAM: &str = "# kubewright: no swap space in compressed memory.\n";
-/// Makes swap space of memory and a file, on Raspberry Pi OS.
+/// Sets up swap in memory and in a file on Raspberry Pi OS.
 const PI_GENERATOR: &str = "/usr/lib/systemd/system-generators/rpi-swap-generator";
-/// What it is told: the file of the distribution, and further ones, of which the last counts.
+/// The configuration of [`PI_GENERATOR`]: the distribution's file, then drop-ins, of which the last wins.
 const PI_CONFIG: &str = "/etc/rpi/swap.conf";
 const PI_FURTHER: &str = "/etc/rpi/swap.conf.d";
 const NO_PI: (&str, &str) = ("/etc/rpi/swap.conf.d/90-kubernetes.conf", "[Main]\nMechanism=none\n");
-/// Services that make swap space when they start: of older releases of Raspberry Pi OS, of Debian, Ubuntu and Arch Linux.
+/// Services that set up swap on older Raspberry Pi OS releases, Debian, Ubuntu and Arch Linux.
 const SERVICES: [&str; 4] =
     ["dphys-swapfile.service", "zramswap.service", "zram-config.service", "systemd-swap.service"];
-/// What udev knows of each device.
+/// The udev device database.
 const DEVICES: &str = "/run/udev/data";
-/// How partition tables of GPT mark swap space.
+/// The GPT partition type for swap.
 const SWAP_TYPE: &str = "0657fd6d-a4ab-43c4-84e5-0933c84b4f4f";
 
 /// Something that turns on swap space at boot.
 pub(in crate::node) struct AtBoot {
-    /// What does so.
+    /// The name of the file, unit or mechanism, for messages.
     pub source: String,
-    /// What keeps it from that.
+    /// The step that disables it.
     pub(super) step: Step,
 }
 
@@ -68,7 +68,7 @@ pub(in crate::node) fn at_boot(host: &dyn Observe) -> Result<Vec<AtBoot>, HostEr
         found.push(AtBoot { source: PI_CONFIG.to_owned(), step: write(path, content.into()) });
     }
     for unit in units(host)? {
-        // Without a service manager there is none that starts it.
+        // The query fails without a service manager, and then nothing starts the unit either.
         let answer = host.query(Query::ServiceEnabled(&unit));
         if answer.is_ok_and(|answer| answer.stdout.trim() == "enabled") {
             found.push(AtBoot { source: unit.clone(), step: Step::Disable(unit) });
@@ -77,7 +77,7 @@ pub(in crate::node) fn at_boot(host: &dyn Observe) -> Result<Vec<AtBoot>, HostEr
     Ok(found)
 }
 
-/// Whether Raspberry Pi OS is to make no swap space.
+/// Whether swap is disabled in the Raspberry Pi OS configuration.
 fn is_pi_told(host: &dyn Observe) -> Result<bool, HostError> {
     let mut further = host.list(Path::new(PI_FURTHER))?.unwrap_or_default();
     further.sort();
@@ -93,7 +93,7 @@ fn is_pi_told(host: &dyn Observe) -> Result<bool, HostError> {
     Ok(mechanism.as_deref() == Some("none"))
 }
 
-/// Units that may turn on swap space: services that do so, and swap space that somebody has described to systemd.
+/// Returns the units that may activate swap: the known services, and the administrator's `.swap` units.
 fn units(host: &dyn Observe) -> Result<Vec<String>, HostError> {
     let described = host.list(Path::new(UNITS))?.unwrap_or_default();
     let described = described.iter().map(|name| name.to_string_lossy().into_owned());
@@ -104,10 +104,10 @@ fn units(host: &dyn Observe) -> Result<Vec<String>, HostError> {
         .collect())
 }
 
-/// A partition that its table marks as swap space.
+/// Returns the UUID of a partition with the GPT swap type.
 fn partition(host: &dyn Observe) -> Result<Option<String>, HostError> {
     for name in host.list(Path::new(DEVICES))?.unwrap_or_default() {
-        // Block devices have files that begin so.
+        // The entries of block devices begin with `b`.
         if !name.to_string_lossy().starts_with('b') {
             continue;
         }
@@ -137,7 +137,7 @@ mod tests {
 
     use super::*;
 
-    /// What turns on swap space, and what is done about it.
+    /// Returns each source of swap, with the step that disables it.
     fn found(host: &FakeHost) -> Vec<String> {
         at_boot(host).unwrap().iter().map(|it| format!("{}: {}", it.source, it.step.sentence())).collect()
     }

@@ -1,4 +1,4 @@
-//! What a cluster has of the fields of a file that are no documents of kubeadm, such as its endpoint and its Pod network.
+//! The cluster's current values for the cluster file's own fields, such as the endpoint and the Pod network.
 
 use std::collections::BTreeMap;
 
@@ -12,22 +12,21 @@ use serde::{Deserialize, Serialize};
 use crate::node::error::NodeError;
 use crate::node::remove::administrator;
 
-/// The name under which the cluster remembers its Pod network.
+/// The key under which the cluster records its Pod network.
 pub const NETWORK: &str = "network";
 
-/// What a cluster has.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ClusterFields {
-    /// Its control-plane endpoint; empty: it has none. `None`: its configuration cannot be read.
+    /// The control-plane endpoint. Empty if there is none; `None` if the configuration cannot be read.
     pub endpoint: Option<String>,
-    /// The title of its network plugin. It is looked up only if the file names another network than it did last.
+    /// The title of the network plugin. It is looked up only if the file's network has changed since the last run.
     pub plugin: Option<String>,
-    /// What the file has said last, by field. Clusters of earlier releases remember nothing.
+    /// The values last applied from the file, by field. Empty for clusters created by earlier releases.
     pub remembered: BTreeMap<String, String>,
 }
 
-/// Asks the cluster of this machine. `network` is what the file says of the Pod network now.
+/// Reads the values from this machine's cluster. `network` is the Pod network that the file names now.
 pub async fn cluster_fields(context: Context<'_>, network: &str) -> Result<ClusterFields, NodeError> {
     let client = administrator(context, None).await?;
     let remembered = Remembered::read(&client).await?.fields;
@@ -45,7 +44,7 @@ pub async fn cluster_fields(context: Context<'_>, network: &str) -> Result<Clust
     Ok(ClusterFields { endpoint, plugin, remembered })
 }
 
-/// Lets the cluster remember these values in place of the earlier ones.
+/// Records these values in the cluster, replacing the earlier ones.
 pub async fn remember_fields(
     context: Context<'_>,
     fields: BTreeMap<String, String>,

@@ -1,8 +1,8 @@
-//! What becomes of stored settings if a file wants others. Pure.
+//! The three-way merge of stored settings with a cluster file. No I/O.
 
 use serde_json::{Map, Value};
 
-/// Sets what the file says, and takes away what it has said earlier and no longer says. Everything else stays.
+/// Sets the values in `wanted`, and removes those that only `earlier` has. All other stored values are kept.
 pub(super) fn merge(stored: &Value, earlier: &Value, wanted: &Value) -> Value {
     if let (Value::Object(stored), Value::Object(wanted)) = (stored, wanted) {
         let mut merged = stored.clone();
@@ -29,7 +29,7 @@ pub(super) fn merge(stored: &Value, earlier: &Value, wanted: &Value) -> Value {
     }
 }
 
-/// Takes away what was set earlier, and leaves what others have set beside it.
+/// Removes the values that the file set earlier, and keeps the values that others set next to them.
 fn take_away(fields: &mut Map<String, Value>, name: &str, earlier: &Value) {
     let rest = match (fields.get(name), earlier) {
         (Some(Value::Object(there)), Value::Object(earlier)) => {
@@ -49,7 +49,7 @@ fn take_away(fields: &mut Map<String, Value>, name: &str, earlier: &Value) {
     };
 }
 
-/// The items of a list that are known by their names, such as arguments. A name may be there twice.
+/// Returns the items of a list with their names, if all have one, as arguments do. A name may occur twice.
 fn by_name(value: &Value) -> Option<Vec<(&str, &Value)>> {
     value.as_array()?.iter().map(|item| Some((item["name"].as_str()?, item))).collect()
 }

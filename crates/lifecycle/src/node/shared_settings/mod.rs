@@ -1,7 +1,7 @@
-//! Settings that all nodes of a cluster share, as a file wants them.
+//! Applies the cluster-wide settings of a cluster file.
 //!
-//! The cluster keeps them in the ConfigMaps of kubeadm, and what a file has said last in one of its own. Nodes that have yet to follow
-//! are marked, so that whoever comes later can go on.
+//! The settings are stored in kubeadm's ConfigMaps, and a separate ConfigMap records what was last applied from the
+//! file. Nodes that still need a change are annotated, so that a later run can resume.
 
 mod cluster_fields;
 mod merge;
@@ -36,10 +36,10 @@ pub use names::follow_names;
 const CLUSTER: &str = "ClusterConfiguration";
 const KUBELET: &str = "KubeletConfiguration";
 const KUBE_PROXY: &str = "KubeProxyConfiguration";
-/// On nodes that have yet to follow, and on what restarts kube-proxy.
+/// Marks nodes that still need a change. On kube-proxy's Pod template, it triggers a restart.
 const ANNOTATION: &str = "kubewright.dev/settings";
 
-/// What a running cluster cannot change, or what another command changes.
+/// Settings that cannot change in a running cluster, or that another command changes.
 const FIXED: [(&str, &[&str]); 2] = [
     (
         CLUSTER,
@@ -59,30 +59,30 @@ const FIXED: [(&str, &[&str]); 2] = [
     ),
     (KUBELET, &["cgroupDriver", "staticPodPath"]),
 ];
-/// What a file says elsewhere.
+/// Fields that the cluster file sets outside its kubeadm documents.
 const ELSEWHERE: [&str; 4] = ["apiVersion", "kind", "kubernetesVersion", "controlPlaneEndpoint"];
-/// Components whose arguments older versions of the format have as a map.
+/// Components whose `extraArgs` are a map in older API versions.
 const WITH_ARGUMENTS: [&str; 4] = ["/apiServer", "/controllerManager", "/scheduler", "/etcd/local"];
-/// Has belonged to `init` since v1beta4.
+/// This field moved to InitConfiguration in v1beta4.
 const MOVED: &str = "timeoutForControlPlane";
 
 /// How the settings of a cluster differ from a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct SettingChanges {
-    /// What is to be changed; the place is the kind of a document.
+    /// The changes to make. The place of each is the kind of its document.
     pub edits: Vec<Edit>,
-    /// What stays, because a running cluster cannot change it.
+    /// Differences that are not applied, because a running cluster cannot change them.
     pub fixed: Vec<Edit>,
-    /// All settings as they are to be, for kubeadm.
+    /// The complete new configuration, as kubeadm documents.
     pub documents: String,
-    /// Those of kube-proxy, if they are to be changed.
+    /// The new kube-proxy configuration, if it changes.
     pub kube_proxy: Option<String>,
-    /// The file says something else than it did last.
+    /// The file's documents differ from those last applied.
     pub is_news: bool,
 }
 
-/// Compares the documents of a file with the settings of the cluster of this machine.
+/// Compares the documents of a cluster file with the settings of this machine's cluster.
 pub async fn compare_settings(context: Context<'_>, wanted: &[Value]) -> Result<SettingChanges, NodeError> {
     let client = administrator(context, None).await?;
     let Remembered { documents: earlier, pending, .. } = Remembered::read(&client).await?;
@@ -117,7 +117,7 @@ pub async fn compare_settings(context: Context<'_>, wanted: &[Value]) -> Result<
     }
     let mut edits = Vec::new();
     let (after, warnings) = documents(context, &merged)?;
-    // `init` would not take them either.
+    // Reject unknown settings, as `init` does.
     let is_mistake = |warning: &&Warning| {
         matches!(warning.code, WarningCode::StrictCluster | WarningCode::StrictComponent)
     };
@@ -136,7 +136,7 @@ pub async fn compare_settings(context: Context<'_>, wanted: &[Value]) -> Result<
     Ok(SettingChanges { edits, fixed, documents, kube_proxy, is_news })
 }
 
-/// Marks nodes that have yet to follow these changes, and remembers what the file says.
+/// Marks the nodes that need these changes, and records the file's documents.
 pub async fn announce_settings(
     context: Context<'_>,
     wanted: &[Value],
@@ -155,14 +155,14 @@ pub async fn announce_settings(
             if !has_old_settings(&node) {
                 memory.former.remove(&name);
             }
-            // One that has missed earlier changes has older manifests.
+            // Keep an existing entry: a node that missed earlier changes has older manifests.
             memory.former.entry(name.clone()).or_insert_with(|| present.cluster.clone());
         }
         if is_concerned(edits, is_control_plane(&node)) {
             concerned.push(name);
         }
     }
-    // If this run is interrupted, what it has added must not be taken for somebody else's.
+    // Record the additions now, so that after an interruption they are not mistaken for changes by others.
     for document in wanted {
         match memory.documents.iter_mut().find(|known| known["kind"] == document["kind"]) {
             Some(known) => *known = merge(known, &Value::Null, document),
@@ -178,13 +178,13 @@ pub async fn announce_settings(
     Ok(())
 }
 
-/// Gives every kube-proxy other settings. Who else has changed its ConfigMap or its DaemonSet finds the rest as it was.
+/// Updates kube-proxy's configuration and restarts its Pods. Other changes to its ConfigMap and DaemonSet are kept.
 pub async fn configure_kube_proxy(context: Context<'_>, settings: &str) -> Result<(), NodeError> {
     let client = administrator(context, None).await?;
     let now = context.clock.now().to_string();
     let patches = [
         ("v1", "ConfigMap", json!({ "data": { "config.conf": settings } })),
-        // Running ones read their settings only when they start.
+        // kube-proxy reads its configuration only at startup.
         (
             "apps/v1",
             "DaemonSet",
@@ -195,7 +195,7 @@ pub async fn configure_kube_proxy(context: Context<'_>, settings: &str) -> Resul
         let path =
             ObjectPath::collection(version, kind, KUBE_SYSTEM).map_err(ApiError::from).map_err(failed)?;
         match client.patch_strategic(&path.named("kube-proxy"), &patch).await {
-            // Something else does its work.
+            // The cluster uses a replacement for kube-proxy.
             Err(e) if e.is_not_found() => {}
             settled => drop(settled.map_err(failed)?),
         }
@@ -203,7 +203,7 @@ pub async fn configure_kube_proxy(context: Context<'_>, settings: &str) -> Resul
     Ok(())
 }
 
-/// Remembers what the file says, once the cluster has it.
+/// Records the file's documents as applied. Call this once the cluster has the settings.
 pub async fn remember_settings(context: Context<'_>, wanted: &[Value]) -> Result<(), NodeError> {
     let client = administrator(context, None).await?;
     let earlier = Remembered::read(&client).await?;
@@ -211,13 +211,13 @@ pub async fn remember_settings(context: Context<'_>, wanted: &[Value]) -> Result
     if memory == earlier { Ok(()) } else { Ok(memory.write(&client).await?) }
 }
 
-/// Whether the manifests of a control-plane node have been made with settings that the cluster no longer has.
+/// Whether a control-plane node's manifests were generated from settings that have since changed.
 pub async fn has_older_manifests(context: Context<'_>, node: &str) -> Result<bool, NodeError> {
     let client = administrator(context, None).await?;
     Ok(Remembered::read(&client).await?.former.contains_key(node))
 }
 
-/// Takes the mark from a node that has followed.
+/// Removes the mark from a node that has applied the changes.
 pub async fn settings_followed(context: Context<'_>, node: &str) -> Result<(), NodeError> {
     let client = administrator(context, None).await?;
     let path = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from).map_err(failed)?;
@@ -225,12 +225,12 @@ pub async fn settings_followed(context: Context<'_>, node: &str) -> Result<(), N
     client.patch_strategic(&path.named(node), &mark).await.map(drop).map_err(failed)
 }
 
-/// Whether a node has to follow changes. Those of kube-proxy reach it by themselves.
+/// Whether the changes require work on a node. kube-proxy's DaemonSet rolls out its own changes.
 pub fn is_concerned(edits: &[Edit], is_control_plane: bool) -> bool {
     edits.iter().any(|edit| edit.place == KUBELET || (edit.place == CLUSTER && is_control_plane))
 }
 
-/// Whether a node has yet to follow.
+/// Whether a node is marked as still needing a change.
 pub(super) fn has_old_settings(node: &Value) -> bool {
     node["metadata"]["annotations"][ANNOTATION].is_string()
 }
@@ -258,7 +258,7 @@ fn differences(kind: &str, before: &Value, after: &Value) -> Vec<Edit> {
     changed.map(|name| edit(kind, name.clone(), value(&before, name), value(&after, name))).collect()
 }
 
-/// What an interrupted run has changed in a document, and running kube-proxies do not know yet.
+/// Returns the changes that an interrupted run stored, but that the running kube-proxy Pods have not loaded yet.
 fn left_over(pending: &[Edit], found: &[Edit], kind: &str, present: &Value) -> Vec<Edit> {
     let present = settings(kind, present);
     let is_there = |edit: &&Edit| {
@@ -268,7 +268,7 @@ fn left_over(pending: &[Edit], found: &[Edit], kind: &str, present: &Value) -> V
     pending.iter().filter(is_there).cloned().collect()
 }
 
-/// The settings of a document, its secrets covered. Arguments of components are known by their names alone.
+/// Flattens a document, with secrets masked. Component arguments are keyed by name.
 fn settings(kind: &str, document: &Value) -> Fields {
     let mut document = secrets::object(kind, document, Cover::Fingerprint);
     for component in WITH_ARGUMENTS {
@@ -289,7 +289,7 @@ fn settings(kind: &str, document: &Value) -> Fields {
 /// Documents by their kinds.
 type ByKind = Vec<(&'static str, Value)>;
 
-/// What is stored, as kubeadm writes it: the same setting always has the same form. Also tells of what is not understood.
+/// Returns the stored documents in kubeadm's canonical form, and warnings about anything that was not understood.
 fn documents(
     context: Context<'_>,
     stored: &StoredConfiguration,
@@ -312,7 +312,7 @@ fn documents(
     Ok((all, warnings))
 }
 
-/// A document of the file without what the file says elsewhere, in the newest form.
+/// Converts a document from the cluster file to the newest format, and removes the fields in [`ELSEWHERE`].
 fn own_part(kind: &str, mut document: Value) -> Value {
     if let Value::Object(fields) = &mut document {
         fields.retain(|name, _| !ELSEWHERE.contains(&name.as_str()));
@@ -331,7 +331,7 @@ fn own_part(kind: &str, mut document: Value) -> Value {
     document
 }
 
-/// A name without a value says nothing: its lines may be commented out.
+/// Removes null fields. A key is null, for example, if the lines below it are commented out.
 fn drop_empty(value: &mut Value) {
     if let Value::Object(fields) = value {
         fields.retain(|_, value| !value.is_null());
@@ -339,7 +339,7 @@ fn drop_empty(value: &mut Value) {
     }
 }
 
-/// Takes out what cannot be changed, and tells what of it is different.
+/// Removes the settings in [`FIXED`] from `wanted`, and returns those that differ from the cluster's.
 fn take_fixed(kind: &str, present: &Value, wanted: &mut Value) -> Vec<Edit> {
     let all = FIXED.iter().filter(|(of, _)| *of == kind).flat_map(|(_, places)| *places);
     let mut told = Vec::new();
@@ -400,7 +400,7 @@ mod tests {
 
     #[test]
     fn no_plan_shows_a_secret() {
-        // No setting has a table.
+        // Skip the texts that begin with the secret, because no setting holds a table.
         for (text, secret) in planted().into_iter().filter(|(text, secret)| !text.starts_with(secret)) {
             let component = json!({
                 "extraArgs": [{ "name": "v", "value": text }, { "name": "password", "value": secret }],

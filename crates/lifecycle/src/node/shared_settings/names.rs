@@ -1,4 +1,4 @@
-//! The names of API servers: those of the file, and those that others have added.
+//! The API servers' `certSANs`: the names from the cluster file, and those added in other ways.
 
 use cluster::api::internal::{InitConfiguration, Timeouts};
 use cluster::artifacts::certificates::CERTIFICATES;
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::node::error::NodeError;
 use crate::node::remove::administrator;
 
-/// Completes a document of the file with the names that others have added, for example `endpoint set`.
+/// Extends `wanted` with the names that were added in other ways, for example by `endpoint set`.
 pub(super) fn keep(present: &Value, earlier: &Value, wanted: &mut Value) {
     let names = |document: &Value| -> Vec<String> {
         let names = document["apiServer"]["certSANs"].as_array().into_iter().flatten();
@@ -34,8 +34,8 @@ pub(super) fn keep(present: &Value, earlier: &Value, wanted: &mut Value) {
     }
 }
 
-/// Gives the API server of this node a certificate with the names that the cluster wants, and without those that it no longer wants.
-/// The API server takes it over by itself.
+/// Reissues this node's API server certificate with the configured names, and without those that were removed. The API
+/// server reloads the certificate by itself.
 pub async fn follow_names(context: Context<'_>) -> Result<(), NodeError> {
     let client = administrator(context, None).await?;
     let limit = Timeouts::default().kubernetes_api_call;
@@ -59,7 +59,7 @@ pub async fn follow_names(context: Context<'_>) -> Result<(), NodeError> {
         }
     })?;
     match outcome {
-        // One name too many harms nobody.
+        // With an external CA, only missing names are an error. A surplus name is harmless.
         Some(RenewalOutcome::External { .. }) if !missing.is_empty() => {
             Err(NodeError::SignedElsewhere { names: missing.join(", ") })
         }
