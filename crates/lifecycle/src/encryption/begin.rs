@@ -1,4 +1,4 @@
-//! `encryption enable`, `rotate` and `disable`: everything is checked, and the plan is stored.
+//! `encryption enable`, `rotate` and `disable`: runs the checks and stores the plan.
 
 use std::io::BufRead;
 
@@ -21,7 +21,7 @@ use super::servers::survey;
 use super::site::{Site, UsedFile};
 use super::wiring::{self, Wiring};
 
-/// From this minor version of Kubernetes on, API servers report which file they have loaded.
+/// The first Kubernetes minor version whose API servers report which file they have loaded.
 const OLDEST_MINOR: u64 = 34;
 
 /// A change that a user asks for.
@@ -32,7 +32,8 @@ pub struct ChangeRequest<'a> {
     pub answers: &'a mut dyn BufRead,
 }
 
-/// Begins a change, and carries it out as far as this node can. The same change resumes if it is unfinished; another one is replaced.
+/// Starts a change and carries it out as far as this node can. An unfinished change is resumed if it has the same goal,
+/// and replaced otherwise.
 pub async fn begin(
     context: Context<'_>,
     request: ChangeRequest<'_>,
@@ -49,7 +50,7 @@ pub async fn begin(
     if unfinished.as_ref().is_some_and(|plan| plan.wanted == wanted) {
         return carry_out(&site, limits).await;
     }
-    // The plan is sealed with the service account key, which a rotation may replace on one node after the other.
+    // The plan is sealed with the service account key, which a CA rotation may replace one node at a time.
     if context.host.exists(&site.path.with_file_name(STATE_FILE)) {
         return Err(EncryptionError::Unsupported(
             "a rotation of CAs is under way; finish or abort it first".into(),
@@ -85,7 +86,7 @@ pub async fn begin(
     carry_out(&site, limits).await
 }
 
-/// The key that is to stay, and the resources that are to be encrypted too.
+/// Returns the provider that remains after the change, and the additional resources to encrypt.
 fn target(
     wanted: &EncryptionGoal,
     before: &Keyring,
@@ -98,7 +99,7 @@ fn target(
         (EncryptionGoal::Rotate, Provider::Static { cipher, .. }) => {
             return Ok((Provider::generate(&ProviderChoice::Static(*cipher), now)?, Vec::new()));
         }
-        // The KMS changes its key itself, and values name the key that they need.
+        // The KMS rotates its own key, and each value names the key that it needs.
         (EncryptionGoal::Rotate, _) if writer.plugin().is_some() => return Ok((writer.clone(), Vec::new())),
         (EncryptionGoal::Rotate, _) => {
             return Err(EncryptionError::Unsupported("values of KMS v1 do not name their key".into()));
@@ -120,7 +121,7 @@ fn target(
     Ok((target, if is_first { vec![SECRETS.to_owned()] } else { resources.clone() }))
 }
 
-/// Whether the cluster is as a user wants it. `first` is the keyring of the first step.
+/// Whether the cluster already meets the goal. `first` is the keyring of the first step.
 fn is_settled(
     wanted: &EncryptionGoal,
     (before, first): (&Keyring, &Keyring),
@@ -135,7 +136,7 @@ fn is_settled(
     }
 }
 
-/// Finds what would stop the change on its way. Returns whether the API server has to restart.
+/// Checks for problems that would stop the change halfway. Returns whether the API server has to restart.
 async fn check(site: &Site<'_>, first: &Keyring, named: &[String]) -> Result<bool, EncryptionError> {
     let manifest = site.manifest()?;
     let version = manifest.image().and_then(|it| image_reference::tag(it).parse::<KubernetesVersion>().ok());
@@ -210,7 +211,7 @@ mod tests {
     use super::super::keyring::tests::keyring;
     use super::*;
 
-    /// The key that stays, with `NEW` for a generated name, and the resources that are added.
+    /// Returns the target key, with `NEW` for a generated name, and the added resources.
     fn chosen(wanted: &EncryptionGoal, before: &str) -> String {
         let before = keyring(before);
         let (target, resources) = target(wanted, &before, now()).unwrap();

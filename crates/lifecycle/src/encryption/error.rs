@@ -1,4 +1,4 @@
-//! Why encryption is not changed, or a snapshot cannot be read.
+//! The errors of the `encryption` commands, and of the key check before a restore.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -18,7 +18,6 @@ use super::plan::CONFIG_MAP;
 
 const RESUME: &str = "kubewright encryption continue";
 
-/// Why encryption is not changed, or a snapshot cannot be read.
 #[derive(Debug, Error)]
 pub enum EncryptionError {
     #[error(transparent)]

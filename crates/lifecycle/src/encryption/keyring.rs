@@ -1,6 +1,6 @@
-//! An `EncryptionConfiguration` in one form, whoever wrote it: which resources are encrypted, which key writes, and which keys read.
+//! A normalized `EncryptionConfiguration`: which resources are encrypted, which key writes, and which keys read.
 //!
-//! Pure. The rules for a valid file are those of upstream `k8s.io/apiserver/pkg/apis/apiserver/validation`.
+//! No I/O. The rules for a valid file are those of upstream `k8s.io/apiserver/pkg/apis/apiserver/validation`.
 
 use cluster::etcd::KeyName;
 use host::Secret;
@@ -22,9 +22,9 @@ const WILDCARDS: Fault =
 /// The keys of a cluster. Every key reads every encrypted resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Keyring {
-    /// What a wildcard in `resources` leaves out.
+    /// The resources that are exempt from a wildcard in `resources`.
     exempt: Vec<String>,
-    /// What is encrypted: `secrets`, `widgets.example.com`, `*.apps`.
+    /// The encrypted resources, such as `secrets`, `widgets.example.com` or `*.apps`.
     pub resources: Vec<String>,
     /// The key for writing.
     pub writer: Provider,
@@ -67,7 +67,6 @@ pub(super) fn providers_by_resource(file: &[u8]) -> Result<Vec<(String, Vec<Prov
 }
 
 impl Keyring {
-    /// Reads a file.
     pub fn parse(file: &[u8]) -> Result<Self, Fault> {
         let (plain, encrypted): (Vec<_>, Vec<_>) = providers_by_resource(file)?
             .into_iter()
@@ -97,7 +96,6 @@ impl Keyring {
         Ok(keyring)
     }
 
-    /// Writes the file.
     pub fn render(&self) -> Result<Secret<String>, Fault> {
         if !self.other_writers.is_empty() && self.resources.iter().any(|it| is_wildcard(it)) {
             return Err(WILDCARDS);
@@ -122,7 +120,7 @@ impl Keyring {
         std::iter::once(&self.writer).chain(&self.readers)
     }
 
-    /// Whether a key has this name.
+    /// Whether the keyring has a key with this name.
     pub fn has(&self, key: &KeyName) -> bool {
         self.providers().any(|provider| provider.key() == *key)
     }
@@ -151,7 +149,7 @@ impl Keyring {
         }
     }
 
-    /// Lets the keys read a further resource. It is still written without encryption, which other API servers can read.
+    /// Adds a resource for reading. It is still written unencrypted, so that other API servers can read it.
     pub fn cover(&mut self, resource: &str) -> Result<(), Fault> {
         if self.covers(resource) {
             return Ok(());
@@ -168,7 +166,7 @@ impl Keyring {
         Ok(())
     }
 
-    /// Lets the keys read the resources of another keyring too.
+    /// Adds the resources of another keyring for reading.
     pub fn cover_like(&mut self, other: &Self) -> Result<(), Fault> {
         if self.resources.is_empty() {
             (self.exempt, self.resources) = (other.exempt.clone(), other.resources.clone());
@@ -176,7 +174,7 @@ impl Keyring {
         other.resources.iter().try_for_each(|resource| self.cover(resource))
     }
 
-    /// Also reads everything that another keyring has encrypted.
+    /// Adds the resources and keys of another keyring, so that this one reads everything that the other encrypted.
     pub fn merge(&mut self, other: &Self) -> Result<(), Fault> {
         self.cover_like(other)?;
         other.providers().for_each(|provider| self.read_with(provider));

@@ -1,7 +1,8 @@
-//! The plan of a change, which the cluster keeps in a ConfigMap until the change is finished.
+//! The plan of a change, stored in a ConfigMap until the change is finished.
 //!
-//! The plan has keys, so it is encrypted and authenticated as `upload-certs` does it, with a key that is derived from a file which all
-//! control-plane nodes have and etcd does not. It is no Secret, because an API server that lacks a key must be able to read it.
+//! The plan contains keys, so it is encrypted and authenticated in the same way as `upload-certs` data. The sealing key
+//! is derived from a file that is on every control-plane node but not in etcd. The plan is not a Secret, because an API
+//! server that lacks a key must still be able to read it.
 
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine;
@@ -19,18 +20,17 @@ use super::provider::{Provider, ProviderChoice};
 use super::site::{Site, system_object};
 
 pub(crate) const CONFIG_MAP: &str = "kubewright-encryption";
-/// The entry of the ConfigMap. A later format gets another one.
+/// The ConfigMap key of the plan. A future format will use another key.
 const ENTRY: &str = "plan-v1";
 
-/// What a user asks for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum EncryptionGoal {
     /// Encrypt these resources, besides those that are encrypted already.
     Enable {
-        /// `None`: the provider that the cluster has, or else secretbox.
+        /// `None` keeps the cluster's provider, or uses secretbox if there is none.
         provider: Option<ProviderChoice>,
-        /// Empty: the resources that the cluster encrypts, or else Secrets.
+        /// If empty, keeps the encrypted resources, or encrypts Secrets if there are none.
         resources: Vec<String>,
     },
     /// Replace the key.
@@ -50,7 +50,7 @@ impl EncryptionGoal {
     }
 }
 
-/// A step of a change. No API server takes a step before all have taken the one before.
+/// A step of a change. No API server takes a step until all have taken the previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Step {
@@ -58,12 +58,12 @@ pub enum Step {
     Read,
     /// API servers write with the new key; then all objects are rewritten.
     Write,
-    /// API servers have no other key.
+    /// API servers drop all other keys.
     Drop,
 }
 
 impl Step {
-    /// A word that programs can compare.
+    /// Returns the stable name for machine-readable output.
     pub fn name(self) -> &'static str {
         match self {
             Self::Read => "read",
@@ -72,7 +72,7 @@ impl Step {
         }
     }
 
-    /// The step for people.
+    /// Returns the description for progress output.
     pub fn title(self) -> &'static str {
         match self {
             Self::Read => "step 1 of 3: all API servers learn the new provider",
@@ -82,13 +82,14 @@ impl Step {
     }
 }
 
-/// A change, and how far it has come. It has the files as texts, so that all nodes write the same bytes, whatever their release is.
+/// A change and its progress. The files are stored as text, so that all nodes write the same bytes whatever their
+/// Kubewright release.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Plan {
     pub wanted: EncryptionGoal,
     pub step: Step,
-    /// The node that restarts its API server, or did so last.
+    /// The node that is restarting its API server, or did so last.
     pub restarting: Option<String>,
     /// The keyring before the change.
     before: String,
@@ -111,7 +112,7 @@ pub(super) fn hex(bytes: &[u8]) -> String {
 }
 
 impl Plan {
-    /// Plans the change to a target, which also encrypts further resources. It takes the place of an unfinished plan.
+    /// Plans the change to `target`, with additional resources to encrypt. The new plan replaces `unfinished`.
     pub fn new(
         wanted: EncryptionGoal,
         before: &Keyring,
@@ -120,7 +121,8 @@ impl Plan {
     ) -> Result<Self, Fault> {
         let mut covering = before.clone();
         resources.iter().try_for_each(|resource| covering.cover(resource))?;
-        // A scan of etcd could not tell their values apart, and the other key would be dropped too early.
+        // With two keys of the same name, an etcd scan could not tell their values apart, and the old key would be
+        // dropped too early.
         if before.providers().any(|it| it.key() == target.key() && !it.is_same(target)) {
             return Err(
                 "two different keys have the name of the key that is to stay; rotate the key instead",
@@ -139,7 +141,7 @@ impl Plan {
         })
     }
 
-    /// The file that every API server is to have now.
+    /// Returns the file that every API server must have in the current step.
     pub fn file(&self) -> &[u8] {
         self.files[self.step as usize].as_bytes()
     }
@@ -158,13 +160,14 @@ impl Plan {
         self.files.iter().map(|file| hash(file.as_bytes())).chain(self.replaced.iter().cloned())
     }
 
-    /// Whether the plan has been made with the knowledge of a file.
+    /// Whether the file belongs to this plan, or to a plan that it replaced.
     pub fn knows(&self, file: &[u8]) -> bool {
         let wanted = hash(file);
         self.hashes().any(|known| known == wanted)
     }
 
-    /// The plan that also keeps what a node's own file reads; `None` if this one does. It begins with the first step again.
+    /// Returns a plan that also covers the keys and resources of a node's own file, or `None` if this plan already
+    /// does. The new plan starts again at the first step.
     pub fn including(&self, file: &[u8]) -> Result<Option<Self>, Fault> {
         if self.knows(file) {
             return Ok(None);

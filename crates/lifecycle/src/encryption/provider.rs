@@ -70,7 +70,7 @@ pub(super) enum Provider {
 }
 
 impl Provider {
-    /// Generates a key. Its name is unique, so that a value in a snapshot names no later key by accident.
+    /// Generates a key. Its name is unique, so that a value in an old snapshot never matches a later key by accident.
     pub fn generate(choice: &ProviderChoice, now: Timestamp) -> Result<Self, EncryptionError> {
         let suffix = u32::from_be_bytes(*random()?.expose());
         let name = format!("{}-{suffix:08x}", now.strftime("%Y%m%d"));
@@ -127,7 +127,7 @@ impl Provider {
         }
     }
 
-    /// The name with which its values begin in etcd.
+    /// Returns the name that prefixes this key's values in etcd.
     pub fn key(&self) -> KeyName {
         match self {
             Self::Identity => KeyName::identity(),
@@ -136,7 +136,7 @@ impl Provider {
         }
     }
 
-    /// What a user would ask for to get such a provider.
+    /// Returns the choice that would create such a provider.
     pub fn choice(&self) -> Option<ProviderChoice> {
         match self {
             Self::Static { cipher, .. } => Some(ProviderChoice::Static(*cipher)),
@@ -147,7 +147,8 @@ impl Provider {
         }
     }
 
-    /// Whether both read the same values. Two static keys of one name can differ; a file may name a KMS only once.
+    /// Whether both providers read the same values. Static keys of the same name can differ, but a KMS name is unique
+    /// within a file.
     pub fn is_same(&self, other: &Self) -> bool {
         if self.is_kms() { self.key() == other.key() } else { self == other }
     }

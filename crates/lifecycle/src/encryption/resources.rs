@@ -11,9 +11,9 @@ use super::keyring::includes;
 use super::site::Site;
 
 const REGISTRATION: &str = "apiregistration.k8s.io";
-/// Built-in groups whose objects are stored as custom resources are, below the name of the group.
+/// Built-in groups whose objects are stored under the group name, like custom resources.
 const BELOW_GROUP: [&str; 2] = [REGISTRATION, "apiextensions.k8s.io"];
-/// This group shows the events of the core group once more.
+/// This group is a second view of the core group's events.
 const EVENTS: &str = "events.k8s.io";
 /// `SpecialDefaultResourcePrefixes` of upstream `pkg/kubeapiserver`.
 const SPECIAL: [(&str, &str); 5] = [
@@ -31,27 +31,27 @@ pub(super) struct Resource {
     pub api_version: String,
     pub kind: ServedKind,
     pub is_custom: bool,
-    /// Where its objects are in etcd.
+    /// The etcd key prefix of the resource's objects.
     pub directory: String,
 }
 
 impl Resource {
-    /// Namespace and name of the object with a key of etcd.
+    /// Returns the namespace and name of the object stored under an etcd key.
     pub fn object<'k>(&self, key: &'k str) -> (&'k str, &'k str) {
         let rest = key.get(self.directory.len() + 1..).unwrap_or_default();
         rest.split_once('/').filter(|_| self.kind.namespaced).unwrap_or(("", rest))
     }
 }
 
-/// The etcd of a cluster, and the resources in it that some names include.
+/// A cluster's etcd, and a selection of the resources stored in it.
 pub(super) struct Storage {
     pub etcd: etcd::Client,
-    /// The directory of all objects.
+    /// The etcd key prefix of all objects.
     pub root: String,
     pub resources: Vec<Resource>,
 }
 
-/// The directory of all objects in etcd.
+/// Returns the etcd key prefix of all objects.
 pub(super) fn root(manifest: &Manifest) -> String {
     format!("/{}", manifest.argument("etcd-prefix").unwrap_or("registry").trim_matches('/'))
         .trim_end_matches('/')
@@ -85,7 +85,8 @@ pub(super) fn refuse_elsewhere(
     }
 }
 
-/// APIService objects say which groups the API server stores itself, and which of them are built in.
+/// Finds the resources through APIService objects, which show the groups that the API server stores itself and which of
+/// them are built in.
 async fn discover(site: &Site<'_>, root: &str, names: &[String]) -> Result<Vec<Resource>, ApiError> {
     let path = ObjectPath::collection(&format!("{REGISTRATION}/v1"), "APIService", "")?;
     let services = site.client.list(&path, None).await?;

@@ -23,19 +23,19 @@ use super::rewrite::rewrite;
 use super::site::{Site, UsedFile, on_host, system_object};
 use super::wiring::Wiring;
 
-/// How long the API server may take to serve the restored cluster.
-const LIMIT: Duration = Duration::from_secs(120);
+/// The timeout for the API server to serve the restored cluster.
+const API_SERVER_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The files that were saved with a snapshot, of whatever kind.
+/// The contents of all files that were saved with a snapshot, including unrelated ones.
 pub(crate) type Saved = [Secret<Vec<u8>>];
 
-/// The file of a node, with further keys for the time of a restore.
+/// A node's encryption configuration, extended with old keys for the duration of a restore.
 pub(crate) struct Loan {
     own: UsedFile,
     wider: Secret<String>,
 }
 
-/// Makes sure that the saved keys open a snapshot on a machine without a control plane.
+/// Checks that the saved keys can decrypt a snapshot, on a machine without a control plane.
 pub(crate) async fn check_saved(
     context: Context<'_>,
     snapshot: &Protections,
@@ -45,7 +45,8 @@ pub(crate) async fn check_saved(
     check(context, snapshot, &providers, Socket::clone).await
 }
 
-/// Makes sure that this node can read a snapshot. If this program manages its keys, returns the file with which it can.
+/// Checks that this node can decrypt a snapshot. If Kubewright manages the node's keys, returns the configuration to
+/// use during the restore.
 pub(crate) async fn check_node(
     context: Context<'_>,
     manifest: &Manifest,
@@ -53,13 +54,13 @@ pub(crate) async fn check_node(
     saved: &Saved,
 ) -> Result<Option<Loan>, EncryptionError> {
     let used = match UsedFile::read(context.host, manifest) {
-        // A snapshot without encrypted values can be restored all the same.
+        // A snapshot without encrypted values can be restored without the file.
         Err(EncryptionError::Missing { .. }) => None,
         used => used?,
     };
     let mut available = used.as_ref().map(|used| providers(used.content.expose())).unwrap_or_default();
     let earlier: Vec<Provider> = saved.iter().flat_map(|file| providers(file.expose())).collect();
-    // A key that has the name of a saved one, and another secret, opens nothing of the snapshot.
+    // A current key with the name of a saved key but another secret cannot decrypt the snapshot.
     available.retain(|own| {
         earlier.iter().all(|it| it.key() != own.key()) || earlier.iter().any(|it| it.is_same(own))
     });
@@ -160,12 +161,13 @@ async fn check(
 }
 
 impl Loan {
-    /// Gives the API server the further keys.
+    /// Writes the extended configuration for the API server.
     pub fn begin(&self, context: Context<'_>) -> Result<(), HostError> {
         context.host.write_file(&FileSpec::new(&self.own.path, 0o600, self.wider.expose().as_bytes()))
     }
 
-    /// Rewrites the restored objects with the current key, and drops the further keys. If that fails, they stay.
+    /// Rewrites the restored objects with the current key, then drops the borrowed keys. If rewriting fails, the keys
+    /// stay.
     pub async fn end(&self, context: Context<'_>) {
         if let Err(e) = self.settle(context).await {
             context.tell(Event::warning(format!(
@@ -178,8 +180,8 @@ impl Loan {
     }
 
     async fn settle(&self, context: Context<'_>) -> Result<(), EncryptionError> {
-        let site = Site::observe(context, LIMIT).await?;
-        // A plan in the snapshot is that of a change which has ended since.
+        let site = Site::observe(context, API_SERVER_TIMEOUT).await?;
+        // A plan in the snapshot belongs to a change that has since ended.
         let plan = system_object("ConfigMap", CONFIG_MAP)?;
         site.ask(async || site.client.delete(&plan).await).await?;
         let own = self.own.keyring()?;
@@ -207,7 +209,7 @@ mod tests {
     const MANAGED: &str = "/pki/kubewright-encryption.yaml";
     const OLD: &[u8] = b"k8s:enc:aescbc:v1:old:data";
 
-    /// The keys with which a node restores a Secret, or the error.
+    /// Returns the keys with which a node restores a Secret, or the error.
     fn restored(path: &str, own: &str, saved: &[&str], secret: &[u8]) -> String {
         let mut machine = FakeHost::ready();
         machine.file(path, file(own));

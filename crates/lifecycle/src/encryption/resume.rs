@@ -1,4 +1,4 @@
-//! `encryption continue`: this node takes the step that is due, and the cluster takes the next one when all nodes have.
+//! `encryption continue`: performs the current step on this node, and advances the plan once all nodes have done so.
 
 use std::path::Path;
 use std::time::Duration;
@@ -24,41 +24,41 @@ use super::servers::{Server, report, survey};
 use super::site::{Site, system_object};
 use super::wiring::Wiring;
 
-/// The time between two looks at API servers, whose metrics have megabytes.
-const PAUSE: Duration = Duration::from_secs(4);
+/// The interval between two polls of the API servers. It is long because their metrics are megabytes in size.
+const SERVER_POLL_INTERVAL: Duration = Duration::from_secs(4);
 
-/// How long a run waits.
+/// The timeouts of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// For an API server to restart, or to load a file. It looks at the file once a minute.
+    /// The timeout for an API server to restart or to load a file. It checks the file once a minute.
     pub server: Duration,
-    /// For the other nodes, in each step. `None`: the run ends when it would have to wait.
+    /// The timeout for the other nodes in each step. With `None`, the run ends instead of waiting.
     pub others: Option<Duration>,
 }
 
 /// How a run has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EncryptionOutcome {
-    /// The cluster is as wanted, and no change is unfinished.
+    /// The cluster already meets the goal, and no change is unfinished.
     NothingToDo,
-    /// All API servers have this key alone.
+    /// All API servers now have only this key.
     Finished {
         key: KeyName,
         /// How many objects this run has rewritten.
         rewritten: usize,
     },
-    /// This node has done what it can. These nodes are next.
+    /// This node has done what it can, and the command must now be run on `nodes`.
     Awaited { step: Step, nodes: Vec<String> },
 }
 
-/// Does what is due on this node in the change that is unfinished, if there is one.
+/// Resumes the unfinished change on this node, if there is one.
 pub async fn resume(context: Context<'_>, limits: Limits) -> Result<EncryptionOutcome, EncryptionError> {
     let site = Site::observe(context, limits.server).await?;
     let _lock = lock::host_wide(context, "encryption continue")?;
     carry_out(&site, limits).await
 }
 
-/// Each round reads the plan again, because other nodes change it too.
+/// Carries out the stored plan. Each round reads the plan again, because other nodes change it too.
 pub(super) async fn carry_out(site: &Site<'_>, limits: Limits) -> Result<EncryptionOutcome, EncryptionError> {
     let (mut target, mut rewritten, mut announced) = (None, 0, None);
     let mut waiting: Option<(Step, Vec<String>, Deadline<'_>)> = None;
@@ -71,9 +71,9 @@ pub(super) async fn carry_out(site: &Site<'_>, limits: Limits) -> Result<Encrypt
             site.context.say(format!("encryption {}, {}.", plan.wanted.verb(), step.title()));
         }
         let nodes = match take_step(site, &plan, &now).await? {
-            Taken::PlanChanged => continue,
-            Taken::After(node) => vec![node],
-            Taken::Here => {
+            StepResult::PlanChanged => continue,
+            StepResult::After(node) => vec![node],
+            StepResult::Here => {
                 let wanted = hash(plan.file());
                 survey(site).await?.into_iter().filter(|it| !it.has(&wanted)).map(|it| it.name).collect()
             }
@@ -93,22 +93,22 @@ pub(super) async fn carry_out(site: &Site<'_>, limits: Limits) -> Result<Encrypt
             return Err(EncryptionError::OthersBehind { nodes, limit });
         }
         waiting = Some((step, nodes, deadline));
-        sleep(PAUSE).await;
+        sleep(SERVER_POLL_INTERVAL).await;
     }
     Ok(target.map_or(EncryptionOutcome::NothingToDo, |key| EncryptionOutcome::Finished { key, rewritten }))
 }
 
-/// What has become of a step on this node.
-enum Taken {
+/// The result of attempting a step on this node.
+enum StepResult {
     /// The API server has loaded the file.
     Here,
-    /// The API server has to restart, and that of this other node is first.
+    /// The API server has to restart, but must wait for the named node.
     After(String),
     /// The plan has to be read again.
     PlanChanged,
 }
 
-async fn take_step(site: &Site<'_>, plan: &Plan, now: &Keyring) -> Result<Taken, EncryptionError> {
+async fn take_step(site: &Site<'_>, plan: &Plan, now: &Keyring) -> Result<StepResult, EncryptionError> {
     let (context, used) = (site.context, site.used_file()?);
     if let Some(used) = &used
         && let Some(wider) = plan.including(used.content.expose()).map_err(|fault| used.unusable(fault))?
@@ -118,7 +118,7 @@ async fn take_step(site: &Site<'_>, plan: &Plan, now: &Keyring) -> Result<Taken,
             used.path.display()
         ));
         wider.store(site).await?;
-        return Ok(Taken::PlanChanged);
+        return Ok(StepResult::PlanChanged);
     }
     let wiring = Wiring::new(&site.path, now);
     let manifest = wiring.manifest(&site.manifest()?)?;
@@ -139,10 +139,11 @@ async fn take_step(site: &Site<'_>, plan: &Plan, now: &Keyring) -> Result<Taken,
         restart(site, &manifest, former).await?;
     }
     wait_until_loaded(site, plan).await?;
-    Ok(Taken::Here)
+    Ok(StepResult::Here)
 }
 
-/// A node that joined with the uploaded keys of an earlier step would write what the others cannot read.
+/// Deletes the `upload-certs` Secret. A node that joined with the keys of an earlier step would write values that the
+/// others cannot read.
 async fn forget_uploaded(site: &Site<'_>) -> Result<(), EncryptionError> {
     let uploaded = system_object("Secret", KUBEADM_CERTS)?;
     if site.ask(async || site.client.delete(&uploaded).await).await? {
@@ -152,20 +153,20 @@ async fn forget_uploaded(site: &Site<'_>) -> Result<(), EncryptionError> {
 }
 
 /// API servers restart one at a time. The turn of a node ends when its API server is ready with the file, or when the node is removed.
-async fn take_turn(site: &Site<'_>, plan: &Plan) -> Result<Taken, EncryptionError> {
+async fn take_turn(site: &Site<'_>, plan: &Plan) -> Result<StepResult, EncryptionError> {
     let wanted = hash(plan.file());
     let restarts =
         |it: &Server| plan.restarting.as_ref() == Some(&it.name) && !(it.has(&wanted) && it.is_ready());
     if let Some(server) = survey(site).await?.into_iter().find(restarts) {
-        return Ok(Taken::After(server.name));
+        return Ok(StepResult::After(server.name));
     }
     let mut plan = plan.clone();
     plan.restarting = Some(site.node.clone());
     plan.store(site).await?;
-    Ok(Taken::PlanChanged)
+    Ok(StepResult::PlanChanged)
 }
 
-/// Restarts the API server with another manifest. If it does not become healthy, the former manifest and file come back.
+/// Restarts the API server with a new manifest. If it does not become healthy, restores the previous manifest and file.
 async fn restart(
     site: &Site<'_>,
     manifest: &str,
@@ -214,7 +215,7 @@ async fn wait_until_loaded(site: &Site<'_>, plan: &Plan) -> Result<(), Encryptio
                 site.node
             ));
         }
-        sleep(PAUSE).await;
+        sleep(SERVER_POLL_INTERVAL).await;
     }
     if has_waited {
         let message = format!("The API server of {} has loaded the keys.", site.node);
@@ -234,10 +235,10 @@ async fn end_step(
         Step::Read => plan.step = Step::Write,
         Step::Write => {
             let kms_key_id = common_kms_key(site, now).await?;
-            // Requests that an API server began with the old key reach etcd meanwhile.
-            sleep(PAUSE).await;
+            // Give requests that an API server began with the old key time to reach etcd.
+            sleep(SERVER_POLL_INTERVAL).await;
             rewritten = rewrite(site, (now, last), kms_key_id).await?;
-            // An API server that has joined meanwhile may have written with the old key. The next round names it.
+            // An API server that joined meanwhile may have written with the old key. The next round waits for it.
             if !survey(site).await?.iter().all(|server| server.has(&hash(plan.file()))) {
                 return Ok(rewritten);
             }
@@ -256,7 +257,7 @@ async fn common_kms_key(site: &Site<'_>, keyring: &Keyring) -> Result<Option<Str
     loop {
         let key_id = site.kms_key_id(&plugin).await?;
         let wanted = hash(key_id.as_bytes());
-        // An API server is ready only after it has got a new seed for the key that its plugin has named.
+        // An API server is ready only once it has a new seed for the key that its plugin reports.
         let uses = |server: &Server| {
             server
                 .report
@@ -275,6 +276,6 @@ async fn common_kms_key(site: &Site<'_>, keyring: &Keyring) -> Result<Option<Str
             site.context
                 .say(format!("Waiting for {} to use the key {key_id:?} of the KMS.", nodes.join(", ")));
         }
-        sleep(PAUSE).await;
+        sleep(SERVER_POLL_INTERVAL).await;
     }
 }

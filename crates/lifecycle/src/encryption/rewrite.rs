@@ -1,7 +1,7 @@
-//! Rewriting the objects that etcd has under other keys than the one that writes.
+//! Rewrites the objects that are stored under any key other than the write key.
 //!
-//! The API server stores an object again, although nothing in it changes, if it has read the object with another key. No position is
-//! kept: each pass asks etcd what is left, so a killed run loses nothing.
+//! The API server stores an unchanged object again if it decrypted the object with another key. No position is saved:
+//! each pass asks etcd what is left, so an interrupted run loses nothing.
 
 use std::cell::{Cell, RefCell};
 use std::time::{Duration, Instant};
@@ -20,14 +20,14 @@ use super::resources::{Resource, Storage};
 use super::site::Site;
 
 /// How many requests run at the same time.
-const AT_ONCE: usize = 8;
-/// After so many failures in a row, a pass ends: the cause is not in the objects.
-const FAILURES: usize = 50;
-/// How long passes are repeated that rewrite nothing.
-const STALLED: Duration = Duration::from_secs(30);
-const PAUSE: Duration = Duration::from_secs(3);
-/// The time between two lines of progress.
-const PROGRESS: Duration = Duration::from_secs(10);
+const CONCURRENT_REQUESTS: usize = 8;
+/// A pass ends after this many consecutive failures, because the cause is then not in individual objects.
+const MAX_CONSECUTIVE_FAILURES: usize = 50;
+/// The timeout for passes that make no progress.
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+const PASS_RETRY_INTERVAL: Duration = Duration::from_secs(3);
+/// The interval between two progress lines.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 const MANAGER: FieldManager = FieldManager { name: "kubewright-encryption", takes_over: false };
 
 /// Rewrites all objects with the writers of `now`, and proves that no value in etcd needs a key which `then` lacks.
@@ -104,26 +104,26 @@ async fn rewrite_resource(
         };
         if stale.len() < fewest {
             (fewest, progressed) = (stale.len(), Instant::now());
-        } else if progressed.elapsed() > STALLED {
+        } else if progressed.elapsed() > STALL_TIMEOUT {
             let unchanged =
                 || (first.clone(), "the API server accepts the request, but keeps the old key".into());
             let (first, reason) = failure.unwrap_or_else(unchanged);
             return Err(EncryptionError::NotRewritten { count: stale.len(), first, reason });
         } else {
-            sleep(PAUSE).await;
+            sleep(PASS_RETRY_INTERVAL).await;
         }
         site.context.say(format!("Rewriting {} {}.", stale.len(), resource.name));
         failure = pass(site, resource, &stale).await;
     }
 }
 
-/// Rewrites objects once. Returns the first that failed, and why.
+/// Makes one pass over the objects. Returns the first key that failed, with the reason.
 async fn pass(site: &Site<'_>, resource: &Resource, keys: &[String]) -> Option<(String, String)> {
     let (failure, in_a_row) = (RefCell::new(None), Cell::new(0));
     let (done, told) = (Cell::new(0), Cell::new(Instant::now()));
     let one = async |key: &String| {
         match touch(&site.client, resource, key).await {
-            // Somebody else has deleted or written the object.
+            // "Not found" and conflicts are not failures: another client has deleted or written the object.
             Err(e) if !e.is_not_found() && !e.is_conflict() => {
                 in_a_row.set(in_a_row.get() + 1);
                 failure.borrow_mut().get_or_insert((key.clone(), e.cause()));
@@ -131,24 +131,25 @@ async fn pass(site: &Site<'_>, resource: &Resource, keys: &[String]) -> Option<(
             _ => in_a_row.set(0),
         }
         done.set(done.get() + 1);
-        if told.get().elapsed() > PROGRESS {
+        if told.get().elapsed() > PROGRESS_INTERVAL {
             told.set(Instant::now());
             site.context.say(format!("  {} of {}", done.get(), keys.len()));
         }
     };
-    let keys = keys.iter().take_while(|_| in_a_row.get() < FAILURES);
-    stream::iter(keys).for_each_concurrent(AT_ONCE, &one).await;
+    let keys = keys.iter().take_while(|_| in_a_row.get() < MAX_CONSECUTIVE_FAILURES);
+    stream::iter(keys).for_each_concurrent(CONCURRENT_REQUESTS, &one).await;
     failure.into_inner()
 }
 
-/// Sends a change that changes nothing.
+/// Sends a no-op patch, which makes the API server store the object again.
 async fn touch(client: &kube::Client, resource: &Resource, key: &str) -> Result<(), ApiError> {
     let (namespace, name) = resource.object(key);
     let path = ObjectPath::served_collection(&resource.api_version, &resource.kind, namespace).named(name);
     if !resource.is_custom {
         return client.patch_strategic(&path, &json!({})).await.map(drop);
     }
-    // Custom resources take no strategic patch. With the UID, an object that was deleted meanwhile is not created again.
+    // Custom resources do not support strategic merge patches. The UID prevents recreating an object that was just
+    // deleted.
     let found = client.get(&path).await?;
     let metadata = json!({ "name": name, "uid": found["metadata"]["uid"] });
     let nothing = json!({ "apiVersion": found["apiVersion"], "kind": found["kind"], "metadata": metadata });

@@ -18,26 +18,25 @@ use crate::endpoint::api_servers;
 const FILE_METRIC: &str = "apiserver_encryption_config_controller_last_config_info";
 const KMS_METRIC: &str = "apiserver_envelope_encryption_key_id_hash_status_last_timestamp_seconds";
 
-/// An API server.
 pub(super) struct Server {
-    /// The name of its node, or else its address.
+    /// The node name, or the server's address if the node is unknown.
     pub name: String,
-    /// What it reports, or why it does not respond.
+    /// The server's report, or the reason why it is unreachable.
     pub report: Result<Report, String>,
 }
 
 /// What an API server reports.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Report {
-    /// The hash of the file that it has loaded.
+    /// The hash of the loaded encryption configuration.
     pub file: Option<String>,
-    /// By KMS provider, the hash of the key id that its plugin has named last.
+    /// The hash of the key ID that each KMS provider's plugin last reported.
     pub kms_keys: BTreeMap<String, String>,
     pub is_ready: bool,
 }
 
 impl Server {
-    /// Whether it has loaded the file with this hash.
+    /// Whether the server has loaded the file with this hash.
     pub fn has(&self, hash: &str) -> bool {
         self.report.as_ref().is_ok_and(|report| report.file.as_deref() == Some(hash))
     }
@@ -47,7 +46,7 @@ impl Server {
     }
 }
 
-/// Asks all API servers. One that is down is among them: it would come back with the file that it has.
+/// Queries all API servers. Those that are down are included, because they would restart with the file that they have.
 pub(super) async fn survey(site: &Site<'_>) -> Result<Vec<Server>, EncryptionError> {
     let mut urls = site.ask(async || locate(&site.client).await).await?;
     urls.insert(site.node.clone(), Some(site.client.server().to_owned()));
@@ -64,8 +63,8 @@ pub(super) async fn survey(site: &Site<'_>) -> Result<Vec<Server>, EncryptionErr
     Ok(servers)
 }
 
-/// The URL of each API server. No single list is complete: a mirror Pod is missing during a restart, and an address while the server is
-/// down.
+/// Returns the URL of each API server. Several lists are combined, because a mirror Pod is missing during a restart,
+/// and an endpoint address while the server is down.
 async fn locate(client: &Client) -> Result<BTreeMap<String, Option<String>>, ApiError> {
     let nodes = client.list(&ObjectPath::collection("v1", "Node", "")?, None).await?;
     let name = |node: &Value| node["metadata"]["name"].as_str().unwrap_or_default().to_owned();

@@ -31,9 +31,9 @@ pub(super) struct Site<'a> {
     pub context: Context<'a>,
     pub node: String,
     pub api: ApiAccess,
-    /// Asks the API server of this node.
+    /// A client for this node's API server.
     pub client: Client,
-    /// The file that this program manages, whether or not the API server uses it yet.
+    /// The file that Kubewright manages, whether or not the API server uses it yet.
     pub path: PathBuf,
     /// How long an API server may take to respond, to restart, or to load a file.
     pub limit: Duration,
@@ -41,7 +41,7 @@ pub(super) struct Site<'a> {
 
 /// The `EncryptionConfiguration` that an API server uses.
 pub(super) struct UsedFile {
-    /// Where it is on the host.
+    /// The path on the host.
     pub path: PathBuf,
     pub content: Secret<Vec<u8>>,
 }
@@ -59,7 +59,7 @@ impl UsedFile {
         }
     }
 
-    /// Whether this program has written it.
+    /// Whether Kubewright wrote the file.
     pub fn is_managed(&self) -> bool {
         self.path.ends_with(ENCRYPTION_FILE)
     }
@@ -74,7 +74,7 @@ impl UsedFile {
 }
 
 impl<'a> Site<'a> {
-    /// Reads the files of this node, and asks no server.
+    /// Reads this node's files, without contacting any server.
     pub async fn observe(context: Context<'a>, limit: Duration) -> Result<Self, EncryptionError> {
         self_hosted::refuse::<EncryptionError>(context, "encryption")?;
         let manifest = manifest(context.host)?;
@@ -112,7 +112,8 @@ impl<'a> Site<'a> {
         EncryptionError::File { path, fault }
     }
 
-    /// Repeats a request while the API server restarts. One that has just started forbids everything until it has read its roles.
+    /// Retries a request while the API server restarts. This includes 403, because a new API server forbids everything
+    /// until it has loaded its RBAC roles.
     pub async fn ask<T>(&self, mut request: impl AsyncFnMut() -> Result<T, ApiError>) -> Result<T, ApiError> {
         let may_pass = |e: &ApiError| match e {
             ApiError::Status { code, .. } => matches!(code, 403 | 429 | 500..),
@@ -147,7 +148,7 @@ impl<'a> Site<'a> {
         on_host(&self.manifest()?, &plugin.socket).key_id().await.map_err(failed)
     }
 
-    /// Makes sure that all KMS plugins of a keyring work on this node. The API server would not load it otherwise.
+    /// Checks that all KMS plugins of a keyring work on this node. Otherwise the API server would not load the keyring.
     pub async fn check_plugins(&self, keyring: &Keyring) -> Result<(), EncryptionError> {
         for plugin in keyring.providers().filter_map(|provider| provider.plugin()) {
             self.kms_key_id(&plugin).await?;
@@ -165,7 +166,7 @@ fn manifest(host: &dyn Observe) -> Result<Manifest, EncryptionError> {
     }
 }
 
-/// Where a socket that the API server names is on this host.
+/// Translates a socket path in the API server's container to the path on the host.
 pub(super) fn on_host(manifest: &Manifest, socket: &Socket) -> Socket {
     match socket {
         Socket::File(path) => Socket::File(manifest.on_host(&path.to_string_lossy()).unwrap_or(path.clone())),
@@ -178,7 +179,7 @@ pub(super) fn system_object(kind: &str, name: &str) -> Result<ObjectPath, ApiErr
     Ok(ObjectPath::collection("v1", kind, KUBE_SYSTEM)?.named(name))
 }
 
-/// The private key is encoded again first, so that copies with other line ends give the same result.
+/// Derives the sealing key from a private key. The key is re-encoded first, so that line endings make no difference.
 fn derive(pem: &[u8]) -> Option<CertificateKey> {
     let secret = hmac::Key::new(hmac::HMAC_SHA256, PrivateKey::from_pem(pem).ok()?.to_pem().as_bytes());
     let digits = Secret::new(hex(hmac::sign(&secret, b"kubewright encryption plan v1").as_ref()));

@@ -20,16 +20,16 @@ use super::site::{Site, UsedFile};
 pub struct Status {
     /// The file that the API server of this node uses.
     pub file: Option<PathBuf>,
-    /// Whether this program manages the file.
+    /// Whether Kubewright manages the file.
     pub is_managed: bool,
-    /// The keys in the file, the one that writes first.
+    /// The keys in the file, with the write key first.
     pub keys: Vec<KeyName>,
     /// The change that is not finished.
     pub change: Option<(EncryptionGoal, Step)>,
     pub servers: Vec<ServerStatus>,
     /// Secrets, and all other encrypted resources.
     pub resources: Vec<ResourceStatus>,
-    /// What an administrator has to fix, a sentence each.
+    /// Problems that an administrator has to fix, one sentence each.
     pub problems: Vec<String>,
 }
 
@@ -45,7 +45,7 @@ pub struct ServerStatus {
 pub enum ServerState {
     Current,
     Differs,
-    /// It does not respond, for this reason.
+    /// The server is unreachable, for this reason.
     Unreachable(String),
 }
 
@@ -57,7 +57,7 @@ pub struct ResourceStatus {
     pub objects: BTreeMap<Protection, usize>,
 }
 
-/// Looks at the cluster, and changes nothing.
+/// Reports the cluster's encryption without changing anything.
 pub async fn status(context: Context<'_>) -> Result<Status, EncryptionError> {
     let site = Site::observe(context, Duration::ZERO).await?;
     let (used, plan) = (site.used_file()?, Plan::load(&site).await?);
@@ -77,7 +77,7 @@ pub async fn status(context: Context<'_>) -> Result<Status, EncryptionError> {
             ServerState::Unreachable(_) => {
                 problems.push(format!("the API server of {node} does not respond"))
             }
-            // Files that administrators write can differ in a comment.
+            // Only managed files are compared, because hand-written ones can differ in just a comment.
             ServerState::Differs if plan.is_none() && is_managed => {
                 problems.push(format!("the API server of {node} has loaded other keys than this node has"));
             }

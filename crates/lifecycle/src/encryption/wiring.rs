@@ -16,10 +16,11 @@ use super::site::{Site, system_object};
 
 const RELOAD_ARGUMENT: &str = "encryption-provider-config-automatic-reload";
 const VOLUME_TYPE: &str = "DirectoryOrCreate";
-/// Directories that many programs share. Mounted into the API server, they would hide its own files, or show it the sockets of others.
+/// Directories that many programs share. Mounting one would hide the API server's own files, or expose other programs'
+/// sockets to it.
 const SHARED: [&str; 8] = ["", "etc", "etc/kubernetes", "run", "tmp", "var", "var/lib", "var/run"];
 
-/// What an API server needs for a keyring.
+/// The arguments and volumes that an API server needs for a keyring.
 pub(super) struct Wiring {
     file: String,
     /// The sockets of KMS plugins. Their directories are mounted, because a plugin replaces its socket when it restarts.
@@ -41,7 +42,7 @@ impl Wiring {
         [(ENCRYPTION_ARGUMENT, &self.file), (RELOAD_ARGUMENT, "true")]
     }
 
-    /// The manifest that is wired; `None` if this one is.
+    /// Returns the manifest with the arguments and volumes added, or `None` if it already has them.
     pub fn manifest(&self, manifest: &Manifest) -> Result<Option<String>, EncryptionError> {
         let mut unmounted = Vec::new();
         for socket in self.sockets.iter().filter(|socket| manifest.on_host(socket).is_none()) {
@@ -75,7 +76,7 @@ impl Wiring {
         Ok(Some(yaml::to_string(&pod)))
     }
 
-    /// Wires the stored configuration.
+    /// Adds the arguments and volumes to the stored ClusterConfiguration.
     pub async fn store(&self, site: &Site<'_>) -> Result<(), EncryptionError> {
         let (path, manifest) = (system_object("ConfigMap", KUBEADM_CONFIG)?, site.manifest()?);
         loop {
@@ -136,7 +137,7 @@ impl Wiring {
     }
 }
 
-/// Whether the stored configuration names a file with keys. If only the manifest does, a patch may put that name there again.
+/// Whether the stored configuration sets the encryption argument. If only the manifest does, a patch may set it again.
 pub(super) async fn is_configured(site: &Site<'_>) -> Result<bool, EncryptionError> {
     let path = system_object("ConfigMap", KUBEADM_CONFIG)?;
     let stored = configuration(&site.ask(async || site.client.get(&path).await).await?)?;

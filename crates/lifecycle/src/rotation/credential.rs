@@ -1,5 +1,5 @@
-//! A file with a certificate of a server or a client: a PEM file or a kubeconfig. A rotation changes who has signed the certificate and
-//! which CAs a kubeconfig trusts. The key stays, so that each change is one rename.
+//! A PEM file or kubeconfig with a server or client certificate. A rotation changes the certificate's issuer and the
+//! CAs that a kubeconfig trusts. The private key is kept, so that each change is a single rename.
 
 use std::path::{Path, PathBuf};
 
@@ -14,17 +14,17 @@ use super::RotationError;
 use super::keys::Succession;
 use super::new_file::NewFile;
 
-/// Below the kubelet's directory: its serving certificate, if the cluster signs it.
+/// The kubelet's serving certificate if the cluster signs it, relative to the kubelet's directory.
 const KUBELET_SERVING: &str = "pki/kubelet-server-current.pem";
 
-/// The CA certificates that a bundle has to contain in the place of those of a rotation.
+/// The CA certificates that a bundle must contain in place of the rotated CA's existing ones.
 pub(super) struct Trusted<'a> {
     pub succession: &'a Succession,
     pub cas: Vec<&'a Certificate>,
 }
 
 impl Trusted<'_> {
-    /// The bundle that replaces an existing one. CAs that have nothing to do with the rotation stay.
+    /// Returns the replacement for an existing bundle. CAs unrelated to the rotation are kept.
     pub fn replacing(&self, existing: &[Certificate]) -> Vec<Certificate> {
         let others = existing.iter().filter(|ca| !self.succession.includes(ca));
         self.cas.iter().copied().chain(others).cloned().collect()
@@ -34,7 +34,7 @@ impl Trusted<'_> {
 /// A file with a certificate.
 pub(super) struct Credential {
     pub path: PathBuf,
-    /// The certificate and those that follow it. Empty for a kubeconfig that embeds none.
+    /// The certificate and its chain. Empty for a kubeconfig that embeds none.
     pub chain: Vec<Certificate>,
     form: Form,
 }
@@ -95,7 +95,7 @@ impl Credential {
         }
     }
 
-    /// The file with another chain and other trusted CAs. `None`: it has them.
+    /// Returns the file with this chain and these trusted CAs, or `None` if nothing changes.
     pub fn with(
         &self,
         host: &dyn Observe,
@@ -125,7 +125,7 @@ impl Credential {
     }
 }
 
-/// Changes the CAs of those clusters in a kubeconfig that embed one of the rotation. Returns whether anything has changed.
+/// Updates the CAs of each cluster in the kubeconfig that embeds a rotated CA. Returns whether anything changed.
 pub(super) fn trust(kubeconfig: &mut Kubeconfig, trusted: &Trusted<'_>) -> bool {
     let mut is_changed = false;
     for cluster in kubeconfig.clusters.values_mut() {

@@ -1,4 +1,4 @@
-//! Who still needs the keys that `finish` refuses, as far as the cluster can tell.
+//! Finds what still depends on the keys that `finish` will reject, as far as the cluster can tell.
 
 use std::collections::BTreeSet;
 
@@ -19,19 +19,19 @@ const DEFAULT_TOKEN_SECONDS: i64 = 3600;
 const TOKEN_RELOAD_DELAY: SignedDuration = SignedDuration::from_mins(3);
 /// The label with the day on which the token of a Secret was last used.
 const LAST_USED: &str = "kubernetes.io/legacy-token-last-used";
-/// A sentence names at most this many things.
+/// The maximum number of names listed in one message.
 const MOST_NAMED: usize = 10;
 
-/// Who still needs the replaced keys. Objects are named as `namespace/name`.
+/// Everything that still needs the replaced keys. Objects are named as `namespace/name`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Dependents {
-    /// Worker nodes that have not followed.
+    /// Worker nodes that have not yet switched to the new CA.
     pub workers: Vec<String>,
     /// Pods that may have read only the replaced CA, or a token of the replaced key.
     pub pods: Vec<StalePod>,
     /// Secrets with a token of the replaced key, and the day on which it was last used.
     pub tokens: Vec<(String, Option<String>)>,
-    /// Secrets and ConfigMaps that contain a replaced CA, and not its successor. Whether anybody uses them is unknown.
+    /// Secrets and ConfigMaps that contain a replaced CA but not its successor. They may or may not be in use.
     pub copies: Vec<String>,
     /// Users that have permissions, and may have a certificate of the replaced CA.
     pub users: BTreeSet<String>,
@@ -42,7 +42,7 @@ pub struct Dependents {
 pub struct StalePod {
     pub name: String,
     pub node: String,
-    /// What recreates it, if that can be restarted.
+    /// The workload that recreates the Pod, if it can be restarted.
     pub(super) workload: Option<Workload>,
 }
 
@@ -84,14 +84,15 @@ impl Dependents {
         }
     }
 
-    /// Takes out the Pods that `finish` restarts, and returns their workloads: the add-ons of kubeadm, and all others if that is wanted.
+    /// Removes the Pods that `finish` will restart, and returns their workloads: kubeadm's add-ons, or all with
+    /// `takes_all`.
     pub(super) fn take_workloads(&mut self, takes_all: bool) -> BTreeSet<Workload> {
         let is_taken =
             |pod: &mut StalePod| pod.workload.as_ref().is_some_and(|it| takes_all || it.is_add_on());
         self.pods.extract_if(.., is_taken).filter_map(|pod| pod.workload).collect()
     }
 
-    /// A sentence for each kind of dependent that keeps `finish` from going on.
+    /// Returns a message for each kind of dependent that blocks `finish`.
     pub fn blocking(&self) -> Vec<String> {
         let token = |(name, last_used): &(String, Option<String>)| match last_used {
             Some(day) => format!("{name} (last used {day})"),
@@ -105,7 +106,7 @@ impl Dependents {
         sentences.into_iter().flatten().collect()
     }
 
-    /// A sentence for each kind of dependent that may or may not exist.
+    /// Returns a message for each kind of dependent that only might lose access.
     pub fn possible(&self) -> Vec<String> {
         let sentences = [
             sentence("objects that contain only a replaced CA", self.copies.iter().cloned()),
@@ -118,7 +119,7 @@ impl Dependents {
     }
 }
 
-/// `what (N): a, b, and 5 more`. `None`: there is nothing to name.
+/// Formats `what (N): a, b, and 5 more`. Returns `None` if there are no names.
 pub(super) fn sentence(what: &str, names: impl ExactSizeIterator<Item = String>) -> Option<String> {
     let count = names.len();
     let named: Vec<String> = names.take(MOST_NAMED).collect();
@@ -150,7 +151,8 @@ pub(super) async fn stale_pods(
     Ok(pods)
 }
 
-/// Many clients read the CA only when they start, while all that work at all read their token again.
+/// Whether a Pod may still need a replaced key. Many clients read the CA only at startup, but every working client
+/// reloads its token.
 pub(super) fn is_stale(pod: &Value, record: &Record, now: Timestamp) -> bool {
     let volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
     let sources = volumes.flat_map(|volume| volume["projected"]["sources"].as_array()).flatten();
@@ -172,7 +174,7 @@ pub(super) fn is_stale(pod: &Value, record: &Record, now: Timestamp) -> bool {
     may_lack_ca || (record.token_keys.is_some() && now.duration_since(signed_at) < age + TOKEN_RELOAD_DELAY)
 }
 
-/// The users of a binding that are no components.
+/// Returns the users in a binding that are not Kubernetes components.
 fn people(binding: &Value) -> impl Iterator<Item = String> {
     let subjects =
         binding["subjects"].as_array().into_iter().flatten().filter(|subject| subject["kind"] == "User");

@@ -9,7 +9,7 @@ use kubeadm::{Context, Event};
 use crate::node::NodeError;
 use crate::node::drift::{self, Edit};
 
-/// Notes what others have changed so far. `None`: `cluster apply` does not manage this node.
+/// Records the existing drift. Returns `None` if `cluster apply` does not manage this node.
 pub(super) async fn begin(context: Context<'_>) -> Option<BTreeSet<Edit>> {
     if !context.host.exists(&settled_notes::path(context)) {
         return None;
@@ -21,7 +21,7 @@ pub(super) async fn begin(context: Context<'_>) -> Option<BTreeSet<Edit>> {
     noted.await.inspect_err(|e| warn(context, e)).ok()
 }
 
-/// Accepts all changes but those that [`begin`] has found.
+/// Records a new baseline, without the drift that [`begin`] found.
 pub(super) async fn end(context: Context<'_>, edits_of_others: Option<BTreeSet<Edit>>) {
     if let Some(edits) = edits_of_others
         && let Err(e) = drift::settle(context, &edits).await

@@ -1,4 +1,4 @@
-//! Why a rotation does not start, or does not go on.
+//! The errors of `certs rotate-ca`.
 
 use std::path::PathBuf;
 
@@ -19,7 +19,6 @@ use thiserror::Error;
 
 use super::Root;
 
-/// Why a rotation does not start, or does not go on.
 #[derive(Debug, Error)]
 pub enum RotationError {
     #[error(transparent)]
@@ -83,11 +82,11 @@ pub enum RotationError {
         lines(clients)
     )]
     TurnedAway {
-        /// What the API server has counted.
+        /// The failures that the API server counted.
         counted: String,
-        /// The clients, as far as its log names them.
+        /// The rejected clients that the API server's log identifies.
         clients: Vec<String>,
-        /// Other nodes that may still refuse.
+        /// Other nodes that may still reject the replaced keys.
         others: Vec<String>,
     },
     #[error(

@@ -35,13 +35,13 @@ use super::{Phase, Root, RotationError};
 /// If the etcd CA expires sooner than this, etcd loads the new one at once.
 const LONGEST_ROTATION: SignedDuration = SignedDuration::from_hours(90 * 24);
 
-/// What a node lacks to be in a phase.
+/// The changes that bring a node into a phase.
 #[derive(Default)]
 pub(super) struct Changes {
-    /// In an order in which the node works after each of them, should it lose power.
+    /// The files to write, ordered so that the node still works after a power loss at any point.
     pub files: Vec<NewFile>,
     pub restarts: BTreeSet<Process>,
-    /// Certificates that another CA has signed. They stay.
+    /// Certificates signed by an unrelated CA, which are left unchanged.
     pub foreign: Vec<PathBuf>,
 }
 
@@ -64,7 +64,7 @@ pub(super) fn changes(
         return Ok(files.changes);
     }
     for ca in &keys.cas {
-        // Before the old CA leaves `ca.crt`: a cluster file with its hash must still recognize the node.
+        // Record the old CA before it leaves `ca.crt`, so that a cluster file with its hash still recognizes the node.
         if ca.root == Root::Cluster && phase >= Phase::Refuse {
             files.changes.files.extend(former_root(host, &directory.join("ca.crt"), &ca.certificates)?);
         }
@@ -88,8 +88,8 @@ pub(super) fn changes(
     Ok(files.changes)
 }
 
-/// The CAs that servers trust in a phase, also the kubelets of nodes that join. In `refuse` the bridge stays, so that a certificate that is
-/// renewed meanwhile gets it: other nodes may not have restarted yet.
+/// The CAs that servers trust in a phase, including the kubelets of joining nodes. In `refuse` the bridge stays, so
+/// that a certificate renewed meanwhile includes it, because other nodes may not have restarted yet.
 pub(super) fn trusted_by_servers(succession: &Succession, phase: Phase) -> Trusted<'_> {
     let mut trusted = trusted_by_clients(succession, phase);
     trusted.cas.retain(|ca| phase < Phase::Refuse || **ca != succession.from);
@@ -102,7 +102,8 @@ fn trusted_by_clients(succession: &Succession, phase: Phase) -> Trusted<'_> {
     Trusted { succession, cas: if phase == Phase::Done { vec![to] } else { vec![to, bridge, from] } }
 }
 
-/// The list of replaced cluster CAs beside the file of the current one, with a further entry. `None`: it has the entry.
+/// Returns the list of former cluster CAs, stored next to `ca_file`, with the old CA added. Returns `None` if it is
+/// already listed.
 pub(super) fn former_root(
     host: &dyn Observe,
     ca_file: &Path,
@@ -132,7 +133,7 @@ impl Files<'_> {
         self.changes.restarts.extend(readers);
     }
 
-    /// The certificate file and the key of a CA.
+    /// Plans the changes to a CA's certificate file and key.
     fn ca(&mut self, ca: &CaChange) -> Result<(), RotationError> {
         let Some((spec, _)) = ca.root.ca() else { return Ok(()) };
         let paths = PairPaths::of(self.directory, spec.base_name);
@@ -147,7 +148,8 @@ impl Files<'_> {
         Ok(())
     }
 
-    /// Who has to restart when a CA's certificate file changes. API servers reload the cluster and front-proxy CAs for clients by themselves.
+    /// Returns the processes that must restart when a CA's certificate file changes. API servers reload the cluster and
+    /// front-proxy client CAs by themselves.
     fn readers_of_ca(
         &self,
         ca: &CaChange,
@@ -171,7 +173,8 @@ impl Files<'_> {
         Ok(match ca.root {
             _ if before == after => Vec::new(),
             Root::Etcd if !is_bridged => vec![Process::Etcd, Process::ApiServer],
-            // Open connections would hide clients that know only the old CA. The controller manager goes on giving both CAs to Pods.
+            // Restart, because open connections would hide clients that trust only the old CA. The controller manager
+            // keeps publishing both CAs to Pods.
             Root::Cluster if self.phase == Phase::Refuse => vec![Process::ApiServer],
             // Certificates that the cluster signs for kubelets have no bridge.
             Root::Cluster if verifies_kubelets()? => vec![Process::ControllerManager, Process::ApiServer],
@@ -180,7 +183,7 @@ impl Files<'_> {
         })
     }
 
-    /// Every file with a certificate that a CA signs.
+    /// Plans the changes to every file with a certificate from this CA.
     fn credentials(&mut self, ca: &CaChange) -> Result<(), RotationError> {
         let Some((authority, _)) = ca.root.ca() else { return Ok(()) };
         for spec in CERTIFICATES.iter().filter(|spec| spec.authority == Some(authority.name)) {
@@ -238,12 +241,12 @@ impl Files<'_> {
         Ok(())
     }
 
-    /// The CA with which the controller manager signs. It reloads this file by itself.
+    /// Plans the file with the controller manager's signing CA. The controller manager reloads it by itself.
     fn signer(&mut self, ca: &CaChange) -> Result<(), RotationError> {
         let path = self.directory.join(SIGNER_FILE);
         let existing = self.host.read(&path)?.map(Secret::new);
         let (certificate, key) = match self.phase {
-            // Some API server may not know the other CA yet.
+            // Keep the signer, because some API server may not trust the other CA yet.
             Phase::Trust if existing.is_some() => return Ok(()),
             Phase::Trust if !self.is_aborted => (&ca.certificates.from, &ca.from_key),
             _ => (&ca.certificates.to, &ca.to_key),
@@ -255,7 +258,8 @@ impl Files<'_> {
         Ok(())
     }
 
-    /// The controller manager's manifest. Only the two values change, so comments and edits stay.
+    /// Plans the signer arguments in the controller manager's manifest. Only the two values change, so comments and
+    /// edits are kept.
     fn signer_arguments(&mut self) -> Result<(), RotationError> {
         let component = Component::KubeControllerManager;
         let path = PathBuf::from(component.manifest());
@@ -283,7 +287,7 @@ impl Files<'_> {
         Ok(())
     }
 
-    /// `sa.pub` and `sa.key`. Further public keys that somebody has added stay.
+    /// Plans `sa.pub` and `sa.key`. Other public keys in `sa.pub` are kept.
     fn token_keys(&mut self, change: &TokenKeyChange) -> Result<(), RotationError> {
         let path = self.directory.join(TOKEN_PUBLIC_KEYS);
         let existing = PublicKey::parse_all_pem(&self.host.read(&path)?.unwrap_or_default());

@@ -1,4 +1,5 @@
-//! `finish`: this node refuses the replaced keys for a trial. If no node has turned a client away, all delete these keys.
+//! `finish`: this node rejects the replaced keys for a trial period. If no node has rejected a client, all nodes delete
+//! those keys.
 
 use std::io::BufRead;
 use std::time::{Duration, Instant};
@@ -17,17 +18,17 @@ use super::run::{Run, begin};
 use super::trial::{Baseline, Watch};
 use super::{Phase, Root, RotationError, RotationOutcome, turned_away, workloads};
 
-/// Time between two looks at the API server's counters.
+/// The interval between two reads of the API server's counters.
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How to finish.
+/// The options of `finish`.
 #[derive(Clone, Copy, Debug)]
 pub struct FinishRequest {
     /// How long the API server is watched before the replaced keys are deleted.
     pub trial: Duration,
     /// Restart the workloads whose Pods may still need the replaced keys.
     pub restarts_workloads: bool,
-    /// Go on although nodes, Pods or tokens still need them.
+    /// Continue even if nodes, Pods or tokens still need the replaced keys.
     pub accepts_loss: bool,
     /// `--yes`.
     pub is_agreed: bool,
@@ -62,7 +63,7 @@ pub async fn finish(
     run.advance().await
 }
 
-/// Checks that nobody needs the replaced keys any more, asks, and restarts workloads.
+/// Checks that nothing needs the replaced keys any more, asks for confirmation, and restarts workloads.
 async fn clear_the_way(
     run: &Run<'_>,
     request: &FinishRequest,
@@ -97,7 +98,8 @@ async fn clear_the_way(
     check(workloads::restart(context, client, record, &restarted, &members.workers_behind).await?)
 }
 
-/// Refuses the replaced keys, and watches the API server: for the time of the trial, and then as long as other nodes are in theirs.
+/// Rejects the replaced keys and watches the API server, for the trial period and then until the other nodes have
+/// finished their trials.
 async fn hold_trial(run: &mut Run<'_>, duration: Duration) -> Result<(), RotationError> {
     let (context, name) = (run.node.context, run.node.name.clone());
     if run.phase() != Phase::Refuse {
@@ -129,8 +131,8 @@ async fn hold_trial(run: &mut Run<'_>, duration: Duration) -> Result<(), Rotatio
     }
 }
 
-/// Enters the phase `refuse` when it is this node's turn to restart. Until then it serves the clients that other nodes turn away, and it
-/// does not begin at all if their trial fails meanwhile.
+/// Enters the phase `refuse` when it is this node's turn to restart. Until then, this node serves the clients that
+/// other nodes reject. If another node's trial fails meanwhile, this node does not enter the phase.
 async fn begin_to_refuse(run: &mut Run<'_>, trial: Duration) -> Result<(), RotationError> {
     let name = run.node.name.clone();
     run.record.update(&run.client, |record| record.announce(&name, Phase::Refuse)).await?;
@@ -156,7 +158,7 @@ async fn withdraw(run: &mut Run<'_>, cause: RotationError) -> RotationError {
     if matches!(cause, RotationError::Overtaken) {
         return cause;
     }
-    // Once this node has passed, another one may have made the rotation final. Then there is no way back.
+    // Once this node has passed, another node may have made the rotation final, and then it cannot be rolled back.
     let is_recorded = match cause {
         RotationError::Withdrawn => Ok(()),
         _ => record.update(client, Record::withdraw).await,

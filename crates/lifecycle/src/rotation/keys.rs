@@ -14,12 +14,12 @@ use serde::{Deserialize, Serialize};
 
 use super::{Root, RotationError, pem};
 
-/// A new CA is valid from this long before it was made, for hosts whose clocks are behind.
+/// A new CA is backdated by this much, for hosts whose clocks are behind.
 const BACKDATE: SignedDuration = SignedDuration::from_mins(5);
 
 /// The file with the key that signs service account tokens.
 pub(super) const TOKEN_KEY: &str = "sa.key";
-/// The file with the keys that verify them.
+/// The file with the keys that verify service account tokens.
 pub(super) const TOKEN_PUBLIC_KEYS: &str = "sa.pub";
 
 /// Everything that a rotation replaces.
@@ -28,7 +28,7 @@ pub(super) const TOKEN_PUBLIC_KEYS: &str = "sa.pub";
 pub(super) struct Keys {
     /// Identifies the rotation.
     pub began: Timestamp,
-    /// `from` and `to` have been exchanged: the rotation leads back to the old keys.
+    /// `from` and `to` have been swapped, so the rotation leads back to the old keys.
     pub is_aborted: bool,
     pub cas: Vec<CaChange>,
     pub tokens: Option<TokenKeyChange>,
@@ -68,7 +68,7 @@ pub(super) struct TokenKeyChange {
 }
 
 impl Keys {
-    /// Reads the current keys and makes their successors. Nothing is written.
+    /// Reads the current keys and generates their successors. Nothing is written.
     pub fn generate(
         host: &dyn Observe,
         directory: &Path,
@@ -91,7 +91,7 @@ impl Keys {
                 continue;
             };
             let (from, from_key) = current_ca(host, directory, root, spec, now)?;
-            // With a name of its own, every TLS library tells the new CA from the old one.
+            // A distinct common name lets every TLS library tell the new CA from the old one.
             let common_name = format!("{name}-{}", now.as_second());
             let to_key = forge.take()?;
             let to = pki::issue_ca(&to_key, &CaSpec { common_name, validity })?;
@@ -102,7 +102,8 @@ impl Keys {
         Ok(keys)
     }
 
-    /// Turns the rotation round. The bridge back is made only now: after a finished rotation, it would let the old key sign again.
+    /// Reverses the rotation. The reverse bridge is issued only now, because after a finished rotation it would make
+    /// the old key's signatures valid again.
     pub fn abort(&mut self) -> Result<(), RotationError> {
         for CaChange { certificates, from_key, to_key, .. } in &mut self.cas {
             swap(&mut certificates.from, &mut certificates.to);
@@ -116,7 +117,7 @@ impl Keys {
         Ok(())
     }
 
-    /// What is replaced.
+    /// Returns the roots that the rotation replaces.
     pub fn roots(&self) -> Vec<Root> {
         let tokens = self.tokens.as_ref().map(|_| Root::ServiceAccounts);
         self.cas.iter().map(|ca| ca.root).chain(tokens).collect()
@@ -153,7 +154,7 @@ impl Succession {
     }
 }
 
-/// A CA of this node, if it can be replaced.
+/// Loads a CA of this node, and checks that it can be replaced.
 fn current_ca(
     host: &dyn Observe,
     directory: &Path,

@@ -17,14 +17,13 @@ pub(super) struct Members {
     pub control_planes: BTreeSet<String>,
     /// How many worker nodes there are.
     pub workers: usize,
-    /// The worker nodes that still have to follow.
+    /// The worker nodes that have not yet switched to the new CA.
     pub workers_behind: Vec<String>,
     /// A node has joined since the rotation began.
     pub has_newcomer: bool,
 }
 
 impl Members {
-    /// Asks the cluster.
     pub async fn observe(client: &Client, record: &Record) -> Result<Self, ApiError> {
         patiently(async || Self::list(client, record).await).await
     }

@@ -1,10 +1,11 @@
 //! `certs rotate-ca`: replaces the CAs and the service account key of a running cluster.
 //!
-//! The old CA signs a *bridge*: a certificate with the name and the key of the new CA. The control plane shows the bridge behind all its
-//! certificates, so a client that knows either CA accepts them. Nodes can therefore follow in any order, and each worker is visited once.
+//! The old CA signs a *bridge*: a certificate with the name and the key of the new CA. The control plane sends the
+//! bridge in all its certificate chains, so a client that trusts either CA accepts them. Nodes can therefore switch in
+//! any order, and each worker is visited once.
 //!
-//! Each control-plane node goes through the [`Phase`]s. `files.rs` says what its files contain in each of them, `run.rs` when it may take
-//! the next step. An aborted rotation is the same rotation with old and new exchanged.
+//! Each control-plane node goes through the [`Phase`]s. `files.rs` defines what its files contain in each phase, and
+//! `run.rs` when it may take the next step. An aborted rotation is the same rotation with old and new swapped.
 
 mod credential;
 mod dependents;
@@ -47,24 +48,24 @@ pub use root::Root;
 pub use run::{abort, resume};
 pub use start::{StartRequest, start};
 
-/// How far a control-plane node is. "Old" and "new" change places if the rotation is aborted.
+/// The progress of one control-plane node. "Old" and "new" are swapped if the rotation is aborted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Phase {
     /// The node has the new keys, and nothing uses them.
     Received,
-    /// It accepts the old and the new keys. Its own certificates are signed by the new CAs.
+    /// The node accepts the old and the new keys. Its own certificates are signed by the new CAs.
     Trust,
-    /// It signs tokens and the certificates of kubelets with the new keys. All other control-plane nodes accept them.
+    /// The node signs tokens and kubelet certificates with the new keys. All other control-plane nodes accept them.
     Sign,
-    /// It refuses the old keys, and still has them.
+    /// The node rejects the old keys, but still has them.
     Refuse,
-    /// It has deleted the old keys.
+    /// The node has deleted the old keys.
     Done,
 }
 
 impl Phase {
-    /// Its name in output.
+    /// Returns the name used in output.
     pub fn name(self) -> &'static str {
         match self {
             Self::Received => "received",
@@ -75,7 +76,7 @@ impl Phase {
         }
     }
 
-    /// What a node does in it.
+    /// Describes what a node does in this phase.
     pub fn describe(self, is_aborted: bool) -> String {
         let (stays, goes) = if is_aborted { ("old", "new") } else { ("new", "old") };
         match self {

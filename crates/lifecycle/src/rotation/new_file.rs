@@ -11,7 +11,7 @@ use kubeadm::actions::host::replacement::{in_place_of, place};
 pub(super) struct NewFile {
     pub path: PathBuf,
     pub content: Secret<Vec<u8>>,
-    /// The existing file whose mode and owner it gets. Components may run as users of their own.
+    /// The existing file whose mode and owner are copied, because components may run as separate users.
     pub like: PathBuf,
 }
 

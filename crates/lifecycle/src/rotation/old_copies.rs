@@ -1,4 +1,4 @@
-//! Finds copies of a replaced CA that others have made. A rotation names them and does not change them.
+//! Finds copies of a replaced CA that Kubewright did not make. A rotation reports them but does not change them.
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +13,7 @@ use super::record::Record;
 
 /// `-----BEGIN` in base64, as a kubeconfig embeds it.
 const ENCODED_PEM: &str = "LS0tLS1CRUdJTi";
-/// Larger files are no kubeconfigs.
+/// Larger files are assumed not to be kubeconfigs.
 const LARGEST_FILE: u64 = 1 << 20;
 
 /// Whether a text contains a replaced CA and not its successor: as PEM, or embedded as in a kubeconfig.
@@ -36,7 +36,7 @@ fn line_of_signature(certificate: &Certificate) -> String {
     certificate.to_pem().lines().rev().nth(2).unwrap_or_default().to_owned()
 }
 
-/// Warns of the kubeconfigs of Pod networks, and of the user's own, that know only a replaced CA.
+/// Warns about Pod network kubeconfigs, and the user's own, that trust only a replaced CA.
 pub(super) fn warn_of_files(context: Context<'_>, record: &Record) {
     let host: &dyn Observe = context.host;
     let below = |directory: &Path| -> Vec<PathBuf> {

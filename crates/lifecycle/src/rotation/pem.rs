@@ -1,6 +1,5 @@
 //! Certificates and keys as PEM text in JSON, for `#[serde(with)]`.
 
-/// A certificate.
 pub(super) mod certificate {
     use pki::Certificate;
     use serde::de::Error;
@@ -15,7 +14,6 @@ pub(super) mod certificate {
     }
 }
 
-/// A private key.
 pub(super) mod key {
     use host::Secret;
     use pki::PrivateKey;

@@ -1,4 +1,4 @@
-//! How far a rotation is, and what has to be run next on which node.
+//! The progress of a rotation, and which command to run next on which node.
 
 use jiff::Timestamp;
 use kubeadm::Context;
@@ -10,7 +10,7 @@ use super::node::ControlPlaneNode;
 use super::record::Record;
 use super::{Phase, Root, RotationError};
 
-/// What a command has come to.
+/// The result of a `rotate-ca` command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RotationOutcome {
     NotUnderWay,
@@ -19,9 +19,9 @@ pub enum RotationOutcome {
     Ended {
         is_aborted: bool,
     },
-    /// This worker node needs the replaced CA no more.
+    /// This worker node no longer needs the replaced CA.
     WorkerFollows,
-    /// This worker node cannot follow before all control-plane nodes sign with the new CA.
+    /// This worker node cannot switch until all control-plane nodes sign with the new CA.
     WorkerWaits,
 }
 
@@ -34,7 +34,7 @@ pub struct Progress {
     pub control_planes: Vec<NodeProgress>,
     /// How many worker nodes there are.
     pub workers: usize,
-    /// How many of them still have to follow.
+    /// The number of worker nodes that have not yet switched to the new CA.
     pub workers_behind: usize,
     pub next: Next,
 }
@@ -43,7 +43,7 @@ pub struct Progress {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeProgress {
     pub name: String,
-    /// `None`: it does not have the keys yet.
+    /// `None` if the node does not have the keys yet.
     pub phase: Option<Phase>,
 }
 
@@ -69,7 +69,7 @@ pub enum Step {
 }
 
 impl Step {
-    /// Its name in JSON.
+    /// Returns the name used in JSON output.
     pub fn name(self) -> &'static str {
         match self {
             Self::Receive => "receive",
@@ -118,7 +118,7 @@ impl Next {
     }
 }
 
-/// How far the rotation is, and who still needs the replaced keys. `None`: no rotation is under way.
+/// Returns the progress and everything that still needs the replaced keys, or `None` if no rotation is under way.
 pub async fn status(context: Context<'_>) -> Result<Option<(Progress, Dependents)>, RotationError> {
     let node = ControlPlaneNode::observe(context)?.ok_or(RotationError::NoControlPlane)?;
     let client = node.client().await?;
@@ -136,8 +136,8 @@ pub async fn status(context: Context<'_>) -> Result<Option<(Progress, Dependents
     Ok(Some((Progress::of(&record, &members), dependents)))
 }
 
-/// A sentence for `status` and `doctor` if this node is in a rotation. It also says if files are not those of its phase, as after
-/// kubeadm has renewed certificates or upgraded the node.
+/// Returns a message for `status` and `doctor` if this node is in a rotation. It also lists files that do not match the
+/// phase, for example after kubeadm has renewed certificates or upgraded the node.
 pub fn reminder(context: Context<'_>) -> Option<String> {
     let node = ControlPlaneNode::observe(context).ok()??;
     let state = node.state().ok()??;

@@ -1,4 +1,4 @@
-//! Reads back from this node's API server what it accepts. That a file was written does not show that a process uses it.
+//! Verifies which keys this node's API server accepts. Writing a file does not prove that a process has loaded it.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::node::{ControlPlaneNode, RESTART_TIMEOUT};
 use super::record::key_id;
 use super::{Phase, Root, RotationError};
 
-/// The API server looks at its files once a minute, should it have missed a change.
+/// If the API server misses a file change, it notices at its next check, once a minute.
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(90);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time for load balancers and kube-proxy to notice that an API server is back, before the next one stops.
@@ -42,7 +42,7 @@ pub(super) async fn wait_for_api_server(
         check_handshake(&shown.map_err(|e| e.to_string())?, keys, phase)?;
         let Some(tokens) = &keys.tokens else { return Ok(()) };
         let published = match client.text("/openid/v1/jwks").await {
-            // An API server whose issuer is no https URL does not publish its keys.
+            // An API server whose issuer is not an HTTPS URL does not publish its keys.
             Err(e) if e.is_not_found() => return Ok(()),
             other => other.map_err(|e| Diagnostic::of(&e).one_line())?,
         };

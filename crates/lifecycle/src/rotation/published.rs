@@ -18,7 +18,8 @@ use super::Root;
 use super::credential::{Trusted, trust};
 use super::record::{API_TIMEOUT, Record, accepted_key_ids, patiently};
 
-/// Aggregated API servers read their CAs there. API servers only ever add to it (kubernetes/kubernetes#82429).
+/// The ConfigMap from which aggregated API servers read their CAs. API servers only ever add to it
+/// (kubernetes/kubernetes#82429).
 const AUTHENTICATION: &str = "extension-apiserver-authentication";
 const AUTHENTICATION_KEYS: [(Root, &str); 2] =
     [(Root::Cluster, "client-ca-file"), (Root::FrontProxy, "requestheader-client-ca-file")];
@@ -33,7 +34,8 @@ pub(super) async fn cluster_info(client: &Client, trusted: &Trusted<'_>) -> Resu
     edit_config_map(client, KUBE_PUBLIC, CLUSTER_INFO, KUBECONFIG_KEY, edit).await
 }
 
-/// Removes what a restored snapshot has brought back from before a rotation, if `cluster-info` has a replaced CA.
+/// Repairs the objects from before a rotation that a snapshot has restored. Does nothing unless `cluster-info` has a
+/// replaced CA.
 pub(super) async fn repair(client: &Client, host: &dyn Observe, directory: &Path) -> Result<(), ApiError> {
     let cas = cluster_cas(host, directory);
     let Some((current, former)) = cas.split_first().filter(|_| bridge(&cas).is_none()) else { return Ok(()) };
@@ -50,7 +52,7 @@ pub(super) async fn repair(client: &Client, host: &dyn Observe, directory: &Path
     if found.and_then(|object| edit(object["data"][KUBECONFIG_KEY].as_str()?)).is_none() {
         return Ok(());
     }
-    // API servers create it again at once, with the CAs that they have loaded.
+    // API servers recreate this ConfigMap at once, with the CAs that they have loaded.
     client.delete(&ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM)?.named(AUTHENTICATION)).await?;
     renew_tokens(client, &accepted_key_ids(host, directory)).await?;
     edit_config_map(client, KUBE_PUBLIC, CLUSTER_INFO, KUBECONFIG_KEY, edit).await
@@ -62,7 +64,8 @@ pub(super) async fn remove_uploaded_certificates(client: &Client) -> Result<(), 
     patiently(async || client.delete(&path).await).await.map(drop)
 }
 
-/// Removes the replaced CAs, the bridges and the tokens of the replaced key from the cluster. No API server may accept them any more.
+/// Removes the replaced CAs, the bridges and the tokens of the replaced key from the cluster. Call this only when no
+/// API server accepts them any more.
 pub(super) async fn remove_replaced(client: &Client, record: &Record) -> Result<(), ApiError> {
     remove_uploaded_certificates(client).await?;
     if let Some(ca) = record.cas.get(&Root::Cluster) {
@@ -84,8 +87,8 @@ pub(super) async fn remove_replaced(client: &Client, record: &Record) -> Result<
     Ok(())
 }
 
-/// Lets the controller manager put new tokens into the Secrets whose tokens the replaced key has signed. That invalidates the old
-/// token at once, so it is done only when API servers refuse it anyway.
+/// Makes the controller manager reissue the tokens in Secrets that none of `key_ids` signed. This invalidates the old
+/// tokens at once, so it is done only when API servers reject them anyway.
 async fn renew_tokens(client: &Client, key_ids: &[String]) -> Result<(), ApiError> {
     let secrets = ObjectPath::collection("v1", "Secret", "")?;
     let selector = format!("fieldSelector=type={TOKEN_TYPE}");

@@ -1,7 +1,7 @@
-//! The progress of a rotation in the whole cluster: a ConfigMap without secrets, which nodes may read too.
+//! The cluster-wide progress of a rotation, in a ConfigMap that holds no secrets and that nodes can read.
 //!
-//! A control-plane node adds its phase only after it has seen that its processes are in it. Every change is conditional on the
-//! ConfigMap's version, so that of `abort` and the point of no return only one can happen.
+//! A control-plane node records a phase only after verifying that its processes have reached it. Every update is
+//! conditional on the ConfigMap's version, so an `abort` and the point of no return cannot both happen.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::swap;
@@ -49,7 +49,7 @@ pub(super) struct Record {
     pub signed_at: Option<Timestamp>,
     /// The nodes that have begun to refuse the replaced keys.
     pub trying: BTreeSet<String>,
-    /// Those of them that have turned nobody away.
+    /// The nodes in `trying` that have rejected no client.
     pub passed: BTreeSet<String>,
     /// The nodes that have to accept the replaced keys again, because a trial has failed.
     pub withdrawn: BTreeSet<String>,
@@ -65,7 +65,7 @@ pub(super) struct TokenKeyIds {
 }
 
 impl Record {
-    /// The record of a rotation that only one node knows of.
+    /// Builds a record from the state of a single node.
     pub fn of(state: &NodeState, node: &str) -> Self {
         let NodeState { keys, phase, .. } = state;
         // After an abort, the node does not know how far others had come.
@@ -126,7 +126,7 @@ impl Record {
         Ok(())
     }
 
-    /// Records that a trial has failed: no node has passed, and all that refuse have to go back.
+    /// Records that a trial has failed: no node counts as passed, and all nodes in `refuse` must roll back.
     pub fn withdraw(&mut self) -> Result<(), RotationError> {
         if self.is_final {
             return Err(RotationError::Final);
@@ -136,7 +136,8 @@ impl Record {
         Ok(())
     }
 
-    /// Turns the record round. All nodes begin again. Only an early abort does without the keys, which have been turned round.
+    /// Reverses the rotation in the record, and resets all nodes to `received`. `keys` are the already reversed keys,
+    /// which only an early abort can do without.
     pub fn abort(&mut self, keys: Option<&Keys>) -> Result<(), RotationError> {
         if self.is_final {
             return Err(RotationError::Final);
@@ -145,7 +146,7 @@ impl Record {
         match keys {
             Some(keys) => *self = Self { furthest: self.furthest, nodes, ..Self::of_keys(keys) },
             None if self.furthest < Phase::Sign => {
-                // No bridge is needed on this way back.
+                // An early abort needs no reverse bridge.
                 self.cas.values_mut().for_each(|ca| swap(&mut ca.from, &mut ca.to));
                 self.token_keys.iter_mut().for_each(|ids| swap(&mut ids.from, &mut ids.to));
                 (self.is_aborted, self.nodes) = (true, nodes);
@@ -156,7 +157,7 @@ impl Record {
         Ok(())
     }
 
-    /// Catches up with a node that knows more than this record, which a restored snapshot has brought back.
+    /// Updates a record that was restored from a snapshot with a node's newer state.
     pub fn catch_up(&mut self, state: &NodeState) -> Result<(), RotationError> {
         match (self.is_aborted, state.keys.is_aborted) {
             (false, false) => self.furthest = self.furthest.max(state.phase),
@@ -169,19 +170,20 @@ impl Record {
         Ok(())
     }
 
-    /// Whether the files of a node have the keys that stay, and none that go.
+    /// Whether a node's files contain the target keys and none of the replaced ones.
     pub fn is_complete_on(&self, host: &dyn Observe, directory: &Path) -> bool {
         self.presence(host, directory).all(|found| found == (false, true))
     }
 
-    /// Whether this is the record of a rotation that has ended otherwise than it says, and that a restored snapshot has brought back: a node
-    /// without state that had accepted the keys that stay does not have them.
+    /// Whether this record was restored from a snapshot, and the rotation has since ended differently. The sign is a
+    /// node without rotation state that is recorded as trusting the target keys, but does not have them.
     pub fn is_outdated_on(&self, node: &str, host: &dyn Observe, directory: &Path) -> bool {
         self.nodes.get(node) >= Some(&Phase::Trust)
             && self.presence(host, directory).any(|(_, has_to)| !has_to)
     }
 
-    /// For each root, whether the files of a node have the key that goes or a bridge, and whether they have the key that stays.
+    /// Returns, for each root, whether a node's files contain the replaced key or a bridge, and whether they contain
+    /// the target key.
     fn presence(&self, host: &dyn Observe, directory: &Path) -> impl Iterator<Item = (bool, bool)> {
         let of_ca = move |(root, ca): (&Root, &Succession)| {
             let path = root.ca().map(|(spec, _)| PairPaths::of(directory, spec.base_name).certificate);
@@ -195,8 +197,8 @@ impl Record {
         self.cas.iter().map(of_ca).chain(self.token_keys.iter().map(of_tokens))
     }
 
-    /// Whether the rotation was aborted before a new key signed anything for a worker or a Pod. Then everybody accepts the old keys,
-    /// and the control-plane nodes that have begun go back in one step.
+    /// Whether the rotation was aborted before a new key signed anything for a worker or a Pod. Every client then still
+    /// accepts the old keys, so the control-plane nodes that have started roll back in one step.
     pub fn is_aborted_early(&self) -> bool {
         self.is_aborted && self.furthest < Phase::Sign
     }
@@ -211,7 +213,7 @@ impl Record {
         object["metadata"]["annotations"][ANNOTATION].as_str() == Some(&self.mark())
     }
 
-    /// Reads it. `None`: no rotation is under way.
+    /// Reads the record. Returns `None` if no rotation is under way.
     pub async fn read(client: &Client) -> Result<Option<Self>, RotationError> {
         let path = path("ConfigMap")?;
         patiently(async || client.find(&path).await).await?.as_ref().map(Self::of_object).transpose()

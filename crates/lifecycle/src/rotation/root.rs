@@ -26,7 +26,7 @@ pub(super) const SIGNER_ARGUMENTS: [(&str, &str); 2] =
 impl Root {
     pub const ALL: [Self; 4] = [Self::Cluster, Self::FrontProxy, Self::Etcd, Self::ServiceAccounts];
 
-    /// Its name on the command line and in JSON.
+    /// Returns the name used on the command line and in JSON.
     pub fn name(self) -> &'static str {
         match self {
             Self::Cluster => "cluster",
@@ -36,7 +36,7 @@ impl Root {
         }
     }
 
-    /// Its name in a sentence.
+    /// Returns the name used in messages.
     pub fn title(self) -> &'static str {
         match self {
             Self::Cluster => "cluster CA",
@@ -46,7 +46,7 @@ impl Root {
         }
     }
 
-    /// The CA and the common name that kubeadm gives it. `None`: the service account key.
+    /// Returns the CA and the common name that kubeadm gives it, or `None` for the service account key.
     pub(super) fn ca(self) -> Option<(&'static CertificateSpec, &'static str)> {
         match self {
             Self::Cluster => Some((&CA, "kubernetes")),
@@ -56,8 +56,8 @@ impl Root {
         }
     }
 
-    /// Component, argument, and the file in the directory of certificates that the argument has to name. A rotation changes only these
-    /// files, so it would not reach a component that reads others.
+    /// Returns each component, its argument, and the file in the certificate directory that the argument must name. A
+    /// rotation changes only these files, so it would miss a component that reads others.
     pub(super) fn readers(self) -> &'static [(Component, &'static str, &'static str)] {
         use Component::{Etcd, KubeApiServer, KubeControllerManager};
         match self {

@@ -19,7 +19,8 @@ use super::state::NodeState;
 use super::{Phase, Progress, Root, RotationError, RotationOutcome, old_copies, published, transfer, worker};
 use crate::node::unfinished::unfinished;
 
-/// Takes this node as far as it can go before `finish`. A control-plane node needs the certificate key the first time.
+/// Advances this node as far as possible without `finish`. A control-plane node needs the certificate key the first
+/// time.
 pub async fn resume(
     context: Context<'_>,
     key: Option<&CertificateKey>,
@@ -33,7 +34,7 @@ pub async fn resume(
     }
 }
 
-/// Turns the rotation round for the whole cluster, and takes this node as far back as it can go.
+/// Reverses the rotation for the whole cluster, and rolls this node back as far as possible.
 pub async fn abort(
     context: Context<'_>,
     is_agreed: bool,
@@ -55,11 +56,11 @@ pub async fn abort(
     run.advance().await
 }
 
-/// Refuses what no rotation may run beside, and takes the lock of this host.
+/// Takes the host lock. Refuses a self-hosted control plane, and a node with an unfinished operation.
 pub(super) fn begin(context: Context<'_>) -> Result<Lock, RotationError> {
     self_hosted::refuse::<RotationError>(context, "certs rotate-ca")?;
     let lock = lock::host_wide(context, "certs rotate-ca")?;
-    // Finishing or undoing such an operation would put back manifests and certificates of another phase.
+    // Finishing or undoing that operation would restore manifests and certificates from another phase.
     match unfinished(context).into_iter().next() {
         Some(operation) => {
             Err(RotationError::Unfinished { operation: operation.name, began: operation.began })
@@ -72,14 +73,14 @@ pub(super) fn begin(context: Context<'_>) -> Result<Lock, RotationError> {
 pub(super) struct Run<'a> {
     pub node: ControlPlaneNode<'a>,
     pub record: Record,
-    /// `None`: the node uses only the keys that stay, and has no others.
+    /// `None` if the node has only the target keys.
     pub state: Option<NodeState>,
-    /// Asks this node's API server.
+    /// A client for this node's API server.
     pub client: Client,
 }
 
 impl<'a> Run<'a> {
-    /// Lets this node take part in the rotation. `None`: no rotation is under way.
+    /// Joins this node to the rotation. Returns `None` if no rotation is under way.
     pub async fn open(
         node: ControlPlaneNode<'a>,
         key: Option<&CertificateKey>,
@@ -89,7 +90,8 @@ impl<'a> Run<'a> {
         Ok(Some(run))
     }
 
-    /// Makes the state of this node and the record of the cluster agree. They differ after a kill, and after a snapshot was restored.
+    /// Reconciles this node's state with the cluster's record. They can differ after an interrupted run or a snapshot
+    /// restore.
     async fn find(node: ControlPlaneNode<'a>) -> Result<Option<Self>, RotationError> {
         let (client, host) = (node.client().await?, node.context.host);
         let (mut record, mut state) = (Record::read(&client).await?, node.state()?);
@@ -123,7 +125,7 @@ impl<'a> Run<'a> {
         Ok(Some(Self { node, record, state, client }))
     }
 
-    /// Fetches the keys if this node needs them, and turns them round if another node has aborted the rotation.
+    /// Fetches the keys if this node needs them, and reverses them if another node has aborted the rotation.
     async fn take_part(&mut self, key: Option<&CertificateKey>) -> Result<(), RotationError> {
         if self.state.is_none() && !self.record.is_complete_on(self.node.context.host, &self.node.directory) {
             self.receive(key.ok_or(RotationError::NeedsKey)?).await?;
@@ -145,7 +147,7 @@ impl<'a> Run<'a> {
             return Err(RotationError::NeedsKey);
         }
         node.check(&state)?;
-        // The record comes first: an abort waits only for the nodes that it names.
+        // Update the record first, because an abort waits only for the nodes in it.
         record.update(client, |record| record.note(&node.name, Phase::Received)).await?;
         node.save(&state)?;
         self.state = Some(state);
@@ -158,7 +160,7 @@ impl<'a> Run<'a> {
         self.state.as_mut().map(NodeState::abort).transpose()?;
         let keys = self.state.as_ref().map(|state| &state.keys);
         let abort = |record: &mut Record| {
-            // A node that has joined meanwhile may know the new keys alone, and needs the long way back.
+            // A node that joined meanwhile may trust only the new keys, so an early abort is not possible.
             if has_newcomer && keys.is_some() {
                 record.furthest = record.furthest.max(Phase::Sign);
             }
@@ -205,7 +207,7 @@ impl<'a> Run<'a> {
                 published::cluster_info(client, &trusted_by_servers(ca, phase)).await?;
             }
         }
-        // The keys go before the record says so: the last node reports that they are deleted everywhere.
+        // Delete the keys before recording the phase, because the last node reports that they are deleted everywhere.
         if phase == Phase::Done {
             node.forget()?;
             *state = None;
@@ -213,7 +215,8 @@ impl<'a> Run<'a> {
         record.update(client, |record| record.note(&node.name, phase)).await
     }
 
-    /// Records when all nodes sign with the keys that stay, and deletes the uploaded keys when all have them.
+    /// Records the time at which all nodes sign with the target keys, and deletes the uploaded keys once all nodes have
+    /// them.
     async fn note_what_all_have_reached(&mut self) -> Result<Members, RotationError> {
         let members = Members::observe(&self.client, &self.record).await?;
         let now = self.node.context.clock.now();
@@ -224,7 +227,7 @@ impl<'a> Run<'a> {
             Ok(())
         };
         self.record.update(&self.client, note).await?;
-        // A node is recorded as `received` before it has stored the keys.
+        // Wait for `trust`, because a node is recorded as `received` before it has stored the keys.
         if members.before(Phase::Trust, &self.record).is_empty() {
             transfer::remove(&self.client).await?;
         }
@@ -243,7 +246,7 @@ impl<'a> Run<'a> {
         Ok(RotationOutcome::Ended { is_aborted: record.is_aborted })
     }
 
-    /// Names the files of this node that the rotation cannot change.
+    /// Warns about the files on this node that the rotation cannot change.
     fn warn_of_other_files(&self) -> Result<(), RotationError> {
         let (context, Some(state)) = (self.node.context, &self.state) else { return Ok(()) };
         for path in self.node.changes(state, state.phase)?.foreign {
@@ -257,7 +260,7 @@ impl<'a> Run<'a> {
     }
 }
 
-/// The phase that a node has to be in, as long as nobody runs `finish`.
+/// Returns the phase that a node must enter next, without `finish`.
 pub(super) fn next_phase(name: &str, current: Phase, record: &Record, members: &Members) -> Phase {
     let others_trust = members.before(Phase::Trust, record).iter().all(|behind| behind == name);
     match current {

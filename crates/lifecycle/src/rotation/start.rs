@@ -1,4 +1,4 @@
-//! `start`: checks that the cluster can be rotated, makes the new keys, and takes the first step on this node.
+//! `start`: checks that the cluster can be rotated, generates the new keys, and takes the first step on this node.
 
 use std::io::BufRead;
 
@@ -20,9 +20,9 @@ use super::state::NodeState;
 use super::{Phase, Root, RotationError, RotationOutcome, published, transfer};
 use crate::encryption;
 
-/// What to rotate.
+/// The options of `start`.
 pub struct StartRequest {
-    /// Empty: everything that this cluster has on its control-plane nodes.
+    /// If empty, all roots that the cluster keeps on its control-plane nodes.
     pub roots: Vec<Root>,
     /// Encrypts the new keys for the other control-plane nodes.
     pub key: CertificateKey,
@@ -66,7 +66,7 @@ pub async fn start(
     run.advance().await
 }
 
-/// Makes the new keys and checks that this node can use them. Nothing is written.
+/// Generates the new keys and checks that this node can use them. Nothing is written.
 async fn prepare(
     node: &ControlPlaneNode<'_>,
     client: &Client,
@@ -100,7 +100,7 @@ async fn configuration(context: Context<'_>, client: &Client) -> Result<ClusterC
     Ok(load::stored(context, &stored, &mut warnings)?.cluster)
 }
 
-/// What the rotation will do to this cluster.
+/// Describes what the rotation will do to this cluster.
 fn announcement(roots: &[Root], members: &Members) -> String {
     let titles: Vec<&str> = roots.iter().map(|root| root.title()).collect();
     let has = |root| roots.contains(&root);

@@ -1,5 +1,5 @@
-//! What a control-plane node stores during a rotation. The content of all its other files follows from this one, so a run that was killed
-//! is resumed by comparing and writing again.
+//! The state file of a control-plane node during a rotation. It determines the content of all other files, so an
+//! interrupted run resumes by comparing and rewriting them.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -28,7 +28,7 @@ pub(super) struct NodeState {
     pub phase: Phase,
     /// Processes that have not read their changed files yet.
     pub restarts: BTreeSet<Process>,
-    /// What was measured before this node began to refuse the old keys.
+    /// The failure rates measured before this node began to reject the old keys.
     pub baseline: Option<Baseline>,
 }
 
@@ -44,7 +44,7 @@ pub(super) enum Process {
 }
 
 impl Process {
-    /// Its static Pod. `None`: the kubelet.
+    /// Returns the process's static Pod, or `None` for the kubelet.
     pub fn component(self) -> Option<Component> {
         match self {
             Self::Kubelet => None,
@@ -55,7 +55,6 @@ impl Process {
         }
     }
 
-    /// The name of its program.
     pub fn name(self) -> &'static str {
         self.component().map_or("kubelet", Component::name)
     }
@@ -67,20 +66,20 @@ impl NodeState {
         Self { version: VERSION, keys, phase: Phase::Received, restarts: BTreeSet::new(), baseline: None }
     }
 
-    /// Turns the rotation round on this node, which begins again.
+    /// Reverses the rotation on this node, and resets its phase to at most `trust`.
     pub fn abort(&mut self) -> Result<(), RotationError> {
         (self.phase, self.baseline) = (self.phase.min(Phase::Trust), None);
         self.keys.abort()
     }
 
-    /// Reads it. `None`: this node takes no part in a rotation.
+    /// Reads the state. Returns `None` if this node is not in a rotation.
     pub fn load(host: &dyn Observe, directory: &Path) -> Result<Option<Self>, RotationError> {
         let path = directory.join(STATE_FILE);
         let content = host.read(&path)?.map(Secret::new);
         content.map(|content| parse(content.expose(), &path.display().to_string())).transpose()
     }
 
-    /// Writes it, for root alone.
+    /// Writes the state, readable only by root.
     pub fn save(&self, host: &dyn Host, directory: &Path) -> Result<(), RotationError> {
         let content = Secret::new(serde_json::to_vec_pretty(self).unwrap_or_default());
         Ok(host.write_file(&FileSpec::new(&directory.join(STATE_FILE), 0o600, content.expose()))?)

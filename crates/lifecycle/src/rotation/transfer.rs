@@ -1,4 +1,4 @@
-//! The keys on their way to the other control-plane nodes: a Secret that only the certificate key opens.
+//! Transfers the keys to the other control-plane nodes in a Secret that is encrypted with the certificate key.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -15,7 +15,7 @@ use super::record::{API_TIMEOUT, path, patiently};
 
 const KEY: &str = "keys";
 
-/// Uploads the keys. A certificate key from an earlier upload opens nothing any more.
+/// Uploads the keys. The certificate key of an earlier upload no longer works.
 pub(super) async fn upload(client: &Client, keys: &Keys, key: &CertificateKey) -> Result<(), RotationError> {
     let plain = Secret::new(serde_json::to_vec(keys).unwrap_or_default());
     let sealed = key.seal(plain.expose()).map_err(RotationError::CertificateKey)?;

@@ -1,7 +1,8 @@
-//! Whether an API server turns clients away, by its counters of failed TLS handshakes and failed authentications.
+//! Detects whether an API server rejects clients, from its counters of failed TLS handshakes and failed
+//! authentications.
 //!
-//! Both also count what has nothing to do with a rotation, such as the TCP checks of a load balancer. So they are compared with their rate
-//! before the trial.
+//! Both counters also include unrelated events, such as a load balancer's TCP checks, so they are compared with their
+//! rate before the trial.
 
 use std::time::{Duration, Instant};
 
@@ -18,14 +19,15 @@ const COUNTERS: [(&str, &str); 2] = [
 ];
 /// The longest time for which the rate before a trial is measured.
 const BASELINE_DURATION: Duration = Duration::from_secs(30);
-/// A counter may rise by this much without a cause: a connection breaks, or the token of a deleted Pod is used once more.
+/// The increase that is always tolerated, because a connection may break, or a deleted Pod's token may be used once
+/// more.
 const TOLERATED: f64 = 2.0;
-/// By this factor a rate may exceed the one before the trial.
+/// The factor by which a rate may exceed the baseline.
 const TOLERATED_FACTOR: f64 = 1.25;
 
 type Counts = [f64; COUNTERS.len()];
 
-/// By how much the counters rose before a trial.
+/// The increase of the counters in a period before the trial.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Baseline {
     seconds: f64,
@@ -33,7 +35,7 @@ pub(super) struct Baseline {
 }
 
 impl Baseline {
-    /// Measures it. `None`: there is no trial.
+    /// Measures the baseline. Returns `None` if the trial period is zero.
     pub async fn measure(client: &Client, trial: Duration) -> Result<Option<Self>, ApiError> {
         if trial.is_zero() {
             return Ok(None);
@@ -44,7 +46,7 @@ impl Baseline {
         Ok(Some(Self { seconds: begin.elapsed().as_secs_f64(), counts }))
     }
 
-    /// What has risen by more than this baseline explains, in words.
+    /// Describes the counters that rose by more than this baseline explains.
     fn excess(&self, counts: Counts, elapsed: Duration) -> Option<String> {
         let periods = elapsed.as_secs_f64() / self.seconds;
         let compared = counts.into_iter().zip(self.counts).zip(COUNTERS);
@@ -57,7 +59,7 @@ impl Baseline {
     }
 }
 
-/// A trial that is going on.
+/// The counts of a running trial.
 pub(super) struct Watch {
     baseline: Option<Baseline>,
     begin: Instant,
@@ -72,7 +74,7 @@ impl Watch {
         Ok(Self { baseline, begin: Instant::now(), last, total: Counts::default() })
     }
 
-    /// What shows that clients are turned away, in words.
+    /// Reads the counters, and describes any increase that shows rejected clients.
     pub async fn excess(&mut self, client: &Client) -> Result<Option<String>, ApiError> {
         let Some(baseline) = self.baseline else { return Ok(None) };
         let now = read(client).await?;
@@ -88,7 +90,7 @@ async fn read(client: &Client) -> Result<Counts, ApiError> {
     Ok(parse(&patiently(async || client.text("/metrics").await).await?))
 }
 
-/// A counter that has never risen is not printed.
+/// Parses the counters. One that has never risen is absent from the metrics, and counts as zero.
 fn parse(metrics: &str) -> Counts {
     let value = |name: &str| {
         metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
@@ -96,7 +98,7 @@ fn parse(metrics: &str) -> Counts {
     COUNTERS.map(|(name, _)| value(name).unwrap_or_default())
 }
 
-/// A counter that has fallen has begun at zero again, because the API server has restarted.
+/// Returns the increase of each counter. A counter that fell was reset by a restart of the API server.
 fn rise(before: Counts, mut after: Counts) -> Counts {
     for (after, before) in after.iter_mut().zip(before).filter(|(after, before)| **after >= *before) {
         *after -= before;

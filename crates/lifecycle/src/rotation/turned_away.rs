@@ -1,5 +1,5 @@
-//! Names the clients that an API server turns away. Only its log has their addresses, and only at a higher verbosity. The log decides
-//! nothing: that clients are turned away is known from counters.
+//! Identifies the clients that an API server rejects. Only its log has their addresses, and only at a higher verbosity.
+//! The log is informational: the counters decide whether a trial fails.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -19,13 +19,13 @@ use super::state::Process;
 
 /// From this verbosity on, the API server logs failed handshakes and every request.
 const VERBOSITY: &str = "5";
-/// How long it logs them. Clients stay refused meanwhile.
+/// How long the verbosity is raised. Clients are still rejected during this time.
 const LOG_DURATION: Duration = Duration::from_secs(8);
 const LONGEST_LOG: usize = 16 << 20;
 const MOST_CLIENTS: usize = 20;
 const LONGEST_USER_AGENT: usize = 80;
 
-/// A line for each client, or one that says why they have no names.
+/// Returns a line for each rejected client, or one line that says why they cannot be identified.
 pub(super) async fn name(run: &mut Run<'_>) -> Vec<String> {
     let log = match verbose_log(run).await {
         Ok(log) => log,
@@ -67,12 +67,12 @@ async fn verbose_log(run: &mut Run<'_>) -> Result<String, RotationError> {
     Ok(client.text(&format!("{pod}/log?sinceSeconds={seconds}&limitBytes={LONGEST_LOG}")).await?)
 }
 
-/// The address of a client that a line of the log shows as turned away, and what is wrong with it.
+/// If the log line shows a rejected client, returns its address and the reason.
 fn parse(line: &str) -> Option<(IpAddr, String)> {
     let address = |text: &str| text.parse::<SocketAddr>().ok().map(|address| address.ip().to_canonical());
     if let Some((_, rest)) = line.split_once("] http: TLS handshake error from ") {
         let (peer, reason) = rest.split_once(": ")?;
-        // A load balancer's check closes the connection without a word.
+        // Skip a load balancer's checks, which close the connection without a TLS error.
         return reason
             .contains("tls: ")
             .then_some((address(peer)?, "does not trust the API server's certificate".into()));
@@ -83,7 +83,7 @@ fn parse(line: &str) -> Option<(IpAddr, String)> {
     line.split(' ').any(|word| word == "resp=401").then_some((address(field("srcIP")?)?, problem))
 }
 
-/// The Pods and nodes that have these addresses. Without an answer they stay unnamed.
+/// Returns the Pods and nodes that have these addresses. If a request fails, the addresses stay unnamed.
 async fn owners(client: &Client, addresses: BTreeSet<IpAddr>) -> BTreeMap<IpAddr, String> {
     let mut owners = BTreeMap::new();
     for (kind, list, field) in [("Node", "addresses", "address"), ("Pod", "podIPs", "ip")] {

@@ -35,13 +35,13 @@ const SIGNING_TIMEOUT: Duration = Duration::from_secs(120);
 const SIGNING_ATTEMPTS: usize = 5;
 const SIGNING_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Moves this worker node to the CA that stays, if all control-plane nodes sign with it.
+/// Switches this worker node to the target CA, if all control-plane nodes sign with it.
 pub(super) async fn follow(context: Context<'_>) -> Result<RotationOutcome, RotationError> {
     let host = context.host;
     let name = this_node::name_on_disk(host).ok_or(RotationError::NoNode)?;
     let client = kubelet_client(host, None).await?;
     let record = match Record::read(&client).await {
-        // Nodes have the permission only during a rotation.
+        // Nodes may read the record only during a rotation.
         Err(RotationError::Api(e)) if e.is_forbidden() => None,
         other => other?,
     };
@@ -66,7 +66,8 @@ pub(super) async fn follow(context: Context<'_>) -> Result<RotationOutcome, Rota
     Ok(RotationOutcome::WorkerFollows)
 }
 
-/// A node that has joined during a rotation, and has missed its end, still trusts both CAs. It keeps the one that the API server uses.
+/// Completes the rotation on a node that joined during it and missed its end. Such a node still trusts both CAs, and
+/// keeps the one that the API server uses.
 async fn catch_up(context: Context<'_>, client: &Client) -> Result<RotationOutcome, RotationError> {
     let bundle = load_certificates(context.host, &client_ca_file(context.host))?;
     let succession = || {
@@ -97,7 +98,8 @@ async fn install(context: Context<'_>, files: &[NewFile]) -> Result<(), Rotation
     Ok(())
 }
 
-/// Checks the CA that stays, obtains certificates from it, and returns the files to write. `signed_at` is when it began to sign.
+/// Verifies the target CA, obtains certificates from it, and returns the files to write. `signed_at` is when that CA
+/// began to sign.
 async fn changes(
     context: Context<'_>,
     client: &Client,
@@ -113,7 +115,7 @@ async fn changes(
         });
     }
     let trusted = Trusted { succession: ca, cas: vec![&ca.to] };
-    // A load balancer may show a certificate of its own.
+    // Test the connection with only the target CA, because a load balancer may present its own certificate.
     let trial = kubelet_client(host, Some(&trusted)).await?;
     if let Err(e) = patiently(async || trial.health("/livez").await).await {
         return Err(RotationError::Unverified {
@@ -160,7 +162,7 @@ async fn request(
     };
     let request = CertificateRequest::new(key, &leaf.identity()).map_err(ChangeError::pki(FAILURE))?;
     for attempt in 0..SIGNING_ATTEMPTS {
-        // The same name finds the request of an interrupted run, which somebody may have approved since.
+        // The stable name finds the CSR of an interrupted run, which may have been approved since.
         let pin = key.public_key().pin().to_string().replace(':', "-");
         let name = format!("rotation-{}-{pin}-{attempt}", signed_at.as_second());
         let usages = vec!["digital signature", usage];

@@ -1,4 +1,4 @@
-//! Restarts Deployments, DaemonSets and StatefulSets, as `kubectl rollout restart` does, but once for each rotation.
+//! Restarts Deployments, DaemonSets and StatefulSets like `kubectl rollout restart`, but only once per rotation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,7 +16,7 @@ use super::record::{Record, patiently};
 /// Timeout for a rollout in which no further Pod is replaced.
 const ROLLOUT_TIMEOUT: Duration = Duration::from_secs(300);
 const API_VERSION: &str = "apps/v1";
-/// What kubeadm installs.
+/// The add-ons that kubeadm installs.
 const ADD_ONS: [(&str, &str); 2] = [("DaemonSet", "kube-proxy"), ("Deployment", "coredns")];
 
 /// A controller that replaces its Pods when its template changes.
@@ -40,7 +40,7 @@ impl Workload {
         Some(Self { kind, namespace, name: name.to_owned() })
     }
 
-    /// Whether kubeadm has installed it.
+    /// Whether the workload is one of kubeadm's add-ons.
     pub fn is_add_on(&self) -> bool {
         self.namespace == KUBE_SYSTEM && ADD_ONS.contains(&(self.kind, &self.name))
     }
@@ -67,8 +67,8 @@ pub(super) async fn deployments_by_replica_set(
     Ok(found)
 }
 
-/// Restarts workloads, and waits until their earlier Pods are gone, but for those on nodes that are given up. Returns a sentence about the
-/// Pods that have stayed, if there are any.
+/// Restarts workloads and waits until their old Pods are gone, except those on `lost_nodes`. Returns a message about
+/// any old Pods that remain.
 pub(super) async fn restart(
     context: Context<'_>,
     client: &Client,

@@ -94,7 +94,7 @@ fn lacking(machine: &FakeHost, keys: &Keys, phase: Phase) -> Changes {
     changes(machine, Path::new(PKI), keys, phase).unwrap()
 }
 
-/// Writes the first files that a phase needs, and returns who has to restart for all of them.
+/// Writes the first `count` files that a phase needs, and returns the processes that the whole phase must restart.
 fn write_some(machine: &mut FakeHost, keys: &Keys, phase: Phase, count: usize) -> Vec<&'static str> {
     let Changes { files, restarts, .. } = lacking(machine, keys, phase);
     for file in files.iter().take(count) {
@@ -115,7 +115,7 @@ fn certificates(machine: &dyn Observe, path: &str) -> Vec<Certificate> {
     Certificate::parse_all_pem(&read(machine, path)).unwrap()
 }
 
-/// Whether somebody who trusts these CAs accepts a chain.
+/// Whether a client that trusts these CAs accepts a chain.
 fn accepts(cas: &[Certificate], chain: &[Certificate]) -> bool {
     cas.iter().any(|ca| pki::verify_chain(&chain[0], &chain[1..], ca, now(), &[ExtendedUsage::Any]).is_ok())
 }

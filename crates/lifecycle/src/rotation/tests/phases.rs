@@ -1,4 +1,4 @@
-//! The files of each phase, who accepts them, and what other commands make of them.
+//! Tests the files of each phase, which clients accept them, and how other commands handle them.
 
 use kubeadm::CalledAs;
 use kubeadm::certs::{CertsRequest, Components, Issuer, RenewRequest, Selection, check_expiration, renew};
@@ -206,7 +206,7 @@ fn the_hash_of_either_ca_lets_a_node_join() {
     let printed = cluster_address(&machine, Path::new("/etc/kubernetes/admin.conf")).unwrap().pins;
     assert_eq!(printed, [new, old].map(|pin| pin.to_string()));
 
-    // Somebody with a stolen token adds a CA: beside the others, or as the one that has signed a bridge.
+    // An attacker with a stolen token adds a CA, either next to the others or as the issuer of a bridge.
     let (own, own_key) = issue_ca("own", 100);
     let with = |cas: &[&Certificate]| {
         let mut forged = published.clone();

@@ -1,4 +1,4 @@
-//! When a node may take a step, and who still needs the replaced keys.
+//! Tests when a node may take a step, and what still needs the replaced keys.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -147,7 +147,7 @@ fn a_restored_record_does_not_make_a_late_abort_an_early_one() {
     state.abort().unwrap();
     record.abort(Some(&state.keys)).unwrap();
     assert!(!record.is_final);
-    // The node was on its way back already.
+    // The node had already started to roll back.
     let mut record = restored;
     record.catch_up(&state).unwrap();
     assert!(

@@ -1,4 +1,4 @@
-//! What is refused before anything is written.
+//! Tests the checks that run before anything is written.
 
 use host::Explain;
 
