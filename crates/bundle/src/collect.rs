@@ -1,4 +1,4 @@
-//! Finding the files that go into a bundle.
+//! Collects the files that go into a bundle.
 
 use std::fs;
 use std::io;
@@ -7,8 +7,8 @@ use std::path::Path;
 
 use crate::{BundleError, Content};
 
-/// All plain files below a directory, each under its path with something put before it. Links and empty directories are left
-/// out. What can be run is for everyone to run, everything else for everyone to read.
+/// Returns all regular files below `directory`, each named by `prefix` and its relative path. Links and empty
+/// directories are skipped. Files that their owner can execute get mode 0755, all others 0644.
 pub fn files_below(prefix: &str, directory: &Path) -> Result<Vec<Content>, BundleError> {
     let mut contents = Vec::new();
     visit(prefix, directory, &mut contents)

@@ -1,43 +1,43 @@
-//! Why a bundle cannot be used or made.
+//! The error type of this crate.
 
 use std::io;
 use std::path::PathBuf;
 
-/// Why a bundle cannot be used or made.
+/// Why a bundle cannot be read or created.
 #[derive(Debug, thiserror::Error)]
 pub enum BundleError {
-    /// It can't be read or written.
+    /// Reading or writing the archive failed.
     #[error("the bundle cannot be read or written")]
     Io(#[from] io::Error),
-    /// A file that is to go into it can't be read.
+    /// An input file or directory cannot be read.
     #[error("{path} cannot be read")]
     Source {
-        /// The file.
+        /// The path of the input on this machine.
         path: PathBuf,
-        /// Why.
+        /// The error from the operating system.
         source: io::Error,
     },
-    /// A file that is to go into it is not what it was.
+    /// An input file no longer has the digest that it was verified with.
     #[error("{path} has changed since it was verified")]
     Changed {
-        /// The file.
+        /// The path of the input on this machine.
         path: PathBuf,
     },
-    /// It does not begin as one.
+    /// The file does not start with a valid manifest.
     #[error("this file is not a bundle: {0}")]
     NoBundle(String),
-    /// The manifest lists something that no bundle has.
+    /// The manifest has an entry with a forbidden path, mode or size.
     #[error("the bundle's manifest lists {path:?}, which {reason}")]
     Path {
-        /// As it is written there.
+        /// The path as written in the manifest.
         path: String,
-        /// What is wrong with it.
+        /// The rule that the entry breaks, worded as the end of the error message.
         reason: &'static str,
     },
-    /// Something is not what the manifest says.
+    /// A part of the archive does not match the manifest.
     #[error("the bundle is damaged or was modified: {what} does not match its manifest")]
     Damaged {
-        /// What.
+        /// The path of the file, or a description of the damaged part.
         what: String,
     },
 }

@@ -1,19 +1,19 @@
-//! What stands around the files of a bundle: the one form of a tar archive that is used.
+//! The tar headers, padding and end marker of a bundle. Only one form of each is valid.
 
 use sha2::{Digest, Sha256};
 
 use crate::BundleError;
 
-/// A block of a tar archive.
+/// The size of a tar block in bytes.
 pub const BLOCK: usize = 512;
-/// The first file.
+/// The name of the first file in the archive.
 pub const MANIFEST: &str = "manifest.json";
-/// The second one: the digest of the first.
+/// The name of the second file, which holds the digest of the manifest.
 pub const DIGEST: &str = "manifest.json.sha256";
-/// What ends an archive.
+/// The end-of-archive marker: two blocks of zeros.
 pub const END: [u8; 2 * BLOCK] = [0; 2 * BLOCK];
 
-/// The header of a file.
+/// Returns the ustar header of a regular file, with owner, group and modification time set to 0.
 pub fn header(path: &str, mode: u32, size: u64) -> Result<[u8; BLOCK], BundleError> {
     let mut header = tar::Header::new_ustar();
     header.set_path(path)?;
@@ -27,13 +27,13 @@ pub fn header(path: &str, mode: u32, size: u64) -> Result<[u8; BLOCK], BundleErr
     Ok(*header.as_bytes())
 }
 
-/// How many zeros follow a file of this size.
+/// Returns the number of zero bytes that pad a file of this size to a whole block.
 pub fn padding(size: u64) -> usize {
-    // Less than a block, so it always fits.
+    // The padding is smaller than a block, so the cast cannot truncate.
     (size.next_multiple_of(BLOCK as u64) - size) as usize
 }
 
-/// SHA-256 in hexadecimal digits.
+/// Returns the SHA-256 of `bytes` in hexadecimal.
 pub fn digest(bytes: &[u8]) -> String {
     Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
 }

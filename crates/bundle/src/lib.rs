@@ -1,12 +1,12 @@
-//! Bundles: everything that makes a machine a node, in one file that proves itself.
+//! Bundles: everything that a machine needs to become a node, in one file with its own checksums.
 //!
-//! A bundle is a tar archive of plain files: first the [`Manifest`], which tells the path, mode, size and SHA-256 of each
-//! further one, then the digest of the manifest, then the files. Everything that the manifest leaves open is fixed: owners,
-//! dates, padding, order. So there is exactly one archive to a manifest, and whatever reads a bundle accepts that one alone.
-//! An archive with links, devices, paths that lead elsewhere or occur twice, or with a single byte changed, is none.
+//! A bundle is a tar archive of regular files. The [`Manifest`] comes first and lists the path, mode, size and SHA-256
+//! of every file. The digest of the manifest follows, then the files. Everything that the manifest does not specify is
+//! fixed: owners, dates, padding and order. So each manifest has exactly one valid archive, and the reader accepts no
+//! other. It rejects an archive with links, devices, escaping or duplicate paths, or a single changed byte.
 //!
-//! The digest of the manifest is the digest of the bundle. It tells two bundles apart, and pins one; that a bundle agrees with
-//! itself does not tell who has made it.
+//! The digest of the manifest is the digest of the bundle. It identifies a bundle and can be used to pin one. A bundle
+//! that matches its own manifest is intact, but that does not prove who created it.
 
 mod collect;
 mod error;

@@ -1,4 +1,4 @@
-//! What a bundle says of itself.
+//! The manifest of a bundle, and its validation.
 
 use std::collections::BTreeSet;
 
@@ -6,29 +6,29 @@ use serde::{Deserialize, Serialize};
 
 use crate::{BundleError, frame};
 
-/// The folder of files that have their places on a node: `root/usr/bin/kubelet`.
+/// The directory of files that are installed on a node, such as `root/usr/bin/kubelet`.
 pub const ROOT: &str = "root/";
-/// The folder of archives of images.
+/// The directory of container image archives.
 pub const IMAGES: &str = "images/";
-/// The folder of upstream's tests, with what they run.
+/// The directory of the upstream conformance tests and what they need to run.
 pub const CONFORMANCE: &str = "conformance/";
 
 const SCHEMA: &str = "kubewright.dev/bundle/v1";
-/// No file of a node is larger; so no bundle makes a reader take more memory.
+/// The largest file that a bundle may contain. Files are read into memory, so this also bounds a reader's memory use.
 const LARGEST: u64 = 1 << 30;
-/// What the header of an archive has room for without extensions.
+/// The longest path that fits into a tar header without extensions.
 const LONGEST: usize = 100;
 
-/// What a bundle says of itself.
+/// The table of contents of a bundle, with the Kubernetes version and architecture that it is for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Manifest {
     schema: String,
     /// The Kubernetes release: `v1.37.0`.
     pub kubernetes_version: String,
-    /// The architecture as Kubernetes calls it: `amd64`.
+    /// The architecture by its Kubernetes name, such as `amd64`.
     pub architecture: String,
-    /// Every file, in the order of their paths.
+    /// All files, sorted by path.
     pub files: Vec<Entry>,
 }
 
@@ -36,23 +36,24 @@ pub struct Manifest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Entry {
-    /// Where in the bundle.
+    /// The path inside the bundle, below [`ROOT`], [`IMAGES`] or [`CONFORMANCE`].
     pub path: String,
     /// Permission bits.
     pub mode: u32,
-    /// Bytes.
+    /// The size in bytes.
     pub size: u64,
     /// SHA-256 of the content, in hexadecimal digits.
     pub sha256: String,
 }
 
 impl Entry {
-    /// Whether this is the file's content.
+    /// Whether `content` has the size and digest of this entry.
     pub fn is(&self, content: &[u8]) -> bool {
         content.len() as u64 == self.size && frame::digest(content) == self.sha256
     }
 
-    /// The image that it is an archive of. Archives are named after their images: `images/registry.k8s.io/pause/3.10.2.tar`.
+    /// Returns the image reference if this entry is an image archive. Archives are named after their images:
+    /// `images/registry.k8s.io/pause/3.10.2.tar`.
     pub fn image(&self) -> Option<String> {
         let (repository, tag) = self.path.strip_prefix(IMAGES)?.strip_suffix(".tar")?.rsplit_once('/')?;
         Some(format!("{repository}:{tag}"))
@@ -60,7 +61,7 @@ impl Entry {
 }
 
 impl Manifest {
-    /// A manifest of these files, in any order.
+    /// Creates and validates a manifest. `files` may be in any order.
     pub fn new(
         kubernetes_version: &str,
         architecture: &str,
@@ -77,7 +78,7 @@ impl Manifest {
         Ok(manifest)
     }
 
-    /// Reads one, and makes sure that nothing in it leads anywhere else.
+    /// Parses and validates a manifest, so that no path in it can escape the directories of the bundle.
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self, BundleError> {
         let manifest: Self = serde_json::from_slice(bytes)
             .map_err(|e| BundleError::NoBundle(format!("its manifest cannot be read: {e}")))?;
@@ -114,7 +115,7 @@ impl Manifest {
     }
 }
 
-/// Whether a part of a path means the same everywhere.
+/// Whether a path component is safe: not empty, `.` or `..`, and made only of portable characters.
 fn is_plain(part: &str) -> bool {
     let is_usual = |byte: u8| byte.is_ascii_alphanumeric() || b"._-+@".contains(&byte);
     !part.is_empty() && part != "." && part != ".." && part.bytes().all(is_usual)

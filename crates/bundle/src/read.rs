@@ -1,4 +1,4 @@
-//! Reading a bundle, each byte of it.
+//! Reads a bundle and verifies every byte of it.
 
 use std::io::{ErrorKind, Read};
 
@@ -6,21 +6,21 @@ use crate::frame::{self, BLOCK, DIGEST, END, MANIFEST};
 use crate::manifest::Entry;
 use crate::{BundleError, Manifest};
 
-/// No manifest is longer.
+/// The size limit of a manifest in bytes.
 const LONGEST_MANIFEST: u64 = 4 << 20;
 
-/// A bundle that is read from its begin to its end.
+/// A bundle that is read sequentially.
 #[derive(Debug)]
 pub struct Bundle<R> {
     source: R,
     manifest: Manifest,
     digest: String,
-    /// The number of the file that comes next.
+    /// The index in the manifest of the next file to read.
     next: usize,
 }
 
 impl<R: Read> Bundle<R> {
-    /// Reads the manifest, and makes sure that it is undamaged.
+    /// Reads the manifest and verifies its digest and format.
     pub fn open(mut source: R) -> Result<Self, BundleError> {
         let mut head = [0; BLOCK];
         let no_bundle = |reason: &str| BundleError::NoBundle(reason.to_owned());
@@ -46,7 +46,7 @@ impl<R: Read> Bundle<R> {
         Ok(Self { source, manifest, digest, next: 0 })
     }
 
-    /// What the bundle says of itself.
+    /// Returns the manifest. The files that it lists are verified only when they are read.
     pub fn manifest(&self) -> &Manifest {
         &self.manifest
     }
@@ -56,8 +56,8 @@ impl<R: Read> Bundle<R> {
         &self.digest
     }
 
-    /// The next file with its content, which is what the manifest says. After the last one, the end of the archive is made
-    /// sure of.
+    /// Reads the next file and verifies it against the manifest. After the last file, verifies the end of the archive
+    /// and returns `None`.
     pub fn next_file(&mut self) -> Result<Option<(&Entry, Vec<u8>)>, BundleError> {
         let Some(entry) = self.manifest.files.get(self.next) else {
             expect(&mut self.source, "its end", &END)?;
@@ -75,24 +75,24 @@ impl<R: Read> Bundle<R> {
         Ok(Some((entry, content)))
     }
 
-    /// Reads everything that is left, and makes sure of it.
+    /// Reads and verifies the rest of the bundle.
     pub fn verify(mut self) -> Result<Verified, BundleError> {
         while self.next_file()?.is_some() {}
         Ok(Verified { manifest: self.manifest, digest: self.digest })
     }
 }
 
-/// A bundle all of which is what its manifest says.
+/// A bundle that was read to its end and matches its manifest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verified {
-    /// What it says of itself.
+    /// The manifest that all files were verified against.
     pub manifest: Manifest,
-    /// Its digest, in hexadecimal digits.
+    /// The SHA-256 of the manifest in hexadecimal.
     pub digest: String,
 }
 
 impl Verified {
-    /// Every file, with the place in the archive at which its content begins.
+    /// Returns every file with the offset of its content in the archive.
     pub fn files(&self) -> Result<Vec<(&Entry, u64)>, BundleError> {
         let blocks = |size: u64| BLOCK as u64 + size.next_multiple_of(BLOCK as u64);
         let manifest = blocks(self.manifest.to_bytes()?.len() as u64);
@@ -106,7 +106,7 @@ impl Verified {
     }
 }
 
-/// Reads a file and the zeros behind it. Memory grows only with what is really there.
+/// Reads a file and its padding. Memory grows with the bytes actually read, not with the declared size.
 fn content(source: &mut impl Read, what: &str, size: u64) -> Result<Vec<u8>, BundleError> {
     let mut content = Vec::new();
     source.by_ref().take(size).read_to_end(&mut content)?;

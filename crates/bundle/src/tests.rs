@@ -1,4 +1,4 @@
-//! What is a bundle and what is none.
+//! Tests which archives are accepted as bundles and which are rejected.
 #![allow(clippy::disallowed_methods, reason = "files of the tests themselves")]
 
 use std::fs;
@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use crate::frame::{self, DIGEST, END, MANIFEST};
 use crate::{Bundle, BundleError, Content, Source, write};
 
-/// Two files in a directory of their own.
+/// Creates two input files in a new temporary directory.
 fn contents(name: &str) -> Vec<Content> {
     let directory = std::env::temp_dir().join(format!("bundle-{name}-{}", std::process::id()));
     fs::create_dir_all(&directory).unwrap();
@@ -131,7 +131,7 @@ fn every_changed_missing_or_further_byte_is_noticed() {
     assert!(verify(&[bytes.as_slice(), &[0]].concat()).is_err());
 }
 
-/// An archive with this manifest, whose digest is right, and these blocks behind it.
+/// Builds an archive from this manifest, its correct digest, and the blocks in `rest`.
 fn forged(manifest: &str, rest: &[&[u8]]) -> Vec<u8> {
     let mut bytes = Vec::new();
     let digest = format!("{}\n", frame::digest(manifest.as_bytes()));
@@ -144,7 +144,7 @@ fn forged(manifest: &str, rest: &[&[u8]]) -> Vec<u8> {
     bytes
 }
 
-/// As bundles write it, so far as it can be read.
+/// Returns a manifest with these entries, in the canonical format if it can be parsed.
 fn manifest(files: &str) -> String {
     let text = format!(
         r#"{{"schema":"kubewright.dev/bundle/v1","kubernetesVersion":"v1.37.0","architecture":"amd64","files":[{files}]}}"#
@@ -158,7 +158,7 @@ fn entry(path: &str, mode: u32, size: u64) -> String {
     format!(r#"{{"path":{path:?},"mode":{mode},"size":{size},"sha256":"{sha256}"}}"#)
 }
 
-/// The header of something that is no plain file.
+/// Returns a tar header of any entry type, such as a link or a device.
 fn special(path: &str, kind: tar::EntryType, link: &str) -> Vec<u8> {
     let mut header = tar::Header::new_ustar();
     header.set_path(path).unwrap();
@@ -183,7 +183,7 @@ fn hostile_archives_are_none() {
     let header = frame::header("root/a", 0o644, 0).unwrap();
     assert!(verify(&forged(&manifest(&plain), &[&header, &END])).is_ok(), "the forger works");
 
-    // What a manifest must not list.
+    // Entries that a manifest must not list.
     for path in [
         "../etc/passwd",
         "root/../../etc/passwd",
@@ -211,7 +211,7 @@ fn hostile_archives_are_none() {
     refused("writable by all", forged(&manifest(&entry("root/a", 0o777, 0)), &[&END]));
     refused("larger than any file", forged(&manifest(&entry("root/a", 0o644, 1 << 40)), &[&END]));
 
-    // What stands where the file belongs.
+    // Archive entries that differ from the file in the manifest.
     for (name, kind, link) in [
         ("a symbolic link", Kind::Symlink, "/etc/passwd"),
         ("a hard link", Kind::Link, "/etc/passwd"),
@@ -232,7 +232,7 @@ fn hostile_archives_are_none() {
     refused("a file that is missing", forged(&manifest(&plain), &[&END]));
     refused("a file that is larger than it says", forged(&manifest(&plain), &[&header, &[1; 512], &END]));
 
-    // What is no manifest.
+    // Invalid manifests.
     refused("another schema", forged(&manifest("").replace("v1\"", "v2\""), &[&END]));
     refused("another way of writing", forged(&manifest(&plain).replace("  ", " "), &[&header, &END]));
     refused(

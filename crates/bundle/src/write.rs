@@ -1,4 +1,4 @@
-//! Making a bundle.
+//! Writes a bundle.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -11,27 +11,27 @@ use crate::{BundleError, Manifest};
 /// A file that goes into a bundle.
 #[derive(Clone, Debug)]
 pub struct Content {
-    /// Where in the bundle.
+    /// The path inside the bundle.
     pub path: String,
     /// Permission bits.
     pub mode: u32,
-    /// What is in it.
+    /// Where the content comes from.
     pub source: Source,
 }
 
-/// What is in a file of a bundle.
+/// Where the content of a bundled file comes from.
 #[derive(Clone, Debug)]
 pub enum Source {
-    /// What another file has.
+    /// A file on this machine.
     File(PathBuf),
-    /// What another file had when it was verified. If it has changed since, there is no bundle.
+    /// A file on this machine that was verified earlier. If it has changed since, writing the bundle fails.
     Verified {
-        /// The file.
+        /// The path on this machine.
         path: PathBuf,
-        /// Its SHA-256 at that time, in hexadecimal digits.
+        /// The SHA-256 that the file had when it was verified, in hexadecimal.
         sha256: String,
     },
-    /// This.
+    /// Text that is held in memory.
     Text(String),
 }
 
@@ -67,14 +67,14 @@ pub fn write(
     Ok(digest)
 }
 
-/// Makes the file of a bundle, which appears under its name when it is complete, and returns its digest.
+/// Creates a bundle file and returns its digest. The file appears at `path` only when it is complete.
 pub fn create(
     path: &Path,
     kubernetes_version: &str,
     architecture: &str,
     contents: &[Content],
 ) -> Result<String, BundleError> {
-    // A device or pipe takes the bundle as it comes, and stays what it is.
+    // A device or pipe is written directly, because a rename would replace it.
     let is_stream = std::fs::metadata(path).is_ok_and(|found| !found.is_file());
     let mut partial = path.as_os_str().to_owned();
     if !is_stream {

@@ -1,4 +1,5 @@
-//! What this program does on a host while another machine works on the cluster: it answers questions, a line each.
+//! The agent: this program as it runs on a host while another machine manages the cluster. It reads one JSON question
+//! per line and writes one answer per line.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
@@ -33,129 +34,134 @@ use tokio::time::timeout;
 
 use crate::invitation::Invitations;
 
-/// What a host is asked.
+/// A request to the agent on a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Question {
-    /// What it is to a cluster: [`HostFacts`].
+    /// Reports the state of the host as [`HostFacts`].
     Facts,
-    /// The nodes of its cluster: a list of [`lifecycle::node::KnownNode`].
+    /// Lists the nodes of the host's cluster, as [`lifecycle::node::KnownNode`]s.
     Nodes,
-    /// The administrator's kubeconfig, as it works on other machines.
+    /// Returns the administrator's kubeconfig in a form that works on other machines.
     Kubeconfig,
-    /// To keep others away from it. The answer is who does so already.
+    /// Takes the host lock. If another run holds it, the answer names that run.
     Lock {
-        /// What others are told.
+        /// The description of this run that other runs see.
         holder: String,
     },
-    /// The same for its cluster.
+    /// Takes the cluster lock. If another run holds it, the answer names that run.
     Reserve {
-        /// What others are told.
+        /// The description of this run that other runs see.
         holder: String,
     },
-    /// Whether it still keeps others away. The answer is who has taken over.
+    /// Checks that the agent has not lost the cluster lock. If it has, the answer says that another run took over.
     Confirm,
-    /// To make credentials with which one host can join: an `Invitation`.
+    /// Creates credentials with which one host can join. The answer is an `Invitation`.
     Invite {
-        /// As a control-plane node.
+        /// Whether the host joins as a control-plane node, and so also needs a certificate key.
         is_control_plane: bool,
     },
-    /// To take them back. Otherwise, they end with this conversation.
+    /// Deletes the credentials of an invitation. Any that are left are deleted when the session ends.
     Withdraw {
-        /// The id of their token.
+        /// The id of the bootstrap token.
         id: String,
     },
-    /// To let a node take Pods again, if this program keeps them away.
+    /// Uncordons a node, if this program cordoned it.
     Uncordon {
-        /// Which.
+        /// The name of the node.
         node: String,
     },
-    /// To set labels and taints of a node.
+    /// Sets labels and taints of a node.
     Mark(MarkRequest),
-    /// What others have changed on it since it was settled: a list of [`Edit`].
+    /// Lists the drift, as [`Edit`]s: what others have changed on the host since its baseline was recorded.
     Edits,
-    /// To note that a run begins to change it.
+    /// Records that a run is starting to change the host.
     Begin {
-        /// What others have changed before.
+        /// The drift that existed before the run.
         earlier: BTreeSet<Edit>,
     },
-    /// To remember itself as it is.
+    /// Records the current state of the host as its baseline.
     Settle {
-        /// What others had changed before. It is still to be told.
+        /// The drift that existed before the run. It stays out of the baseline, so that it is still reported.
         earlier: BTreeSet<Edit>,
     },
-    /// What becomes of such changes.
+    /// Applies a decision about the drift on the host.
     Judge(DriftDecision),
-    /// How the settings of its cluster differ from these documents: [`lifecycle::node::shared_settings::SettingChanges`].
+    /// Compares the cluster's settings with kubeadm documents. The answer is
+    /// [`lifecycle::node::shared_settings::SettingChanges`].
     Settings {
-        /// Those of the file.
+        /// The kubeadm documents of the cluster file.
         wanted: Vec<Value>,
     },
-    /// To mark the nodes that have yet to follow these changes.
+    /// Marks the nodes that still have to apply changed settings.
     Announce {
-        /// The documents of the file.
+        /// The kubeadm documents of the cluster file.
         wanted: Vec<Value>,
-        /// What changes.
+        /// The settings that change.
         edits: Vec<Edit>,
     },
-    /// To give every kube-proxy these settings.
+    /// Applies settings to every kube-proxy.
     KubeProxy {
         /// A whole `KubeProxyConfiguration`.
         settings: String,
     },
-    /// Whether the control plane of a node has yet to follow.
+    /// Asks whether the control-plane manifests of a node still have the old settings.
     OlderManifests {
-        /// Its name.
+        /// The name of the node.
         node: String,
     },
-    /// To remember what the file says, once the cluster has it.
+    /// Stores the kubeadm documents in the cluster as last applied, once the cluster has their settings.
     Remember {
-        /// The documents of the file.
+        /// The kubeadm documents of the cluster file.
         wanted: Vec<Value>,
     },
-    /// To give its API server a certificate with all names that the cluster wants.
+    /// Gives the host's API server a certificate with all names that the cluster's configuration requires.
     Names,
-    /// To take the mark from a node that has followed.
+    /// Removes the mark of [`Question::Announce`] from a node that has applied the settings.
     Followed {
-        /// Which.
+        /// The name of the node.
         node: String,
     },
-    /// What its cluster has of other fields of the file: [`lifecycle::node::shared_settings::ClusterFields`].
+    /// Reports the cluster's values for the fields of the cluster file outside the kubeadm documents, as
+    /// [`lifecycle::node::shared_settings::ClusterFields`].
     Fields {
-        /// What the file says of the Pod network.
+        /// The identity of the Pod network in the cluster file.
         network: String,
     },
-    /// To let its cluster remember such fields.
+    /// Stores the last applied values of the fields that [`Question::Fields`] reports.
     RememberFields {
-        /// All of them, by name.
+        /// All values, by field name.
         fields: BTreeMap<String, String>,
     },
-    /// How it differs from what the file says of it alone: [`lifecycle::node::own_settings::OwnChanges`].
+    /// Compares the host with its own settings in the cluster file. The answer is
+    /// [`lifecycle::node::own_settings::OwnChanges`].
     OwnSettings(OwnSettings),
-    /// To remember what it has got of that.
+    /// Records which of its own settings the host has received.
     Received(Received),
-    /// To restart its kubelet with these arguments.
+    /// Restarts the kubelet with these arguments.
     Arguments(Arguments),
-    /// To change or remove these labels among the arguments of its kubelet.
+    /// Changes these labels in the kubelet's arguments. `None` removes a label.
     Labels(BTreeMap<String, Option<String>>),
-    /// To show the next upgrade which patches it has.
+    /// Saves the patches behind the current manifests, so that the next upgrade does not take their effects for manual
+    /// edits.
     FormerPatches,
-    /// To listen at these ports, and at no others. The answer is at which nobody else did.
+    /// Listens on exactly these ports, and closes earlier listeners. The answer lists the ports that were free.
     Listen {
         /// The host's own address.
         address: IpAddr,
-        /// Where.
+        /// The ports to listen on. An empty list only closes the earlier listeners.
         ports: Vec<Port>,
     },
-    /// To try whether these can be reached. The answer is a [`lifecycle::node::reach::Reach`] for each.
+    /// Tests connections to other hosts. The answer has a [`lifecycle::node::reach::Reach`] for each target.
     Reach {
-        /// Whom.
+        /// The addresses and ports to connect to.
         targets: Vec<Target>,
     },
 }
 
 impl Question {
-    /// How long the answer may take. What needs the cluster waits for its API server, and some services restart.
+    /// Returns the timeout for the answer. It is longer for questions that may wait for the API server or restart a
+    /// service.
     pub(crate) fn patience(&self) -> Duration {
         match self {
             Self::Facts | Self::Lock { .. } | Self::Confirm | Self::Listen { .. } => Duration::from_secs(120),
@@ -164,7 +170,7 @@ impl Question {
     }
 }
 
-/// What the host does then, for errors.
+/// Describes what the host was doing, for error messages.
 impl fmt::Display for Question {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -199,12 +205,12 @@ impl fmt::Display for Question {
     }
 }
 
-/// Why a host has no answer.
+/// The error that an agent returns in place of an answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refusal {
-    /// What went wrong there, with its causes.
+    /// The error message with its causes, on one line.
     pub reason: String,
-    /// What to do.
+    /// What the user can do about the error.
     pub help: Option<String>,
 }
 
@@ -215,10 +221,11 @@ impl Refusal {
     }
 }
 
-/// Whoever keeps others away has to say something so often. Otherwise the connection is cut, or nobody works any more.
+/// An agent that holds the host lock exits if it receives nothing for this long, because the connection is lost or the
+/// run has ended.
 pub(crate) const SILENCE: Duration = Duration::from_secs(20);
 
-/// What is kept between questions.
+/// The state that the agent keeps between questions.
 #[derive(Default)]
 struct Held {
     host: Option<Lock>,
@@ -227,17 +234,17 @@ struct Held {
     listeners: Listeners,
 }
 
-/// Who has the cluster now is not known, only that it is lost.
+/// Stands in for the new holder of a lost cluster lock, whose name is not known.
 const SUCCESSOR: &str = "another run, which has taken it over because this one was away for too long";
 
-/// Whoever asks reads answers, and nothing else.
+/// Discards events, because the client expects only answers on the agent's output.
 struct Quiet;
 
 impl Reporter for Quiet {
     fn event(&self, _: &Event) {}
 }
 
-/// Answers until nobody asks any more.
+/// Answers questions until the input ends or the heartbeat stops, then releases the locks and deletes the invitations.
 pub async fn serve(context: Context<'_>, questions: impl Read + Send + 'static, say: impl Fn(&str)) {
     let context = Context { reporter: &Quiet, ..context };
     let (sender, mut lines) = mpsc::unbounded_channel();
@@ -251,7 +258,7 @@ pub async fn serve(context: Context<'_>, questions: impl Read + Send + 'static, 
             None => lines.recv().await,
         };
         let Some(line) = line else { break };
-        // A sign of life.
+        // An empty line is a heartbeat.
         if line.is_empty() {
             continue;
         }
@@ -259,7 +266,7 @@ pub async fn serve(context: Context<'_>, questions: impl Read + Send + 'static, 
             Ok(question) => answer(context, &mut held, question).await,
             Err(e) => Err(Refusal { reason: format!("this question is not known: {e}"), help: None }),
         };
-        // A map with names that are texts is always JSON.
+        // Serializing cannot fail, because all map keys are strings.
         say(&format!("{}\n", serde_json::to_string(&answer).unwrap_or_default()));
     }
     let Held { host, cluster, invitations, .. } = held;
@@ -361,7 +368,8 @@ async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Re
     value.map_err(|e| Refusal { reason: e.to_string(), help: None })
 }
 
-/// Removes other versions of this program that were brought here. Whoever has the lock of the host is the only one who may need one.
+/// Removes the other versions of this program that were uploaded to the host. Only the holder of the host lock needs a
+/// copy, so this is safe while the lock is held.
 fn forget_other_versions(host: &dyn Host) -> Result<(), HostError> {
     const PREFIX: &str = "kubewright-";
     let own = host.read_link(Path::new(THIS_PROGRAM))?;
@@ -376,7 +384,7 @@ fn forget_other_versions(host: &dyn Host) -> Result<(), HostError> {
     Ok(())
 }
 
-/// Who else has the turn.
+/// Stores a lock that was acquired in `place`, or returns the name of the run that holds it.
 fn keep<T>(place: &mut Option<T>, turn: Turn<T>) -> Option<String> {
     match turn {
         Turn::Own(held) => {

@@ -1,4 +1,4 @@
-//! What is done on a host for each step of a plan: commands of this program, run there.
+//! Carries out the steps of a plan by running commands of this program on the hosts.
 
 use std::thread;
 use std::time::Duration;
@@ -22,30 +22,31 @@ use crate::hosts::Fleet;
 use crate::invitation::Invitation;
 use crate::plan::remembered_of;
 
-/// How long the token is valid that `init` makes for those who join by hand. Here, each host gets its own.
+/// The lifetime of the token that `init` creates for manual joins. It is not used, because each host gets its own
+/// token.
 const UNUSED_TOKEN: &str = "1s";
-/// Of the documents that are made here.
+/// The API version of the kubeadm documents that this module generates.
 const API_VERSION: &str = "kubeadm.k8s.io/v1beta4";
-/// What the copy of a bundle is called on a host.
+/// The file name of the uploaded bundle on a host.
 const BUNDLE: &str = "bundle";
 
-/// A bundle for hosts, which accept no other.
+/// A bundle to upload to hosts. They verify it against its digest.
 #[derive(Clone, Debug)]
 pub struct Supply {
-    /// Its file.
+    /// The bundle file on this machine.
     pub file: Upload,
-    /// What `bundle create` prints: `sha256:...`.
+    /// The digest as `bundle create` prints it: `sha256:...`.
     pub digest: String,
-    /// What nodes remember of it.
+    /// The summary of the bundle that nodes record.
     pub contents: BundleContents,
 }
 
-/// A host that is worked on.
+/// The host that a step runs on.
 #[derive(Clone, Copy)]
 pub(crate) struct Site<'a> {
     pub(crate) connection: &'a Connection,
     pub(crate) host: &'a HostSpec,
-    /// Hears the events of operations, as `docs/reference/events.md` lists them.
+    /// Receives the events of operations, which `docs/reference/events.md` lists.
     pub(crate) event: &'a dyn Fn(&Value),
 }
 
@@ -56,18 +57,18 @@ impl Site<'_> {
 }
 
 impl Fleet<'_> {
-    /// Programs and images come from the bundle.
+    /// Installs the programs and images of the bundle on the host.
     pub(crate) fn prepare(&self, site: Site<'_>, bundle: &Supply) -> Result<(), FleetError> {
         let path = site.connection.bring_file(BUNDLE, &bundle.file)?;
         site.operate(&["node", "prepare", "--bundle", &path, "--digest", &bundle.digest], &[])?;
         site.connection.forget_file(&path)
     }
 
-    /// The host gets a proxy to all API servers, also to those that others will have.
+    /// Starts the host's proxy to all API servers, including those of nodes that have yet to join.
     pub(crate) fn start_proxy(&self, site: Site<'_>, api_servers: &[String]) -> Result<(), FleetError> {
         let mut words = vec!["endpoint", "proxy", "start"];
         words.extend(api_servers.iter().map(String::as_str));
-        // So that it costs API servers the same, however many nodes ask them.
+        // The interval grows with the number of hosts, up to 20 s, to keep the load on the API servers constant.
         let every = format!("{}s", self.file.hosts.len().div_ceil(100).clamp(1, 20));
         words.extend(["--check-every", &every]);
         words.extend(site.host.labels.get(ZONE).iter().flat_map(|zone| ["--zone", zone]));
@@ -82,13 +83,13 @@ impl Fleet<'_> {
         site.connection.ask(&words, &[]).map(drop)
     }
 
-    /// Fails if a node does not reach its cluster at the endpoint of the file.
+    /// Fails if the node cannot reach its cluster at the endpoint in the cluster file.
     pub(crate) fn prove_endpoint(&self, node: &Connection) -> Result<(), FleetError> {
         match &self.file.endpoint {
             Some(Endpoint::Shared(shared)) => {
                 let port = Port { protocol: Protocol::Tcp, number: PORT };
                 let target = Target { address: shared.virtual_address, port, echoes: false };
-                // Nobody has it at first.
+                // At first, no node holds the virtual address yet.
                 for _ in 0..10 {
                     let found: Vec<Reach> = node.query(&Question::Reach { targets: vec![target] })?;
                     if found == [Reach::Open] {
@@ -99,20 +100,22 @@ impl Fleet<'_> {
                 let reason = format!("it does not reach {}, port {PORT}", shared.virtual_address);
                 Err(FleetError::unfit(&node.name, &reason, None))
             }
-            // Before a certificate has its name, nobody can try it. `endpoint set` does, before it sends anybody there.
+            // A load balancer cannot be tested until a certificate has its name. `endpoint set` tests it before it
+            // switches any client over.
             Some(Endpoint::Elsewhere(_)) => Ok(()),
-            // As the kubelet, it asks by the proxy which API servers there are.
+            // `refresh` lists the API servers through the proxy, with the kubelet's credentials.
             _ => node.ask(&["endpoint", "proxy", "refresh"], &[]).map(drop),
         }
     }
 
-    /// The certificate of an API server gets the endpoint of the file, and the cluster uses it once all have it.
+    /// Adds the endpoint of the cluster file to the certificate of the node's API server. The cluster switches to the
+    /// endpoint once all API servers have it.
     pub(crate) fn add_endpoint(&self, node: &Connection) -> Result<(), FleetError> {
         let address = self.file.endpoint_address().unwrap_or_default();
         node.ask(&["endpoint", "set", &address], &[]).map(drop)
     }
 
-    /// The node reaches its cluster at the endpoint of the file.
+    /// Switches the node to the endpoint of the cluster file, and checks the result.
     pub(crate) fn switch_endpoint(&self, site: Site<'_>) -> Result<(), FleetError> {
         self.add_endpoint(site.connection)?;
         let facts: HostFacts = site.connection.query(&Question::Facts)?;
@@ -129,7 +132,7 @@ impl Fleet<'_> {
         Err(FleetError::unfit(&site.host.name, reason, Some(help.into())))
     }
 
-    /// The host becomes the first node.
+    /// Creates the cluster on the host.
     pub(crate) fn init(&self, site: Site<'_>) -> Result<(), FleetError> {
         let mut first = self.complete(site.host.creating(), site)?;
         first["bootstrapTokens"] = json!([{ "ttl": UNUSED_TOKEN }]);
@@ -143,7 +146,7 @@ impl Fleet<'_> {
         site.connection.query(&Question::RememberFields { fields: remembered_of(self.file) })
     }
 
-    /// The host becomes a further node, with credentials that end when it is one, or has failed to become one.
+    /// Joins the host to the cluster, with credentials that are deleted when the join has succeeded or failed.
     pub(crate) fn join(
         &self,
         site: Site<'_>,
@@ -153,7 +156,7 @@ impl Fleet<'_> {
         let is_control_plane = site.host.role == Role::ControlPlane;
         let invitation: Invitation = member.query(&Question::Invite { is_control_plane })?;
         let joined = self.join_with(site, member, facts, &invitation);
-        // If that fails, the member does it when this run has ended.
+        // If the deletion fails, the member's agent retries it when this run ends.
         let _ = member.query::<()>(&Question::Withdraw { id: invitation.id().to_owned() });
         joined
     }
@@ -183,19 +186,19 @@ impl Fleet<'_> {
         site.operate(&words.collect::<Vec<_>>(), document.to_string().as_bytes())
     }
 
-    /// The flag for a file that leaves certificates to people.
+    /// Returns the flag that disables the certificate timers, if the cluster file turns automatic renewal off.
     fn without_timers(&self) -> Option<&'static str> {
         (!self.file.renews_certificates()).then_some("--certificate-timers=false")
     }
 
-    /// The host is cleaned, and the cluster forgets it.
+    /// Resets the host and removes its node from the cluster.
     pub(crate) fn remove(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
         site.operate(&["reset", "--yes"], &[])?;
         self.stop_proxy(site)?;
         member.ask(&["node", "remove", &site.host.name, "--stopped"], &[]).map(drop)
     }
 
-    /// The host is cleaned, whatever becomes of the cluster.
+    /// Resets the host, even if etcd loses its quorum.
     pub(crate) fn reset(&self, site: Site<'_>) -> Result<(), FleetError> {
         site.operate(&["reset", "--yes", "--allow-quorum-loss"], &[])?;
         self.stop_proxy(site)
@@ -206,13 +209,13 @@ impl Fleet<'_> {
         if is_ours { site.connection.ask(&["endpoint", "proxy", "stop"], &[]).map(drop) } else { Ok(()) }
     }
 
-    /// Moves the Pods of a node away. If that cannot be done for now, it gets Pods again.
+    /// Drains a node. If the drain fails, uncordons the node again.
     pub(crate) fn drain(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
         let (losses, node) = (&self.file.drain, &site.host.name);
         let timeout = losses.timeout.map(|timeout| format!("--timeout={timeout}"));
         let words = ["node", "drain", node, "--temporary"].into_iter();
         let words = words.chain(losses.allowed()).chain(timeout.as_deref());
-        // Pods may take as long as the file allows.
+        // The command may print nothing for as long as the drain timeout of the cluster file.
         let patience =
             COMMAND_SILENCE_TIMEOUT + losses.timeout.map_or(Duration::ZERO, |timeout| timeout.or_zero());
         let drained = member.operate_patiently(patience, &words.collect::<Vec<_>>(), &[], site.event);
@@ -226,19 +229,20 @@ impl Fleet<'_> {
         })
     }
 
-    /// Images come from the bundle, which stays there for the upgrade of the node. Returns where it is.
+    /// Loads the images of the bundle and returns its path on the host. The bundle stays there for the node's upgrade.
     pub(crate) fn load_images(&self, site: Site<'_>, bundle: &Supply) -> Result<String, FleetError> {
         let path = site.connection.bring_file(BUNDLE, &bundle.file)?;
         site.connection.ask(&["bundle", "load", &path, "--digest", &bundle.digest], &[])?;
         Ok(path)
     }
 
-    /// The control plane gets the version of the file, and with it what the cluster keeps for all nodes.
+    /// Upgrades the host's control plane, and the cluster-wide configuration, to the version in the cluster file.
     pub(crate) fn upgrade_cluster(&self, site: Site<'_>) -> Result<(), FleetError> {
         self.upgrade(site, &["apply", &self.file.kubernetes_version, "--yes"], &Phase::ALL)
     }
 
-    /// The node gets the programs of the bundle, and these phases of an upgrade run. Pods are away, or go.
+    /// Installs the programs of the bundle on the node and runs these upgrade phases. Drains the node if Pods are still
+    /// there.
     pub(crate) fn upgrade_node(
         &self,
         site: Site<'_>,
@@ -252,7 +256,8 @@ impl Fleet<'_> {
         site.connection.forget_file(&path)
     }
 
-    /// The settings that all nodes share become those of the file. What differs is looked up once more: an upgrade may have changed it.
+    /// Applies the cluster-wide settings of the cluster file. They are compared again first, because an upgrade may
+    /// have changed them since the plan was made.
     pub(crate) fn configure_cluster(&self, site: Site<'_>) -> Result<(), FleetError> {
         let (member, wanted) = (site.connection, self.file.kubeadm.to_vec());
         let changes: SettingChanges = member.query(&Question::Settings { wanted: wanted.clone() })?;
@@ -272,18 +277,20 @@ impl Fleet<'_> {
         self.remember_on(member)
     }
 
-    /// The cluster remembers the documents of the file: what is deleted from them later has to be told from what others have set.
+    /// Stores the kubeadm documents in the cluster, so that a later run can distinguish a setting that was deleted from
+    /// the file from one that others have set.
     fn remember_on(&self, member: &Connection) -> Result<(), FleetError> {
         member.query(&Question::Remember { wanted: self.file.kubeadm.to_vec() })
     }
 
-    /// A node follows them. What somebody has changed in its manifests stays, and what does not change is not touched.
+    /// Applies the cluster-wide settings on a node. Manual edits of its manifests are kept, and unchanged components
+    /// are not touched.
     pub(crate) fn configure_node(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
         let node = || site.host.name.clone();
         if site.host.role == Role::ControlPlane {
             site.connection.query::<()>(&Question::Names)?;
         }
-        // Apart from the kubelet, which may refuse what is new.
+        // The control plane is updated separately from the kubelet, which may reject the new settings.
         if member.query(&Question::OlderManifests { node: node() })? {
             self.repeat(site, Phase::ControlPlane)?;
         }
@@ -291,7 +298,7 @@ impl Fleet<'_> {
         member.query(&Question::Followed { node: node() })
     }
 
-    /// The cluster's own documents, with what the file says beside them.
+    /// Returns the kubeadm documents of the cluster file, with its Kubernetes version and endpoint filled in.
     fn cluster(&self) -> Vec<Value> {
         let mut all = self.file.kubeadm.to_vec();
         let kind = |value: &Value| value["kind"] == "ClusterConfiguration";
@@ -307,7 +314,7 @@ impl Fleet<'_> {
         all
     }
 
-    /// Adds to a document of kubeadm what the host finds on itself, and what the file says for all.
+    /// Adds the ignored preflight errors and the host's patches to a kubeadm document. Uploads the patches.
     fn complete(&self, mut document: Value, site: Site<'_>) -> Result<Value, FleetError> {
         if !self.file.ignore_preflight_errors.is_empty() {
             document["nodeRegistration"]["ignorePreflightErrors"] = json!(self.file.ignore_preflight_errors);
@@ -319,12 +326,13 @@ impl Fleet<'_> {
     }
 }
 
-/// Whether the cluster's DNS server is replaced if this setting changes.
+/// Whether a change of this setting replaces the cluster's DNS server.
 pub(crate) fn is_of_dns(field: &str) -> bool {
     field.starts_with("dns.") || field == "imageRepository"
 }
 
-/// What phases of `init` need to know of a node. On some, no default route leads to its address.
+/// Returns an `InitConfiguration` for running `init` phases on a node. It names the node's address, which on some hosts
+/// cannot be found from the default route.
 fn init_configuration(facts: &HostFacts) -> Value {
     let mut document = json!({ "apiVersion": API_VERSION, "kind": "InitConfiguration" });
     if let Some(Ok((address, _))) = facts.endpoint.as_deref().map(parse_host_port) {
@@ -333,7 +341,7 @@ fn init_configuration(facts: &HostFacts) -> Value {
     document
 }
 
-/// JSON is YAML, too.
+/// Joins the documents into one YAML stream. They are written as JSON, which is valid YAML.
 fn documents(first: &[Value], others: &[Value]) -> String {
     first.iter().chain(others).map(|document| format!("---\n{document}\n")).collect()
 }

@@ -1,6 +1,7 @@
-//! Which machines of a provider belong to the cluster of a file. Pure.
+//! Decides which machines of a provider belong to the cluster of a cluster file. Has no side effects.
 //!
-//! A provider finds machines by a name that anybody can give, so what it lists proves nothing. The file does, or the cluster.
+//! A provider finds machines by a name that anyone can assign, so its list proves nothing. Proof comes from the cluster
+//! file or from the cluster.
 
 use std::collections::BTreeMap;
 
@@ -15,16 +16,16 @@ use crate::provider::Machine;
 
 const SSH_PORT: u16 = 22;
 
-/// What a file says of a machine.
+/// How the cluster file lists a machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mention {
-    /// It names the machine, with the address that the provider tells.
+    /// The file lists the machine with the address that the provider reports.
     Same,
-    /// It names the machine as one that is being created, and has no address yet.
+    /// The file lists the machine as being created: absent, and without an address.
     Announced,
-    /// It has another address for this name.
+    /// The file has a different address for this name.
     Elsewhere,
-    /// It does not name the machine.
+    /// The file does not list the machine.
     None,
 }
 
@@ -41,32 +42,32 @@ impl Mention {
     }
 }
 
-/// Whose a machine is.
+/// Which cluster a machine belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Belonging {
-    /// Of the cluster of the file.
+    /// The machine belongs to the cluster of the file.
     Ours,
-    /// Of another cluster, for certain.
+    /// The machine certainly belongs to another cluster.
     Foreign,
-    /// Nobody knows, for this reason.
+    /// The owner cannot be determined, for the given reason.
     Unknown(String),
 }
 
 /// What is known of a cluster, and of machines that may belong to it.
 #[derive(Clone, Debug, Default)]
 pub struct Evidence {
-    /// The file.
+    /// The cluster file that the machines are compared with.
     pub file: ClusterFile,
-    /// What its hosts are like.
+    /// The facts of the hosts in the file, by name.
     pub hosts: BTreeMap<String, Dated>,
-    /// What machines are like where their provider says that they are, or why that is not known.
+    /// The facts of each machine, gathered at the address that the provider reports, or why gathering them failed.
     pub machines: BTreeMap<String, Result<HostFacts, String>>,
-    /// The nodes of the cluster; `None`: it does not answer.
+    /// The nodes of the cluster, or `None` if the cluster does not respond.
     pub nodes: Option<Vec<KnownNode>>,
 }
 
 impl Evidence {
-    /// Judges a machine by its name and by what the file says of it.
+    /// Decides which cluster a machine belongs to, from its name and how the file lists it.
     pub fn judge(&self, name: &str, mention: Mention) -> Belonging {
         let own = self.hosts.get(name).map(|(found, _)| found);
         match (mention, self.machines.get(name)) {
@@ -74,11 +75,11 @@ impl Evidence {
                 Some(own) if self.is_foreign(own) => Belonging::Unknown(
                     "the file names it, but it is a node of another cluster; take it out of the file if it is not yours".into(),
                 ),
-                // Without its cluster, only the file says whose it is.
+                // Without evidence of another cluster, the file decides.
                 _ => Belonging::Ours,
             },
             (Mention::Announced, None) => Belonging::Ours,
-            // Others may have made one of this name since.
+            // Someone else may have created a machine with this name in the meantime.
             (Mention::Announced, Some(Err(reason))) => Belonging::Unknown(format!(
                 "it cannot be compared with the machine that was being created: {reason}"
             )),
@@ -103,24 +104,25 @@ impl Evidence {
         }
     }
 
-    /// What the file calls a machine that has another name at the provider.
+    /// Returns the name in the cluster file of a machine that has a different name at the provider.
     pub fn other_name(&self, name: &str) -> Option<&str> {
         let found = self.machines.get(name)?.as_ref().ok()?;
         let is_it = |(other, (own, _)): &(&String, &Dated)| *other != name && is_one(own, found);
         self.hosts.iter().find(is_it).map(|(other, _)| other.as_str())
     }
 
-    /// Whether a node is certainly of the cluster of the file.
+    /// Whether a node certainly belongs to the cluster of the file.
     pub fn is_ours(&self, found: &HostFacts) -> bool {
         is_of_cluster(&self.file, &self.hosts, found)
     }
 
-    /// Whether a node is certainly of another one.
+    /// Whether a node certainly belongs to another cluster.
     fn is_foreign(&self, found: &HostFacts) -> bool {
         authority(&self.file, &self.hosts).is_some() && found.authority.is_some() && !self.is_ours(found)
     }
 
-    /// Why a machine is not known as a node of the cluster: by its CA, its name and its id.
+    /// Returns why a machine cannot be confirmed as a node of the cluster by its CA, name and machine id, or `None` if
+    /// it can.
     fn doubt(&self, name: &str, found: &HostFacts) -> Option<String> {
         if let Some(other) = self.other_name(name) {
             return Some(format!("the file calls it {other}; give it this name at the provider again"));
@@ -148,7 +150,7 @@ impl Evidence {
     }
 }
 
-/// Whether two hosts are one machine.
+/// Whether two hosts are the same machine.
 fn is_one(one: &HostFacts, other: &HostFacts) -> bool {
     one.identity.iter().any(|value| other.identity.contains(value))
 }
@@ -259,7 +261,7 @@ hosts:
         let mut evidence = evidence(&[("w3", Ok(node("w3", "theirs", "3")))]);
         evidence.hosts.clear();
         assert!(matches!(evidence.judge("w3", Mention::None), Belonging::Unknown(_)));
-        // The control-plane node among strangers does not speak for the file.
+        // A control-plane node that the file does not list does not define the cluster's CA.
         evidence.machines.insert("cp9".into(), Ok(node("cp9", "theirs", "9")));
         assert!(matches!(evidence.judge("cp9", Mention::None), Belonging::Unknown(_)));
         assert_eq!(evidence.judge("w1", Mention::Same), Belonging::Ours);
@@ -278,7 +280,7 @@ hosts:
         assert!(judge("w1", Mention::Elsewhere, node("x", "theirs", "2")));
         assert!(!judge("w1", Mention::Elsewhere, node("w1", "theirs", "3")));
         assert!(!judge("w1", Mention::Elsewhere, HostFacts::default()));
-        // One that is being created is no node yet.
+        // A machine that is being created is not a node yet.
         assert!(judge("w2", Mention::Announced, HostFacts::default()));
         assert!(!judge("w2", Mention::Announced, node("w2", "theirs", "3")));
         let silent = evidence(&[("w2", Err("no route".into()))]);

@@ -1,4 +1,5 @@
-//! What is done on hosts for fields that have changed while the cluster runs, and how hosts and cluster remember what they have got.
+//! Applies fields of the cluster file that changed while the cluster runs, and records on the hosts and in the cluster
+//! what was applied.
 
 use std::collections::BTreeMap;
 
@@ -14,12 +15,12 @@ use crate::hosts::{CROWD, Fleet, all};
 use crate::parallel::in_parallel;
 use crate::plan::{FleetState, NEXT_ENDPOINT, Plan};
 
-/// What the copy of the manifest of a Pod network is called on a host.
+/// The file name of the uploaded Pod network manifest on a host.
 const MANIFEST: &str = "network.yaml";
 
 impl Fleet<'_> {
-    /// Lets the cluster and its nodes remember what the file says, once they have it: a later change of the file has to be told from what
-    /// others have done.
+    /// Records the applied values of the cluster file in the cluster and on its nodes, so that a later run can
+    /// distinguish changes of the file from changes by others.
     pub fn remember(&self, seen: &FleetState, plan: &Plan) -> Result<(), FleetError> {
         let Some(member) = plan.member.as_ref().and_then(|name| self.connections.get(name)) else {
             return Ok(());
@@ -41,40 +42,43 @@ impl Fleet<'_> {
         all(done).map(drop)
     }
 
-    /// A new node remembers what it was made with. `is_prepared`: it has just got the bundle.
+    /// Records on a new node the settings that it was created with. `is_prepared` means that this run installed the
+    /// bundle.
     pub(crate) fn remember_new_node(&self, site: Site<'_>, is_prepared: bool) -> Result<(), FleetError> {
         let bundle = self.file.bundle_contents(site.connection.processor).filter(|_| is_prepared);
         receive(site.connection, Received::All(OwnSettings { bundle, ..self.file.own_settings(site.host) }))
     }
 
-    /// The cluster remembers that its nodes begin to move to the endpoint of the file, so that a later run moves the rest.
+    /// Records in the cluster that its nodes are moving to a new endpoint, so that a later run moves the remaining
+    /// ones.
     pub(crate) fn announce_endpoint(&self, member: &Connection) -> Result<(), FleetError> {
         let mut fields = self.ask_fields(member)?.remembered;
         fields.insert(NEXT_ENDPOINT.into(), self.file.endpoint_address().unwrap_or_default());
         member.query(&Question::RememberFields { fields })
     }
 
-    /// The node gets the images of another bundle of its version.
+    /// Loads the images of a different bundle of the same Kubernetes version on the node.
     pub(crate) fn add_images(&self, site: Site<'_>, bundle: &Supply) -> Result<(), FleetError> {
         site.connection.forget_file(&self.load_images(site, bundle)?)?;
         receive(site.connection, Received::Bundle(bundle.contents.clone()))
     }
 
-    /// The node gets the patches of the file, but for those that an earlier step has applied.
+    /// Applies the patches of the cluster file to the node, except those that an earlier step has applied.
     pub(crate) fn patch(&self, site: Site<'_>) -> Result<(), FleetError> {
         let settings = self.file.own_settings(site.host);
         let left: OwnChanges = site.connection.query(&Question::OwnSettings(settings))?;
         let is_due = |phase: &Phase| left.patches.iter().any(|patch| Phase::of(&patch.name) == Some(*phase));
-        // One at a time: if the kubelet refuses its patch, the node still knows what has made its manifests.
+        // Run the phases separately: if the kubelet rejects its patch, the node has still recorded the patches of its
+        // manifests.
         Phase::ALL.into_iter().filter(is_due).try_for_each(|phase| self.repeat(site, phase))
     }
 
-    /// Runs one phase of an upgrade again. What somebody has changed in manifests stays, and what does not change is not restarted.
+    /// Runs one upgrade phase again. Manual edits of manifests are kept, and unchanged components are not restarted.
     pub(crate) fn repeat(&self, site: Site<'_>, phase: Phase) -> Result<(), FleetError> {
         self.upgrade(site, &["node", "--manifest-edits=keep"], &[phase])
     }
 
-    /// Runs `upgrade` with these phases, of those that apply patches.
+    /// Runs `upgrade`. Of the phases that apply patches, only those in `phases` run.
     pub(crate) fn upgrade(&self, site: Site<'_>, words: &[&str], phases: &[Phase]) -> Result<(), FleetError> {
         let list =
             |flag: &str, all: &[&str]| (!all.is_empty()).then(|| format!("--{flag}={}", all.join(",")));
@@ -99,19 +103,20 @@ impl Fleet<'_> {
         upgraded.and(receive(site.connection, Received::Patches { files, phases }))
     }
 
-    /// The kubelet restarts with the arguments of the file.
+    /// Restarts the kubelet with the arguments from the cluster file.
     pub(crate) fn set_arguments(&self, site: Site<'_>) -> Result<(), FleetError> {
         site.connection.query(&Question::Arguments(self.file.own_settings(site.host).arguments))
     }
 
-    /// The cluster gets the Pod network of the file, or another manifest of the one that it has.
+    /// Installs the Pod network of the cluster file, or applies a new manifest of the existing one.
     pub(crate) fn apply_network(&self, site: Site<'_>) -> Result<(), FleetError> {
         self.with_network(site.connection, |network| {
             network.map_or(Ok(()), |network| site.operate(&["network", "apply", network], &[]))
         })
     }
 
-    /// Does something with the Pod network as a host can name it: a manifest that is a file of this machine is copied there.
+    /// Calls `work` with a name of the Pod network that is valid on the host. A manifest on this machine is uploaded
+    /// first.
     pub(crate) fn with_network(
         &self,
         connection: &Connection,
@@ -128,14 +133,14 @@ impl Fleet<'_> {
     }
 }
 
-/// Changes the labels among the arguments of a kubelet that it would set again at its next start.
+/// Updates the labels in the kubelet's arguments that the kubelet would otherwise restore at its next start.
 pub(crate) fn follow_labels(node: &Connection, changes: &[Difference]) -> Result<(), FleetError> {
     let changed = changes.iter().filter(|change| change.concerns_kubelet());
     let changed: BTreeMap<_, _> = changed.map(|change| (change.name.clone(), change.to.clone())).collect();
     if changed.is_empty() { Ok(()) } else { node.query(&Question::Labels(changed)) }
 }
 
-/// Lets a node remember what it has got.
+/// Records on a node which settings it has received.
 pub(crate) fn receive(node: &Connection, received: Received) -> Result<(), FleetError> {
     node.query(&Question::Received(received))
 }

@@ -1,6 +1,6 @@
-//! One host, reached by the `ssh` of this machine: whatever its configuration says of the host holds here too.
+//! The connection to one host. It uses the `ssh` client of this machine, so the user's SSH configuration applies.
 //!
-//! All commands share one connection. This program is put on the host once, and runs there.
+//! All commands share one SSH connection. This program is uploaded to the host once and runs there.
 
 mod commands;
 mod receive;
@@ -26,37 +26,37 @@ pub use crate::upload::Upload;
 pub(crate) use commands::COMMAND_SILENCE_TIMEOUT;
 use receive::{WANTED, is_there, receive};
 
-/// Where hosts have this program and what it is given.
+/// The directory on a host for this program and other uploads.
 const DIRECTORY: &str = "/var/lib/kubewright/fleet";
-/// The directory in that path that every host has.
+/// The ancestor of `DIRECTORY` that exists on every host.
 const PARENT: &str = "/var/lib";
-/// The first line that counts begins with it: some hosts greet whoever logs in.
+/// The prefix of the first line of our own output. Some hosts print a banner before it.
 const GREETING: &str = "kubewright-host";
-/// How long somebody may take to log in.
+/// The timeout for the SSH login.
 const LOGIN: Duration = Duration::from_secs(120);
-/// Where the program goes has to have so much space beside it.
+/// The free space in bytes that a host needs in addition to the size of the program.
 const MARGIN: u64 = 64 << 20;
 
-/// A host to which commands can be given.
+/// An open connection to a host.
 #[derive(Debug)]
 pub struct Connection {
-    /// Its name in the file.
+    /// The name of the host in the cluster file.
     pub name: String,
-    /// Its processor, as Kubernetes calls it.
+    /// The host's architecture, by its Kubernetes name.
     pub(crate) processor: &'static str,
-    /// What is before each command: `ssh` and how the host is reached.
+    /// The arguments of `ssh` that precede each command.
     ssh: Vec<String>,
-    /// `sudo`, for somebody who is not root.
+    /// The prefix of each command: `sudo`, unless the user is root.
     prefix: &'static str,
-    /// Where this program is there. Its name tells what it holds.
+    /// The path of this program on the host. The file name contains the program's digest.
     program: String,
-    /// Answers questions; `None`: it has ended.
+    /// The session with the agent, or `None` after it has ended.
     session: Mutex<Option<Session>>,
 }
 
 impl Connection {
-    /// Connects, puts this program on the host unless it is there, and asks what the host is like. `sockets` is a directory for
-    /// connections that are shared.
+    /// Connects, uploads this program if the host lacks it, and returns the host's facts. `sockets` is the directory
+    /// for SSH control sockets.
     pub fn open(
         host: &HostSpec,
         sockets: &Path,
@@ -74,14 +74,15 @@ impl Connection {
         Ok((this, facts))
     }
 
-    /// Looks whether the host can be worked on, puts this program there unless it is, starts it, and asks for its facts: all in one
-    /// session, because each costs both machines time. Nothing is written before the host is known to be fit.
+    /// Checks that the host is usable, uploads this program if it is missing, starts the agent and asks for the facts.
+    /// All of that happens in one SSH session, because each session costs time on both machines. Nothing is written
+    /// until the host has passed the checks.
     fn greet(&mut self, programs: &Programs, program: &Upload) -> Result<HostFacts, FleetError> {
         self.program = format!("{DIRECTORY}/kubewright-{}", program.digest);
         let (path, length) = (&self.program, program.length);
         let is_there = ShellWord::new(&is_there(path, length, &program.digest));
         let receive = ShellWord::new(&receive(DIRECTORY, path, length, &program.digest));
-        // Whoever logs in may have another shell than the usual one.
+        // The user's login shell may not be a POSIX shell, so the script runs in `sh`.
         let script = ShellWord::new(&format!(
             "me=$(id -u); sudo=; test \"$me\" = 0 || sudo='sudo -n'; \
              echo \"{GREETING} $me $(uname -m) $(df -Pk {PARENT} | tail -n 1)\"; \
@@ -117,7 +118,8 @@ impl Connection {
         self.prefix = if words.next() == Some("0") { "" } else { "sudo -n " };
         let (fitting, processor) = programs.for_machine(&self.name, words.next().unwrap_or_default())?;
         if processor != self.processor {
-            // The host has been told the digest of another program. It ends when it hears nothing more, and has written nothing.
+            // The script has the digest of the program for another architecture. It exits when its input closes, and
+            // has written nothing.
             session.end(Silence::Ended);
             if program.digest != programs.own.digest {
                 return Err(self.unfit(
@@ -130,7 +132,7 @@ impl Connection {
         let patience = Question::Facts.patience();
         let mut line = session.line(patience);
         if let Some(way) = line.as_deref().ok().and_then(|line| line.strip_prefix(WANTED)) {
-            // Device, size, used, free.
+            // The columns of `df` are device, size, used and free.
             let free =
                 words.nth(3).and_then(|kilobytes| kilobytes.parse::<u64>().ok()).map(|free| free << 10);
             if let Some(free) = free.filter(|free| *free < length + MARGIN) {
@@ -162,7 +164,7 @@ impl Connection {
         }
     }
 
-    /// Asks this program on the host.
+    /// Sends a question to the agent and waits for the answer.
     pub fn query<T: DeserializeOwned>(&self, question: &Question) -> Result<T, FleetError> {
         let mut session = self.session.lock().unwrap_or_else(PoisonError::into_inner);
         let answer = session.as_ref().map_or(Err(Silence::Ended), |session| {
@@ -171,7 +173,7 @@ impl Connection {
         });
         match answer {
             Ok(answer) => answer.map_err(|refusal| self.refused(question, refusal)),
-            // An answer that comes later would be taken for that to the next question.
+            // End the session, or a late answer would be taken for the answer to the next question.
             Err(silence) => {
                 let said = session.take().map_or(silence.to_string(), |session| session.end(silence));
                 Err(self.failed("the connection", &said))
@@ -179,7 +181,8 @@ impl Connection {
         }
     }
 
-    /// Keeps others away, and fails if somebody does so already. `place` is what they are kept away from.
+    /// Asks a lock question, and fails if another run holds the lock. `place` names the locked host or cluster in the
+    /// error.
     pub(crate) fn take(&self, question: &Question, place: &str) -> Result<(), FleetError> {
         match self.query::<Option<String>>(question)? {
             None => Ok(()),
@@ -187,7 +190,8 @@ impl Connection {
         }
     }
 
-    /// Lets the host know that this run goes on. Whoever asks something at this moment does so, too.
+    /// Sends a heartbeat to the agent. Does nothing while a question is in progress, which keeps the agent alive as
+    /// well.
     pub(crate) fn beat(&self) {
         if let Ok(session) = self.session.try_lock()
             && let Some(session) = session.as_ref()

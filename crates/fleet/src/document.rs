@@ -1,4 +1,4 @@
-//! Files as people save them: their text, and the one YAML document in them.
+//! Decodes a user's file and reads the single YAML document in it.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use yaml::{Document, Span, Value};
 
 use crate::FleetError;
 
-/// The text of a file. In another encoding than UTF-8, letters would silently become others.
+/// Decodes the content of a file. Encodings other than UTF-8 are rejected, because characters would silently change.
 pub fn text(path: &Path, content: Vec<u8>) -> Result<String, FleetError> {
     let text = String::from_utf8(content).map_err(|e| {
         let good = e.as_bytes().get(..e.utf8_error().valid_up_to()).unwrap_or_default();
@@ -16,22 +16,22 @@ pub fn text(path: &Path, content: Vec<u8>) -> Result<String, FleetError> {
         refused(path, place, "this letter is not in UTF-8: save the file in this encoding")
     })?;
     let text = text.trim_start_matches('\u{feff}');
-    // Lines may end as on old Macs.
+    // Accept the line ends of classic Mac OS, a carriage return alone.
     Ok(if text.contains('\n') { text.to_owned() } else { text.replace('\r', "\n") })
 }
 
-/// Where something stands: `cluster.yaml:12:3`.
+/// Formats a position in a file: `cluster.yaml:12:3`.
 pub(crate) fn place(path: &Path, span: Span) -> String {
     format!("{}:{}:{}", path.display(), span.line, span.column)
 }
 
-/// A file that is not what it should be.
+/// Returns the error for a file with one fault.
 pub(crate) fn refused(path: &Path, place: String, message: impl Into<String>) -> FleetError {
     let fault = Fault { place: Some(place), message: message.into(), suggestion: None };
     FleetError::File { path: path.into(), faults: vec![fault] }
 }
 
-/// Reads a file. A second document would go unnoticed, so there must be none.
+/// Parses a file with exactly one YAML document. A second document is an error, because it would otherwise be ignored.
 pub(crate) fn read(path: &Path, text: &str) -> Result<Document, FleetError> {
     let whole = || path.display().to_string();
     let documents = yaml::parse_documents(text).map_err(|e| {

@@ -1,4 +1,4 @@
-//! How the labels and taints of a node differ from the file, and who has changed them. Pure.
+//! Compares the labels and taints of a node with the cluster file, and detects changes by others. Has no side effects.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -14,28 +14,28 @@ use crate::file::{Effect, HostSpec, Role, Taint};
 /// Domains whose labels and taints belong to Kubernetes, its components and cloud providers.
 const RESERVED: [&str; 2] = ["kubernetes.io", "k8s.io"];
 
-/// What can be changed on a node, or in its cluster.
+/// The kind of thing that a [`Difference`] concerns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
-    /// A label.
+    /// A label of the Node.
     Label,
-    /// A taint.
+    /// A taint of the Node.
     Taint,
     /// A setting that all nodes share: `KubeletConfiguration.maxPods`.
     Setting,
     /// An argument of the kubelet of one node.
     Argument,
-    /// A file with a patch. Its values are digests.
+    /// A patch file. The old and new values are digests.
     Patch,
-    /// A program or a unit from the bundle. Its values are digests.
+    /// A program or systemd unit from the bundle. The old and new values are digests.
     Program,
-    /// An image from the bundle. Its values are digests.
+    /// An image from the bundle. The old and new values are digests.
     Image,
 }
 
 impl Kind {
-    /// As people and programs read it.
+    /// Returns the name that is used in both text and JSON output.
     pub fn name(self) -> &'static str {
         match self {
             Self::Label => "label",
@@ -49,29 +49,30 @@ impl Kind {
     }
 }
 
-/// Something that is to be changed.
+/// A value that differs from the cluster file and will be changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Difference {
-    /// What it is.
+    /// What kind of thing `name` refers to.
     pub kind: Kind,
-    /// Its name; that of a taint has its effect: `gpu:NoSchedule`.
+    /// The name of the value. The name of a taint includes its effect: `gpu:NoSchedule`.
     pub name: String,
-    /// What the node has.
+    /// The current value, or `None` if it is not set.
     pub from: Option<String>,
-    /// What the file says.
+    /// The value in the cluster file, or `None` if it is to be removed.
     pub to: Option<String>,
-    /// Somebody else has changed it since it was set.
+    /// Whether someone else has changed the value since it was last applied.
     pub is_drift: bool,
 }
 
 impl Difference {
-    /// A change of the file.
+    /// Creates a difference that comes from a change of the cluster file, not from drift.
     pub(crate) fn new(kind: Kind, name: &str, from: Option<String>, to: Option<String>) -> Self {
         Self { kind, name: name.into(), from, to, is_drift: false }
     }
 
-    /// Whether it is a label of Kubernetes, such as the zone. A kubelet that has one among its arguments may set it again when it starts.
+    /// Whether this is a Kubernetes label, such as the zone. A kubelet that has such a label in its arguments may set
+    /// it again when it starts.
     pub(crate) fn concerns_kubelet(&self) -> bool {
         self.kind == Kind::Label && is_reserved(&self.name)
     }
@@ -105,17 +106,19 @@ impl From<&Edit> for Difference {
     }
 }
 
-/// What the file says of a node's labels and taints.
+/// Returns the labels and taints that the cluster file gives a node.
 pub(crate) fn wanted(host: &HostSpec) -> Marks {
-    // Effects have the names that Kubernetes gives them.
+    // The variants of `Effect` are spelled as in Kubernetes, so `Debug` prints the right name.
     let taint = |taint: &Taint| (format!("{}:{:?}", taint.key, taint.effect), taint.value.clone());
     Marks { labels: host.labels.clone(), taints: host.taints.iter().flatten().map(taint).collect() }
 }
 
-/// What is to be changed on a node. `named_taints`: whether the file named its taints last time, if the node remembers that.
+/// Returns the labels and taints to change on a node. `named_taints` says whether the last applied file listed the
+/// node's taints, if the node has recorded that.
 pub(crate) fn differences(host: &HostSpec, node: &KnownNode, named_taints: Option<bool>) -> Vec<Difference> {
     let (mut wanted, mut applied) = (wanted(host), node.applied.taints.clone());
-    // A control-plane node has this taint if the file names none. People remove it by hand, so it follows only a change of the file.
+    // A control-plane node has this taint if the file lists none. Users remove it by hand, so it is added or removed
+    // only when the file changes.
     let usual = format!("{CONTROL_PLANE_LABEL}:{:?}", Effect::NoSchedule);
     match (host.role, named_taints, &host.taints) {
         (Role::Worker, ..) => {}
@@ -141,7 +144,7 @@ fn compare<'a>(
     names.into_iter().filter_map(move |name| {
         let (to, before, from) = (wanted.get(name), applied.get(name), present.get(name));
         let is_drift = before.is_some() && before != from;
-        // What the file no longer names belongs to whoever has changed it since.
+        // A value that was deleted from the file stays if someone else has changed it since.
         let is_left_alone = to.is_none() && is_drift;
         (to != from && !is_left_alone).then(|| Difference {
             kind,
@@ -153,7 +156,7 @@ fn compare<'a>(
     })
 }
 
-/// Labels and taints that others have set, and that stay.
+/// Returns the names of the labels and taints that others have set. They are left alone.
 pub(crate) fn foreign(host: &HostSpec, node: &KnownNode) -> Vec<String> {
     let (wanted, applied) = (wanted(host), &node.applied);
     let is_foreign = |name: &&String, wanted: &Values, applied: &Values, present: &Values| {
@@ -172,7 +175,7 @@ fn is_reserved(name: &str) -> bool {
         .any(|it| domain.strip_suffix(it).is_some_and(|rest| rest.is_empty() || rest.ends_with('.')))
 }
 
-/// The request that makes these changes, and notes what the file says.
+/// Builds the request that makes these changes and records the file's labels and taints as last applied.
 pub(crate) fn request(host: &HostSpec, changes: &[Difference]) -> MarkRequest {
     let of = |kind: Kind| {
         let changes = changes.iter().filter(|change| change.kind == kind);
@@ -214,7 +217,7 @@ mod tests {
         check("a=2", "a=1", "a=1", &["set label a to \"2\" (it is \"1\")"]);
         check("a=1", "", "", &["set label a to \"1\" (it is not set)"]);
         check("", "a=1", "a=1", &["remove label a"]);
-        // Somebody else has.
+        // Someone else has changed the label.
         check("a=1", "a=1", "a=3", &["set label a to \"1\" (it is \"3\", changed by somebody else)"]);
         check("a=1", "a=1", "", &["set label a to \"1\" (it is not set, changed by somebody else)"]);
         check("", "a=1", "a=3", &[]);

@@ -1,4 +1,4 @@
-//! What can go wrong between hosts.
+//! The error type of this crate.
 
 use std::io;
 use std::path::PathBuf;
@@ -7,106 +7,107 @@ use host::diagnostic::{ExitStatus, Fault};
 use host::{Code, Explain};
 use thiserror::Error;
 
-/// Why a cluster is not what its file says.
+/// Why a cluster could not be brought in line with its cluster file.
 #[derive(Debug, Error)]
 pub enum FleetError {
-    /// The file cannot be used.
+    /// The cluster file is invalid.
     #[error("{path} does not describe a cluster")]
     File {
-        /// The file.
+        /// The path of the cluster file.
         path: PathBuf,
-        /// Everything that is wrong.
+        /// All faults that were found in the file.
         faults: Vec<Fault>,
     },
     /// A local file cannot be read.
     #[error("cannot read {path}")]
     Read {
-        /// The file.
+        /// The path on this machine.
         path: PathBuf,
-        /// The operating system's answer.
+        /// The error from the operating system.
         source: io::Error,
     },
-    /// `ssh` cannot be run here.
+    /// `ssh` cannot be run on this machine.
     #[error("cannot run ssh")]
     NoClient(#[source] io::Error),
-    /// Hosts cannot be reached or worked on. Nothing was changed there.
+    /// Some hosts are unreachable or unusable. Nothing was changed on them.
     #[error("some hosts cannot be used")]
     Unreachable {
-        /// Which, and why.
+        /// The hosts, each with its reason.
         faults: Vec<Fault>,
-        /// What to do about the first.
+        /// The help of the first error that has one.
         help: Option<String>,
     },
     /// A command on a host has failed.
     #[error("{command} failed on {host}: {reason}")]
     Command {
-        /// Its name in the file.
+        /// The name of the host in the cluster file.
         host: String,
         /// The command, without secrets.
         command: String,
-        /// What it said.
+        /// The error message of the command.
         reason: String,
-        /// What to do, as it said.
+        /// The help that the command gave.
         help: Option<String>,
     },
-    /// The Pods of a node cannot be moved away.
+    /// A node cannot be drained.
     #[error("the Pods of {host} cannot be moved away: {reason}")]
     Undrained {
-        /// Its name in the file.
+        /// The name of the host in the cluster file.
         host: String,
-        /// Which Pods, and what keeps them.
+        /// The remaining Pods, and what blocks their eviction.
         reason: String,
-        /// What to do.
+        /// The help that the drain command gave.
         help: Option<String>,
     },
-    /// The run has come to its end, and some hosts are not what the file says.
+    /// The run has finished, but some hosts do not match the cluster file.
     #[error("{} of {all} hosts are not what the file says: {}", hosts.len(), hosts.join(", "))]
     Partly {
-        /// Which.
+        /// The names of the hosts that do not match.
         hosts: Vec<String>,
-        /// So many there are.
+        /// The total number of hosts.
         all: usize,
     },
-    /// Who makes machines has not done so.
+    /// The machine provider has failed.
     #[error("`{program} {verb}` failed: {reason}")]
     Provider {
-        /// The program.
+        /// The provider's command line.
         program: String,
-        /// What it was asked for.
+        /// The request: `list`, `create` or `delete`.
         verb: &'static str,
-        /// What it said.
+        /// The provider's error message, or what was wrong with its answer.
         reason: String,
     },
-    /// Somebody else works on these hosts.
+    /// Another run holds the lock of a host or of the cluster.
     #[error("{place} is in use by {holder}")]
     Busy {
-        /// The host, or the cluster.
+        /// The name of the host, or "the cluster".
         place: String,
-        /// Who it is.
+        /// A description of the other run.
         holder: String,
     },
-    /// The plan is of another day.
+    /// The hosts have changed since the plan was made.
     #[error("the hosts have changed since this plan was made: {}", hosts.join(", "))]
     Stale {
-        /// Which.
+        /// The names of the hosts that have changed.
         hosts: Vec<String>,
     },
-    /// Hosts do not fit together, or not to the file. Nothing was changed.
+    /// The hosts conflict with each other or with the cluster file. Nothing was changed.
     #[error("these hosts cannot become this cluster")]
     Unfit {
-        /// Everything that is wrong.
+        /// All conflicts that were found.
         faults: Vec<Fault>,
     },
 }
 
 impl FleetError {
-    /// A host that cannot be reached or worked on.
+    /// Returns the error for one unreachable or unusable host.
     pub(crate) fn unfit(host: &str, reason: &str, help: Option<String>) -> Self {
         let fault = Fault { place: Some(host.into()), message: reason.into(), suggestion: None };
         Self::Unreachable { faults: vec![fault], help }
     }
 
-    /// What is wrong on several hosts at once. What is wrong on the machine here, or with one host alone, stays as it is.
+    /// Combines the errors of several hosts into one. If there is only one error, or one of them concerns this machine,
+    /// the last error is returned unchanged.
     pub fn join(mut errors: Vec<Self>) -> Option<Self> {
         if errors.len() < 2
             || errors.iter().any(|error| matches!(error, Self::NoClient(_) | Self::Read { .. }))
@@ -155,7 +156,7 @@ impl Explain for FleetError {
             Self::Stale { .. } => {
                 "nothing was changed; look at the new plan, and run the command again".into()
             }
-            // What a host advises is meant for itself. On this machine, the same command may harm another node.
+            // The help of a host is meant for that host. On this machine, the same command could harm another node.
             Self::Command { host, help, .. } => format!("on {host}: {}", help.as_ref()?),
             Self::Unreachable { help, .. } | Self::Undrained { help, .. } => return help.clone(),
             Self::Partly { .. } => {

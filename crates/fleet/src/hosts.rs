@@ -1,4 +1,4 @@
-//! The hosts of a file, all reached: what they are like, and the right to work on them.
+//! Connects to all hosts of a cluster file, gathers their facts, and locks them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -23,41 +23,42 @@ use crate::plan::{Edited, FleetState, Plan, member};
 use crate::programs::Programs;
 use crate::reach::{self, Way};
 
-/// So many hosts are asked at once.
+/// The number of hosts that are queried at once.
 pub(crate) const CROWD: usize = 32;
-/// A server with usual settings never refuses so many logins at once: `MaxStartups` of sshd_config(5).
+/// The number of concurrent logins that a default SSH server never refuses. See `MaxStartups` in sshd_config(5).
 const LOGINS: usize = 8;
-/// How long a command may take that another run has left on a host.
+/// How long to wait for a command that an earlier run left running on a host.
 const REST: Duration = Duration::from_secs(900);
 const COMMAND_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The hosts of a cluster, all reached.
+/// A cluster file with open connections to its hosts.
 pub struct Fleet<'a> {
     pub(crate) file: &'a ClusterFile,
     pub(crate) connections: Arc<BTreeMap<String, Connection>>,
 }
 
-/// The right to work on the hosts, until it is dropped. If this process ends in another way, the hosts notice it.
+/// Keeps the locks alive until it is dropped. If this process dies, the hosts notice the missing heartbeat.
 #[derive(Debug)]
 pub struct Hold {
     _sign: Sender<()>,
 }
 
-/// What a host is like, and the time here when it said so.
+/// The facts of a host, and the time on this machine, in Unix seconds, at which they arrived.
 pub type Dated = (HostFacts, i64);
 
-/// What came of connecting to all hosts.
+/// The result of connecting to all hosts.
 pub struct Arrival<'a> {
-    /// Those that were reached.
+    /// The connections to the hosts that were reached.
     pub fleet: Fleet<'a>,
-    /// What they are like.
+    /// The facts of the hosts that were reached, by name.
     pub hosts: BTreeMap<String, Dated>,
-    /// Why the others were not, by host.
+    /// The hosts that were not reached, each with its error.
     pub errors: Vec<(&'a HostSpec, FleetError)>,
 }
 
 impl<'a> Arrival<'a> {
-    /// Looks at the cluster. All hosts that belong to it must have been reached. `told` hears for what this waits, by host.
+    /// Gathers the state of the cluster. Fails if a host that is not marked `absent` was not reached. `on_wait` is
+    /// called with the host and the command when a leftover command has to be waited for.
     pub fn complete(self, told: impl Fn(&str, &str) + Sync) -> Result<(Fleet<'a>, FleetState), FleetError> {
         // A machine that is gone can leave the cluster.
         let (absent, present): (Vec<_>, Vec<_>) =
@@ -73,7 +74,7 @@ impl<'a> Arrival<'a> {
 }
 
 impl<'a> Fleet<'a> {
-    /// Connects to every host, and looks at it.
+    /// Connects to every host and gathers its facts.
     pub fn connect(file: &'a ClusterFile, sockets: &Path, programs: &Programs) -> Arrival<'a> {
         let open = |host: &&'a HostSpec| {
             Connection::open(host, sockets, programs).map(|(found, facts)| (found, dated(facts)))
@@ -94,7 +95,7 @@ impl<'a> Fleet<'a> {
         };
         let mut errors = reach(&first, CROWD);
         errors.extend(reach(&others, CROWD));
-        // If `~/.ssh/config` leads all through one server, it may have refused some of so many logins.
+        // If `~/.ssh/config` routes all hosts through one server, it may have refused some of the concurrent logins.
         if file.hosts.len() > LOGINS {
             let again: Vec<&HostSpec> = errors.iter().map(|(host, _)| *host).collect();
             errors = reach(&again, LOGINS);
@@ -102,7 +103,7 @@ impl<'a> Fleet<'a> {
         Arrival { fleet: Self { file, connections: Arc::new(connections) }, hosts, errors }
     }
 
-    /// Looks at all hosts and the cluster once more.
+    /// Gathers the state of all hosts and of the cluster again.
     pub fn look(
         &self,
         earlier: &FleetState,
@@ -111,7 +112,7 @@ impl<'a> Fleet<'a> {
         self.survey(self.facts(told)?, earlier.silent.clone())
     }
 
-    /// Looks at all hosts once more, and at nothing else.
+    /// Gathers the facts of all hosts again, without querying the cluster.
     pub fn facts(&self, told: impl Fn(&str, &str) + Sync) -> Result<BTreeMap<String, Dated>, FleetError> {
         let ask = |connection: &&Connection| {
             connection.query(&Question::Facts).map(|facts| (connection.name.clone(), dated(facts)))
@@ -120,13 +121,14 @@ impl<'a> Fleet<'a> {
         self.settle(all(in_parallel(&connections, CROWD, ask))?.into_iter().collect(), told)
     }
 
-    /// The digest of the key of the CA of a host, if it is a node. It gets into the file, and so nothing else may that a host says.
+    /// Returns the hash of a host's CA, if the host is a node. The value is written into the cluster file, so anything
+    /// but a valid hash is discarded.
     pub fn authority(&self, host: &str) -> Option<String> {
         let facts: HostFacts = self.connections.get(host)?.query(&Question::Facts).ok()?;
         own_notation(&facts.authority?)
     }
 
-    /// Waits for commands that an interrupted run has left.
+    /// Waits for commands that an interrupted run left running, and returns the updated facts.
     fn settle(
         &self,
         hosts: BTreeMap<String, Dated>,
@@ -157,12 +159,13 @@ impl<'a> Fleet<'a> {
         member.map_or(Ok(Vec::new()), |member| member.query(&Question::Nodes))
     }
 
-    /// The administrator's kubeconfig of a control-plane node, as it works on other machines.
+    /// Returns the administrator's kubeconfig from a control-plane node, in a form that works on other machines.
     pub fn kubeconfig(&self, member: &str) -> Result<String, FleetError> {
         self.connections.get(member).map_or(Ok(String::new()), |member| member.query(&Question::Kubeconfig))
     }
 
-    /// What others have changed on nodes since they were settled. Objects of the cluster are told once.
+    /// Returns what others have changed on each node since its baseline was recorded. A change to a cluster object is
+    /// reported for one node only.
     pub fn edits(&self, hosts: &BTreeMap<String, Dated>) -> Result<Vec<Edited>, FleetError> {
         let is_node = |(facts, _): &Dated| facts.node.is_some() && facts.unfinished.is_none();
         let nodes = self.connections.values().filter(|it| hosts.get(&it.name).is_some_and(is_node));
@@ -180,12 +183,13 @@ impl<'a> Fleet<'a> {
         Ok(found)
     }
 
-    /// Lets nodes note that a run begins to change them.
+    /// Records on every node that a run is starting to change it.
     pub(crate) fn begin_all(&self, edits: &[Edited]) -> Result<(), FleetError> {
         self.note_all(edits, |earlier| Question::Begin { earlier })
     }
 
-    /// Lets nodes remember what they are like, but for what others had changed before.
+    /// Records the current state of every node as its baseline, except for `edits`, the changes by others before the
+    /// run.
     pub fn settle_all(&self, edits: &[Edited]) -> Result<(), FleetError> {
         self.note_all(edits, |earlier| Question::Settle { earlier })
     }
@@ -210,7 +214,7 @@ impl<'a> Fleet<'a> {
         all(in_parallel(&nodes, CROWD, note)).map(drop)
     }
 
-    /// Decides what becomes of what others have changed, on each host.
+    /// Applies on each node the decision that `verdict` returns for its drift.
     pub fn judge(
         &self,
         seen: &FleetState,
@@ -219,14 +223,15 @@ impl<'a> Fleet<'a> {
         let is_node = |name: &str| seen.hosts.get(name).is_some_and(|(facts, _)| facts.node.is_some());
         let mut nodes = self.connections.values().filter(|connection| is_node(&connection.name));
         let member = member(self.file, &seen.hosts).and_then(|host| self.connections.get(&host.name));
-        // Kubelets and runtimes restart, one host after the other. Meanwhile, somebody else may have taken over.
+        // Kubelets and container runtimes restart, one host at a time. Another run may take over meanwhile, so check
+        // the locks before each host.
         nodes.try_for_each(|connection| {
             connection.confirm_with(member)?;
             connection.query(&Question::Judge(verdict(&connection.name)))
         })
     }
 
-    /// Tries whether hosts that become nodes, and those that are, reach each other where they have to. Nothing is changed.
+    /// Checks that joining hosts and existing nodes can reach each other on the required ports. Changes nothing.
     pub fn try_ways(&self, seen: &FleetState, plan: &Plan) -> Result<(), FleetError> {
         let is_ignored = |name: &String| name == reach::CHECK || name == "all";
         let read = |path: &Path| String::from_utf8(Upload::new(path).ok()?.whole().ok()?).ok();
@@ -253,7 +258,7 @@ impl<'a> Fleet<'a> {
             Some((way, target))
         };
         let first = self.try_all(ways.into_iter().filter_map(target).collect())?;
-        // On a busy machine an answer can be late.
+        // Retry the failures once, because a busy machine can answer late.
         let (open, closed): (Vec<_>, _) = first.into_iter().partition(|(_, _, found)| *found == Reach::Open);
         let again = self.try_all(closed.into_iter().map(|(way, target, _)| (way, target)).collect())?;
         let tried = open.into_iter().chain(again).map(|(way, _, found)| (way, found)).collect();
@@ -268,7 +273,7 @@ impl<'a> Fleet<'a> {
         }
     }
 
-    /// Lets each host try its ways, and returns what came of each.
+    /// Tests each connection from its source host, and returns the results.
     fn try_all(&self, ways: Vec<(Way, Target)>) -> Result<Vec<(Way, Target, Reach)>, FleetError> {
         let mut by_host: BTreeMap<String, Vec<(Way, Target)>> = BTreeMap::new();
         for (way, target) in ways {
@@ -284,7 +289,8 @@ impl<'a> Fleet<'a> {
         Ok(all::<Vec<_>>(tried)?.into_iter().flatten().collect())
     }
 
-    /// Runs any command on hosts as root, and hands on its lines by host. Returns what went wrong on which.
+    /// Runs any command as root on all hosts, and passes each line of output to `line` with the host's name. Returns
+    /// the errors by host.
     pub fn execute(&self, words: &[String], line: impl Fn(&str, &str) + Sync) -> Vec<(String, FleetError)> {
         let connections: Vec<&Connection> = self.connections.values().collect();
         let run = |connection: &&Connection| {
@@ -294,12 +300,13 @@ impl<'a> Fleet<'a> {
         in_parallel(&connections, CROWD, run).into_iter().flatten().collect()
     }
 
-    /// Keeps all others away. `holder` is what they are told.
+    /// Locks all hosts and the cluster. `holder` is the description of this run that other runs see.
     pub fn hold(&self, seen: &FleetState, holder: &str) -> Result<Hold, FleetError> {
         let take = |connection: &&Connection| {
             connection.take(&Question::Lock { holder: holder.into() }, &connection.name)
         };
-        // Two runs meet at the same host first, whatever they call it. So one of them gets them all.
+        // Every run locks the same machine first, whatever its name in the file, so one of two competing runs gets all
+        // hosts.
         let identity = |connection: &&Connection| {
             seen.hosts.get(&connection.name).and_then(|(facts, _)| facts.identity.iter().max().cloned())
         };
@@ -309,7 +316,7 @@ impl<'a> Fleet<'a> {
             take(first)?;
             all(in_parallel(others, CROWD, take))?;
         }
-        // Who has not asked the cluster does not need it.
+        // If no nodes were listed, the cluster lock is not needed.
         if let Some(member) = member(self.file, &seen.hosts).filter(|_| !seen.nodes.is_empty()) {
             self.reserve(&member.name, holder)?;
         }
@@ -323,14 +330,15 @@ impl<'a> Fleet<'a> {
         Ok(Hold { _sign: sign })
     }
 
-    /// Keeps others away from the cluster of a control-plane node, also those whose file names other hosts.
+    /// Takes the cluster lock through a control-plane node. That also excludes runs whose file lists other hosts.
     pub(crate) fn reserve(&self, member: &str, holder: &str) -> Result<(), FleetError> {
         let Some(connection) = self.connections.get(member) else { return Ok(()) };
         connection.take(&Question::Reserve { holder: holder.into() }, "the cluster")
     }
 }
 
-/// The first host of each login at a jump host, which serves all that log in there in the same way, and the other hosts.
+/// Splits the hosts into those that open a shared connection to a jump host, one for each combination of jump host, key
+/// and options, and all others.
 fn by_login<'a>(hosts: &'a [HostSpec]) -> (Vec<&'a HostSpec>, Vec<&'a HostSpec>) {
     let mut known = BTreeSet::new();
     let is_first = |host: &&'a HostSpec| {
@@ -340,7 +348,7 @@ fn by_login<'a>(hosts: &'a [HostSpec]) -> (Vec<&'a HostSpec>, Vec<&'a HostSpec>)
     hosts.iter().partition(is_first)
 }
 
-/// All results, or all that went wrong.
+/// Returns all values or, if anything failed, the combined errors.
 pub(crate) fn all<T>(results: Vec<Result<T, FleetError>>) -> Result<Vec<T>, FleetError> {
     let (mut found, mut errors) = (Vec::new(), Vec::new());
     for result in results {

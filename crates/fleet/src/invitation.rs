@@ -1,7 +1,7 @@
-//! What a host needs to join: credentials that this program makes on a control-plane node for one host, and takes back.
+//! Creates and deletes, on a control-plane node, the credentials with which one host joins.
 //!
-//! With a bootstrap token somebody can become any node of the cluster, and the Secret `kubeadm-certs` has its CA keys. So both end when the
-//! host has joined, or has failed to, and at the latest when nobody works on the cluster any more.
+//! A bootstrap token lets its holder become any node of the cluster, and the Secret `kubeadm-certs` contains the CA
+//! keys. So both are deleted when the join has succeeded or failed, and at the latest after the run has ended.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -25,11 +25,12 @@ use tokio::time::{Instant, sleep};
 
 use crate::agent::Refusal;
 
-/// How long a token is valid if nobody is left who could delete it. It is needed until a host has pulled its images.
+/// The lifetime of a token, in case nothing is left to delete it. The token is needed until the host has pulled its
+/// images.
 const LIFETIME: Duration = Duration::from_secs(30 * 60);
-/// How long a host that has begun to join may take when nobody waits for it any more.
+/// How long a joining host may continue after the run has ended, before its credentials are deleted.
 const GRACE: Duration = Duration::from_secs(120);
-/// So long an API server that is away is waited for when credentials are to be deleted.
+/// How long to retry deleting credentials while the API server is unreachable.
 const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(120);
 const WITHDRAWAL_PAUSE: Duration = Duration::from_secs(2);
 const DESCRIPTION: &str = "One host joins by kubewright cluster apply";
@@ -39,7 +40,7 @@ const DESCRIPTION: &str = "One host joins by kubewright cluster apply";
 pub(crate) struct Invitation {
     /// The bootstrap token.
     pub(crate) token: String,
-    /// Opens the certificates of the control plane, for a control-plane node.
+    /// The key that decrypts the uploaded certificates. Only control-plane nodes get one.
     pub(crate) key: Option<String>,
 }
 
@@ -50,12 +51,12 @@ impl Invitation {
     }
 }
 
-/// Credentials that were made, and that somebody still needs.
+/// The credentials that were created and are still in use.
 pub(crate) struct Invitations {
     made: Vec<Invitation>,
-    /// That of the administrator.
+    /// The path of the administrator's kubeconfig.
     kubeconfig: PathBuf,
-    /// How long they stay when nobody waits for their hosts any more.
+    /// How long leftover credentials stay after the run has ended.
     grace: Duration,
 }
 
@@ -66,7 +67,7 @@ impl Default for Invitations {
 }
 
 impl Invitations {
-    /// Makes credentials.
+    /// Creates a bootstrap token and, for a control-plane node, a certificate key.
     pub(crate) async fn make(
         &mut self,
         context: Context<'_>,
@@ -95,7 +96,7 @@ impl Invitations {
         Ok(invitation)
     }
 
-    /// Takes back those whose token has this id.
+    /// Deletes the credentials whose token has this id.
     pub(crate) async fn withdraw(&mut self, context: Context<'_>, id: &str) -> Result<(), Refusal> {
         let Some(number) = self.made.iter().position(|it| it.id() == id) else { return Ok(()) };
         if let Some(invitation) = self.made.get(number) {
@@ -105,8 +106,8 @@ impl Invitations {
         Ok(())
     }
 
-    /// Takes back what is left when whoever needed it was killed. A host that has begun to join may still become a node, and the API server
-    /// may be away for a moment.
+    /// Deletes the credentials that a killed run has left. Waits first, because a host may still be joining, and
+    /// retries, because the API server may be briefly unreachable.
     pub(crate) async fn end(self, context: Context<'_>) {
         if !self.made.is_empty() {
             sleep(self.grace).await;
@@ -127,7 +128,7 @@ impl Invitations {
         let id: TokenId = invitation.id().parse().map_err(|e| Refusal::of(&e))?;
         match delete(context, &self.access(), &[id]).await {
             Ok(()) | Err(TokenError::Absent { .. }) => {}
-            // Its cluster has been deleted.
+            // The cluster has been deleted, and the token with it.
             Err(TokenError::NoKubeconfig { .. }) => return Ok(()),
             Err(e) => return Err(Refusal::of(&e)),
         }
@@ -137,8 +138,8 @@ impl Invitations {
         }
     }
 
-    /// Deletes the certificates that were uploaded with a key, and the token that owns them. Somebody else may have uploaded theirs
-    /// meanwhile.
+    /// Deletes the certificates that were uploaded with this key, and the token that owns them. Certificates that
+    /// someone else has uploaded meanwhile are kept.
     async fn forget_certificates(&self, context: Context<'_>, key: &CertificateKey) -> Result<(), Refusal> {
         let text = context.host.read_text(&self.kubeconfig).map_err(|e| Refusal::of(&e))?.unwrap_or_default();
         let client = Client::from_kubeconfig(&String::from_utf8_lossy(&text), &Connection::default()).await;
@@ -147,7 +148,7 @@ impl Invitations {
             let found = client.find(&secret(KUBEADM_CERTS)?).await?;
             let Some(certificates) = found.filter(|found| is_sealed_with(found, key)) else { return Ok(()) };
             client.delete_unchanged(&certificates).await?;
-            // It gives no rights, and would be there for two hours.
+            // The owner token grants no rights, but would otherwise stay for two hours.
             let owner = &certificates["metadata"]["ownerReferences"][0];
             let token = match owner["name"].as_str() {
                 Some(name) => client.find(&secret(name)?).await?,
@@ -166,7 +167,7 @@ fn secret(name: &str) -> Result<ObjectPath, ApiError> {
     Ok(ObjectPath::collection("v1", "Secret", KUBE_SYSTEM)?.named(name))
 }
 
-/// Whether the certificates in a Secret were sealed with this key.
+/// Whether the certificates in a Secret were encrypted with this key.
 fn is_sealed_with(secret: &Value, key: &CertificateKey) -> bool {
     let sealed = secret["data"].as_object().into_iter().flat_map(|data| data.values());
     let mut sealed = sealed.filter_map(|value| STANDARD.decode(value.as_str()?).ok());

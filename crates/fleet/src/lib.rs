@@ -1,6 +1,6 @@
-//! A whole cluster from one file: what its hosts are like, what is to be done on which, and doing it.
+//! Manages a whole cluster from one file: gathers the state of the hosts, plans the changes, and carries them out.
 //!
-//! Everything that is done on a host is a command of this program, run there over SSH: there is no second way of making a node.
+//! Every change on a host is a command of this program, run there over SSH, so there is only one way to create a node.
 
 pub mod agent;
 pub mod apply;

@@ -1,4 +1,4 @@
-//! What a process on a host says, line by line. Whoever listens neither waits nor grows without end, whatever the host does.
+//! Reads the output of a process on a host line by line. Waiting time and memory are bounded, whatever the host does.
 
 use std::fmt;
 use std::io::{BufRead, BufReader, Read};
@@ -7,26 +7,26 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// The longest line that is read: the list of five thousand nodes with all their labels.
+/// The size limit of a line. It fits a list of five thousand nodes with all their labels.
 const LONGEST: usize = 64 << 20;
-/// Of what a command says besides its answer, so much of the end is kept.
+/// How many bytes at the end of a command's standard error are kept.
 const LAST: usize = 64 << 10;
-/// So many last lines of that are shown.
+/// How many lines at the end of a command's standard error are shown.
 const LAST_LINES: usize = 5;
-/// Lines of a command for people are cut after so many bytes.
+/// Lines that are passed on to the user are split after this many bytes.
 const WIDEST: usize = 1 << 20;
-/// How long a process may take to end once it has nothing more to say.
+/// How long a process may take to exit after it has closed its output.
 const END: Duration = Duration::from_secs(30);
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Why there is no line.
+/// Why no line could be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Silence {
     /// The process has ended, or closed its output.
     Ended,
-    /// It says nothing for now.
+    /// No line arrived before the timeout.
     Late,
-    /// What it says is no answer to anything.
+    /// The line exceeds the size limit.
     Endless,
 }
 
@@ -46,7 +46,7 @@ pub(crate) struct Lines(Receiver<Option<Vec<u8>>>);
 
 impl Lines {
     pub(crate) fn of(pipe: impl Read + Send + 'static) -> Self {
-        // The next line waits in the pipe, and not in memory.
+        // The channel has no buffer, so further output waits in the pipe and not in memory.
         let (sender, receiver) = sync_channel(0);
         thread::spawn(move || {
             let mut pipe = BufReader::new(pipe);
@@ -60,7 +60,7 @@ impl Lines {
         Self(receiver)
     }
 
-    /// The next line with its end.
+    /// Returns the next line, including its line ending.
     pub(crate) fn next(&self, patience: Duration) -> Result<String, Silence> {
         match self.0.recv_timeout(patience) {
             Ok(Some(line)) => Ok(String::from_utf8_lossy(&line).into_owned()),
@@ -71,14 +71,14 @@ impl Lines {
     }
 }
 
-/// A line, or so much of it as may be; `None`: there is none any more.
+/// Reads one line, or its first `longest` bytes. Returns `None` at the end of the input or on an error.
 fn read_line(pipe: &mut impl BufRead, longest: usize) -> Option<Vec<u8>> {
     let mut line = Vec::new();
     let read = pipe.by_ref().take(longest as u64).read_until(b'\n', &mut line);
     (read.is_ok() && !line.is_empty()).then_some(line)
 }
 
-/// Hands on lines for people, in whatever encoding they are.
+/// Passes each line to `line`, for display. Invalid UTF-8 is replaced.
 pub(crate) fn each_line(pipe: impl Read, line: impl Fn(&str)) {
     let mut pipe = BufReader::new(pipe);
     while let Some(found) = read_line(&mut pipe, WIDEST) {
@@ -86,7 +86,7 @@ pub(crate) fn each_line(pipe: impl Read, line: impl Fn(&str)) {
     }
 }
 
-/// What a command says besides its answer, once it has ended.
+/// The end of a command's standard error, available once the pipe has closed.
 #[derive(Debug)]
 pub(crate) struct Complaint(Receiver<String>);
 
@@ -97,7 +97,7 @@ impl Complaint {
         Self(receiver)
     }
 
-    /// Its last lines. Another process may have the pipe still, and nothing to say.
+    /// Returns the last lines. The wait is limited, because another process may keep the pipe open.
     pub(crate) fn last_lines(self) -> String {
         last_lines(&self.0.recv_timeout(END).unwrap_or_default())
     }
@@ -112,10 +112,10 @@ fn last_lines(text: &str) -> String {
     }
 }
 
-/// Reads everything, and keeps the end: that is where a command says why it has failed.
+/// Reads everything and keeps the end, where a command says why it has failed.
 fn read_last(mut pipe: impl Read) -> String {
     let (mut last, mut part) = (Vec::new(), vec![0; LAST]);
-    // What has come until a pipe breaks is better than nothing.
+    // On a read error, keep what has arrived so far.
     while let Ok(length @ 1..) = pipe.read(&mut part) {
         last.extend_from_slice(part.get(..length).unwrap_or_default());
         let surplus = last.len().saturating_sub(LAST);
@@ -124,7 +124,7 @@ fn read_last(mut pipe: impl Read) -> String {
     String::from_utf8_lossy(&last).into_owned()
 }
 
-/// Waits until a process has ended, or ends it; whether all went well.
+/// Waits for a process to exit, and kills it after a timeout. Returns whether it succeeded.
 pub(crate) fn end(child: &mut Child) -> bool {
     let begin = Instant::now();
     while begin.elapsed() < END {
@@ -138,9 +138,9 @@ pub(crate) fn end(child: &mut Child) -> bool {
     false
 }
 
-/// Ends a process at once.
+/// Kills a process and reaps it.
 pub(crate) fn stop(child: &mut Child) {
-    // One that has ended already is as good.
+    // It does not matter if the process has already exited.
     let _ = child.kill();
     let _ = child.wait();
 }

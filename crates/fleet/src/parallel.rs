@@ -1,11 +1,11 @@
-//! The same for many hosts at once.
+//! Runs the same work for many hosts at once.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
-/// Does something for each, so many at a time, and returns the results in order.
+/// Calls `work` for each item on at most `limit` threads, and returns the results in the order of the items.
 pub(crate) fn in_parallel<T: Sync, R: Send>(
     all: &[T],
     limit: usize,

@@ -1,4 +1,4 @@
-//! Directories with patches: read on this machine, kept on the hosts that get them.
+//! Reads patch directories on this machine and uploads them to the hosts, which keep them.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -19,9 +19,9 @@ use crate::connection::Connection;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(from = "PathBuf")]
 pub struct Patches {
-    /// Where it is on this machine.
+    /// The path on this machine.
     pub directory: PathBuf,
-    /// Its files, by their path in it; none before it is read.
+    /// The patch files by relative path. Empty until [`Self::read`] is called.
     pub(crate) files: PatchFiles,
 }
 
@@ -32,7 +32,7 @@ impl From<PathBuf> for Patches {
 }
 
 impl Patches {
-    /// Reads the files. What is wrong would otherwise come up on the hosts.
+    /// Reads the files and checks their names and encoding, so that mistakes are found here and not on the hosts.
     pub fn read(&mut self, host: &dyn Observe, release: &'static Release) -> Result<(), Fault> {
         let directory = &self.directory;
         let fault = |name: &str, message: String| Fault {
@@ -46,7 +46,7 @@ impl Patches {
             found.ok_or_else(|| fault("", "there is no such directory with patches".into()))?
         {
             let name = Path::new(&path).file_name().unwrap_or_default().to_string_lossy().into_owned();
-            // A directory may have other files, such as a description.
+            // The directory may contain other files, such as a README.
             if PatchFileName::parse(&name, release).map_err(|e| fault(&path, e.to_string()))?.is_ok() {
                 let text = String::from_utf8(content);
                 let text = text.map_err(|_| fault(&path, "save the file as UTF-8".into()))?;
@@ -61,7 +61,7 @@ impl Patches {
         Ok(())
     }
 
-    /// Sends them to a host, and returns where they are there.
+    /// Uploads the patches and returns their directory on the host.
     pub fn send(&self, connection: &Connection) -> Result<String, FleetError> {
         let files = json!(self.files).to_string();
         Ok(connection.ask(&["cluster", "patches"], files.as_bytes())?.trim().to_owned())

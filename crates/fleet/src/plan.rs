@@ -1,4 +1,4 @@
-//! What is to be done so that hosts become what the file says. Pure.
+//! Plans the steps that bring the hosts in line with the cluster file. Has no side effects.
 
 mod changes;
 mod overwritten;
@@ -29,34 +29,34 @@ pub(crate) use teardown::{authority, is_of_cluster, only_own_nodes};
 pub use versions::oldest;
 use view::View;
 
-/// Clocks may differ by so many seconds: certificates and tokens are valid from a moment on.
+/// The largest allowed clock skew in seconds. Certificates and tokens are valid only from a given time.
 const CLOCK_DIFFERENCE: u64 = 60;
 
-/// What hosts and their cluster are like.
+/// The observed state of the hosts and their cluster.
 #[derive(Clone, Debug, Default)]
 pub struct FleetState {
-    /// By host. The time is that of the clock here at the moment when the host was asked.
+    /// The facts of each host, with the time on this machine at which they were gathered.
     pub hosts: BTreeMap<String, (HostFacts, i64)>,
-    /// Their processors, as Kubernetes calls them.
+    /// The architecture of each host, by its Kubernetes name.
     pub processors: BTreeMap<String, &'static str>,
-    /// Hosts that leave the cluster, and cannot be reached.
+    /// The hosts that are marked `absent` and are unreachable.
     pub silent: BTreeSet<String>,
-    /// The nodes that the cluster has; none before there is one.
+    /// The nodes of the cluster. Empty if there is no cluster yet.
     pub nodes: Vec<KnownNode>,
-    /// What others have changed on hosts since they were settled.
+    /// What others have changed on the hosts since their baselines were recorded.
     pub edits: Vec<Edited>,
     /// How the settings that all nodes share differ from the file.
     pub settings: SettingChanges,
-    /// What the cluster has of the other fields.
+    /// The cluster's values for the fields outside the kubeadm documents.
     pub cluster: ClusterFields,
-    /// How nodes differ from what the file says of each alone, by host.
+    /// How each node differs from its own settings in the file, by host.
     pub own: BTreeMap<String, OwnChanges>,
 }
 
-/// What is to be done, and what somebody should know.
+/// The steps to carry out, and the findings to show to the user.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
-    /// In the order in which it is done.
+    /// The steps, in the order of execution.
     pub steps: Vec<Step>,
     /// A host that is a control-plane node of the cluster already.
     #[serde(skip)]
@@ -64,13 +64,13 @@ pub struct Plan {
     /// Nodes that are not ready.
     #[serde(skip)]
     pub down: BTreeSet<String>,
-    /// Nodes that are removed, and whose machines stay as they are.
+    /// The nodes that are removed from the cluster without any change to their machines.
     #[serde(skip)]
     pub forgotten: Vec<KnownNode>,
-    /// Where API servers are and will be, as `endpoint proxy start` takes them.
+    /// The addresses of current and future API servers, as `endpoint proxy start` takes them.
     #[serde(skip)]
     pub api_servers: Vec<String>,
-    /// Versions that all nodes get afterwards, one after the other.
+    /// The Kubernetes versions that all nodes are upgraded to after these steps, in order.
     #[serde(default)]
     pub then: Vec<String>,
     /// Nodes of the cluster that the file does not name. They stay.
@@ -79,46 +79,46 @@ pub struct Plan {
     /// Labels and taints that others have set. They stay.
     #[serde(default)]
     pub foreign: Vec<Foreign>,
-    /// What others have changed on hosts. It stays, but for what is [`Plan::overwritten`].
+    /// What others have changed on the hosts. The changes stay, except those that [`Plan::overwritten`] returns.
     #[serde(default)]
     pub edits: Vec<Edited>,
     /// Settings that stay, because a running cluster cannot change them.
     #[serde(default)]
     pub fixed: Vec<Edit>,
-    /// Other changes of the file that are not made.
+    /// Other changes in the file that are not applied.
     #[serde(default)]
     pub notes: Vec<Note>,
-    /// What the cluster remembers of the file after the steps.
+    /// The field values that the cluster records as last applied after the steps.
     #[serde(skip)]
     pub remembered: BTreeMap<String, String>,
-    /// For which hosts it was made.
+    /// The state of the hosts that the plan is based on.
     pub hosts: Vec<Basis>,
 }
 
 /// A host on which others have changed something.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Edited {
-    /// Its name in the file.
+    /// The name of the host in the cluster file.
     pub host: String,
-    /// What they have changed.
+    /// The changes, compared with the host's baseline.
     pub edits: Vec<Edit>,
 }
 
 /// Labels and taints of a node that the file does not name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Foreign {
-    /// Its name in the file.
+    /// The name of the host in the cluster file.
     pub host: String,
-    /// Theirs.
+    /// The names of the labels and taints.
     pub names: Vec<String>,
 }
 
-/// A host as a plan was made for it.
+/// A fingerprint of a host's state at the time of planning.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Basis {
-    /// Its name in the file.
+    /// The name of the host in the cluster file.
     pub name: String,
-    /// The digest of everything that was known of it.
+    /// A digest of the host's facts, without the volatile ones.
     pub state: String,
 }
 
@@ -126,7 +126,7 @@ impl Basis {
     fn of(name: &str, facts: &HostFacts) -> Self {
         let mut lasting =
             HostFacts { clock: 0, under_way: None, reaches: None, proxy: None, ..facts.clone() };
-        // Each Pod brings a network interface, and takes it along.
+        // Network interfaces come and go with Pods.
         lasting.identity.retain(|one| !one.starts_with(INTERFACE));
         let digest = Sha256::digest(serde_json::to_vec(&lasting).unwrap_or_default());
         let state = digest.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
@@ -135,7 +135,7 @@ impl Basis {
 }
 
 impl Plan {
-    /// Whether the cluster or a node has yet to remember what the file says.
+    /// Whether the cluster or a node still has to record values of the file as applied.
     pub fn has_news(&self, seen: &FleetState) -> bool {
         seen.settings.is_news
             || self.remembered != seen.cluster.remembered
@@ -147,7 +147,7 @@ impl Plan {
         self.steps.iter().any(|step| step.action == Action::SwitchEndpoint)
     }
 
-    /// Hosts that are no longer what an earlier plan was made for, or on which something else is to be done.
+    /// Returns the hosts whose state or steps differ from those in an earlier plan.
     pub fn changed_since(&self, earlier: &Self) -> Vec<String> {
         let view = |plan: &Self, name: &str| {
             let steps: Vec<Step> = plan.steps.iter().filter(|step| step.host == name).cloned().collect();
@@ -159,24 +159,24 @@ impl Plan {
     }
 }
 
-/// A host that is a control-plane node of the cluster already, so that the cluster can be asked there. What a host says of itself
-/// counts only if the file says the same.
+/// Returns a host that is already a control-plane node of the cluster, through which the cluster can be queried. A
+/// host's own claim counts only if the file agrees on its role and CA.
 pub fn member<'f>(file: &'f ClusterFile, hosts: &BTreeMap<String, (HostFacts, i64)>) -> Option<&'f HostSpec> {
     let has_authority =
         |found: &HostFacts| file.ca_cert_hash.as_ref().is_none_or(|hash| found.has_authority(hash));
-    // One that has begun to join knows no administrator yet.
+    // A node whose join is unfinished has no administrator's kubeconfig yet.
     let is_member = |found: &HostFacts| {
         found.node.is_some() && found.is_control_plane && found.unfinished.is_none() && has_authority(found)
     };
     let facts = |host: &HostSpec| hosts.get(&host.name).map(|(found, _)| found);
     let members = || file.present(Role::ControlPlane).filter(|host| facts(host).is_some_and(is_member));
-    // One that has another name in its cluster may be there by mistake.
+    // Prefer a host whose node name matches the file, because any other may be listed by mistake.
     let is_named =
         |host: &&HostSpec| facts(host).is_some_and(|found| found.node.as_ref() == Some(&host.name));
     members().find(is_named).or_else(|| members().next())
 }
 
-/// Compares hosts with the file.
+/// Compares the hosts with the cluster file and returns the plan, or all conflicts.
 pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     let view = View::of(file, seen);
     let of_cluster = view.member.map(|member| Consequences::of_cluster(file, seen, member));
@@ -228,7 +228,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     if !faults.is_empty() {
         return Err(FleetError::Unfit { faults });
     }
-    // Workers follow when no API server is older than they will be.
+    // Workers come after control-plane nodes, so that no kubelet gets newer than an API server.
     let is_worker = |name: &str| file.hosts.iter().any(|host| host.name == name && host.role == Role::Worker);
     steps.sort_by_key(|step| (step.action, step.action.is_rolling() && is_worker(&step.host)));
     let is_forgotten =
@@ -250,7 +250,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     })
 }
 
-/// Machines that were copied have the same identity, and a cluster takes them for one.
+/// Finds hosts that share an identity, as cloned machines do. A cluster would take them for one machine.
 fn twins(facts: &BTreeMap<String, (HostFacts, i64)>) -> Vec<Fault> {
     let mut holders: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (name, (found, _)) in facts {

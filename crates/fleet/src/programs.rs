@@ -1,4 +1,5 @@
-//! This program for each processor that hosts have: itself, or a build of the same release beside it.
+//! Finds the build of this program for each host's processor: the running program, or a build of the same release
+//! beside it.
 
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -10,15 +11,15 @@ use crate::upload::Upload;
 
 /// A kind of processor.
 struct Processor {
-    /// As Kubernetes calls it.
+    /// The name in Kubernetes.
     name: &'static str,
-    /// As `uname -m` does.
+    /// The names that `uname -m` prints.
     machines: &'static [&'static str],
-    /// The bytes of `e_machine` in the header of a program for it.
+    /// The bytes of `e_machine` in the ELF header of a program for this processor.
     header: [u8; 2],
 }
 
-/// Those for which this program is released.
+/// The processors for which this program is released.
 const PROCESSORS: [Processor; 5] = [
     Processor { name: "amd64", machines: &["x86_64"], header: [62, 0] },
     Processor { name: "arm64", machines: &["aarch64"], header: [183, 0] },
@@ -29,30 +30,31 @@ const PROCESSORS: [Processor; 5] = [
 /// Where `e_machine` is in an ELF file.
 const MACHINE: std::ops::Range<usize> = 18..20;
 
-/// A program for another processor cannot be asked for its version here, so each build has it among its bytes.
+/// The version, embedded so that it can be found in the bytes of a build for another processor, which cannot be run
+/// here.
 #[used]
 static MARK: &str = concat!("kubewright-release(", env!("CARGO_PKG_VERSION"), ")");
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Builds for a release also contain their commit, which `version` prints.
 const COMMIT: Option<&str> = option_env!("KUBEWRIGHT_GIT_COMMIT");
 
-/// The programs that hosts can get.
+/// The builds of this program that can be uploaded to hosts.
 #[derive(Debug)]
 pub struct Programs {
     pub(crate) own: Upload,
-    /// Where the others are.
+    /// The directory with the builds for other processors.
     directory: PathBuf,
-    /// Each of them once a host has needed it, or why it cannot be used.
+    /// The build for each of `PROCESSORS`, or why it cannot be used. Loaded when a host first needs it.
     others: [OnceLock<Result<Upload, String>>; PROCESSORS.len()],
 }
 
 impl Programs {
-    /// The program that runs, and those in a directory.
+    /// Opens the running program at `own`. Builds for other processors are looked up in `directory` when needed.
     pub fn new(own: &Path, directory: &Path) -> Result<Self, FleetError> {
         Ok(Self { own: Upload::new(own)?, directory: directory.into(), others: Default::default() })
     }
 
-    /// The program for a host of which `uname -m` says `machine`, with the name that Kubernetes has for its processor.
+    /// Returns the build for a host on which `uname -m` prints `machine`, and the Kubernetes name of its processor.
     pub(crate) fn for_machine(
         &self,
         host: &str,
@@ -84,7 +86,8 @@ impl Programs {
     }
 }
 
-/// A program, if it is this release for that processor. The error completes a sentence that begins with its path.
+/// Opens a build and checks that it is this release for that processor. The error completes a sentence that begins with
+/// the path.
 fn open(path: &Path, processor: &Processor) -> Result<Upload, String> {
     let read = Upload::new(path).and_then(|program| Ok((program.whole()?, program)));
     let (content, program) = read.map_err(|error| match error {

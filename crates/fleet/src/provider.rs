@@ -1,4 +1,5 @@
-//! Machines that another program makes: it is asked to `list`, `create` and `delete` them, with JSON on standard input and output.
+//! Runs a machine provider: an external program with the verbs `list`, `create` and `delete`, which reads and writes
+//! JSON on standard input and output.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -11,37 +12,37 @@ use serde_json::{Value, json};
 use crate::FleetError;
 use crate::file::{HostSpec, Role, Ssh};
 
-/// So often a provider is asked that fails: clouds refuse now and then.
+/// How often a request is attempted, because cloud APIs fail now and then.
 const ATTEMPTS: u32 = 5;
 const PROVIDER_PAUSE: Duration = Duration::from_secs(1);
-/// How long a machine may take until it has an address.
+/// The timeout for a new machine to get an address.
 const ADDRESS_TIMEOUT: Duration = Duration::from_secs(900);
 
-/// A machine, as a provider is told of it and tells of it.
+/// A machine in the requests and answers of a provider.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Machine {
-    /// Its name, which is unique in a cluster.
+    /// The name of the machine, which is unique within a cluster.
     pub name: String,
-    /// What its node is.
+    /// Whether the machine becomes a control-plane node or a worker node.
     #[serde(default)]
     pub role: Role,
-    /// What fails together.
+    /// The failure domain of the machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
-    /// Where the zone is.
+    /// The region that contains the zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
-    /// The network in which it is to be.
+    /// The subnet to create the machine in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subnet: Option<String>,
-    /// How to reach it, as the file of a cluster says it; `None`: it has no address yet.
+    /// The SSH settings, as in the cluster file. `None` while the machine has no address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ssh: Option<Ssh>,
 }
 
 impl Machine {
-    /// The host that it is in the file of a cluster.
+    /// Converts the machine into a host of the cluster file.
     pub fn host(&self) -> HostSpec {
         HostSpec {
             name: self.name.clone(),
@@ -60,30 +61,30 @@ pub struct Answer {
     /// The machines that belong to the cluster.
     #[serde(default)]
     pub machines: Vec<Machine>,
-    /// Fields for the file of a new cluster, if such machines need some.
+    /// Fields to add to the file of a new cluster, if the provider's machines need any.
     #[serde(default)]
     pub settings: serde_json::Map<String, Value>,
 }
 
-/// A program that makes machines.
+/// A program that creates, lists and deletes machines.
 #[derive(Clone, Debug)]
 pub struct Provider {
-    /// The program and its first words.
+    /// The program and the arguments that precede the verb.
     pub words: Vec<String>,
-    /// By this name it finds the machines of a cluster.
+    /// The name by which the provider finds the machines of the cluster.
     pub cluster: String,
 }
 
 impl Provider {
-    /// The machines that there are.
+    /// Lists the existing machines of the cluster.
     pub fn list(&self) -> Result<Answer, FleetError> {
         self.ask("list", &json!({ "cluster": self.cluster }))
     }
 
-    /// Makes sure that these machines are there, and waits for their addresses.
+    /// Creates those of the machines that do not exist, and waits until all have an address.
     pub fn create(&self, wanted: &[Machine]) -> Result<Answer, FleetError> {
         let begin = Instant::now();
-        // A failed request may have made some of them.
+        // A failed request may have created some of the machines.
         let missing = |answer: &Answer| -> Vec<Machine> {
             let is_there = |machine: &&Machine| answer.machines.iter().any(|it| it.name == machine.name);
             wanted.iter().filter(|machine| !is_there(machine)).cloned().collect()
@@ -118,7 +119,7 @@ impl Provider {
         Ok(answer)
     }
 
-    /// Makes sure that these machines are gone.
+    /// Deletes these machines.
     pub fn delete(&self, names: &[String]) -> Result<(), FleetError> {
         let machines: Vec<Value> = names.iter().map(|name| json!({ "name": name })).collect();
         self.ask("delete", &json!({ "cluster": self.cluster, "machines": machines })).map(drop)
@@ -150,7 +151,7 @@ impl Provider {
                 .stderr(Stdio::piped())
                 .spawn()?;
             if let Some(mut input) = child.stdin.take() {
-                // Who needs to know nothing may end before it has read this.
+                // A provider that needs no input may exit before reading it.
                 let _ = input.write_all(request.to_string().as_bytes());
             }
             child.wait_with_output()
@@ -181,7 +182,7 @@ mod tests {
 
     use super::*;
 
-    /// Fails every third time, sometimes after it has made a machine.
+    /// A provider that fails on every third call, and refuses to create a machine twice.
     const MOODY: &str = r#"#!/bin/sh
 cd "$(dirname "$0")"
 echo >>calls

@@ -1,4 +1,4 @@
-//! Which hosts have to reach each other, and at which ports. Pure.
+//! Determines which hosts have to reach each other on which ports. Has no side effects.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -14,19 +14,19 @@ use crate::plan::{FleetState, Plan};
 pub const CHECK: &str = "HostPorts";
 
 const API_SERVER: Port = tcp(API_SERVER_PORT);
-/// Who connects to whom, and where; `None` stands for every node.
+/// The required connections: source role, target role, port and component. `None` stands for every node.
 const PATHS: [(Option<Role>, Option<Role>, Port, &str); 4] = [
     (None, Some(Role::ControlPlane), API_SERVER, "API server"),
     (Some(Role::ControlPlane), Some(Role::ControlPlane), tcp(ETCD_CLIENT_PORT), "etcd"),
     (Some(Role::ControlPlane), Some(Role::ControlPlane), tcp(ETCD_PEER_PORT), "etcd"),
     (Some(Role::ControlPlane), None, tcp(KUBELET_PORT), "kubelet"),
 ];
-/// What Pod networks add, by the requirements in their documents. Calico also sends IP in IP, which has no ports.
+/// The port that each Pod network needs, according to its documentation. Calico also uses IP in IP, which has no ports.
 const NETWORKS: [(&str, Port); 3] = [("flannel", udp(8472)), ("calico", tcp(179)), ("cilium", udp(8472))];
 const POD_NETWORK: &str = "Pod network";
-/// A port that every node needs from every other is tried from so many, lest the work grows with the square of their number.
+/// A port that every node needs on every other is tested from at most this many hosts, to avoid quadratic work.
 const SAMPLE: usize = 4;
-/// So many hosts are named in a sentence.
+/// At most this many hosts are named in one message.
 const NAMED: usize = 4;
 
 const fn tcp(number: u16) -> Port {
@@ -37,17 +37,18 @@ const fn udp(number: u16) -> Port {
     Port { protocol: Protocol::Udp, number }
 }
 
-/// A way that packets will take.
+/// A connection that one host has to be able to make to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Way {
     pub(crate) from: String,
     pub(crate) to: String,
     pub(crate) port: Port,
-    /// Who listens there.
+    /// The component that listens on the port.
     component: &'static str,
 }
 
-/// Ways from and to hosts that become nodes. The others are in use already. `network` is the name of the Pod network, if it is known.
+/// Returns the connections from and to joining hosts. The others are already in use. `network` is the name of the Pod
+/// network, if it is known.
 pub(crate) fn ways(file: &ClusterFile, seen: &FleetState, plan: &Plan, network: Option<&str>) -> Vec<Way> {
     let newcomers = newcomers(plan);
     let is_new = |host: &HostSpec| newcomers.contains(host.name.as_str());
@@ -82,13 +83,14 @@ pub(crate) fn ways(file: &ClusterFile, seen: &FleetState, plan: &Plan, network: 
     ways
 }
 
-/// Whether one of many tries another. Those who do are far apart in the file, and so often in different rooms.
+/// Whether host `from` is in the sample that tests host `to`. The sampled hosts are far apart in the file, and so often
+/// in different zones.
 fn is_sampled(from: usize, to: usize, all: usize) -> bool {
     let step = all.div_ceil(SAMPLE).max(1);
     (to + all - from) % all % step == 1 % step
 }
 
-/// Where the API server of a host listens, or will.
+/// Returns the port on which the host's API server listens, or will listen.
 fn api_server(seen: &FleetState, host: &HostSpec) -> Port {
     let endpoint = seen.hosts.get(&host.name).and_then(|(facts, _)| facts.endpoint.as_deref());
     let port = endpoint.and_then(|endpoint| endpoint.rsplit_once(':')?.1.parse().ok());
@@ -99,7 +101,8 @@ fn newcomers(plan: &Plan) -> BTreeSet<&str> {
     plan.steps.iter().filter(|step| step.action.creates_node()).map(|step| step.host.as_str()).collect()
 }
 
-/// The ports at which each newcomer has to listen for the others' attempts. Nodes have their components.
+/// Returns the ports on which each joining host has to listen for the test. On existing nodes, the real components
+/// listen.
 pub(crate) fn listeners(ways: &[Way], plan: &Plan) -> BTreeMap<String, Vec<Port>> {
     let newcomers = newcomers(plan);
     let mut ports: BTreeMap<String, BTreeSet<Port>> = BTreeMap::new();
@@ -109,15 +112,17 @@ pub(crate) fn listeners(ways: &[Way], plan: &Plan) -> BTreeMap<String, Vec<Port>
     ports.into_iter().map(|(host, ports)| (host, ports.into_iter().collect())).collect()
 }
 
-/// What a host tries for a way. `opened` are the ports at which somebody sends back what comes; `None`: that cannot be tried.
+/// Returns the target for testing a connection, or `None` if it cannot be tested. `opened` are the ports with an echo
+/// listener.
 pub(crate) fn target(way: &Way, address: IpAddr, opened: &BTreeMap<String, Vec<Port>>) -> Option<Target> {
     let echoes = opened.get(&way.to).is_some_and(|ports| ports.contains(&way.port));
-    // Who has no connection does not tell whether packets arrive, and a cluster may have another network than the file.
+    // Without an echo, UDP does not show whether packets arrive. And a node may not listen on the Pod network's port,
+    // because the cluster may use another network than the file.
     let is_certain = way.port.protocol == Protocol::Tcp && way.component != POD_NETWORK;
     (echoes || is_certain).then_some(Target { address, port: way.port, echoes })
 }
 
-/// What is to be opened, by host and port.
+/// Returns one fault for each host and port that could not be reached.
 pub(crate) fn faults(tried: Vec<(Way, Reach)>) -> Vec<Fault> {
     let mut closed: BTreeMap<(String, Port, &str, bool), Vec<String>> = BTreeMap::new();
     for (way, reach) in tried.into_iter().filter(|(_, reach)| *reach != Reach::Open) {
@@ -214,7 +219,7 @@ hosts: [{name: cp1, role: control-plane}, {name: cp2, role: control-plane}, {nam
         check("calico", "179");
         check("cilium", "8472");
         check("flannel-host-gw", "");
-        // Who is a node already may have another network, and does not listen there.
+        // An existing node may use another Pod network, and then does not listen on this port.
         let way = Way { from: "w2".into(), to: "w1".into(), port: tcp(179), component: POD_NETWORK };
         assert_eq!(target(&way, [127, 0, 0, 1].into(), &BTreeMap::new()), None);
     }

@@ -1,8 +1,8 @@
-//! In which order nodes are upgraded. Pure.
+//! Orders nodes for a rolling upgrade. Has no side effects.
 
 use std::collections::BTreeMap;
 
-/// Takes one of each zone in turn, so that those which are away at once are in different zones where that is possible.
+/// Takes one item from each zone in turn, so that nodes that are down together are in different zones where possible.
 pub(crate) fn spread<'a, T>(all: Vec<&'a T>, zone: impl Fn(&T) -> &'a str) -> Vec<&'a T> {
     let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
     let mut turns: Vec<(usize, &T)> = Vec::new();

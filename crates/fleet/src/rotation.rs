@@ -1,4 +1,5 @@
-//! A rotation of CAs on all hosts. Each command of `certs rotate-ca` reports which one has to run next and where; that is done here.
+//! Rotates the CAs on all hosts. Each `certs rotate-ca` command reports which command has to run next and where, and
+//! this module runs it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,44 +16,44 @@ use crate::parallel::in_parallel;
 use crate::plan::{member, only_own_nodes};
 
 const COMMAND: [&str; 2] = ["certs", "rotate-ca"];
-/// So many kubelets restart at once.
+/// The number of worker nodes whose kubelets restart at once.
 const WORKERS_AT_ONCE: usize = 10;
-/// A rotation takes three rounds of `continue`, one for the workers, and two of `finish`.
+/// The limit on rounds. A rotation takes three rounds of `continue`, one for the workers, and two of `finish`.
 const MOST_ROUNDS: usize = 12;
 
 /// What to do with the rotation.
 #[derive(Clone, Copy, Debug)]
 pub enum RotationOrder<'a> {
-    /// Start it for these roots, or resume it, and do everything before `finish`.
+    /// Starts the rotation of these roots, or resumes it, and stops before `finish`.
     Start(&'a [String]),
-    /// Do everything that is left, with these flags for `finish`.
+    /// Runs all remaining steps, with these flags for `finish`.
     Finish(&'a [String]),
-    /// Turn it round, and do everything before `finish`.
+    /// Reverses the rotation, and stops before `finish`.
     Abort,
 }
 
 /// Where the rotation has stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RotationEnd {
-    /// None is under way any more.
+    /// No rotation is in progress any more.
     Ended,
     /// All nodes are ready for `finish`.
     Ready,
-    /// These worker nodes have to follow, and were not reached or have failed.
+    /// These worker nodes still have to be updated. They were not reached, or have failed.
     WorkersLeft(Vec<String>),
 }
 
-/// The `next` of a report.
+/// The `next` field of a report.
 #[derive(Deserialize)]
 struct Next {
     step: Step,
     nodes: Vec<String>,
 }
 
-/// The hosts of a cluster, all of which are known to be its nodes.
+/// Runs a CA rotation on hosts that are all known to be nodes of one cluster.
 pub struct Rotation<'a> {
     fleet: &'a Fleet<'a>,
-    /// A control-plane node that has the keys, if a rotation is under way.
+    /// The control-plane node that leads. If a rotation is in progress, it is one that has the keys.
     leader: &'a Connection,
 }
 
@@ -77,7 +78,7 @@ impl<'a> Rotation<'a> {
         self.leader.ask(&[&COMMAND[..], &["status"]].concat(), &[])
     }
 
-    /// The same as JSON.
+    /// Returns the output of `certs rotate-ca status` as JSON.
     pub fn status_document(&self) -> Result<Value, FleetError> {
         let printed = self.leader.ask(&[&COMMAND[..], &["status", "--output=json"]].concat(), &[])?;
         Ok(serde_json::from_str(&printed).unwrap_or_default())
@@ -130,7 +131,7 @@ impl<'a> Rotation<'a> {
                 _ if step != Step::Workers && control_planes.len() < nodes.len() => {
                     return Err(self.not_in_the_file(&nodes));
                 }
-                // `finish` decides whether it goes on without workers.
+                // `finish` decides whether it can proceed without the remaining workers.
                 (Step::Workers | Step::Finish, RotationOrder::Finish(flags), _) => {
                     (self.hosts(Role::ControlPlane), words("finish", flags), "")
                 }
@@ -138,7 +139,8 @@ impl<'a> Rotation<'a> {
                 (_, _, Some(key)) => (control_planes, vec!["continue", "--certificate-key=-"], key.as_str()),
                 (_, _, None) => (control_planes, vec!["continue"], ""),
             };
-            // Control-plane nodes take turns by themselves, and have to hold their trials together.
+            // Start all at once: control-plane nodes take turns by themselves, and have to run their trials at the same
+            // time.
             let failures = in_parallel(&hosts, hosts.len(), |host| run(host, &words, input).err());
             if let Some(error) = FleetError::join(failures.into_iter().flatten().collect()) {
                 return Err(error);
@@ -166,7 +168,7 @@ impl<'a> Rotation<'a> {
     }
 }
 
-/// A command that asks no question.
+/// Returns the arguments of a subcommand, with `--yes` so that it does not prompt.
 fn words<'a>(verb: &'a str, rest: &'a [String]) -> Vec<&'a str> {
     [verb, "--yes"].into_iter().chain(rest.iter().map(String::as_str)).collect()
 }

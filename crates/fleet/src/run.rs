@@ -1,4 +1,4 @@
-//! Doing what a plan says: in which order, on how many hosts at once, and what a failure ends.
+//! Executes a plan. Decides the order of the steps, how many hosts run at once, and which failures stop the run.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
@@ -21,7 +21,7 @@ use crate::parallel::in_parallel;
 use crate::plan::{Action, Plan, Step};
 use crate::rolling::spread;
 
-/// So many hosts are prepared or join at once: images come from one place.
+/// The number of hosts that are changed at once. It is low because all images come from one place.
 const CROWD: usize = 10;
 
 /// What happens on a host.
@@ -33,38 +33,38 @@ pub enum HostEvent<'a> {
     Event(&'a Value),
     /// The step is done.
     Done(Action),
-    /// Its Pods cannot be moved away for now. It is tried again when the others are done.
+    /// The node cannot be drained for now. It is retried after the other nodes.
     PassedOver(&'a FleetError),
     /// The step has failed.
     Failed(&'a FleetError),
 }
 
-/// What a run needs besides the plan.
+/// The plan to execute, and what the run needs for it.
 #[derive(Clone, Copy)]
 pub struct Order<'a> {
-    /// What is to be done.
+    /// The steps to execute.
     pub plan: &'a Plan,
     /// The bundles that hosts need, by their processor.
     pub bundles: &'a BTreeMap<&'static str, Supply>,
-    /// What others are told who want to work on the hosts.
+    /// The description of this run that other runs see when they try to take its locks.
     pub holder: &'a str,
-    /// Hears what happens, by host.
+    /// Receives the events of the run, each with the name of its host.
     pub told: &'a (dyn Fn(&str, HostEvent<'_>) + Sync),
 }
 
-/// What a run came to.
+/// The result of a run.
 #[derive(Debug, Default)]
 pub struct RunSummary {
-    /// What was done.
+    /// The steps that have succeeded.
     pub done: Vec<Step>,
-    /// Why hosts are not what the file says.
+    /// The hosts that have failed, each with its error.
     pub failed: Vec<(String, FleetError)>,
-    /// A failure has ended the run before everything was tried.
+    /// Whether a failure stopped the run before all steps were tried.
     pub is_cut_short: bool,
 }
 
 impl RunSummary {
-    /// Somebody else has taken over, and must not be disturbed.
+    /// Whether another run has taken over the cluster. This run must then change nothing more.
     fn is_replaced(&self) -> bool {
         self.failed.iter().any(|(_, error)| matches!(error, FleetError::Busy { .. }))
     }
@@ -74,12 +74,12 @@ struct Run<'a> {
     fleet: &'a Fleet<'a>,
     order: Order<'a>,
     outcome: Mutex<RunSummary>,
-    /// What the member is like, once somebody needs to know.
+    /// The facts of the member, fetched on first use.
     facts: OnceLock<HostFacts>,
 }
 
 impl Fleet<'_> {
-    /// Does everything that is planned.
+    /// Executes the steps of the plan.
     pub fn apply(&self, order: Order<'_>) -> RunSummary {
         let run = Run { fleet: self, order, outcome: Mutex::default(), facts: OnceLock::new() };
         run.begin();
@@ -96,14 +96,14 @@ impl Fleet<'_> {
         run.each(Action::StartProxy, CROWD);
         run.switch_endpoint();
         run.each(Action::Init, 1);
-        // Each becomes a member of etcd before the next one begins.
+        // Each node becomes an etcd member before the next one starts to join.
         run.each(Action::JoinControlPlane, 1);
         run.each(Action::Join, CROWD);
         run.each(Action::ApplyNetwork, 1);
         run.each(Action::Remove, 1);
         run.each(Action::FinishRemoval, 1);
         run.each(Action::Forget, 1);
-        // Members of etcd leave it one after the other, as long as they can.
+        // Reset control-plane nodes one at a time, so that their members leave etcd cleanly for as long as possible.
         let (control_planes, workers) = run.by_role(Action::Reset);
         run.all(&workers, CROWD);
         run.all(&control_planes, 1);
@@ -163,8 +163,8 @@ impl<'a> Run<'a> {
         });
     }
 
-    /// Changes control-plane nodes one after the other, then one worker node, then all others: settings that a kubelet refuses must not
-    /// reach all of them.
+    /// Changes control-plane nodes one after the other, then one worker node, then all others: settings that a kubelet
+    /// refuses must not reach all of them.
     fn cautiously(&self, action: Action) {
         let (control_planes, workers) = self.by_role(action);
         self.all(&control_planes, 1);
@@ -175,10 +175,10 @@ impl<'a> Run<'a> {
 
     /// Drains nodes, and replaces their programs.
     fn drained(&self, action: Action) {
-        // No kubelet gets newer than an API server.
+        // Control-plane nodes go first, so that no kubelet gets newer than an API server.
         let (control_planes, workers) = self.by_role(action);
         self.roll(control_planes, 1);
-        // What is down already counts, but for what this run mends.
+        // Nodes that are already down count against `maxUnavailable`, except the workers that these steps repair.
         let is_mended = |name: &&String| workers.iter().any(|step| step.host == **name);
         let down = self.order.plan.down.iter().filter(|name| !is_mended(name)).count();
         let allowed = self.fleet.file.options.max_unavailable.map_or(1, usize::from);
@@ -193,7 +193,8 @@ impl<'a> Run<'a> {
         self.order.plan.steps.iter().find(changes)
     }
 
-    /// Lets nodes tell what this run does from what others do, should it be interrupted.
+    /// Records on the nodes that a run has started. If it is interrupted, they can then distinguish its changes from
+    /// those of others.
     fn begin(&self) {
         if let Some(step) = self.first_change()
             && let Err(error) = self.fleet.begin_all(&self.order.plan.edits)
@@ -202,11 +203,11 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Lets nodes remember what they are like, if this run has changed how they work. Where something has failed, that is what people
-    /// have to know. Whoever has replaced this run decides what is right.
+    /// Records new baselines on the nodes, if this run has changed how they work. An error is reported only if nothing
+    /// else has failed, because the earlier failure matters more. Does nothing if another run has taken over.
     fn settle(&self) {
         let Some(step) = self.first_change().filter(|_| !self.outcome().is_replaced()) else { return };
-        // The last step may have taken long.
+        // The last step may have taken long enough to lose the cluster lock.
         let settled = match self.member().map(Connection::confirm) {
             Some(Err(error @ FleetError::Busy { .. })) => Err(error),
             _ => self.fleet.settle_all(&self.order.plan.edits),
@@ -218,7 +219,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Lets all nodes use the endpoint of the file, if each of them reaches the cluster there.
+    /// Switches all nodes to the endpoint of the file, provided that each of them can reach the cluster there.
     fn switch_endpoint(&self) {
         let steps = self.steps(Action::SwitchEndpoint);
         let (Some(first), Some(member)) = (steps.first(), self.member()) else { return };
@@ -236,7 +237,7 @@ impl<'a> Run<'a> {
         if let Err(error) = self.fleet.announce_endpoint(member) {
             return self.fail(first, error);
         }
-        // The certificates of all API servers need the name before anybody is sent there.
+        // The certificates of all API servers need the new name before any client uses it.
         let names = |step: &&Step| {
             let connection = self.fleet.connections.get(&step.host)?;
             self.fleet.add_endpoint(connection).err().map(|error| self.fail(step, error))
@@ -250,7 +251,7 @@ impl<'a> Run<'a> {
         self.all(&workers, CROWD);
     }
 
-    /// Upgrades nodes, and tries those again at the end whose Pods could not be moved away.
+    /// Upgrades the nodes, and at the end retries those that could not be drained.
     fn roll(&self, steps: Vec<&'a Step>, at_once: usize) {
         let zone =
             |step: &&Step| self.host(step).and_then(|host| host.labels.get(ZONE)).map_or("", String::as_str);
@@ -261,7 +262,7 @@ impl<'a> Run<'a> {
         self.round(&again, at_once, |step, error| self.fail(step, error));
     }
 
-    /// Returns the nodes whose Pods could not be moved away.
+    /// Upgrades each node once, and returns the steps of those that could not be drained.
     fn round(
         &self,
         steps: &[&'a Step],
@@ -281,7 +282,7 @@ impl<'a> Run<'a> {
         };
         let is_done = |step: &&Step| self.outcome().done.contains(step);
         let (mut passed_over, mut left) = (Vec::new(), steps);
-        // The others follow when one has shown that it works.
+        // Go one node at a time until one has succeeded, then upgrade the rest in parallel.
         while let [first, others @ ..] = left
             && !steps.iter().any(is_done)
         {
@@ -306,7 +307,8 @@ impl<'a> Run<'a> {
             .map_or(Ok(()), |bundle| self.fleet.upgrade_node(site, bundle, phases))
     }
 
-    /// A new node remembers what it was made with, and its Node object which labels and taints come from the file.
+    /// Records on a new node the settings that it was created with, and on its Node object which labels and taints come
+    /// from the file.
     fn welcome(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
         let is_prepared = self.steps(Action::Prepare).iter().any(|step| step.host == site.host.name);
         self.fleet.remember_new_node(site, is_prepared)?;
@@ -338,11 +340,11 @@ impl<'a> Run<'a> {
             }
             (Action::Remove, _, Some(member)) => {
                 fleet.drain(site, member)?;
-                // That may have taken long.
+                // The drain may have taken long enough to lose the locks.
                 self.confirm(site.connection)?;
                 fleet.remove(site, member)
             }
-            // Without its kubelet, Pods there would never be seen to end.
+            // Do not drain: the kubelet has stopped, so the Pods would never be reported as terminated.
             (Action::FinishRemoval, _, Some(member)) => fleet.remove(site, member),
             (Action::Uncordon, _, Some(member)) => {
                 member.query(&Question::Uncordon { node: site.host.name.clone() })
@@ -365,9 +367,9 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Does a step, unless a failure has ended the run or made the host useless.
+    /// Runs a step, unless the run has stopped or an earlier step has failed on this host.
     fn step(&self, step: &Step, work: &dyn Fn(Site<'_>) -> Result<(), FleetError>) -> Result<(), FleetError> {
-        // Of a machine that is gone only the cluster knows something.
+        // A machine that is gone has no connection, so its step runs on a member of the cluster.
         let connection = self.fleet.connections.get(&step.host).or_else(|| self.member());
         let (Some(host), Some(connection)) = (self.host(step), connection) else { return Ok(()) };
         {
@@ -388,12 +390,13 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Makes sure that nobody has replaced this run, which may have been away for long.
+    /// Checks that no other run has taken over, which can happen if this one was suspended or disconnected for long.
     fn confirm(&self, connection: &Connection) -> Result<(), FleetError> {
         connection.confirm_with(self.member())
     }
 
-    /// Notes a failure. One of a control plane ends the run, and so do as many of workers as the file says.
+    /// Records a failure. The run stops if a control-plane node has failed, if another run has taken over, or if
+    /// `options.failures` is reached. Failed drains do not count towards that limit.
     fn fail(&self, step: &Step, error: FleetError) {
         (self.order.told)(&step.host, HostEvent::Failed(&error));
         let is_worker = self.host(step).is_some_and(|host| host.role == Role::Worker);
@@ -407,7 +410,7 @@ impl<'a> Run<'a> {
     }
 }
 
-/// Changes labels and taints of a node, and notes there what the file says.
+/// Changes the labels and taints of a node, and records those of the file as last applied.
 fn mark(member: &Connection, host: &HostSpec, changes: &[Difference]) -> Result<(), FleetError> {
     let request = drift::request(host, changes);
     if request.applied == Marks::default() && changes.is_empty() {

@@ -1,4 +1,4 @@
-//! A conversation with this program on a host. It lasts as long as the run here, and ends with it.
+//! A session with the agent on a host. It lasts as long as the run on this machine.
 
 use std::io::Write;
 use std::process::Child;
@@ -11,27 +11,27 @@ use serde::de::DeserializeOwned;
 use crate::agent::{Question, Refusal};
 use crate::lines::{self, Complaint, Lines, Silence};
 
-/// Files go to a host in parts of so many bytes.
+/// Files are sent to a host in parts of this many bytes.
 pub(crate) const PART: usize = 512 << 10;
-/// How long a host may take for such a part.
+/// The timeout for a host to acknowledge one part.
 const PART_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// A process on a host that is asked something now and then.
+/// An `ssh` process that carries questions to the agent and answers back.
 #[derive(Debug)]
 pub(crate) struct Session {
     child: Child,
-    /// What it is told. Somebody else waits until it has read that.
+    /// The queue for the process's standard input. A separate thread does the blocking writes.
     questions: Sender<Vec<u8>>,
     answers: Lines,
     errors: Complaint,
 }
 
 impl Session {
-    /// Takes over a process with pipes; `None`: it has none.
+    /// Takes over a child process. Returns `None` if its standard streams are not pipes.
     pub(crate) fn of(mut child: Child) -> Option<Self> {
         let (errors, mut input) = (child.stderr.take()?, child.stdin.take()?);
         let (questions, told) = channel::<Vec<u8>>();
-        // One that has ended is noticed by whoever waits for the answer.
+        // Write errors are ignored: the caller notices an exited process when it waits for the answer.
         thread::spawn(move || told.into_iter().try_for_each(|told| input.write_all(&told)));
         Some(Self {
             questions,
@@ -45,35 +45,34 @@ impl Session {
         let _ = self.questions.send(words.to_vec());
     }
 
-    /// Asks something.
+    /// Sends a question without waiting for the answer.
     pub(crate) fn ask(&self, question: &Question) {
         let line = serde_json::to_string(question).unwrap_or_default();
         self.tell(format!("{line}\n").as_bytes());
     }
 
-    /// Says that somebody is still there.
+    /// Sends a heartbeat.
     pub(crate) fn beat(&self) {
         self.tell(b"\n");
     }
 
-    /// Sends the host a file after its length, part by part, and hears of each that it has been taken: `sshd` spends more time on a long queue than on all
-    /// else.
+    /// Sends the length of a file, then the file in parts. Waits for the acknowledgement of each part, because `sshd`
+    /// spends more time on a long queue than on everything else.
     pub(crate) fn send(&self, file: &[u8]) -> Result<(), Silence> {
         self.tell(format!("{}\n", file.len()).as_bytes());
         for part in file.chunks(PART) {
-            // Some hosts would read on, had the next part arrived.
+            // On some hosts, `head -c` would read past the end of this part if the next one had arrived.
             self.tell(part);
             self.line(PART_TIMEOUT)?;
         }
         Ok(())
     }
 
-    /// The next line.
     pub(crate) fn line(&self, patience: Duration) -> Result<String, Silence> {
         self.answers.next(patience)
     }
 
-    /// The answer to the question that was asked first.
+    /// Reads the answer to the oldest unanswered question.
     pub(crate) fn answer<T: DeserializeOwned>(
         &self,
         patience: Duration,
@@ -81,13 +80,13 @@ impl Session {
         self.line(patience).map(|line| Self::read(&line))
     }
 
-    /// What a line answers.
+    /// Parses a line as an answer or a refusal.
     pub(crate) fn read<T: DeserializeOwned>(line: &str) -> Result<T, Refusal> {
         let unreadable = |e: serde_json::Error| Err(Refusal { reason: e.to_string(), help: None });
         serde_json::from_str(line).unwrap_or_else(unreadable)
     }
 
-    /// Ends it, and returns why there was no answer.
+    /// Ends the session, and returns a message that says why there was no answer.
     pub(crate) fn end(self, silence: Silence) -> String {
         let Self { mut child, questions, answers, errors } = self;
         drop((questions, answers));

@@ -1,4 +1,4 @@
-//! What can be done on a host, and in which order.
+//! The steps of a plan, and their order.
 
 use std::fmt;
 
@@ -9,17 +9,17 @@ use crate::drift::Difference;
 /// One thing to do on one host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
-    /// Its name in the file.
+    /// The name of the host in the cluster file.
     pub host: String,
-    /// What is done.
+    /// What is done on the host.
     pub action: Action,
-    /// What changes.
+    /// The values that the step changes, for actions that list them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Difference>,
 }
 
 impl Step {
-    /// A step on a host.
+    /// Creates a step without a list of changes.
     pub fn new(host: &str, action: Action) -> Self {
         Self { host: host.into(), action, changes: Vec::new() }
     }
@@ -38,62 +38,62 @@ impl fmt::Display for Step {
     }
 }
 
-/// What can be done on a host, in the order in which it is done in a cluster.
+/// What a step does on a host. The variants are declared in the order of execution.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Action {
-    /// Programs and images come from the bundle.
+    /// Installs programs and images from the bundle.
     Prepare,
-    /// It gets the images of the next version. Pods of the cluster use them on every node as soon as the first one is upgraded.
+    /// Loads the images of the next version. Pods on every node use them as soon as the first node is upgraded.
     LoadImages,
-    /// Its control plane gets the version of the file, and with it what the cluster keeps for all nodes.
+    /// Upgrades the host's control plane, and the cluster-wide configuration, to the version in the file.
     UpgradeCluster,
-    /// The rest of its control plane, its kubelet and its container runtime follow.
+    /// Upgrades the rest of the host's control plane, its kubelet and its container runtime.
     UpgradeNode,
-    /// It gets the images of another bundle of its version.
+    /// Loads the images of a different bundle of the same version.
     AddImages,
-    /// It is drained, and gets the programs and images of another bundle of its version.
+    /// Drains the node, and installs the programs and images of a different bundle of the same version.
     ReplacePrograms,
-    /// The settings that all nodes share become those of the file.
+    /// Stores the cluster-wide settings of the file in the cluster.
     ConfigureCluster,
-    /// It follows them.
+    /// Applies the cluster-wide settings on the node.
     ConfigureNode,
-    /// Its patches become those of the file.
+    /// Applies the patches of the file on the node.
     Patch,
-    /// Its kubelet restarts with the arguments of the file.
+    /// Restarts the kubelet with the arguments from the file.
     SetArguments,
-    /// It gets a proxy to all API servers.
+    /// Starts or reconfigures the proxy to all API servers.
     StartProxy,
-    /// It reaches the API servers at the address that the file has now.
+    /// Switches the node to the endpoint in the file.
     SwitchEndpoint,
-    /// It becomes the first node.
+    /// Creates the cluster, with this host as its first node.
     Init,
-    /// It becomes a further control-plane node.
+    /// Joins the host as a control-plane node.
     JoinControlPlane,
-    /// It becomes a worker node.
+    /// Joins the host as a worker node.
     Join,
-    /// It applies the Pod network of the file to the cluster.
+    /// Applies the Pod network of the file to the cluster.
     ApplyNetwork,
-    /// It leaves the cluster, and is cleaned.
+    /// Drains the node, resets the host and removes the node from the cluster.
     Remove,
-    /// The same, where an earlier run was interrupted after it had begun to clean.
+    /// Finishes a removal that was interrupted after the reset had begun.
     FinishRemoval,
-    /// The cluster forgets it, because its machine is gone, or has left in another way.
+    /// Removes the node from the cluster only, because its machine is gone or has left in another way.
     Forget,
-    /// It is cleaned, and with it the whole cluster.
+    /// Resets the host as part of deleting the whole cluster.
     Reset,
-    /// It takes Pods again, which an earlier run had kept away when it was interrupted.
+    /// Uncordons a node that an interrupted run left cordoned.
     Uncordon,
-    /// Its labels and taints become those of the file.
+    /// Sets the labels and taints from the file.
     Mark,
-    /// Timers renew its certificates from now on.
+    /// Installs the timers that renew the node's certificates.
     RenewCertificates,
-    /// They do so no more.
+    /// Removes the timers that renew the node's certificates.
     LeaveCertificates,
 }
 
 impl Action {
-    /// Whether a machine is a node afterwards that was none.
+    /// Whether the action turns a machine into a node.
     pub(crate) fn creates_node(self) -> bool {
         matches!(self, Self::Init | Self::JoinControlPlane | Self::Join)
     }
@@ -108,7 +108,7 @@ impl Action {
         matches!(self, Self::UpgradeNode | Self::ReplacePrograms | Self::Patch | Self::SetArguments)
     }
 
-    /// Its name for programs.
+    /// Returns the name that is used in JSON output.
     pub fn name(self) -> &'static str {
         match self {
             Self::Prepare => "prepare",

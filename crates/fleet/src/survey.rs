@@ -1,4 +1,4 @@
-//! How the cluster and its nodes differ from the file, as they report it.
+//! Asks the cluster and its nodes how they differ from the cluster file.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use crate::parallel::in_parallel;
 use crate::plan::{FleetState, member};
 
 impl Fleet<'_> {
-    /// Asks the cluster of these hosts, if there is one, and its nodes.
+    /// Gathers the state of the hosts' cluster, if there is one, and of its nodes.
     pub(crate) fn survey(
         &self,
         hosts: BTreeMap<String, Dated>,
@@ -37,12 +37,13 @@ impl Fleet<'_> {
         Ok(seen)
     }
 
-    /// What the cluster has of the fields that are no documents of kubeadm.
+    /// Returns the cluster's values for the fields outside the kubeadm documents.
     pub(crate) fn ask_fields(&self, member: &Connection) -> Result<ClusterFields, FleetError> {
         member.query(&Question::Fields { network: self.file.network_identity().into() })
     }
 
-    /// How nodes differ from what the file says of each. Patches can contain secrets, so only nodes of the member's cluster are asked.
+    /// Returns how each node differs from its own settings in the file. Patches can contain secrets, so only nodes of
+    /// the member's cluster are asked.
     fn ask_nodes(
         &self,
         hosts: &BTreeMap<String, Dated>,
@@ -55,7 +56,7 @@ impl Fleet<'_> {
             let connection = self.connections.get(&host.name)?;
             let mut settings =
                 (is_node && Some(&facts.authority) == authority).then(|| self.file.own_settings(host))?;
-            // An upgrade brings all of the bundle anyway.
+            // Skip the comparison for a node of another version, because its upgrade installs the whole bundle anyway.
             let bundle = self.file.bundle_contents(connection.processor);
             settings.bundle = bundle.filter(|bundle| facts.kubelet.as_ref() == Some(&bundle.version));
             Some((connection, Question::OwnSettings(settings)))

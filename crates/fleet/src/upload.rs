@@ -1,4 +1,4 @@
-//! Files for hosts.
+//! Local files that are uploaded to hosts.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -11,20 +11,20 @@ use sha2::{Digest, Sha256};
 
 use crate::FleetError;
 
-/// A file that hosts get: this program, or a bundle.
+/// A file to upload to hosts: this program, a bundle, or a Pod network manifest.
 #[derive(Clone, Debug)]
 pub struct Upload {
     path: PathBuf,
-    /// The SHA-256 of what it holds, in hexadecimal digits.
+    /// The SHA-256 of the content, in hexadecimal.
     pub(crate) digest: String,
-    /// In bytes.
+    /// The size in bytes.
     pub(crate) length: u64,
-    /// The same by gzip, once a host has asked for it.
+    /// The gzip-compressed content, created when a host first needs it.
     packed: Arc<OnceLock<Result<Vec<u8>, String>>>,
 }
 
 impl Upload {
-    /// Reads a file once, part by part: bundles are large.
+    /// Computes the digest and length of a file. Reads it in parts, because bundles are large.
     pub fn new(path: &Path) -> Result<Self, FleetError> {
         let failed = |source| FleetError::Read { path: path.into(), source };
         let (mut file, mut hash, mut part) = (open(path)?, Sha256::new(), vec![0; 1 << 20]);
@@ -41,7 +41,7 @@ impl Upload {
         Ok(Self { path: path.into(), digest, length, packed: Arc::default() })
     }
 
-    /// The file as it goes over slow lines. It is made once, and all hosts wait for that.
+    /// Returns the gzip-compressed content, for slow connections. It is compressed once, and all hosts wait for that.
     pub(crate) fn packed(&self) -> Result<&[u8], FleetError> {
         let pack = || {
             let mut packing = GzEncoder::new(Vec::new(), Compression::fast());
@@ -57,14 +57,14 @@ impl Upload {
         })
     }
 
-    /// Everything in it.
+    /// Reads the whole file into memory.
     pub(crate) fn whole(&self) -> Result<Vec<u8>, FleetError> {
         let mut content = Vec::new();
         let read = self.open()?.read_to_end(&mut content);
         read.map(|_| content).map_err(|source| FleetError::Read { path: self.path.clone(), source })
     }
 
-    /// For `ssh`, which reads it without a copy in memory for each host.
+    /// Opens the file as standard input for `ssh`, which avoids a copy in memory for each host.
     pub(crate) fn open(&self) -> Result<File, FleetError> {
         open(&self.path)
     }

@@ -1,4 +1,4 @@
-//! Commands on a host: of this program, and any others.
+//! Runs commands on a host, both of this program and of others.
 
 use std::io::Write;
 use std::process::{Child, Stdio};
@@ -14,13 +14,13 @@ use crate::agent::Question;
 use crate::lines::{self, Complaint, Lines, Silence, each_line};
 use crate::upload::Upload;
 
-/// Whoever says nothing for so long is asked whether it still responds.
+/// While a command prints nothing, the host is checked at this interval.
 const PULSE: Duration = Duration::from_secs(60);
-/// No command is silent for longer, unless it was told to wait.
+/// The longest time that a command may print nothing, unless it was given a longer timeout.
 pub(crate) const COMMAND_SILENCE_TIMEOUT: Duration = Duration::from_secs(3600);
-/// So many bytes of a file reach a host in a second, at least.
+/// The slowest expected upload rate in bytes per second. It determines the timeout of an upload.
 const PACE: u64 = 16 << 10;
-/// The longest answer to a command.
+/// The size limit for the output of a command.
 const LONGEST: usize = 64 << 20;
 
 /// What a command reads from its standard input.
@@ -33,7 +33,7 @@ enum Input<'a> {
 const NOTHING: Input<'static> = Input::Bytes(&[]);
 
 impl Connection {
-    /// Copies a file to the host unless it is there, and returns where it is.
+    /// Uploads a file unless the host has it already, and returns its path on the host.
     pub fn bring_file(&self, name: &str, file: &Upload) -> Result<String, FleetError> {
         let path = format!("{DIRECTORY}/{name}");
         let (sudo, word) = (self.prefix, ShellWord::new(&path));
@@ -45,7 +45,7 @@ impl Connection {
         Ok(path)
     }
 
-    /// Removes a file that was copied.
+    /// Removes an uploaded file from the host.
     pub fn forget_file(&self, path: &str) -> Result<(), FleetError> {
         let line = format!("{}rm -f {}", self.prefix, ShellWord::new(path));
         self.succeed("removing a file", &line, NOTHING).map(drop)
@@ -56,7 +56,7 @@ impl Connection {
         self.succeed(&title(words), &self.line(words), Input::Bytes(input))
     }
 
-    /// Runs any command as root, and hands on its lines. It takes as long as it takes.
+    /// Runs any command as root, without a timeout, and passes each line of its output to `line`.
     pub(crate) fn execute(&self, words: &[String], line: impl Fn(&str) + Sync) -> Result<(), FleetError> {
         let command = format!("{}{}", self.prefix, ShellWord::line(words.iter().map(String::as_str)));
         let mut child = self.start(&command, NOTHING)?;
@@ -72,12 +72,12 @@ impl Connection {
         }
     }
 
-    /// Runs an operation of this program, hands on its events, and returns its report.
+    /// Runs an operation of this program, passes its events to `event`, and returns its report.
     pub fn operate(&self, words: &[&str], input: &[u8], event: impl Fn(&Value)) -> Result<Value, FleetError> {
         self.operate_patiently(COMMAND_SILENCE_TIMEOUT, words, input, event)
     }
 
-    /// The same for one that may be silent for so long.
+    /// Like [`Self::operate`], with a custom limit on how long the operation may print nothing.
     pub(crate) fn operate_patiently(
         &self,
         patience: Duration,
@@ -92,7 +92,7 @@ impl Connection {
             let Ok(found) = serde_json::from_str::<Value>(line) else { return Ok(()) };
             match found["event"].as_str() {
                 Some("report") => report = found["report"].clone(),
-                // Their sum, which the report has, says nothing without them.
+                // Collect the findings, because the error in the report only summarizes them.
                 Some("finding") if found["severity"] == "error" => findings.extend(text(&found["message"])),
                 _ => event(&found),
             }
@@ -105,14 +105,14 @@ impl Connection {
         let texts = |value: &Value| -> Vec<String> {
             value.as_array().into_iter().flatten().filter_map(text).collect()
         };
-        // Some have said it before, as events.
+        // Some operations send their findings as events, others only in the report.
         let last = if findings.is_empty() { texts(&report["findings"]) } else { findings };
         let parts: Vec<String> =
             text(&error["message"]).into_iter().chain(texts(&error["causes"])).chain(last).collect();
         Err(FleetError::Command {
             host: self.name.clone(),
             command: title(words),
-            // Without a report the line was cut, or the program did not start.
+            // There is no report if the connection broke or the program did not start.
             reason: if parts.is_empty() { said } else { parts.join(": ") },
             help: text(&error["help"]),
         })
@@ -139,8 +139,9 @@ impl Connection {
         }
     }
 
-    /// Hears what a command says until it ends. If it fails, its last words are returned. While it is silent, the host has to respond
-    /// otherwise after each `pulse`, and must not be somebody else's by now.
+    /// Passes the output of a command to `hear` until the command exits. If it fails, returns the last lines of its
+    /// standard error. After each `pulse` without output, checks that the host responds and that the cluster lock is
+    /// not lost.
     fn attend(
         &self,
         what: &str,
@@ -179,18 +180,19 @@ impl Connection {
         Ok((!success).then(said))
     }
 
-    /// Makes sure that the host responds, and that nobody else has taken over its cluster.
+    /// Checks that the host responds and that no other run has taken over its cluster.
     pub(crate) fn confirm(&self) -> Result<(), FleetError> {
         self.take(&Question::Confirm, "the cluster")
     }
 
-    /// The same before something is changed there. The host knows its own lock, and the member that of the cluster.
+    /// Runs [`Self::confirm`] on this host and on `member`, before a change. The host holds its own lock, and the
+    /// member holds the cluster lock.
     pub(crate) fn confirm_with(&self, member: Option<&Self>) -> Result<(), FleetError> {
         self.confirm()?;
         member.filter(|member| member.name != self.name).map_or(Ok(()), Self::confirm)
     }
 
-    /// Starts a command there. What it is told goes through its standard input, where no list of processes shows it.
+    /// Starts a command on the host. Its input goes through standard input, so that it does not show in process lists.
     fn start(&self, line: &str, input: Input<'_>) -> Result<Child, FleetError> {
         let stdin = match input {
             Input::Bytes(_) => Stdio::piped(),
@@ -199,7 +201,7 @@ impl Connection {
         let mut child = self.spawn(line, stdin)?;
         if let (Some(mut pipe), Input::Bytes(input)) = (child.stdin.take(), input) {
             let input = input.to_vec();
-            // One that ends before it has read everything says so itself.
+            // A command that exits before reading all input reports its own error.
             thread::spawn(move || _ = pipe.write_all(&input));
         }
         Ok(child)
@@ -227,7 +229,7 @@ mod tests {
         pipes.stderr(Stdio::piped()).spawn().unwrap()
     }
 
-    /// What a command says on a host that answers questions in this way.
+    /// Returns the output of `command`, on a host whose agent is the shell script `answers`.
     fn said(answers: &str, command: &str, patience: Duration) -> Result<String, String> {
         let host = Connection {
             name: "w1".into(),

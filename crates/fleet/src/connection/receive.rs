@@ -1,16 +1,16 @@
-//! How a host gets this program: sent part by part, proven by its digest, and then run.
+//! The shell scripts with which a host receives this program in parts, verifies its digest and runs it.
 
 use crate::session::PART;
 
-/// So a host says that it lacks the program, and then that it has it.
+/// The host prints this word to request the program, and again when it has received it.
 pub(super) const WANTED: &str = "kubewright-wanted";
 
-/// Whether a host has the whole program, as it was sent.
+/// Returns a shell test for whether the host has an intact, executable copy of the program.
 pub(super) fn is_there(path: &str, length: u64, digest: &str) -> String {
     format!("test -x {path} && {}", is_whole(path, length, digest))
 }
 
-/// Small systems may lack `sha256sum`.
+/// Returns a shell test of a file's length and digest. The digest is skipped on small systems that lack `sha256sum`.
 fn is_whole(path: &str, length: u64, digest: &str) -> String {
     format!(
         "wc -c <{path} | grep -qw {length} && \
@@ -18,11 +18,12 @@ fn is_whole(path: &str, length: u64, digest: &str) -> String {
     )
 }
 
-/// What a host does with the program that comes after its length, and that `$1` unpacks. Until it is complete and on the disk, it has another
-/// name, which no other run gives it. The host tells of each part, and of the whole, then it becomes the program.
+/// Returns the script that reads the length of the upload, then the upload, and unpacks it with `$1`. Until the program
+/// is complete and synced to disk, it has a temporary name that no other run uses. The script acknowledges each part
+/// and the whole file, then executes the agent.
 pub(super) fn receive(directory: &str, path: &str, length: u64, digest: &str) -> String {
     let is_whole = is_whole("$new", length, digest);
-    // An older `sync` takes no file, and writes everything.
+    // An older `sync` takes no file argument, and flushes everything.
     format!(
         "new={path}.$$; read -r left && umask 077 && mkdir -p {directory} && {{ while test $left -gt 0; do \
          part=$((left < {PART} ? left : {PART})); head -c $part && echo >&3; left=$((left - part)); done | $1 >$new; }} 3>&1 && \
@@ -47,7 +48,7 @@ mod tests {
     use super::*;
     use crate::session::Session;
 
-    /// A program that says what it is told to be, and is so long.
+    /// Returns a script of this length that prints its arguments.
     fn program(length: usize) -> Vec<u8> {
         let mut program = b"#!/bin/sh\necho $*\nexit\n#".to_vec();
         program.resize(length, b'#');
@@ -58,12 +59,13 @@ mod tests {
         Sha256::digest(program).iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// What a host says that waits for a program, and gets something. Whatever is no program must not stay.
+    /// Returns the output of a host that expects the program `expected` and is sent `sent`. Also checks that a failed
+    /// upload leaves no file.
     fn received(unpack: &str, expected: &[u8], sent: &[u8]) -> Vec<String> {
         received_after("", unpack, expected, sent)
     }
 
-    /// The same of a host whose shell has read something before.
+    /// Like `received`, but the shell runs `before` first.
     fn received_after(before: &str, unpack: &str, expected: &[u8], sent: &[u8]) -> Vec<String> {
         let place = tempfile::tempdir().unwrap();
         let directory = place.path().display().to_string();
@@ -108,7 +110,7 @@ mod tests {
         check(false);
         fs::set_permissions(&path, fs::Permissions::from_mode(0o700)).unwrap();
         check(true);
-        // So files can be after a loss of power: as long as before, or shorter.
+        // After a power loss, a file can be zeroed or truncated.
         fs::write(&path, [0; 100]).unwrap();
         check(false);
         fs::write(&path, program(99)).unwrap();

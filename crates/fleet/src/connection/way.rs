@@ -1,4 +1,4 @@
-//! The words with which `ssh` reaches a host, directly or through others.
+//! Builds the arguments with which `ssh` reaches a host, directly or through jump hosts.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use sha2::{Digest, Sha256};
 
 use crate::file::{HostSpec, Ssh};
 
-/// Nobody is at the keyboard, and one connection serves all commands.
+/// Options for every connection: never prompt, and share one connection among all commands.
 const OPTIONS: [&str; 5] = [
     "-oBatchMode=yes",
     "-oControlMaster=auto",
@@ -15,14 +15,15 @@ const OPTIONS: [&str; 5] = [
     "-oForwardX11=no",
     "-oForwardAgent=no",
 ];
-/// For a host that gets commands.
+/// Options for the target host, which jump hosts do not get.
 const OF_HOST: [&str; 3] = ["-T", "-oEscapeChar=none", "-oRequestTTY=no"];
-/// Gives up on hosts that do not answer. For `ssh` the first value of an option counts, so the file of the cluster may say it otherwise.
+/// Timeouts for unreachable hosts. `ssh` uses the first value of an option, so these come after the options of the
+/// cluster file, which can override them.
 const DEFAULTS: [&str; 4] =
     ["-oConnectTimeout=10", "-oServerAliveInterval=15", "-oServerAliveCountMax=4", "-oLogLevel=ERROR"];
 
-/// Options that a jump host gets, too: how somebody proves who they are, and how connections are made. The others are about the host
-/// behind it, such as its port, or would trust a jump host that nobody knows.
+/// The options that also apply to jump hosts: authentication and connection settings. The others describe the target
+/// host, such as its port, or would make `ssh` trust an unknown jump host.
 const SHARED: [&str; 21] = [
     "addkeystoagent",
     "addressfamily",
@@ -47,12 +48,12 @@ const SHARED: [&str; 21] = [
     "serveraliveinterval",
 ];
 const KNOWN_HOSTS: &str = "UserKnownHostsFile";
-/// Where `ssh` looks for jump hosts that it knows if nobody says another file.
+/// The default known-hosts files of `ssh`, which may list the jump hosts.
 const USUAL_KNOWN_HOSTS: &str = "~/.ssh/known_hosts ~/.ssh/known_hosts2";
-/// The keys that `ssh` tries if nobody names one. A jump host may know another key than the hosts behind it.
+/// The default keys of `ssh`. A jump host may accept a different key than the hosts behind it.
 const USUAL_KEYS: [&str; 5] = ["id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk"];
 
-/// All words but the command. `sockets` is a directory for connections that are shared.
+/// Returns all arguments of `ssh` except the command. `sockets` is the directory for control sockets.
 pub(super) fn words(host: &HostSpec, sockets: &Path) -> Vec<String> {
     let ssh = &host.ssh;
     let mut words: Vec<String> = OF_HOST.iter().chain(&OPTIONS).map(|option| (*option).to_owned()).collect();
@@ -68,18 +69,18 @@ pub(super) fn words(host: &HostSpec, sockets: &Path) -> Vec<String> {
     words
 }
 
-/// Where a connection is shared. What ssh fills in does not tell jump hosts and keys apart: another host may have the same private
-/// address.
+/// Returns the `ControlPath` option. It includes a digest of `way`, because `%C` does not distinguish jump hosts and
+/// keys, and hosts behind different jump hosts may have the same private address.
 fn socket(sockets: &Path, way: &impl std::fmt::Debug) -> String {
-    // A sign of percent begins what ssh fills in.
+    // `ssh` expands tokens that start with a percent sign.
     let sockets = sockets.display().to_string().replace('%', "%%");
     let way = Sha256::digest(format!("{way:?}"));
     let way: String = way.iter().take(4).map(|byte| format!("{byte:02x}")).collect();
     format!("-oControlPath=\"{sockets}/kw-{way}-%C\"")
 }
 
-/// The command that connects through jump hosts, as `ssh` runs it in a shell. `-J` would give them neither key nor options, and log in once
-/// for each host behind them.
+/// Returns the `ProxyCommand` that connects through the jump hosts. `-J` would pass them neither key nor options, and
+/// would log in once for each host behind them.
 fn through(jumps: &[&str], ssh: &Ssh, sockets: &Path) -> Option<String> {
     let (last, before) = jumps.split_last()?;
     let (user, host, port) = parts(last);
@@ -105,13 +106,13 @@ fn through(jumps: &[&str], ssh: &Ssh, sockets: &Path) -> Option<String> {
     words.extend(
         options.into_iter().filter_map(|(flag, value)| Some([flag.to_owned(), value?.to_owned()])).flatten(),
     );
-    // The shell of whoever runs this makes words of it, after `ssh` has filled in where it leads.
+    // `ssh` expands the tokens of the command and then runs it in the user's shell, so it is escaped for both.
     let own = |words: &[&str]| ShellWord::line(words.iter().copied()).replace('%', "%%");
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     Some(format!("{} -W '[%h]:%p' {}", own(&words), own(&["--", host])))
 }
 
-/// User, host and port of a jump host: `[user@]host[:port]`, also as `ssh://...`.
+/// Splits a jump host into user, host and port. The form is `[user@]host[:port]`, optionally after `ssh://`.
 fn parts(jump: &str) -> (Option<&str>, &str, Option<&str>) {
     let jump = jump.trim();
     let jump = jump.strip_prefix("ssh://").unwrap_or(jump).trim_end_matches('/');
@@ -120,7 +121,7 @@ fn parts(jump: &str) -> (Option<&str>, &str, Option<&str>) {
         return (user, host, rest.strip_prefix(':'));
     }
     match place.split_once(':') {
-        // An IPv6 address has several.
+        // Several colons mean an IPv6 address without a port.
         Some((host, port)) if !port.contains(':') => (user, host, Some(port)),
         _ => (user, place, None),
     }
@@ -163,7 +164,7 @@ mod tests {
             "-i '/keys/a b'",
             "'-oIdentityFile=~/.ssh/id_ed25519'",
             "-l ann -p 22 -W '[%h]:%p' -- jump",
-            // For the second `ssh`, not for the first.
+            // The token is escaped, so that the inner `ssh` expands it and the outer one does not.
             "-%%C\"",
         ] {
             assert!(command.contains(part), "{part} in {command}");
@@ -176,7 +177,7 @@ mod tests {
     fn several_jump_hosts_are_passed_one_after_the_other() {
         let command = proxy(&host("a,b", &[])).unwrap();
         assert!(command.ends_with("-W '[%h]:%p' -- b"), "{command}");
-        // The first one is left to the second `ssh`.
+        // The inner `ssh` connects through the first jump host.
         assert!(command.contains("[%%h]:%%p") && command.contains("-- a"), "{command}");
         assert_eq!(command.matches("ProxyCommand").count(), 1);
     }

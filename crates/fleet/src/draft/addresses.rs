@@ -1,4 +1,4 @@
-//! From nothing but addresses.
+//! Drafts a cluster file from a list of addresses.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -6,10 +6,10 @@ use std::net::IpAddr;
 use super::{Draft, host};
 use crate::file::{HostSpec, Role, Ssh};
 
-/// How somebody logs in to all hosts.
+/// The SSH settings for all hosts.
 #[derive(Clone, Debug, Default)]
 pub struct Login {
-    /// The user.
+    /// The user for addresses that do not name one.
     pub user: Option<String>,
     /// The file of a private key.
     pub key: Option<String>,
@@ -18,7 +18,7 @@ pub struct Login {
 }
 
 impl Login {
-    /// How a host is reached at an address, which can begin with a user: `admin@10.0.0.1`.
+    /// Returns the SSH settings for an address, which may begin with a user: `admin@10.0.0.1`.
     pub fn at(&self, address: &str) -> Ssh {
         let (user, address) =
             address.rsplit_once('@').map_or((None, address), |(user, address)| (Some(user), address));
@@ -46,7 +46,7 @@ pub fn from_addresses(control_planes: &[String], workers: &[String], login: &Log
     draft
 }
 
-/// How a host is called that is reached by a name: `db1`, of `db1.example.org`.
+/// Returns the first label of a DNS name, such as `db1` for `db1.example.org`, or `None` for an IP address.
 pub(super) fn short_name(address: &str) -> Option<&str> {
     let is_name = address.parse::<IpAddr>().is_err();
     address.split('.').next().filter(|_| is_name)

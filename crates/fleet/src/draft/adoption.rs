@@ -1,4 +1,4 @@
-//! From a running cluster that kubeadm, or this program, has made. Nothing in it changes.
+//! Drafts a cluster file from a running cluster that kubeadm or this program created. The cluster is only read.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -16,13 +16,13 @@ use super::{Draft, Login, host};
 use crate::FleetError;
 use crate::file::{ClusterFile, DOCUMENTS, HostSpec, Role, Taint};
 
-/// ConfigMaps with documents, and the entries that have them.
+/// The ConfigMaps that hold kubeadm documents, each with the key of its document.
 const CONFIG_MAPS: [(&str, &str); 3] = [
     ("kubeadm-config", "ClusterConfiguration"),
     ("kubelet-config", "kubelet"),
     ("kube-proxy", "config.conf"),
 ];
-/// Labels that a kubelet sets without being told, and those that others set again.
+/// Labels that are not copied: the kubelet sets them by itself, or they are set again from other sources.
 const OWN_LABELS: [&str; 9] = [
     ZONE,
     REGION,
@@ -34,25 +34,25 @@ const OWN_LABELS: [&str; 9] = [
     "failure-domain.beta.kubernetes.io/zone",
     "failure-domain.beta.kubernetes.io/region",
 ];
-/// Taints with which Kubernetes says how a node is; they come and go.
+/// The prefix of the taints that report the condition of a node. They are temporary, so they are not copied.
 const CONDITIONS: &str = "node.kubernetes.io/";
-/// Fields that the file has elsewhere, or that follow from others.
+/// Fields that the cluster file has in another place, or that are derived from other fields.
 const ELSEWHERE: [&str; 5] =
     ["kubernetesVersion", "controlPlaneEndpoint", "clusterCIDR", "clusterDNS", "clusterDomain"];
 
-/// What an API server says of its cluster.
+/// What was read from the API server of a cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Objects {
-    /// Of the API server, `v1.37.0`.
+    /// The version of the API server, such as `v1.37.0`.
     pub version: String,
-    /// `Node` objects.
+    /// All Nodes of the cluster.
     pub nodes: Vec<Value>,
-    /// Documents of kubeadm, as the cluster stores them.
+    /// The kubeadm documents, as the cluster stores them.
     pub documents: Vec<String>,
 }
 
 impl Objects {
-    /// Asks for everything that is needed.
+    /// Reads the version, the Nodes and the kubeadm documents from the API server.
     pub async fn read(client: &Client) -> Result<Self, ApiError> {
         let version = client.get_raw("/version").await?;
         let nodes = client.list(&ObjectPath::collection("v1", "Node", "")?, None).await?;
@@ -67,10 +67,10 @@ impl Objects {
     }
 }
 
-/// Describes a running cluster, so that nothing is to be done on it.
+/// Describes a running cluster so that the plan for the new file is empty.
 pub fn from_cluster(objects: &Objects, login: &Login) -> Draft {
     let mut draft = Draft::new("a running cluster".into());
-    // The file has it as it is.
+    // The version goes into the file unquoted, so keep only the characters that a version can have.
     let is_of_version = |c: &char| c.is_ascii_alphanumeric() || ".+-".contains(*c);
     (draft.exists, draft.kubernetes_version) =
         (true, objects.version.chars().filter(is_of_version).collect());
@@ -83,13 +83,13 @@ pub fn from_cluster(objects: &Objects, login: &Login) -> Draft {
     for node in &objects.nodes {
         add_node(node, login, &mut draft);
     }
-    // The file begins with the nodes on which the others depend.
+    // List the control-plane nodes first.
     draft.hosts.sort_by_key(|host| host.role != Role::ControlPlane);
     draft
 }
 
-/// Describes a running cluster by the file that one of its nodes has made of it. Of that, only what the cluster is like counts: not
-/// how this machine reaches hosts, nor which programs and files it uses.
+/// Describes a running cluster from the file that one of its nodes has generated. Takes only the state of the cluster
+/// from that file, and nothing that decides how this machine reaches hosts or which programs and files it uses.
 pub fn from_described(text: &str, login: &Login) -> Result<Draft, FleetError> {
     let path = Path::new("answer");
     let file = ClusterFile::parse(path, text)?;
@@ -100,7 +100,7 @@ pub fn from_described(text: &str, login: &Login) -> Result<Draft, FleetError> {
     for described in file.hosts {
         let address = described.ssh.address.filter(|address| address.parse::<IpAddr>().is_ok());
         if address.is_none() {
-            // Here, the name may be that of another machine.
+            // On this machine, the node's name may resolve to a different host.
             let name = &described.name;
             let message = format!(
                 "the cluster does not tell the IP address of {name}: make sure that `ssh {name}` leads there"
@@ -155,7 +155,7 @@ fn add_node(node: &Value, login: &Login, draft: &mut Draft) {
     });
 }
 
-/// `None`: those that a node of this role has without being told.
+/// Returns the permanent taints of a node, or `None` if they are the default for its role.
 fn taints(node: &Value, role: Role) -> Option<Vec<Taint>> {
     let all = node["spec"]["taints"].as_array().into_iter().flatten();
     let all = all.filter_map(|taint| {
@@ -172,7 +172,7 @@ fn taints(node: &Value, role: Role) -> Option<Vec<Taint>> {
     (!is_usual).then_some(lasting)
 }
 
-/// What a document says that kubeadm would not say by itself.
+/// Returns the part of a document that differs from kubeadm's defaults.
 fn unusual(document: &Value, version: &str) -> Option<Value> {
     let kind = document["kind"].as_str().filter(|kind| DOCUMENTS.contains(kind))?;
     let minor = version.parse::<cluster::api::version::KubernetesVersion>().map_or(u64::MAX, |it| it.minor);
@@ -191,7 +191,7 @@ fn unusual(document: &Value, version: &str) -> Option<Value> {
     Some(Value::Object(fields))
 }
 
-/// The parts of a value that another one does not have.
+/// Returns the parts of `value` that differ from `usual`.
 fn difference(value: &Value, usual: &Value) -> Option<Value> {
     match (value, usual) {
         (Value::Object(fields), Value::Object(usual)) => {
@@ -202,7 +202,7 @@ fn difference(value: &Value, usual: &Value) -> Option<Value> {
             let differing: Map<String, Value> = differing.collect();
             (!differing.is_empty()).then_some(Value::Object(differing))
         }
-        // Nothing is what is usual where nothing is written.
+        // An empty mapping is the same as a missing one.
         (Value::Object(fields), Value::Null) if fields.is_empty() => None,
         _ => (value != usual).then(|| value.clone()),
     }

@@ -1,5 +1,5 @@
-//! Arguments that name certificates and keys of the old cluster. The new one has its own, in another directory, and its
-//! components see no other.
+//! Rewrites arguments that name certificates and keys of the old cluster. The new cluster has its own in a different
+//! directory, which is the only one that its components can see.
 
 use std::path::Path;
 
@@ -11,8 +11,8 @@ use super::Draft;
 const COMPONENTS: [&str; 3] = ["apiServer", "controllerManager", "scheduler"];
 
 impl Draft {
-    /// Lets arguments name the files of the new cluster instead of those in `directory`. `place` tells where an argument stands in what
-    /// was read.
+    /// Rewrites the arguments that point into `directory` to name the files of the new cluster. `place` returns the
+    /// position of an argument in the source.
     pub(super) fn use_own_certificates(&mut self, directory: &str, place: &dyn Fn(&str) -> Option<String>) {
         let mut others = Vec::new();
         let cluster = self.kubeadm.iter_mut().find(|document| document["kind"] == "ClusterConfiguration");
@@ -43,7 +43,7 @@ impl Draft {
     }
 }
 
-/// Where a component has volumes that are told.
+/// Returns the mount paths of a component's extra volumes.
 fn mounts(component: &Value) -> Vec<String> {
     let volumes = component["extraVolumes"].as_array().into_iter().flatten();
     volumes.filter_map(|volume| Some(volume["mountPath"].as_str()?.to_owned())).collect()

@@ -1,4 +1,4 @@
-//! A document of another tool, of which nothing gets lost: what nobody has taken is told at the end.
+//! Reads a document of another tool and tracks which values were taken, so that all others can be reported at the end.
 
 use std::cell::RefCell;
 use std::collections::HashSet;
@@ -10,11 +10,11 @@ use yaml::{Node, Span, Value};
 
 use crate::document;
 
-/// A document, and what has been taken from it.
+/// A document, and the set of its values that were taken.
 pub(super) struct Foreign<'a> {
     path: &'a Path,
     pub root: &'a Node,
-    /// What changes nothing if it has this value, one path a line; `*`: whatever the value is.
+    /// The values that need no note, one path and value per line. `*` matches any value.
     defaults: &'static str,
     taken: RefCell<HashSet<*const Node>>,
 }
@@ -24,29 +24,29 @@ impl<'a> Foreign<'a> {
         Self { path, root, defaults, taken: RefCell::default() }
     }
 
-    /// Where something stands.
+    /// Formats a position in the file.
     pub fn place(&self, span: Span) -> String {
         document::place(self.path, span)
     }
 
-    /// Takes a field with all that is in it.
+    /// Returns a field, and marks it and everything in it as taken.
     pub fn take(&self, node: &'a Node, name: &str) -> Option<&'a Node> {
         let field = node.get(name)?;
         self.taken.borrow_mut().insert(field);
         Some(field).filter(|field| field.value != Value::Null)
     }
 
-    /// Takes everything that a value has.
+    /// Marks a value and everything in it as taken.
     pub fn take_all(&self, node: &'a Node) {
         self.taken.borrow_mut().insert(node);
     }
 
-    /// Takes a single value.
+    /// Takes a scalar field as text.
     pub fn text(&self, node: &'a Node, name: &str) -> Option<String> {
         text(&self.take(node, name)?.to_json())
     }
 
-    /// Where a name or a flag stands in a part of the document.
+    /// Returns the position of a name or flag within a part of the document.
     pub fn place_of(&self, part: &Node, word: &str) -> Option<String> {
         fn find(node: &Node, word: &str) -> Option<Span> {
             match &node.value {
@@ -60,7 +60,7 @@ impl<'a> Foreign<'a> {
         find(part, word).map(|span| self.place(span))
     }
 
-    /// What was not taken, each part as a whole.
+    /// Returns a note for each value that was not taken. A subtree of which nothing was taken gets a single note.
     pub fn rest(&self) -> Vec<Fault> {
         let mut rest = Vec::new();
         self.collect(self.root, "", &mut rest);
@@ -96,12 +96,12 @@ impl<'a> Foreign<'a> {
         }
     }
 
-    /// Whether somebody has taken this value, or all of which it is a part.
+    /// Whether this value was taken as a whole.
     pub fn is_taken(&self, node: &Node) -> bool {
         self.taken.borrow().contains(&std::ptr::from_ref(node))
     }
 
-    /// Whether something in it was taken, or says nothing.
+    /// Whether any part of this value was taken, or needs no note.
     fn has_settled(&self, node: &Node, path: &str) -> bool {
         let is_settled = |part: &Node, path: &str| {
             self.is_taken(part) || self.is_silent(path, part) || self.has_settled(part, path)
@@ -110,13 +110,13 @@ impl<'a> Foreign<'a> {
             Value::Mapping(fields) => {
                 fields.iter().any(|field| is_settled(&field.value, &format!("{path}.{}", field.key)))
             }
-            // Items of which nobody has taken anything have no equivalent as a whole, whatever they switch off.
+            // A list of which nothing was taken is reported as a whole, even if its items contain disabled settings.
             Value::Sequence(_) => self.has_taken(node),
             _ => false,
         }
     }
 
-    /// Whether something in it was taken.
+    /// Whether any part of this value was taken.
     fn has_taken(&self, node: &Node) -> bool {
         let is_taken = |part: &Node| self.is_taken(part) || self.has_taken(part);
         match &node.value {
@@ -126,7 +126,7 @@ impl<'a> Foreign<'a> {
         }
     }
 
-    /// Whether a value says what holds without it: a default, or that something is off.
+    /// Whether a value needs no note, because it is empty, a default, or disables something.
     pub fn is_silent(&self, path: &str, node: &Node) -> bool {
         let json = match &node.value {
             Value::Null | Value::Bool(false) => return true,
@@ -141,7 +141,7 @@ impl<'a> Foreign<'a> {
         if json.as_deref() == Some("") {
             return true;
         }
-        // The numbers of items don't count.
+        // The paths of the defaults have no list indexes.
         let path: String =
             path.split('[').map(|part| part.split_once(']').map_or(part, |(_, rest)| rest)).collect();
         let mut rows = self.defaults.lines().filter_map(|line| line.split_once('\t'));
@@ -149,7 +149,7 @@ impl<'a> Foreign<'a> {
     }
 }
 
-/// Whether a name or a flag stands somewhere in a value.
+/// Whether a name or flag occurs anywhere in a value.
 pub(super) fn mentions(value: &Json, word: &str) -> bool {
     match value {
         Json::String(text) => {
@@ -162,7 +162,7 @@ pub(super) fn mentions(value: &Json, word: &str) -> bool {
     }
 }
 
-/// A single value as text: other tools take `22` and `"22"` for the same.
+/// Returns a scalar as text, because other tools treat `22` and `"22"` alike.
 pub(super) fn text(value: &Json) -> Option<String> {
     match value {
         Json::String(text) => Some(text.clone()),
@@ -171,7 +171,7 @@ pub(super) fn text(value: &Json) -> Option<String> {
     }
 }
 
-/// A single value as it is written, since `1.30` would otherwise be the number 1.3.
+/// Returns a scalar as written in the source, because `1.30` would otherwise become the number 1.3.
 pub(super) fn written(source: &str, node: &Node) -> String {
     let line = source.lines().nth(node.span.line.saturating_sub(1)).unwrap_or_default();
     let rest: String = line.chars().skip(node.span.column.saturating_sub(1)).collect();

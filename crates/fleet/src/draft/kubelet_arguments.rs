@@ -1,23 +1,23 @@
-//! Arguments of the kubelet that other tools pass on, as fields of a host.
+//! Converts the kubelet arguments of other tools into fields of a host.
 
 use crate::file::{Argument, Effect, HostSpec, Taint, label_fault};
 
 use super::add_taints;
 
-/// What becomes of an argument.
+/// The result of adding an argument.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
-    /// The host has it.
+    /// The argument was added to the host.
     Taken,
-    /// The node has this name.
+    /// The argument sets the node name, which is left to the caller.
     Name(String),
-    /// It cannot be understood.
+    /// The value cannot be parsed.
     Refused,
-    /// A node cannot give itself some of these labels, for these reasons. It has the others.
+    /// A node cannot set some of the labels itself, for these reasons. The other labels were added.
     Labels(Vec<String>),
 }
 
-/// Gives an argument to a host. Some have a field of their own.
+/// Adds a kubelet argument to a host. Some arguments go into a dedicated field.
 pub(super) fn add(name: &str, value: &str, host: &mut HostSpec) -> Outcome {
     match name.trim_start_matches('-') {
         "node-ip" => match value.split(',').next().map(str::parse) {
@@ -32,7 +32,7 @@ pub(super) fn add(name: &str, value: &str, host: &mut HostSpec) -> Outcome {
         "register-with-taints" => {}
         "hostname-override" => return Outcome::Name(value.to_owned()),
         name => {
-            // Of two, the later one counts.
+            // If an argument is repeated, the last value wins.
             host.kubelet_extra_args.retain(|argument| argument.name != name);
             host.kubelet_extra_args.push(Argument { name: name.into(), value: value.into() });
         }
@@ -44,7 +44,7 @@ fn items(list: &str) -> impl Iterator<Item = &str> {
     list.split(',').map(str::trim).filter(|item| !item.is_empty())
 }
 
-/// Adds `a=b,c=d`. Returns why a node cannot have some of these labels.
+/// Adds labels written as `a=b,c=d`. Returns the reason for each label that a node cannot have.
 pub(super) fn add_labels(list: &str, host: &mut HostSpec) -> Vec<String> {
     let mut refused = Vec::new();
     for (key, value) in items(list).map(|item| item.split_once('=').unwrap_or((item, ""))) {
@@ -58,13 +58,13 @@ pub(super) fn add_labels(list: &str, host: &mut HostSpec) -> Vec<String> {
     refused
 }
 
-/// Adds `a=b:NoSchedule,c:NoExecute`. Returns whether all of them can be understood.
+/// Adds taints written as `a=b:NoSchedule,c:NoExecute`. Returns whether all of them could be parsed.
 pub(super) fn add_taint_list(list: &str, host: &mut HostSpec) -> bool {
     add_taints(host, items(list).filter_map(taint));
     items(list).all(|item| taint(item).is_some())
 }
 
-/// `key=value:NoSchedule`, as `kubectl taint` takes it.
+/// Parses a taint in the form of `kubectl taint`: `key=value:NoSchedule`.
 pub(super) fn taint(text: &str) -> Option<Taint> {
     let (name, effect) = text.rsplit_once(':')?;
     let (key, value) = name.split_once('=').unwrap_or((name, ""));

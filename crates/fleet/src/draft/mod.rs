@@ -1,6 +1,7 @@
-//! Files for clusters that are described elsewhere: by a list of addresses, by the cluster itself, or by another tool.
+//! Generates a cluster file from a list of addresses, a running cluster, or the files of another tool.
 //!
-//! Each source becomes a [`Draft`], and a draft becomes a file with comments. What has no equivalent becomes a note.
+//! Each source becomes a [`Draft`], and a draft becomes a file with comments. A setting without an equivalent becomes a
+//! note.
 
 mod addresses;
 mod adoption;
@@ -29,34 +30,34 @@ pub use k0sctl::from_k0sctl;
 pub use kubespray::from_kubespray;
 pub use render::item;
 
-/// What is told of a host that another tool reaches without SSH, because it runs there.
+/// The note for a host that another tool reaches without SSH, because the tool runs on that host.
 const RUNS_HERE: &str = "this host is the machine itself, which must be reached over SSH, too; write its address instead of localhost";
 
-/// What is told of a virtual address that something else has given to hosts.
+/// Returns the note for a virtual address that other software provided in the old cluster.
 fn without_holder(address: &str) -> String {
     format!(
         "no host has this virtual address yet; to let the control-plane nodes share it, write endpoint: {{virtualAddress: {address}}}"
     )
 }
 
-/// A cluster on its way into a file.
+/// The description of a cluster, before it is written as a file.
 #[derive(Clone, Debug)]
 pub struct Draft {
-    /// What it was made from, for the first line of the file.
+    /// The source of the draft, for the first line of the file.
     pub origin: String,
-    /// Whether the cluster exists.
+    /// Whether the cluster is already running.
     pub exists: bool,
-    /// `v1.37.0`.
+    /// The Kubernetes version, such as `v1.37.0`.
     pub kubernetes_version: String,
-    /// Where all API servers are reached; `None`: nothing is known that leads to all.
+    /// The control-plane endpoint, or `None` if the source has none.
     pub endpoint: Option<String>,
     /// The Pod network to install.
     pub network: Option<String>,
-    /// Documents of kubeadm for all nodes.
+    /// The kubeadm documents with the settings for all nodes.
     pub kubeadm: Vec<Value>,
-    /// The machines.
+    /// The hosts, in the order in which the file lists them.
     pub hosts: Vec<HostSpec>,
-    /// What somebody should know, such as settings without an equivalent, each with its place.
+    /// Notes for the user, such as settings without an equivalent, each with its position in the source.
     pub notes: Vec<Fault>,
 }
 
@@ -78,7 +79,7 @@ impl Draft {
         self.notes.push(Fault { place, message: message.into(), suggestion: None });
     }
 
-    /// The name of a new node: the wanted one, as near as Kubernetes allows, or a number.
+    /// Returns a valid, unused node name: as close to `wanted` as Kubernetes allows, or else a numbered one.
     fn name(&mut self, wanted: Option<&str>, role: Role, place: Option<String>) -> String {
         let start = if role == Role::ControlPlane { "cp" } else { "w" };
         let number = self.hosts.iter().filter(|host| host.role == role).count() + 1;
@@ -93,7 +94,7 @@ impl Draft {
         name
     }
 
-    /// Takes a version as other tools write it, if this program can install it.
+    /// Sets the Kubernetes version from another tool's notation, if this program can install it.
     fn take_version(&mut self, text: &str, place: Option<String>) {
         let plain = text.trim_start_matches('v').split('+').next().unwrap_or_default();
         let version = format!("v{plain}").parse::<cluster::api::version::KubernetesVersion>();
@@ -119,7 +120,7 @@ impl Draft {
         }
     }
 
-    /// The document of a kind, made if there is none.
+    /// Returns the document of this kind, and creates it if it does not exist.
     fn document(&mut self, kind: &str) -> Option<&mut Value> {
         let api_version = match kind {
             "ClusterConfiguration" => "kubeadm.k8s.io/v1beta4",
@@ -155,7 +156,7 @@ impl Draft {
         *place = Value::Array(all);
     }
 
-    /// Sets how kube-proxy works.
+    /// Sets the mode of kube-proxy, with a note if it is deprecated.
     fn set_proxy_mode(&mut self, mode: &Value, place: Option<String>) {
         if mode == "ipvs" {
             let message = "the mode ipvs of kube-proxy is deprecated, and later releases don't have it; others are iptables and nftables";
@@ -169,7 +170,7 @@ impl Draft {
     }
 }
 
-/// Adds taints to those that the host has without being told: other tools add, and kubeadm replaces.
+/// Adds taints and keeps the host's default taint. Other tools add to the default, while kubeadm replaces it.
 fn add_taints(host: &mut HostSpec, taints: impl IntoIterator<Item = Taint>) {
     let usual = (host.role == Role::ControlPlane).then(|| Taint {
         key: CONTROL_PLANE_LABEL.into(),
@@ -182,7 +183,7 @@ fn add_taints(host: &mut HostSpec, taints: impl IntoIterator<Item = Taint>) {
     }
 }
 
-/// A host of which only the name is known.
+/// Returns a host with only a name and a role.
 fn host(name: impl Into<String>, role: Role) -> HostSpec {
     HostSpec { name: name.into(), role, ..HostSpec::default() }
 }

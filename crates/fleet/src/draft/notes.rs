@@ -1,13 +1,13 @@
-//! Notes for somebody who uses a new file: the fewer, the sooner one is read that matters.
+//! Condenses the notes of a draft, so that the important ones are easier to find.
 
 use std::collections::BTreeMap;
 
 use host::diagnostic::Fault;
 
-/// So many lines are named beside the first.
+/// At most this many further lines are named in a merged note.
 const MOST: usize = 8;
 
-/// Tells once what is said of several lines of a file, such as those of hosts that are alike.
+/// Merges notes that say the same about several lines of one file, such as those of similar hosts.
 pub(super) fn condense(notes: &mut Vec<Fault>) {
     let mut known: BTreeMap<(String, String), usize> = BTreeMap::new();
     let mut lines: Vec<Vec<usize>> = Vec::new();
@@ -36,7 +36,7 @@ pub(super) fn condense(notes: &mut Vec<Fault>) {
     }
 }
 
-/// `hosts:12:3` in its parts.
+/// Splits a position such as `hosts:12:3` into the file and the numbers.
 pub(super) fn position(place: &str) -> (String, Vec<usize>) {
     let (mut file, mut numbers) = (place, Vec::new());
     while let Some((rest, Ok(number))) = file.rsplit_once(':').map(|(rest, number)| (rest, number.parse())) {
@@ -46,7 +46,7 @@ pub(super) fn position(place: &str) -> (String, Vec<usize>) {
     (file.to_owned(), numbers)
 }
 
-/// `hosts[3].hooks` is what `hosts[4].hooks` is.
+/// Removes list indexes, so that `hosts[3].hooks` and `hosts[4].hooks` compare equal.
 fn without_numbers(message: &str) -> String {
     message
         .split('[')

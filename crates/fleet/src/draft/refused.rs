@@ -1,5 +1,5 @@
-//! What the components of the new cluster would refuse. Other tools install other versions, which take other settings. Here, it is left out,
-//! and named in a note: `cluster plan` accepts what `cluster init` writes.
+//! Removes the settings that the components of the new cluster would reject. Other tools install other versions, which
+//! accept other settings. Each removal gets a note, and `cluster plan` accepts what `cluster init` writes.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -15,14 +15,14 @@ use crate::file::ClusterFile;
 
 const CLUSTER: &str = "ClusterConfiguration";
 const KUBELET: &str = "kubelet";
-/// Parts of `ClusterConfiguration` with arguments, and who gets them.
+/// The argument lists in `ClusterConfiguration`, each with the program that gets it.
 const PROGRAMS: [(&str, &str); 4] = [
     ("/apiServer/extraArgs", "kube-apiserver"),
     ("/controllerManager/extraArgs", "kube-controller-manager"),
     ("/scheduler/extraArgs", "kube-scheduler"),
     ("/etcd/local/extraArgs", "etcd"),
 ];
-/// Other documents with feature gates.
+/// The other kinds of documents that have feature gates.
 const GATED: [&str; 2] = ["KubeletConfiguration", "KubeProxyConfiguration"];
 const GATES: &str = "feature-gates";
 const PLUGINS: [&str; 2] = ["enable-admission-plugins", "disable-admission-plugins"];
@@ -35,16 +35,16 @@ const USELESS: [(&str, &str, &str, &str); 1] = [(
 )];
 /// `kube-controller-manager` has no cloud providers of its own any more.
 const CLOUDS: (&str, &str, [&str; 2]) = ("kube-controller-manager", "cloud-provider", ["", "external"]);
-/// A file has fewer mistakes.
+/// The limit on the number of malformed fields that are removed. No real file has that many.
 const MOST: usize = 100;
 
-/// Judges settings for one version of Kubernetes, and collects what is left out.
+/// Checks settings against one Kubernetes version, and collects those that are removed.
 struct Judge<'a> {
     minor: u64,
     version: &'a str,
-    /// The version of etcd is one whose arguments are known.
+    /// Whether the arguments of this etcd version are known.
     knows_etcd: bool,
-    /// What is left out, by its name, and why.
+    /// The name of each removed setting, with the note about it.
     refused: BTreeSet<(String, String)>,
 }
 
@@ -53,7 +53,7 @@ impl Judge<'_> {
         self.refused.insert((name.to_owned(), reason));
     }
 
-    /// Whether a feature gate can have a value.
+    /// Whether a feature gate accepts this value. Records a note if it does not.
     fn takes_gate(&mut self, name: &str, value: bool) -> bool {
         let is_taken = refuses_gate(self.minor, name, value).is_none();
         if !is_taken {
@@ -66,7 +66,7 @@ impl Judge<'_> {
         is_taken
     }
 
-    /// The value that an argument of a program can have; `None`: it is left out.
+    /// Returns the value that an argument can keep, or `None` if the argument is removed.
     fn argument(&mut self, program: &str, name: &str, value: &str) -> Option<String> {
         let is_known = program == "etcd" && !self.knows_etcd || takes_argument(program, self.minor, name);
         if !is_known {
@@ -93,7 +93,7 @@ impl Judge<'_> {
         }
         let mut takes = |item: &str| match item.split_once('=') {
             Some((gate, value)) if name == GATES => {
-                // What is no truth value is told by `plan`.
+                // A value that is not a boolean stays, and `plan` reports it.
                 value.trim().to_lowercase().parse().map_or(true, |value| self.takes_gate(gate.trim(), value))
             }
             _ if PLUGINS.contains(&name) => {
@@ -115,7 +115,7 @@ impl Judge<'_> {
         (!left.is_empty()).then(|| left.join(","))
     }
 
-    /// Arguments as documents of kubeadm have them.
+    /// Filters a list of arguments in the form of kubeadm's `extraArgs`.
     fn arguments(&mut self, program: &str, arguments: &mut Vec<Value>) {
         arguments.retain_mut(|argument| {
             let text = |field: &str| argument[field].as_str().unwrap_or_default().to_owned();
@@ -126,7 +126,7 @@ impl Judge<'_> {
         });
     }
 
-    /// Leaves out how users sign in if an argument is missing that all others need.
+    /// Removes all `oidc-*` arguments if one that the others require is missing.
     fn sign_in(&mut self, arguments: &mut Vec<Value>) {
         let text = |argument: &Value, field: &str| argument[field].as_str().unwrap_or_default().to_owned();
         let all: Vec<_> = arguments.iter().map(|it| (text(it, "name"), text(it, "value"))).collect();
@@ -145,7 +145,7 @@ impl Judge<'_> {
 }
 
 impl Draft {
-    /// Leaves out what components would refuse. `place` tells where a name stands in what was read.
+    /// Removes the settings that components would reject. `place` returns the position of a name in the source.
     pub(super) fn leave_out_refused(&mut self, place: &dyn Fn(&str) -> Option<String>) {
         let version = self.kubernetes_version.clone();
         let minor = version.parse().map_or(u64::MAX, |version: KubernetesVersion| version.minor);
@@ -177,11 +177,11 @@ impl Draft {
         }
         self.leave_out_misshapen(release, place);
         self.kubeadm.iter_mut().for_each(prune);
-        // A document that says nothing but what it is.
+        // Drop the documents that have only `apiVersion` and `kind` left.
         self.kubeadm.retain(|document| document.as_object().is_none_or(|fields| fields.len() > 2));
     }
 
-    /// Leaves out fields that do not exist, or have values of another type.
+    /// Removes unknown fields, and fields with values of the wrong type.
     fn leave_out_misshapen(&mut self, release: &'static Release, place: &dyn Fn(&str) -> Option<String>) {
         let path = Path::new("new");
         for _ in 0..MOST {
@@ -208,7 +208,7 @@ impl Draft {
     }
 }
 
-/// Removes the field that stands at a line and a column, and returns its name.
+/// Removes the field at this line and column, and returns its name.
 fn remove(node: &Node, value: &mut Value, place: (usize, usize)) -> Option<String> {
     match (&node.value, value) {
         (yaml::Value::Sequence(items), Value::Array(values)) => {
@@ -223,7 +223,7 @@ fn remove(node: &Node, value: &mut Value, place: (usize, usize)) -> Option<Strin
     }
 }
 
-/// Removes what has become empty.
+/// Removes the fields in `EMPTIED` that have become empty.
 fn prune(value: &mut Value) {
     if let Value::Object(fields) = value {
         fields.values_mut().for_each(prune);
@@ -236,7 +236,7 @@ fn prune(value: &mut Value) {
     }
 }
 
-/// What can become empty here. Elsewhere, an empty value may say something.
+/// The fields that this module can leave empty. In other fields, an empty value may have a meaning.
 const EMPTIED: [&str; 8] =
     ["apiServer", "controllerManager", "etcd", "extraArgs", "featureGates", "local", "scheduler", "proxy"];
 

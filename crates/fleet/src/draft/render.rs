@@ -1,4 +1,4 @@
-//! A draft as a file, with comments for somebody who has never seen one.
+//! Writes a draft as a cluster file, with comments for a first-time user.
 
 use serde_json::{Map, Value, json};
 
@@ -6,7 +6,7 @@ use super::Draft;
 use crate::file::{API_VERSION, Endpoint, HostSpec, KIND, PROXY, Role, Ssh, State};
 
 impl Draft {
-    /// The file. `bundle` is what `bundle create` calls a bundle of this version.
+    /// Returns the text of the file. `bundle` is the default file name of a bundle of this version.
     pub fn to_yaml(&self, bundle: &str) -> String {
         let origin = self.origin.replace(char::is_control, " ");
         let mut file = format!("# A Kubernetes cluster, described from {origin}.\n");
@@ -71,7 +71,7 @@ impl Draft {
     }
 }
 
-/// A host as it stands in the list of a file, with the fields that say something.
+/// Formats a host as an item of the `hosts` list, without the fields that have default values.
 pub fn item(host: &HostSpec) -> String {
     let text = |text: &Option<String>| text.as_ref().map(|text| json!(text));
     let listed = |value: Value, is_empty: bool| (!is_empty).then_some(value);
@@ -102,7 +102,7 @@ fn ssh(ssh: &Ssh) -> Option<Value> {
     (!fields.is_empty()).then_some(Value::Object(fields))
 }
 
-/// A value on one line.
+/// Formats a value in YAML's flow style, on one line.
 fn flow(value: &Value) -> String {
     match value {
         Value::Array(items) => format!("[{}]", items.iter().map(flow).collect::<Vec<_>>().join(", ")),
@@ -115,11 +115,11 @@ fn flow(value: &Value) -> String {
     }
 }
 
-/// A text as YAML, in quotes where it would otherwise be something else.
+/// Formats a string as YAML, with quotes if it would otherwise be parsed as something else.
 fn scalar(text: &str) -> String {
     let plain = yaml::to_string(&json!(text));
     let plain = plain.trim_end();
-    // JSON is YAML, too, also on one line.
+    // A JSON string is valid YAML, also in flow style.
     if plain != text || text.contains([',', '[', ']', '{', '}']) {
         json!(text).to_string()
     } else {

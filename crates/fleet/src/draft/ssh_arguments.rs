@@ -1,8 +1,8 @@
-//! Arguments of `ssh` that other tools are given for it.
+//! Converts the `ssh` arguments in the configuration of other tools.
 
 use crate::file::Ssh;
 
-/// Flags with a value, and the option of ssh_config(5) that says the same. Without one, there is no equivalent.
+/// The flags that take a value, each with the equivalent option of ssh_config(5), or `None` if there is none.
 const VALUES: [(char, Option<&str>); 18] = [
     ('B', Some("BindInterface")),
     ('b', Some("BindAddress")),
@@ -23,7 +23,7 @@ const VALUES: [(char, Option<&str>); 18] = [
     ('S', Some("ControlPath")),
     ('W', None),
 ];
-/// Flags that stand for an option and its value. Others only change what `ssh` says.
+/// The flags without a value that stand for an option and its value. The others only change the output of `ssh`.
 const SWITCHES: [(char, &str, &str); 5] = [
     ('4', "AddressFamily", "inet"),
     ('6', "AddressFamily", "inet6"),
@@ -31,7 +31,7 @@ const SWITCHES: [(char, &str, &str); 5] = [
     ('C', "Compression", "yes"),
     ('K', "GSSAPIAuthentication", "yes"),
 ];
-/// Options with which a tool keeps connections open, and runs without a question. This program does so itself.
+/// The options that keep connections open and suppress prompts. They are dropped, because this program sets its own.
 const OWN: [&str; 9] = [
     "BatchMode",
     "ControlMaster",
@@ -44,8 +44,8 @@ const OWN: [&str; 9] = [
     "ServerAliveInterval",
 ];
 
-/// Adds what the arguments say to a connection. What it says already stays, since `ssh` takes the first of several values.
-/// Returns the flags that have no equivalent.
+/// Adds arguments to the SSH settings. Existing values stay, because `ssh` uses the first of several values. Returns
+/// the flags that have no equivalent.
 pub(super) fn add(arguments: &[String], ssh: &mut Ssh) -> Vec<String> {
     let mut lost = Vec::new();
     let mut arguments = arguments.iter();
@@ -79,7 +79,7 @@ pub(super) fn add(arguments: &[String], ssh: &mut Ssh) -> Vec<String> {
     lost
 }
 
-/// `Port=22`, or `Port 22`, as `ssh` takes both.
+/// Splits an option into name and value. `ssh` accepts both `Port=22` and `Port 22`.
 fn option(text: &str) -> (&str, &str) {
     let text = text.trim();
     let end = text.find(|c: char| c == '=' || c.is_whitespace()).unwrap_or(text.len());
@@ -88,7 +88,7 @@ fn option(text: &str) -> (&str, &str) {
     (name, value.strip_prefix('=').unwrap_or(value).trim_start())
 }
 
-/// Sets an option of ssh_config(5), in the field that there is for it.
+/// Sets an option of ssh_config(5), in its dedicated field if it has one.
 pub(super) fn set(name: &str, value: &str, ssh: &mut Ssh) {
     let is = |known: &str| name.eq_ignore_ascii_case(known);
     if value.is_empty() || OWN.iter().any(|own| is(own)) {
@@ -112,12 +112,12 @@ pub(super) fn set(name: &str, value: &str, ssh: &mut Ssh) {
     field.get_or_insert_with(|| value.to_owned());
 }
 
-/// A host through which others are reached: `[user@]host[:port]`.
+/// Formats a jump host: `[user@]host[:port]`.
 pub(super) fn jump(user: Option<&str>, address: &str, port: Option<&str>) -> String {
     let user = user.map(|user| format!("{user}@")).unwrap_or_default();
     match port.filter(|port| *port != "22") {
         Some(port) => format!("{user}{}", cluster::api::endpoint::join_host_port(address, port)),
-        // Without brackets, the end of an IPv6 address would be a port.
+        // Without brackets, the end of an IPv6 address would be read as a port.
         None if address.contains(':') => format!("{user}[{address}]"),
         None => format!("{user}{address}"),
     }

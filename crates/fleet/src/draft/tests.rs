@@ -5,7 +5,7 @@ use serde_json::json;
 use super::*;
 use crate::file::{ClusterFile, Endpoint, Ssh};
 
-/// Whatever a draft was made from, its file is good, and says what the draft says.
+/// Parses the file of a draft, and checks that it is valid and matches the draft.
 #[track_caller]
 pub(super) fn read_back(draft: &Draft) -> ClusterFile {
     let text = draft.to_yaml("k.bundle");

@@ -1,14 +1,14 @@
-//! Lines as shells split them, and Python's `shlex`, with which Ansible reads them.
+//! Splits lines into words, as shells do and as Python's `shlex` does for Ansible.
 
-/// What stands between words.
+/// The characters that separate words.
 const BLANKS: [char; 4] = [' ', '\t', '\r', '\n'];
 
-/// The words of a line; `None`: a quote is not closed.
+/// Splits a line into words. Returns `None` if a quote is not closed.
 pub(super) fn words(line: &str) -> Option<Vec<String>> {
     split(line, None)
 }
 
-/// The words of a line up to a comment, which begins wherever its sign is not quoted, even within a word.
+/// Splits a line into words, up to a comment. A comment starts at any unquoted `sign`, even within a word.
 pub(super) fn words_before_comment(line: &str, sign: char) -> Option<Vec<String>> {
     split(line, Some(sign))
 }

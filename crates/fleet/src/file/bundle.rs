@@ -1,4 +1,4 @@
-//! The bundles that the file names.
+//! The bundles that the cluster file names.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,15 +17,15 @@ use super::ClusterFile;
 use super::described::Described;
 use crate::FleetError;
 
-/// A file that `bundle create` has made.
+/// A file that `bundle create` has written.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(from = "String")]
 pub struct Bundle {
-    /// As the cluster file has it.
+    /// The name as written in the cluster file.
     pub name: String,
-    /// Where it is on this machine.
+    /// The path on this machine.
     pub path: PathBuf,
-    /// What it says of itself, or why that cannot be read. Only hosts that get it need it.
+    /// The summary of the manifest, or why it cannot be read. An unreadable bundle is an error only if a host needs it.
     pub contents: Result<BundleContents, String>,
 }
 
@@ -40,7 +40,7 @@ impl From<String> for Bundle {
 pub struct Bundles(pub Vec<Bundle>);
 
 impl Bundles {
-    /// The bundle for a processor. If there is none, it may be one that cannot be read.
+    /// Returns the bundle for a processor. If none matches, returns an unreadable bundle, which might be the right one.
     pub fn for_processor(&self, processor: &str) -> Option<&Bundle> {
         let fits = |bundle: &&Bundle| bundle.contents.as_ref().is_ok_and(|it| it.architecture == processor);
         self.0.iter().find(fits).or_else(|| self.0.iter().find(|bundle| bundle.contents.is_err()))
@@ -80,7 +80,8 @@ impl Described for Bundles {
 }
 
 impl ClusterFile {
-    /// Finds the bundles beside the file, and reads their manifests. Refuses two between which a host could not choose.
+    /// Resolves the bundle paths relative to the cluster file and reads their manifests. Rejects two bundles for the
+    /// same processor.
     pub fn read_bundles(&mut self, path: &Path, host: &dyn Observe) -> Result<(), FleetError> {
         for bundle in self.bundle.0.iter_mut().chain(&mut self.upgrade_through) {
             bundle.path = path.parent().unwrap_or(Path::new(".")).join(&bundle.name);
@@ -102,7 +103,7 @@ impl ClusterFile {
         Ok(())
     }
 
-    /// What the bundle for a processor has, if it is one of the file's Kubernetes version.
+    /// Returns the contents of the bundle for a processor, if it has the Kubernetes version of the cluster file.
     pub(crate) fn bundle_contents(&self, processor: &str) -> Option<BundleContents> {
         let contents = self.bundle.for_processor(processor)?.contents.as_ref().ok()?;
         (contents.version == self.kubernetes_version).then(|| contents.clone())

@@ -1,4 +1,4 @@
-//! Types that read the file and describe it, from the same lines.
+//! Generates both the parser and the description (schema and reference page) of the cluster file from one declaration.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -10,12 +10,12 @@ use serde_json::{Map, Value, json};
 use super::Bundle;
 use crate::patches::Patches;
 
-/// Something that can stand in the file.
+/// A type that can appear in the cluster file.
 pub trait Described {
-    /// Its JSON Schema.
+    /// Returns the JSON Schema of the type.
     fn schema() -> Value;
 
-    /// Its fields, or those of its items.
+    /// Returns the fields of the type or, for a collection, of its items.
     fn fields() -> Vec<Field> {
         Vec::new()
     }
@@ -32,7 +32,7 @@ pub enum Changes {
 }
 
 impl Changes {
-    /// Each with its word and its meaning.
+    /// Every variant with its label and explanation for the reference page.
     pub const ALL: [(Self, &str, &str); 5] = [
         (
             Self::Fixed,
@@ -57,20 +57,20 @@ impl Changes {
 /// A field of an object.
 #[derive(Clone, Debug)]
 pub struct Field {
-    /// As the file has it.
+    /// The name as written in the file.
     pub name: String,
     pub meaning: &'static str,
     pub is_required: bool,
     pub changes: Changes,
-    /// What is done at a change, or how to make one.
+    /// What happens when the field changes, or how to change it.
     pub how: &'static str,
-    /// That of its value.
+    /// The JSON Schema of the field's value.
     pub schema: Value,
     pub parts: Vec<Field>,
 }
 
-/// Declares an object of the file. Each field needs `#[changes(..)]` with one of [`Changes`], and after it, optionally, the details. Fields
-/// with `#[serde(default)]` can be left out.
+/// Declares an object of the cluster file. Each field needs `#[changes(..)]` with a variant of [`Changes`], optionally
+/// followed by details. Fields with `#[serde(default)]` are optional.
 macro_rules! described {
     (
         $(#[$meta:meta])*
@@ -132,12 +132,12 @@ pub(super) fn object(fields: Vec<Field>) -> Value {
     json!({ "type": "object", "properties": properties, "required": required, "additionalProperties": false })
 }
 
-/// One of a few words.
+/// Returns the schema of an enumeration.
 pub(super) fn choice<T: Serialize>(words: &[T]) -> Value {
     json!({ "enum": words })
 }
 
-/// As serde does it.
+/// Converts a field name as serde's `rename_all = "camelCase"` does.
 pub(super) fn camel_case(name: &str) -> String {
     let mut words = name.split('_');
     let first = words.next().unwrap_or_default().to_owned();
@@ -177,21 +177,21 @@ impl Described for GoDuration {
     }
 }
 
-/// A directory.
+/// Patches are written as the path of a directory.
 impl Described for Patches {
     fn schema() -> Value {
         String::schema()
     }
 }
 
-/// A file.
+/// A bundle is written as the path of a file.
 impl Described for Bundle {
     fn schema() -> Value {
         String::schema()
     }
 }
 
-/// A document of another API.
+/// An untyped value is a document of another API.
 impl Described for Value {
     fn schema() -> Value {
         json!({ "type": "object" })

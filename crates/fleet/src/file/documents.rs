@@ -1,5 +1,5 @@
-//! The documents of kubeadm in the file. They are read here as `init` reads them on a host, so that a mistake is told with its line in
-//! the file, and before anything is changed.
+//! Validates the kubeadm documents in the cluster file. They are read as `init` reads them on a host, so that a mistake
+//! is reported with its line, and before anything is changed.
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -28,22 +28,22 @@ use super::described::Described;
 use super::{ClusterFile, HostSpec, Role, State, groups};
 use crate::{FleetError, document};
 
-/// The API of the documents that are added here.
+/// The API version of the documents that this module adds.
 const API_VERSION: &str = "kubeadm.k8s.io/v1beta4";
 const CLUSTER: &str = "ClusterConfiguration";
-/// Stands for the address that the first host will find on itself.
+/// A placeholder for the address that the first host will detect.
 const OWN_ADDRESS: &str = "192.0.2.1";
 
-/// Documents of kubeadm, and what is wrong with them.
+/// The kubeadm documents of the cluster file, and their faults.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(from = "Vec<Json>")]
 pub struct KubeadmDocuments {
     all: Vec<Json>,
-    /// What `init` would refuse. A cluster that runs may have been made with it all the same.
+    /// The faults that `init` would reject. A running cluster may have been created with them anyway.
     faults: Vec<Fault>,
-    /// Fields that do not exist, or have values of another type.
+    /// Unknown fields, and values of the wrong type.
     misshapen: Vec<Fault>,
-    /// Arguments with which the kubelet of a host would not start, by the host's name. A node that runs may have them all the same.
+    /// The arguments that would keep a host's kubelet from starting, by host name. A running node may have them anyway.
     refused: BTreeMap<String, Vec<Fault>>,
 }
 
@@ -61,7 +61,7 @@ impl Deref for KubeadmDocuments {
     }
 }
 
-/// They are compared by what they say.
+/// Compares only the documents, not the faults.
 impl<T> PartialEq<T> for KubeadmDocuments
 where
     Vec<Json>: PartialEq<T>,
@@ -78,7 +78,7 @@ impl Described for KubeadmDocuments {
 }
 
 impl ClusterFile {
-    /// Looks for what is wrong with the documents of kubeadm, and with what they get from other fields.
+    /// Validates the kubeadm documents and the values that they get from other fields, and stores the faults.
     pub fn read_documents(
         &mut self,
         path: &Path,
@@ -105,30 +105,31 @@ impl ClusterFile {
         self.kubeadm.refused = self.refused_arguments(path, &root, host);
         let network = self.find_network(path, &root, host);
         self.kubeadm.faults.extend(network);
-        // A cluster that runs has its settings in the newest version, whatever the file has.
+        // Accept old API versions here: a running cluster stores its settings in the newest version, whatever the file
+        // uses.
         let policy = Policy { old: Old::Read, ..policy(release) };
         let read = InitDraft::load(&documents, policy, &mut Vec::new());
         self.kubeadm.misshapen = read.err().map(|e| e.faults()).unwrap_or_default();
         Ok(())
     }
 
-    /// What is wrong with the shape of the documents, each with its place: fields that do not exist, or have values of another type.
+    /// Returns the unknown fields and wrongly typed values in the documents, each with its position.
     pub(crate) fn misshapen(&self, path: &Path, root: &Node, release: &'static Release) -> Vec<Fault> {
         let read = InitDraft::load(&self.documents(path, root), policy(release), &mut Vec::new());
         read.err().map(|e| e.faults()).unwrap_or_default()
     }
 
-    /// Refuses settings with which no cluster can be made.
+    /// Fails if no cluster can be created with these settings.
     pub fn check_new_cluster(&self, path: &Path) -> Result<(), FleetError> {
         let hosts = self.hosts.iter().filter(|host| host.state == State::Present);
         refuse(path, &[self.kubeadm.faults.clone(), self.refused_by(hosts)].concat())
     }
 
-    /// Why the kubelets of these hosts would not start.
+    /// Returns the faults that would keep the kubelets of these hosts from starting.
     pub(crate) fn refused_by<'a>(&self, hosts: impl Iterator<Item = &'a HostSpec>) -> Vec<Fault> {
         let mut faults = Vec::new();
         for fault in hosts.filter_map(|host| self.kubeadm.refused.get(&host.name)).flatten() {
-            // Several hosts can have it from one group.
+            // Several hosts can inherit the same fault from a group.
             if !faults.contains(fault) {
                 faults.push(fault.clone());
             }
@@ -136,12 +137,13 @@ impl ClusterFile {
         faults
     }
 
-    /// Refuses documents that no cluster can take over.
+    /// Fails if the documents are malformed, and so cannot be applied to a running cluster either.
     pub fn check_new_settings(&self, path: &Path) -> Result<(), FleetError> {
         refuse(path, &self.kubeadm.misshapen)
     }
 
-    /// The documents with which the first host creates the cluster. What comes from another field has its place.
+    /// Returns the documents with which the first host creates the cluster. A value from another field keeps the
+    /// position of that field.
     fn documents(&self, path: &Path, root: &Node) -> Documents {
         let given = match root.get("kubeadm").map(|all| &all.value) {
             Some(Value::Sequence(all)) => all.clone(),
@@ -151,7 +153,7 @@ impl ClusterFile {
         if !all.iter().any(|document| document.gvk.kind == CLUSTER) {
             all.push(document_of(node(&json!({ "apiVersion": API_VERSION, "kind": CLUSTER }), root.span)));
         }
-        // A wrong endpoint is told apart from the documents.
+        // An invalid endpoint is left out, because it is reported separately.
         let endpoint = self.endpoint_address().filter(|endpoint| parse_host_port(endpoint).is_ok());
         let place = root.get("endpoint").map_or(root.span, |endpoint| endpoint.span);
         let endpoint = endpoint.map(|endpoint| node(&json!(endpoint), place));
@@ -179,7 +181,7 @@ impl ClusterFile {
         Documents { source: path.display().to_string(), documents: all }
     }
 
-    /// Reads them as `init` does, and returns why no host could make a working cluster of them.
+    /// Reads the documents as `init` does, and returns the reasons why they cannot work on any host.
     fn interpret(
         &self,
         documents: &Documents,
@@ -199,12 +201,12 @@ impl ClusterFile {
             discovery_file_exists: false,
         };
         let mut config = draft.complete(&facts, &mut Vec::new())?.into_internal()?;
-        // Each host is judged by itself.
+        // `refused_arguments` checks the settings of each host separately.
         config.node_registration = NodeRegistration::default();
         Ok(self.objections(&[unworkable::checks(&config), refused::checks(&config)].concat(), host))
     }
 
-    /// Looks for arguments that `init` and `join` would refuse on the hosts.
+    /// Finds the kubelet arguments that `init` and `join` would reject on each host.
     fn refused_arguments(
         &self,
         path: &Path,
@@ -229,7 +231,7 @@ impl ClusterFile {
         self.hosts.iter().enumerate().map(judge).collect()
     }
 
-    /// The errors that checks find, but for those that the file ignores.
+    /// Runs the checks and returns their errors, except those that the cluster file ignores.
     fn objections(&self, checks: &[Check], host: &dyn Observe) -> Vec<String> {
         let runtime = RuntimeAnswers::unasked();
         let mut view = View::new(host, &runtime);
@@ -240,7 +242,7 @@ impl ClusterFile {
     }
 }
 
-/// As `init` of this program reads them.
+/// Returns the policy with which `kubewright init` reads its configuration.
 fn policy(release: &'static Release) -> Policy {
     Policy::new(Strictness::Refuse, Experimental::Refused, release)
 }
@@ -262,7 +264,7 @@ fn document_of(root: Node) -> ConfigDocument {
     ConfigDocument { gvk, yaml }
 }
 
-/// A value as if it stood at a place of the file.
+/// Converts a JSON value into a YAML node that has the position `span`.
 fn node(value: &Json, span: Span) -> Node {
     let value = match value {
         Json::Null => Value::Null,

@@ -1,11 +1,11 @@
-//! Changing which hosts a file names, and which cluster it is of, and leaving everything else as somebody has written it.
+//! Edits the hosts and the CA hash in the text of a cluster file, and keeps everything else as the user wrote it.
 
 use yaml::{Entry, Node, Value};
 
 use super::{ClusterFile, HostSpec, MachineProvider, State, own_notation};
 use crate::draft::item;
 
-/// The lines of a host: the first one, the one behind the last, and how deep its dash stands.
+/// The lines of a host entry: the first line, the line after the last, and the indentation of its dash.
 struct Place {
     begin: usize,
     end: usize,
@@ -15,16 +15,16 @@ struct Place {
 /// The field with the hash of the cluster's CA.
 const CA: &str = "caCertHash";
 
-/// A text whose list of hosts is changed.
+/// The text of a cluster file, parsed for editing its list of hosts.
 pub struct Hosts<'a> {
     lines: Vec<&'a str>,
-    /// How its lines end.
+    /// The line ending that the file uses.
     end: &'static str,
     root: Node,
 }
 
 impl<'a> Hosts<'a> {
-    /// Reads a file; `None`: it is no YAML.
+    /// Parses the text. Returns `None` if it is not YAML.
     pub fn read(text: &'a str) -> Option<Self> {
         let end = if text.contains("\r\n") { "\r\n" } else { "\n" };
         Some(Self { lines: text.lines().collect(), end, root: yaml::parse(text).ok()?.root })
@@ -42,19 +42,19 @@ impl<'a> Hosts<'a> {
         self.all().iter().filter_map(|host| host.get("name").and_then(Node::as_str))
     }
 
-    /// The names of those that belong to the cluster.
+    /// The names of the hosts that are not marked `absent`.
     pub fn present(&self) -> impl Iterator<Item = &str> {
         let is_absent = |host: &&Node| host.get("state").and_then(Node::as_str) == Some("absent");
         let present = self.all().iter().filter(move |host| !is_absent(host));
         present.filter_map(|host| host.get("name").and_then(Node::as_str))
     }
 
-    /// Whether it names only machines that are to be made, and does not describe their cluster yet.
+    /// Whether the file only lists machines to create, and does not describe their cluster yet.
     pub fn is_begun(&self) -> bool {
         self.root.get("kubernetesVersion").is_none()
     }
 
-    /// The hosts and the hash of the CA as they are written, whatever else is missing or wrong.
+    /// Returns only the hosts and the CA hash, even if the rest of the file is incomplete or invalid.
     pub fn file(&self) -> ClusterFile {
         let hosts = self.all().iter().filter_map(|host| Some(yaml::decode_node(host).ok()?.value));
         let hash = self.root.get(CA).and_then(Node::as_str);
@@ -65,12 +65,12 @@ impl<'a> Hosts<'a> {
         }
     }
 
-    /// Who makes the machines.
+    /// Returns the `provider` field, if it is present and valid.
     pub fn provider(&self) -> Option<MachineProvider> {
         Some(yaml::decode_node(self.root.get("provider")?).ok()?.value)
     }
 
-    /// Where a host stands; `None`: not in lines of its own.
+    /// Finds the lines of a host entry. Returns `None` if the entry shares its lines with something else.
     fn place(&self, host: &Node) -> Option<Place> {
         let begin = host.span.line.checked_sub(1)?;
         let depth = self.lines.get(begin)?.find('-')?;
@@ -78,7 +78,7 @@ impl<'a> Hosts<'a> {
         let is_dash = self.lines.get(begin)?.trim_start().starts_with("- ");
         let after = self.lines.get(begin + 1..)?;
         let mut end = begin + 1 + after.iter().take_while(|line| is_own(line)).count();
-        // Empty lines belong to what follows.
+        // Trailing empty lines belong to the next entry.
         while self.lines.get(end - 1).is_some_and(|line| line.trim().is_empty()) {
             end -= 1;
         }
@@ -99,7 +99,7 @@ impl<'a> Hosts<'a> {
         }
     }
 
-    /// The line on which a field stands with a value of one word, or none.
+    /// Returns the line of a top-level field whose key starts that line.
     fn line_of(&self, name: &str) -> Option<usize> {
         let field = self.field(name)?;
         let line = field.key_span.line.checked_sub(1)?;
@@ -107,7 +107,7 @@ impl<'a> Hosts<'a> {
         is_alone.then_some(line)
     }
 
-    /// The line that begins the list, if there is no host.
+    /// Returns the line of `hosts:`, if nothing but `[]` or a comment follows on it.
     fn head(&self) -> Option<usize> {
         let line = self.line_of("hosts")?;
         let rest = self.lines.get(line)?.split_once(':')?.1;
@@ -121,7 +121,8 @@ impl<'a> Hosts<'a> {
         before.copied().chain(new).chain(after.copied()).map(|line| format!("{line}{}", self.end)).collect()
     }
 
-    /// The text with the hash of the cluster's CA, or without one; `None`: it is written so that only its author should touch it.
+    /// Returns the text with the CA hash set or, for `None`, removed. Returns `None` if the layout cannot be edited
+    /// safely.
     pub fn with_ca(&self, hash: Option<&str>) -> Option<String> {
         let line: Vec<String> = hash.iter().map(|hash| format!("{CA}: {hash}")).collect();
         match self.field(CA) {
@@ -136,7 +137,7 @@ impl<'a> Hosts<'a> {
         }
     }
 
-    /// The text with further hosts at the end of the list.
+    /// Returns the text with these hosts appended to the list.
     pub fn add(&self, hosts: &[HostSpec]) -> Option<String> {
         let (begin, end, depth, head) = match self.all().last() {
             Some(last) => {
@@ -155,7 +156,8 @@ impl<'a> Hosts<'a> {
         Some(self.with(begin, end, &lines))
     }
 
-    /// The text with a host that leaves the cluster, or is not there yet, in place of what is there of it.
+    /// Returns the text with the host listed as `absent`, replacing any entry of that name. That marks a host that is
+    /// leaving the cluster or does not exist yet.
     pub fn mark_absent(&self, host: &HostSpec) -> Option<String> {
         let absent = HostSpec { state: State::Absent, ..host.clone() };
         if self.names().any(|name| name == host.name) {
@@ -165,7 +167,7 @@ impl<'a> Hosts<'a> {
         }
     }
 
-    /// The text without a host.
+    /// Returns the text without the entry of this host.
     pub fn remove(&self, name: &str) -> Option<String> {
         let place = self.find(name)?;
         match self.all() {

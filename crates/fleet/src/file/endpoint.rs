@@ -1,4 +1,4 @@
-//! The address at which all API servers of a cluster are reached, and who provides it.
+//! The control-plane endpoint of a cluster, and what provides it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,21 +16,21 @@ use serde_json::{Value, json};
 use super::described::{Described, Field, described};
 use super::{ClusterFile, HostSpec, Role};
 
-/// What the file says where every node has a proxy of its own.
+/// The value of `endpoint` that gives every node its own proxy.
 pub(crate) const PROXY: &str = "proxy";
-/// The names under which a node remembers the settings of its proxy.
+/// The keys under which a node records the settings of its proxy.
 pub(crate) const ZONE: &str = "proxy.zone";
 pub(crate) const VIRTUAL_ADDRESS: &str = "proxy.virtualAddress";
 pub(crate) const INTERFACE: &str = "proxy.interface";
 
-/// Who provides the address.
+/// What provides the control-plane endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Endpoint {
-    /// Every node by itself, with a proxy that leads to all API servers.
+    /// Every node runs its own proxy to all API servers.
     Proxy,
-    /// The control-plane nodes, one of which has a virtual address. Behind it is the same proxy.
+    /// The control-plane nodes run the proxy, and one of them holds a virtual address.
     Shared(SharedAddress),
-    /// Somebody else.
+    /// An external address, such as a load balancer.
     Elsewhere(String),
 }
 
@@ -42,7 +42,7 @@ described! {
         /// The address, in the network of the control-plane nodes.
         #[changes(Rolling)]
         pub virtual_address: IpAddr,
-        /// The network interface that has it, if it is not the one in that network.
+        /// The network interface for the address. By default, the interface in that network.
         #[changes(PerHost, "The proxies of the control-plane nodes move the address there.")]
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub interface: Option<String>,
@@ -50,7 +50,7 @@ described! {
 }
 
 impl Endpoint {
-    /// `host` or `host:port`, as kubeadm knows it.
+    /// Returns the endpoint as kubeadm takes it: `host` or `host:port`.
     pub fn address(&self) -> String {
         let own = |host: &str| join_host_port(host, &PORT.to_string());
         match self {
@@ -60,7 +60,7 @@ impl Endpoint {
         }
     }
 
-    /// Whether a host of the cluster has a proxy for it.
+    /// Whether this endpoint needs a proxy on the host.
     pub(crate) fn is_on(&self, host: &HostSpec) -> bool {
         match self {
             Self::Proxy => true,
@@ -71,7 +71,7 @@ impl Endpoint {
 }
 
 impl From<&str> for Endpoint {
-    /// A cluster tells no more than the address.
+    /// Also recognizes the proxy by its address, which is all that a running cluster reports.
     fn from(text: &str) -> Self {
         if text == PROXY || text == Self::Proxy.address() {
             Self::Proxy
@@ -87,7 +87,8 @@ impl ClusterFile {
         self.endpoint.as_ref().map(Endpoint::address)
     }
 
-    /// The settings of the proxy of a host, if it has one. Those that the file does not give are empty.
+    /// Returns the settings of the host's proxy, or nothing if it has none. Settings that the file omits are empty
+    /// strings.
     pub(crate) fn proxy_fields(&self, host: &HostSpec) -> BTreeMap<String, String> {
         let (address, interface) = match self.endpoint.as_ref().filter(|endpoint| endpoint.is_on(host)) {
             None => return BTreeMap::new(),
@@ -105,7 +106,7 @@ impl ClusterFile {
     }
 }
 
-/// Whether two endpoints are the same, with or without the usual port.
+/// Whether two endpoints are the same, with or without the default port.
 pub(crate) fn is_same_address(one: &str, other: &str) -> bool {
     let port = format!(":{API_SERVER_PORT}");
     let plain = |address: &str| {
@@ -169,7 +170,7 @@ mod tests {
         check("endpoint: {virtualAddress: 10.0.0.100}", two, Some("10.0.0.100:7443"));
         check("endpoint: {virtualAddress: 'fd00::100', interface: eth1}", two, Some("[fd00::100]:7443"));
         check("endpoint: api.example.org", two, Some("api.example.org"));
-        // As a file has it that was made from a running cluster.
+        // A file that was generated from a running cluster has this form.
         assert_eq!(Endpoint::from("127.0.0.1:7443"), Endpoint::Proxy);
     }
 }

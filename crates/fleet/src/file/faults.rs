@@ -1,4 +1,4 @@
-//! What can be wrong with a file in which every field has the right type.
+//! Validates a cluster file whose fields all have the right types.
 
 use std::collections::BTreeSet;
 
@@ -9,10 +9,10 @@ use pki::PublicKeyPin;
 
 use super::{API_VERSION, ClusterFile, DOCUMENTS, HostSpec, KIND, Role, labels};
 
-/// The way to a field: names, and numbers of items.
+/// The path to a field: names and list indexes.
 type Field = Vec<String>;
 
-/// Arguments of the kubelet that have a field of their own.
+/// Kubelet arguments that must be written as a field of the host, each with the name of that field.
 const FIELDS: [(&str, &str); 3] =
     [("node-labels", "labels"), ("register-with-taints", "taints"), ("node-ip", "internalAddress")];
 
@@ -21,7 +21,7 @@ fn field(steps: &[&str]) -> Field {
 }
 
 impl ClusterFile {
-    /// Everything that is wrong, by field.
+    /// Returns all faults, each with the path of its field.
     pub(super) fn faults(&self) -> Vec<(Field, String)> {
         let mut faults = Vec::new();
         let mut say = |steps: &[&str], message: String| faults.push((field(steps), message));
@@ -102,18 +102,18 @@ fn name_fault(name: &str) -> Option<String> {
 }
 
 impl HostSpec {
-    /// Why it cannot become a node, whatever else is in the file.
+    /// Returns why this host cannot become a node, regardless of the rest of the file.
     pub fn fault(&self) -> Option<String> {
         let others = || self.node_faults().into_iter().next().map(|(_, message)| message);
         name_fault(&self.name).or_else(others)
     }
 
-    /// What its node cannot get.
+    /// Returns the faults in the host's zone, region, labels and kubelet arguments.
     fn node_faults(&self) -> Vec<(Vec<&str>, String)> {
         let mut faults = Vec::new();
         for (field, label, place) in [("zone", ZONE, &self.zone), ("region", REGION, &self.region)] {
             let Some(place) = place else { continue };
-            // An empty one would say that all such hosts fail together.
+            // An empty value would put all such hosts into one failure domain.
             let is_empty = place.is_empty().then(|| format!("{field} is empty"));
             let fault = is_empty.or_else(|| labels::fault(label, place));
             faults.extend(fault.map(|message| (vec![field], message)));

@@ -1,16 +1,18 @@
-//! Groups: what several hosts have in common is written once.
+//! Groups, which hold the settings that several hosts share.
 //!
-//! A group is a host without a name of its own. Its settings are put into each of its hosts before the file is read into
-//! types, so that whoever uses a host need not know of groups, and every fault still has the place where it was written.
+//! A group has the fields of a host, except those that identify one. Its settings are merged into each of its hosts
+//! before the YAML is decoded, so other code need not know about groups, and every fault keeps the position where it
+//! was written.
 
 use yaml::{Entry, Node, Span, Value};
 
-/// What only a host can say.
+/// The fields that a host can have and a group cannot.
 pub(super) const OWN: [&str; 3] = ["name", "state", "group"];
-/// The same of `ssh`.
+/// The field of `ssh` that a host can have and a group cannot.
 pub(super) const OWN_SSH: &str = "address";
 
-/// Gives groups a name, as every host has one. Returns what cannot stand in a group.
+/// Adds a `name` field to each group, so that it can be decoded like a host. Returns the fields that a group must not
+/// have.
 pub(super) fn name(root: &mut Node) -> Vec<(Span, String)> {
     let mut misplaced = Vec::new();
     let Some(Value::Mapping(groups)) = field(root, "groups").map(|it| &mut it.value) else {
@@ -21,7 +23,7 @@ pub(super) fn name(root: &mut Node) -> Vec<(Span, String)> {
         let address = group.get("ssh").and_then(|ssh| Some(("ssh.address", ssh.get(OWN_SSH)?.span)));
         let sentence = |(field, span)| (span, format!("{field} belongs to a host, not to a group"));
         misplaced.extend(own.chain(address).map(sentence));
-        // A name with nothing behind it is a group that says nothing.
+        // A key without a value is an empty group.
         if group.value == Value::Null {
             group.value = Value::Mapping(Vec::new());
         }
@@ -33,7 +35,7 @@ pub(super) fn name(root: &mut Node) -> Vec<(Span, String)> {
     misplaced
 }
 
-/// Puts into each host what its group says.
+/// Merges the settings of each host's group into the host.
 pub(super) fn spread(root: &mut Node) {
     let groups = root.get("groups").cloned();
     let Some(Value::Sequence(hosts)) = field(root, "hosts").map(|it| &mut it.value) else { return };
@@ -49,7 +51,8 @@ pub(super) fn spread(root: &mut Node) {
     }
 }
 
-/// Adds what a group says to what a host says: mappings field by field, lists item by item. Of two single values the host's stays.
+/// Merges a group's value into a host's: mappings field by field, and lists by concatenation. For scalars, the host
+/// wins.
 fn add(own: &mut Node, common: Node) {
     match (&mut own.value, common.value) {
         (Value::Null, value) => *own = Node { value, span: common.span },
@@ -61,7 +64,7 @@ fn add(own: &mut Node, common: Node) {
                 }
             }
         }
-        // What comes later counts, where only one can.
+        // The group's items go first, so that the host's win where the last item counts.
         (Value::Sequence(own), Value::Sequence(common)) => drop(own.splice(0..0, common)),
         _ => {}
     }

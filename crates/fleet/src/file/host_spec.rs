@@ -1,4 +1,4 @@
-//! What the file can say of a host.
+//! The fields of a host in the cluster file.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -10,17 +10,18 @@ use super::described::{Described, choice, described};
 use crate::patches::Patches;
 
 described! {
-    /// A machine of the cluster. After reading, it has also what its group says.
+    /// A machine of the cluster. After parsing, it includes the settings of its group.
     #[derive(Default)]
     pub struct HostSpec {
         /// The name of the node.
         #[changes(Fixed, "Let the host leave with `state: absent`, then add it with the new name.")]
         pub name: String,
-        /// The group whose settings the host gets. Its own settings are added; where both say something, the host's count.
+        /// The group whose settings the host inherits. The host's own settings are added, and win if both set the same
+        /// field.
         #[changes(PerHost, "The host follows the fields of its new group.")]
         #[serde(default)]
         pub group: Option<String>,
-        /// What the node is.
+        /// Whether the host is a control-plane node or a worker node. By default, worker.
         #[changes(Fixed, "Let the host leave with `state: absent`, then add it with the new role.")]
         #[serde(default)]
         pub role: Role,
@@ -36,11 +37,12 @@ described! {
         #[changes(Fixed, "Let the host leave with `state: absent`, then add it with the new address.")]
         #[serde(default)]
         pub internal_address: Option<IpAddr>,
-        /// Where the host is: what fails together, such as a room or a power supply. Becomes the label topology.kubernetes.io/zone.
+        /// The failure domain of the host, such as a room or a power supply. Becomes the label
+        /// topology.kubernetes.io/zone.
         #[changes(PerHost, "Nothing restarts.")]
         #[serde(default)]
         pub zone: Option<String>,
-        /// Where the zone is. Becomes the label topology.kubernetes.io/region.
+        /// The region that contains the zone. Becomes the label topology.kubernetes.io/region.
         #[changes(PerHost, "Nothing restarts.")]
         #[serde(default)]
         pub region: Option<String>,
@@ -64,13 +66,13 @@ described! {
     }
 }
 
-/// What a node is.
+/// Whether a node is a control-plane node or a worker node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Role {
     /// Runs an API server and the rest of a control plane.
     ControlPlane,
-    /// Runs only Pods.
+    /// Runs workloads, and no control plane.
     #[default]
     Worker,
 }
@@ -79,21 +81,21 @@ pub enum Role {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum State {
-    /// It does.
+    /// The host is a node, or joins the cluster.
     #[default]
     Present,
-    /// It leaves the cluster, and is reset.
+    /// The host leaves the cluster and is reset.
     Absent,
 }
 
 described! {
-    /// Keeps Pods away that do not tolerate it.
+    /// A taint of a node, which repels Pods that do not tolerate it.
     #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
     pub struct Taint {
         /// The name of the taint.
         #[changes(PerHost)]
         pub key: String,
-        /// Its value.
+        /// The value of the taint. By default, empty.
         #[changes(PerHost)]
         #[serde(default, skip_serializing_if = "String::is_empty")]
         pub value: String,
@@ -106,11 +108,11 @@ described! {
 /// What happens to Pods that do not tolerate a taint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 pub enum Effect {
-    /// New ones go elsewhere.
+    /// New Pods are not scheduled on the node.
     NoSchedule,
-    /// New ones go elsewhere if they can.
+    /// New Pods are scheduled on other nodes if possible.
     PreferNoSchedule,
-    /// New ones go elsewhere, and running ones are evicted.
+    /// New Pods are not scheduled on the node, and running Pods are evicted.
     NoExecute,
 }
 
@@ -118,17 +120,17 @@ described! {
     /// An argument of a component.
     #[derive(PartialEq, Eq, Serialize)]
     pub struct Argument {
-        /// Its name, without dashes.
+        /// The name of the argument, without leading dashes.
         #[changes(PerHost)]
         pub name: String,
-        /// Its value.
+        /// The value of the argument.
         #[changes(PerHost)]
         pub value: String,
     }
 }
 
 described! {
-    /// How a machine is reached. What `~/.ssh/config` says holds as well.
+    /// How to reach a machine with SSH. The settings in `~/.ssh/config` apply as well.
     #[derive(Default, PartialEq, Eq, Serialize)]
     pub struct Ssh {
         /// Address, name, or alias from `~/.ssh/config`.

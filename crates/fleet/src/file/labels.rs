@@ -1,11 +1,11 @@
-//! Labels that a node can have from its first appearance, because its kubelet sets them.
+//! Validates the labels that a kubelet sets when it registers its node.
 
 use cluster::api::dns_name::is_valid_subdomain;
 use cluster::artifacts::node_labels::is_allowed;
 
 const LONGEST: usize = 63;
 
-/// What is wrong with a label.
+/// Returns why a kubelet cannot set this label, or `None` if it can.
 pub(crate) fn fault(key: &str, value: &str) -> Option<String> {
     let (domain, name) = key.split_once('/').map_or((None, key), |(domain, name)| (Some(domain), name));
     if !is_word(name) || domain.is_some_and(|domain| !is_valid_subdomain(domain)) {

@@ -1,4 +1,4 @@
-//! The file that describes a cluster: what can stand in it, and what each host gets from it.
+//! The cluster file: its fields, how it is parsed, and the settings that each host gets from it.
 
 mod bundle;
 mod described;
@@ -44,21 +44,21 @@ pub use schema::schema;
 pub const API_VERSION: &str = "kubewright.dev/v1alpha1";
 /// The kind of the document.
 pub const KIND: &str = "Cluster";
-/// Documents of kubeadm that can stand in the file.
+/// The kinds of kubeadm documents that the file may contain.
 pub const DOCUMENTS: [&str; 3] = ["ClusterConfiguration", "KubeletConfiguration", "KubeProxyConfiguration"];
 
 described! {
-    /// A Kubernetes cluster: its hosts, and what each of them is.
+    /// A Kubernetes cluster: its settings and its hosts.
     #[derive(Default)]
     pub struct ClusterFile {
         /// The version of this format.
         #[changes(Fixed, "There is no other version.")]
         pub api_version: String,
-        /// What the file describes.
+        /// The kind of the document: Cluster.
         #[changes(Fixed, "There is no other kind.")]
         pub kind: String,
-        /// Which cluster it is: the SHA-256 of the public key of its CA, as kubeadm join takes it. Written by kubewright cluster apply.
-        /// Nodes of other clusters are left alone.
+        /// Identifies the cluster: the SHA-256 of the public key of its CA, as kubeadm join takes it. Written by
+        /// kubewright cluster apply. Nodes of other clusters are left alone.
         #[changes(Fixed, "Nodes with another CA are refused. If you have replaced the CA, delete the line.")]
         #[serde(default)]
         pub ca_cert_hash: Option<String>,
@@ -71,13 +71,14 @@ described! {
             other images are only loaded.")]
         #[serde(default)]
         pub bundle: Bundles,
-        /// Bundles of the minor versions between, for a cluster that is several behind. It gets one after the other.
-        /// Each version needs a bundle for each processor.
+        /// Bundles of the intermediate minor versions, for a cluster that is several versions behind. The cluster is
+        /// upgraded to each in turn. Each version needs a bundle for each processor.
         #[changes(ThisRun)]
         #[serde(default)]
         pub upgrade_through: Vec<Bundle>,
-        /// Where all API servers are reached: proxy, for a proxy on every node; {virtualAddress: 10.0.0.100}, which moves between
-        /// control-plane nodes; or the address of a load balancer. By default, proxy if there are several control-plane nodes.
+        /// Where all API servers are reached: proxy, for a proxy on every node; {virtualAddress: 10.0.0.100}, which
+        /// moves between control-plane nodes; or the address of a load balancer. By default, proxy if there are several
+        /// control-plane nodes.
         #[changes(Rolling, "The API servers get certificates for the new address; then kubelets and kube-proxy restart. If you delete the \
             field, the endpoint stays.")]
         #[serde(default)]
@@ -87,7 +88,8 @@ described! {
             not installed.")]
         #[serde(default)]
         pub network: Option<Network>,
-        /// Whether timers on control-plane nodes renew certificates before they expire, and approve those of kubelets. By default, true.
+        /// Whether timers on control-plane nodes renew certificates before they expire, and approve those of kubelets.
+        /// By default, true.
         #[changes(PerHost, "The timers are installed or removed.")]
         #[serde(default)]
         pub renew_certificates: Option<bool>,
@@ -104,15 +106,15 @@ described! {
         #[changes(ThisRun)]
         #[serde(default)]
         pub drain: Losses,
-        /// How much is done at once, and how much may go wrong.
+        /// How many hosts are changed at once, and how many may fail.
         #[changes(ThisRun)]
         #[serde(default)]
         pub options: Options,
-        /// Who makes machines for `kubewright cluster up`, `scale` and `down`.
+        /// The provider that creates machines for `kubewright cluster up`, `scale` and `down`.
         #[changes(ByField)]
         #[serde(default)]
         pub provider: Option<MachineProvider>,
-        /// What hosts have in common, by the name of their group.
+        /// Settings that several hosts share, by group name.
         #[changes(ByField, "A change reaches every host of the group.")]
         #[serde(default)]
         pub groups: BTreeMap<String, HostSpec>,
@@ -146,7 +148,7 @@ described! {
 }
 
 impl Losses {
-    /// The same as flags of the commands that drain a node.
+    /// Returns the flags that allow these losses in the commands that drain a node.
     pub(crate) fn allowed(&self) -> Vec<&'static str> {
         let unmanaged = self.delete_unmanaged.or(self.force).unwrap_or_default();
         let flags =
@@ -156,14 +158,14 @@ impl Losses {
 }
 
 described! {
-    /// How much is done at once, and how much may go wrong.
+    /// How many hosts are changed at once, and how many may fail.
     #[derive(Copy, Default)]
     pub struct Options {
-        /// How many worker nodes are upgraded at once, after a first one. By default, 1.
+        /// How many worker nodes are upgraded at once, after the first one has succeeded. By default, 1.
         #[changes(ThisRun)]
         #[serde(default)]
         pub max_unavailable: Option<u16>,
-        /// The run ends when so many hosts have failed. By default, 1.
+        /// The run stops when this many hosts have failed. By default, 1.
         #[changes(ThisRun)]
         #[serde(default)]
         pub failures: Option<u16>,
@@ -171,20 +173,20 @@ described! {
 }
 
 described! {
-    /// Who makes machines.
+    /// The program that creates and deletes machines.
     #[derive(PartialEq, Eq)]
     pub struct MachineProvider {
-        /// A program, or `local` for test machines on this one.
+        /// A program, or `local` for test machines on this machine.
         #[changes(ThisRun)]
         pub program: String,
-        /// The name by which it finds the machines of this cluster.
+        /// The name by which the provider finds the machines of this cluster.
         #[changes(Fixed, "If you have renamed the cluster at the provider, apply the file once without `provider`.")]
         pub cluster: String,
     }
 }
 
 impl ClusterFile {
-    /// Reads a file; every fault has its place.
+    /// Parses and validates a cluster file. Every fault is reported with its position.
     pub fn parse(path: &Path, text: &str) -> Result<Self, FleetError> {
         let place = |span: Span| document::place(path, span);
         let refused = |faults| FleetError::File { path: path.into(), faults };
@@ -204,7 +206,7 @@ impl ClusterFile {
                 misplaced.into_iter().map(|(span, message)| fault(place(span), message)).collect(),
             ));
         }
-        // As it is written first, so that what is wrong with a group is told once.
+        // Decode before merging the groups, so that a fault in a group is reported only once.
         let written = yaml::decode_node::<Self>(&root).map_err(|all| refused(problems(&all)))?;
         let duplicates = document.duplicates.iter().map(yaml::Problem::from).collect();
         let surplus = [written.unknown, duplicates].concat();
@@ -223,7 +225,7 @@ impl ClusterFile {
         let mut faults: Vec<Fault> = Vec::new();
         for (field, message) in found.faults() {
             let fault = fault(at(&field.iter().map(String::as_str).collect::<Vec<_>>()), message);
-            // Several hosts can have it from one group.
+            // Several hosts can inherit the same fault from a group.
             if !faults.contains(&fault) {
                 faults.push(fault);
             }
@@ -248,7 +250,7 @@ impl ClusterFile {
     ) -> Result<(), FleetError> {
         let all = self.hosts.iter_mut().filter_map(|host| host.patches.as_mut());
         let mut faults: Vec<Fault> = all.filter_map(|patches| patches.read(host, release).err()).collect();
-        // Several hosts can have them from one group.
+        // Several hosts can inherit the same patches from a group.
         faults.dedup();
         if faults.is_empty() { Ok(()) } else { Err(FleetError::File { path: path.into(), faults }) }
     }
@@ -258,13 +260,13 @@ impl ClusterFile {
         self.renew_certificates.unwrap_or(true)
     }
 
-    /// Hosts that belong to the cluster, of one role.
+    /// Returns the hosts of this role that are not marked `absent`.
     pub fn present(&self, role: Role) -> impl Iterator<Item = &HostSpec> {
         self.hosts.iter().filter(move |host| host.state == State::Present && host.role == role)
     }
 }
 
-/// The hash of a CA as hosts tell theirs, whatever its case is in the file.
+/// Normalizes a CA hash to the form that hosts report, whatever its case. Returns `None` if it is not a valid hash.
 pub(crate) fn own_notation(hash: &str) -> Option<String> {
     hash.parse::<PublicKeyPin>().ok().map(|hash| hash.to_string())
 }

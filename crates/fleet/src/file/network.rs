@@ -1,4 +1,4 @@
-//! The Pod network of the file: a known one, or a manifest, which may stand beside the file.
+//! The Pod network in the cluster file: a known name or a manifest, which may be a file beside the cluster file.
 
 use std::path::Path;
 
@@ -18,11 +18,11 @@ use crate::document;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(from = "String")]
 pub struct Network {
-    /// As `network apply` takes it.
+    /// The argument for `network apply`.
     pub name: String,
-    /// Changes if the network does: the name, or the digest of a manifest beside the file.
+    /// A value that changes when the network does: the name, or the digest of a manifest beside the cluster file.
     pub identity: String,
-    /// The plugin, as far as that is known before the manifest is applied.
+    /// The network plugin, if it is known before the manifest is applied.
     pub plugin: Option<String>,
 }
 
@@ -38,7 +38,7 @@ impl Described for Network {
     }
 }
 
-/// The plugin of a known network, or of a manifest with this text. `flannel-host-gw` is Flannel, too.
+/// Returns the plugin of a known network, or of the manifest `text`. `flannel-host-gw` counts as Flannel.
 fn plugin(name: &str, text: Option<String>) -> Option<String> {
     Source::parse(name).usual_network(|_| text)?.split('-').next().map(str::to_owned)
 }
@@ -49,13 +49,13 @@ impl ClusterFile {
         self.network.as_ref().map(|network| network.name.as_str())
     }
 
-    /// What the cluster remembers of the Pod network; empty if the file names none.
+    /// Returns the value that the cluster records for the Pod network. It is empty if the file names none.
     pub(crate) fn network_identity(&self) -> &str {
         self.network.as_ref().map_or("", |network| &network.identity)
     }
 
-    /// Says where a manifest is that stands beside the file, and what is wrong with a name that nobody knows, or that needs a manifest. Any
-    /// other path is one of the first host.
+    /// Resolves a manifest that lies beside the cluster file. Returns a fault for an unknown name, or for a network
+    /// that needs a manifest. Any other path is taken as a path on the first host.
     pub(super) fn find_network(&mut self, path: &Path, root: &Node, host: &dyn Observe) -> Option<Fault> {
         let place = || root.get("network").map(|network| document::place(path, network.span));
         let name = match Source::parse(self.network_name()?) {

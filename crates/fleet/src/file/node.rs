@@ -1,4 +1,4 @@
-//! What a node finally gets: the one place that turns a host of the file into settings of kubeadm.
+//! The only place that turns a host of the cluster file into kubeadm settings.
 
 use std::path::Path;
 
@@ -8,11 +8,11 @@ use serde_json::{Value, json};
 
 use super::{Argument, ClusterFile, HostSpec, Role};
 
-/// The name under which a control-plane node remembers whether the file names its taints: `true` or `false`.
+/// The key under which a control-plane node records whether the file lists its taints: `true` or `false`.
 pub(crate) const TAINTS: &str = "namesTaints";
 
 impl ClusterFile {
-    /// What the file says of one node alone, without a bundle.
+    /// Returns the settings that the cluster file gives this host alone, without the bundle.
     pub(crate) fn own_settings(&self, host: &HostSpec) -> OwnSettings {
         let mut arguments = Arguments::new();
         for Argument { name, value } in &host.kubelet_extra_args {
@@ -29,7 +29,7 @@ impl ClusterFile {
 }
 
 impl HostSpec {
-    /// Completes the labels by what other fields say, and paths by where the file is.
+    /// Adds the zone and region labels, and resolves the patch directory relative to the cluster file.
     pub(super) fn settle(&mut self, file: &Path) {
         if let Some(patches) = &mut self.patches {
             patches.directory = file.parent().unwrap_or(Path::new("")).join(&patches.directory);
@@ -42,7 +42,7 @@ impl HostSpec {
         }
     }
 
-    /// With what it creates a cluster: `InitConfiguration`.
+    /// Returns the `InitConfiguration` with which this host creates a cluster.
     pub fn creating(&self) -> Value {
         let mut document = self.document("InitConfiguration");
         if let Some(endpoint) = self.api_endpoint() {
@@ -51,7 +51,7 @@ impl HostSpec {
         document
     }
 
-    /// With what it joins one: `JoinConfiguration`, without what the cluster tells it.
+    /// Returns the `JoinConfiguration` with which this host joins a cluster, without discovery and credentials.
     pub fn joining(&self) -> Value {
         let mut document = self.document("JoinConfiguration");
         if self.role == Role::ControlPlane {

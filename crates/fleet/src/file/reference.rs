@@ -1,4 +1,4 @@
-//! The format as a page of the manual.
+//! Generates the reference page of the cluster file.
 
 use serde_json::Value;
 
@@ -17,7 +17,7 @@ If you change a field while the cluster runs, `cluster plan` shows a step or a n
 | when it changes | meaning |
 |---|---|
 ";
-/// Its entries have the fields of hosts.
+/// Groups have the same fields as hosts, so the page does not list them again.
 const GROUPS: &str = "groups";
 
 /// Makes `docs/reference/cluster-file.md`.
@@ -48,7 +48,7 @@ fn add_rows(page: &mut String, parent: &str, fields: Vec<Field>) {
     }
 }
 
-/// A type in words.
+/// Describes the type of a schema in words.
 fn kind(schema: &Value) -> String {
     let any_of = |all: &Value, word: &dyn Fn(&Value) -> String| {
         all.as_array().into_iter().flatten().map(word).collect::<Vec<_>>().join(" or ")

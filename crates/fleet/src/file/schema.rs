@@ -1,4 +1,4 @@
-//! The format as a JSON Schema, for editors.
+//! Generates the JSON Schema of the cluster file, for editors.
 
 use cluster::api::json_schemas;
 use cluster::release::Release;
@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use super::described::Described;
 use super::{API_VERSION, ClusterFile, DOCUMENTS, KIND, groups};
 
-/// What fields must be like, beyond their types.
+/// The patterns that string fields must match, by JSON pointer into the schema.
 const PATTERNS: [(&str, &str); 3] = [
     ("/properties/caCertHash", "^sha256:[0-9a-fA-F]{64}$"),
     ("/properties/kubernetesVersion", r"^v1\.[0-9]+\.[0-9]+"),
@@ -17,7 +17,7 @@ const PATTERNS: [(&str, &str); 3] = [
 /// Former names of fields. Files that use them stay valid.
 const FORMER: [&str; 1] = ["/properties/drain/properties/force"];
 
-/// Describes the file. Documents of kubeadm in it are those of a release.
+/// Returns the JSON Schema of the cluster file. The kubeadm documents in it have the schemas of `release`.
 pub fn schema(release: &Release) -> Value {
     let mut schema = ClusterFile::schema();
     schema["$schema"] = "https://json-schema.org/draft/2020-12/schema".into();
@@ -42,7 +42,7 @@ pub fn schema(release: &Release) -> Value {
     let kinds = json_schemas(release).into_iter().filter(|(kind, _)| DOCUMENTS.contains(kind));
     let mut choices = Vec::new();
     for (kind, mut document) in kinds {
-        // A part of a schema has the dialect of the whole.
+        // A subschema inherits the dialect of the root schema.
         without(&mut document, &["$schema"]);
         schema["$defs"][kind] = document;
         choices.push(json!({

@@ -180,7 +180,7 @@ fn the_schema_says_what_the_reader_takes() {
     let schema = schema(cluster::release::Release::newest());
     let at = |place: &str| schema.pointer(place).unwrap_or_else(|| panic!("{place}"));
     let fields = |place: &str| at(place).as_object().unwrap().keys().cloned().collect::<Vec<_>>();
-    // The reader refuses an empty mapping where one is no value, but not as an unknown field.
+    // The parser may reject `{}` as a value of the wrong type, but it must not report an unknown field.
     let is_known = |place: &str, field: &str| {
         let text = match place {
             "host" => GOOD.replace("- name: b", &format!("- name: b\n  {field}: {{}}")),

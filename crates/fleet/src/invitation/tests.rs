@@ -1,4 +1,4 @@
-//! Credentials in the Secrets of an API server that only keeps them.
+//! Tests invitations against a fake API server that only stores Secrets.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -29,7 +29,7 @@ impl Reporter for Now {
     fn event(&self, _: &Event) {}
 }
 
-/// Answers until the test ends, and returns where.
+/// Starts the fake API server, which runs until the tests end, and returns its URL.
 fn serve(secrets: Secrets) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -74,7 +74,7 @@ fn answer(mut stream: TcpStream, secrets: &Secrets) {
     let _ = stream.write_all((head + &body).as_bytes());
 }
 
-/// Runs something with credentials in an empty cluster.
+/// Runs a test against an empty fake cluster.
 fn with_cluster(test: impl AsyncFnOnce(Context<'_>, Invitations, Secrets)) {
     let secrets = Secrets::default();
     let directory = tempfile::tempdir().unwrap();
@@ -105,7 +105,7 @@ fn names(secrets: &Secrets) -> Vec<String> {
     secrets.lock().unwrap().keys().cloned().collect()
 }
 
-/// The certificates as `init phase upload-certs` uploads them.
+/// Stores certificates as `init phase upload-certs` does.
 fn upload(secrets: &Secrets, key: &CertificateKey) {
     let owner = json!([{ "kind": "Secret", "name": "bootstrap-token-owners", "uid": "1" }]);
     let sealed = STANDARD.encode(key.seal(b"key").unwrap());
@@ -134,7 +134,7 @@ fn a_host_gets_a_token_that_ends_with_its_joining() {
         assert_eq!(data["expiration"], STANDARD.encode("1970-01-01T00:30:00Z"));
         invitations.withdraw(context, first.id()).await.unwrap();
         assert_eq!(names(&secrets), [name(&second)]);
-        // It may have expired meanwhile.
+        // The token may have expired meanwhile.
         secrets.lock().unwrap().clear();
         invitations.withdraw(context, second.id()).await.unwrap();
         assert!(invitations.made.is_empty());
@@ -149,7 +149,7 @@ fn certificates_end_with_the_node_that_has_fetched_them() {
         upload(&secrets, &key);
         invitations.withdraw(context, invitation.id()).await.unwrap();
         assert_eq!(names(&secrets), [""; 0]);
-        // Somebody else has uploaded theirs.
+        // Someone else has uploaded certificates with another key.
         let invitation = invitations.make(context, true).await.unwrap();
         upload(&secrets, &CertificateKey::generate().unwrap());
         invitations.withdraw(context, invitation.id()).await.unwrap();

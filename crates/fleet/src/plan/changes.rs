@@ -1,4 +1,5 @@
-//! What follows from fields that have changed since the cluster was created, or since a host joined: a step, or the reason why there is none.
+//! Plans for fields that changed after the cluster was created or a host joined. Each change becomes a step, or a note
+//! that says why it is not applied.
 
 use std::collections::BTreeMap;
 
@@ -11,15 +12,15 @@ use crate::drift::{Difference, Kind};
 use crate::file::endpoint::{INTERFACE, VIRTUAL_ADDRESS, ZONE, is_same_address};
 use crate::file::{Bundle, ClusterFile, HostSpec};
 
-/// The cluster remembers under this name to which endpoint its nodes are moving, until all of them use it.
+/// The key under which the cluster records the endpoint that its nodes are moving to, until all of them use it.
 pub(crate) const NEXT_ENDPOINT: &str = "endpoint";
 const PROVIDER: &str = "provider.cluster";
 const REJOIN: &str = "let the host leave with state: absent, then add it again";
 
-/// A change of the file that is not made.
+/// A change in the cluster file that is not applied.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Note {
-    /// The host, unless it concerns the whole cluster.
+    /// The host, or `None` if the note concerns the whole cluster.
     pub host: Option<String>,
     /// The field of the file.
     pub field: String,
@@ -29,7 +30,7 @@ pub struct Note {
     pub help: String,
 }
 
-/// Steps and notes, as they are found.
+/// The steps and notes that result from changed fields.
 #[derive(Debug, Default)]
 pub(super) struct Consequences {
     pub(super) steps: Vec<Step>,
@@ -51,7 +52,7 @@ impl Consequences {
         }
     }
 
-    /// Of the fields of one node. `planned` is what else is done there.
+    /// Plans for the changed fields of one node. `planned` are the other actions on that node.
     pub(super) fn of_node(file: &ClusterFile, host: &HostSpec, own: &OwnChanges, planned: &[Action]) -> Self {
         let mut this = Self::default();
         if !planned.contains(&Action::UpgradeNode) {
@@ -102,7 +103,7 @@ impl Consequences {
         }
     }
 
-    /// A running proxy takes other settings, but it cannot be told to drop one.
+    /// Plans for changed proxy settings. A running proxy accepts new values, but cannot unset a setting.
     fn proxy(&mut self, file: &ClusterFile, host: &HostSpec, own: &OwnChanges) {
         let wanted = file.proxy_fields(host);
         if wanted.is_empty() && own.fields.contains_key(ZONE) {
@@ -137,7 +138,8 @@ impl Consequences {
         self.step(host, Action::StartProxy, Kind::Setting, &altered);
     }
 
-    /// Of the fields of the whole cluster, which `member` can be asked about. Also returns what the cluster remembers after the steps.
+    /// Plans for the changed cluster-wide fields, with the steps running on `member`. Also returns the values that the
+    /// cluster records after the steps.
     pub(super) fn of_cluster(
         file: &ClusterFile,
         seen: &FleetState,
@@ -190,7 +192,7 @@ impl Consequences {
         }
     }
 
-    /// A cluster gets another endpoint by steps on its nodes, but it cannot lose the one that it has.
+    /// Adds a note if the file drops the cluster's endpoint. An endpoint can be replaced, but not removed.
     fn endpoint(&mut self, file: &ClusterFile, seen: &FleetState) {
         let Some(present) = seen.cluster.endpoint.as_deref().filter(|_| file.endpoint.is_none()) else {
             return;
@@ -207,7 +209,7 @@ impl Consequences {
         }
     }
 
-    /// Returns whether the cluster may remember what the file says.
+    /// Plans for a changed Pod network. Returns whether the cluster may record the file's value as applied.
     fn network(&mut self, file: &ClusterFile, seen: &FleetState, member: &HostSpec) -> bool {
         const APPLY: &str = "see: kubewright network apply --help";
         let (former, plugin) = (seen.cluster.remembered.get(NETWORK), seen.cluster.plugin.as_deref());
@@ -242,9 +244,9 @@ impl Consequences {
             return false;
         }
         match (former, plugin) {
-            // An earlier release has installed it.
+            // An earlier release installed the plugin without recording it.
             (None, Some(_)) => {}
-            // Pods may have a network that needs no plugin in the cluster.
+            // The Pods may have a network that needs no plugin in the cluster.
             (None, None) => {
                 self.note(None, NETWORK, format!("is {name}, but the cluster has no network plugin"), APPLY);
                 return false;
@@ -259,7 +261,7 @@ impl Consequences {
     }
 }
 
-/// What a cluster remembers that is as the file says.
+/// Returns the values that a cluster records when it matches the file.
 pub(crate) fn remembered_of(file: &ClusterFile) -> BTreeMap<String, String> {
     let provider = file.provider.iter().map(|provider| (PROVIDER.into(), provider.cluster.clone()));
     provider.chain([(NETWORK.into(), file.network_identity().into())]).collect()

@@ -1,4 +1,4 @@
-//! Which changes of others do not last, because a run writes the same files and objects.
+//! Determines which changes by others a run overwrites, because it writes the same files and objects.
 
 use cluster::artifacts::layout::KUBELET_CONFIG;
 use lifecycle::node::drift::Edit;
@@ -11,7 +11,8 @@ use crate::step::Action::{
 };
 use crate::step::{Action, Step};
 
-/// Files and objects, and the steps that write them as the cluster, the patches of the host or the bundle say.
+/// Files and objects, each with the steps that rewrite it from the cluster's settings, the host's patches or the
+/// bundle.
 const WRITTEN: [(&str, &[Action]); 8] = [
     (KUBELET_CONFIG, &[UpgradeNode, ReplacePrograms, ConfigureNode]),
     ("/usr/lib/systemd/system/kubelet.service", &[UpgradeNode, ReplacePrograms]),
@@ -22,23 +23,23 @@ const WRITTEN: [(&str, &[Action]); 8] = [
     ("Deployment coredns", &[UpgradeCluster, ConfigureCluster]),
     ("Service kube-dns", &[UpgradeCluster, ConfigureCluster]),
 ];
-/// The same for phases that run again because their patches have changed.
+/// Files and objects, each with the phase that rewrites it when its patches change.
 const PATCHED: [(&str, Phase); 4] = [
     (KUBELET_CONFIG, Phase::Kubelet),
     ("DaemonSet kube-proxy", Phase::KubeProxy),
     ("Deployment coredns", Phase::CoreDns),
     ("Service kube-dns", Phase::CoreDns),
 ];
-/// What stays of them: who has closed a file or chosen a number of DNS servers keeps that.
+/// The fields that survive a rewrite: restricted file permissions, and the number of DNS replicas.
 const KEPT: [&str; 2] = ["permissions", "spec.replicas"];
 
 impl Plan {
-    /// What others have changed, and these steps overwrite.
+    /// Returns the changes by others that the steps overwrite.
     pub fn overwritten(&self) -> Vec<Edited> {
         self.edits_that(|host, edit| self.steps.iter().any(|step| overwrites(step, host, edit)))
     }
 
-    /// What others have changed, and these steps leave as it is.
+    /// Returns the changes by others that the steps leave alone.
     pub fn staying(&self) -> Vec<Edited> {
         self.edits_that(|host, edit| !self.steps.iter().any(|step| overwrites(step, host, edit)))
     }
@@ -52,7 +53,7 @@ impl Plan {
     }
 }
 
-/// Whether the next upgrade overwrites a change, though somebody has accepted it.
+/// Whether the next upgrade overwrites this change, even if it was accepted.
 pub fn is_lost_with_upgrades(edit: &Edit) -> bool {
     [UpgradeCluster, UpgradeNode].iter().any(|action| overwrites(&Step::new("", *action), "", edit))
 }
@@ -63,7 +64,7 @@ fn overwrites(step: &Step, host: &str, edit: &Edit) -> bool {
     let is_there = step.host == host || !edit.is_of_host();
     let writes =
         |(place, actions): &(&str, &[Action])| edit.place == *place && actions.contains(&step.action);
-    // Most settings of the cluster leave its DNS server alone.
+    // Most cluster settings do not affect the DNS server.
     let mut settings = step.changes.iter().filter_map(|change| change.name.split_once('.'));
     let is_due = step.action != ConfigureCluster || settings.any(|(_, field)| is_of_dns(field));
     let changed = step.changes.iter().map(|change| change.name.as_str());

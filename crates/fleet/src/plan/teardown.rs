@@ -1,4 +1,4 @@
-//! What may be deleted with a whole cluster: only what is known as a part of it.
+//! Plans the deletion of a whole cluster. Only hosts that are known to belong to it are reset.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::{Action, Basis, Plan, Step};
 use crate::FleetError;
 use crate::file::{ClusterFile, HostSpec, Role};
 
-/// What is to be done so that no host is a node any more. Nodes of another cluster stay what they are.
+/// Plans a reset of every host that is a node. Fails if one of them is not known to belong to this cluster.
 pub fn teardown(file: &ClusterFile, hosts: &BTreeMap<String, (HostFacts, i64)>) -> Result<Plan, FleetError> {
     only_own_nodes(file, hosts, "it is not cleaned")?;
     let nodes = hosts.iter().filter(|(_, (found, _))| found.node.is_some());
@@ -20,7 +20,8 @@ pub fn teardown(file: &ClusterFile, hosts: &BTreeMap<String, (HostFacts, i64)>) 
     })
 }
 
-/// The digest of the key of the cluster's CA, as the file or else a control-plane node of it says; `None`: nobody knows it.
+/// Returns the hash of the cluster's CA, from the file or else from one of its control-plane nodes. `None` means
+/// unknown.
 pub(crate) fn authority<'a>(
     file: &'a ClusterFile,
     hosts: &'a BTreeMap<String, (HostFacts, i64)>,
@@ -32,7 +33,8 @@ pub(crate) fn authority<'a>(
     file.ca_cert_hash.as_deref().or_else(|| file.present(Role::ControlPlane).find_map(told))
 }
 
-/// Whether a node is certainly of the cluster of the file: it has the cluster's CA, or shares one with a control-plane node that has it.
+/// Whether a node certainly belongs to the cluster of the file: it has the cluster's CA, or shares a CA with a
+/// control-plane node that has it.
 pub(crate) fn is_of_cluster(
     file: &ClusterFile,
     hosts: &BTreeMap<String, (HostFacts, i64)>,
@@ -44,8 +46,8 @@ pub(crate) fn is_of_cluster(
         || control_planes.any(|(own, _)| own.has_authority(known) && own.shares_authority(found))
 }
 
-/// Refuses nodes that are not known as nodes of the cluster of the file, or not by the name that they have there. `consequence` says what
-/// is therefore left undone.
+/// Fails for nodes that are not known to belong to the cluster of the file, or whose node name differs from their name
+/// in the file. `consequence` says in the error what is therefore not done.
 pub(crate) fn only_own_nodes(
     file: &ClusterFile,
     hosts: &BTreeMap<String, (HostFacts, i64)>,

@@ -1,4 +1,4 @@
-//! Hosts as they can be found, and what is planned for them.
+//! Tests the plans for hosts in various states.
 
 use std::path::Path;
 
@@ -107,7 +107,7 @@ fn control_planes_renew_their_certificates_as_the_file_says() {
     assert_eq!(steps("renewCertificates: false\n", Some(true)), on_cp1(Action::LeaveCertificates));
     assert!(steps("", Some(true)).is_empty());
     assert!(steps("renewCertificates: false\n", Some(false)).is_empty());
-    // Without systemd nothing can be done.
+    // Without systemd, no timers can be installed.
     assert!(steps("", None).is_empty());
 }
 
@@ -163,11 +163,11 @@ fn a_removal_that_was_interrupted_is_finished() {
     check_with(vec![node("old")], hosts(), Ok(&[("old", Action::FinishRemoval)]));
     let stopped = KnownNode { is_ready: true, ..left("old") };
     check_with(vec![stopped], hosts(), Ok(&[("old", Action::FinishRemoval)]));
-    // Somebody else has reset it, and may have given it other work.
+    // Someone else has reset the host, and may have reused it.
     check_with(vec![left("old")], hosts(), Ok(&[("old", Action::Forget)]));
     // Another machine has the name.
     check_with(vec![node("new")], hosts(), Ok(&[]));
-    // It serves others now.
+    // The host now runs a kubelet or etcd that others have set up.
     let reused = || HostFacts { serves_others: true, ..prepared("old") };
     check_with(vec![node("old")], vec![member("cp1", true), reused()], Ok(&[("old", Action::Forget)]));
     check(vec![member("cp1", true), reused()], Ok(&[]));
@@ -205,7 +205,7 @@ fn only_the_cluster_of_the_file_is_deleted() {
     let foreign = HostFacts { authority: Some("sha256:2".into()), ..member("w1", false) };
     assert_eq!(steps(vec![member("cp1", true), foreign]), Err(1));
     assert_eq!(steps(vec![member("w1", false)]), Err(1));
-    // Two whose CA nobody knows have nothing in common.
+    // Two hosts with unknown CAs do not count as one cluster.
     let unknown = |name: &str| HostFacts { authority: None, ..member(name, name == "cp1") };
     assert_eq!(steps(vec![unknown("cp1"), unknown("w1")]), Err(2));
     let renamed = HostFacts { node: Some("w9".into()), ..member("w1", false) };
@@ -217,7 +217,7 @@ fn only_the_node_that_the_file_means_is_removed() {
     let hosts = |found: HostFacts| vec![member("cp1", true), found];
     let renamed = || HostFacts { node: Some("w9".into()), ..member("old", false) };
     check(hosts(renamed()), Err(&["the cluster knows it as w9"]));
-    // An earlier machine of that name still believes to be the node.
+    // An earlier machine of that name is still configured as the node.
     let node = |name: &str, machine: &str| KnownNode {
         name: name.into(),
         machine: machine.into(),
@@ -248,7 +248,7 @@ fn a_file_with_the_hash_of_a_ca_is_of_that_cluster_alone() {
         (planned.map_or_else(|e| e.faults().len(), |_| 0), deleted)
     };
     assert_eq!(judge(vec![of(&hash, "cp1"), of(&hash, "w1")]), (0, 0));
-    // Without its control plane it can still be deleted, but not changed.
+    // Without its control plane, the cluster can still be deleted, but not changed.
     assert_eq!(judge(vec![of(&hash, "w1")]), (1, 0));
     assert_eq!(judge(vec![of("sha256:2", "cp1"), of("sha256:2", "w1")]), (2, 2));
     assert_eq!(judge(vec![of("sha256:2", "cp1"), of(&hash, "cp2")]), (1, 1));
@@ -271,17 +271,17 @@ fn nobody_is_told_to_clean_a_node_that_may_be_needed() {
             assert!(message.contains(expected) && !message.contains("kubewright reset"), "{message}");
         }
     };
-    // The only control-plane host was installed anew.
+    // The only control-plane host was reinstalled.
     check(vec![prepared("cp1"), of(&hash, "w1")], &["kubewright etcd restore"]);
-    // Somebody has moved the manifest of its API server away.
+    // The manifest of the API server was moved away.
     let stopped = HostFacts { is_control_plane: false, ..of(&hash, "cp1") };
     check(vec![stopped, of(&hash, "w1")], &["no host with role: control-plane runs its API server"; 2]);
-    // Somebody has finished its creation by hand.
+    // An interrupted `init` was finished by hand.
     let begun = HostFacts { unfinished: Some("init".into()), ..of(&hash, "cp1") };
     check(vec![begun, of(&hash, "w1")], &["run this on cp1 again: kubewright init"]);
     // The CA was replaced.
     check(vec![of("sha256:2", "cp1"), of("sha256:2", "w1")], &["delete caCertHash"; 2]);
-    // The host has left, and is a node of others now.
+    // The host has left, and now belongs to another cluster.
     check(vec![of(&hash, "cp1"), of("sha256:2", "old")], &["take it out of the file"]);
 }
 
@@ -294,7 +294,7 @@ fn a_worker_that_claims_to_be_a_control_plane_node_is_not_asked() {
     };
     assert_eq!(asked(vec![member("w1", true)]), None);
     assert_eq!(asked(vec![member("w1", true), member("cp2", true)]).as_deref(), Some("cp2"));
-    // Nor is a host first that has another name in its cluster.
+    // A host whose node name differs from the file is not preferred either.
     let renamed = HostFacts { node: Some("cp7".into()), ..member("cp1", true) };
     assert_eq!(asked(vec![renamed, member("cp2", true)]).as_deref(), Some("cp2"));
 }
@@ -326,7 +326,7 @@ fn labels_of_nodes_follow_the_file() {
         vec![member("w1", false), member("cp1", true)],
         Ok(&[("w1", Action::Mark)]),
     );
-    // What joins gets its labels then.
+    // A joining host gets its labels when it joins.
     check_with(vec![node], vec![prepared("w1"), member("cp1", true)], Ok(&[("w1", Action::Join)]));
 }
 

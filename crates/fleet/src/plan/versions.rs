@@ -1,4 +1,4 @@
-//! How the versions on nodes compare with that of the file.
+//! Compares the Kubernetes versions on nodes with the version in the cluster file.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use cluster::api::version::KubernetesVersion;
 use lifecycle::node::KnownNode;
 use lifecycle::node::facts::HostFacts;
 
-/// What is to be said of the versions on a node.
+/// How the versions on a node compare with the wanted version.
 pub(super) enum Versions {
     Right,
     Older,
@@ -26,21 +26,21 @@ pub(super) fn versions(found: &HostFacts, wanted: &str) -> Versions {
     }
 }
 
-/// Whether the cluster knows a node by an older version, and no longer hears from it.
+/// Whether a node is not ready and last reported a version older than `wanted`.
 pub(super) fn is_left_behind(node: &KnownNode, wanted: &str) -> bool {
     let parse = |version: &str| version.parse::<KubernetesVersion>().ok();
     let versions = parse(&node.version).zip(parse(wanted));
     !node.is_ready && versions.is_some_and(|(present, wanted)| present.is_older_than(&wanted))
 }
 
-/// Whether more than one minor version lies between a control plane and its next version.
+/// Whether upgrading the host's control plane to `wanted` would skip a minor version.
 pub(super) fn is_far(found: &HostFacts, wanted: &str) -> bool {
     let minor = |version: &str| version.parse::<KubernetesVersion>().ok().map(|version| version.minor);
     let known = found.api_server.as_deref().and_then(minor).zip(minor(wanted));
     known.is_some_and(|(found, wanted)| found + 1 < wanted)
 }
 
-/// The oldest version on nodes of the cluster.
+/// Returns the oldest kubelet or API server version on the nodes.
 pub fn oldest(hosts: &BTreeMap<String, (HostFacts, i64)>) -> Option<KubernetesVersion> {
     let nodes = hosts.values().map(|(found, _)| found).filter(|found| found.node.is_some());
     let all = nodes.flat_map(|found| found.kubelet.iter().chain(&found.api_server));

@@ -1,4 +1,4 @@
-//! What hosts are to each other, and what follows for each of them.
+//! Determines the part that each host plays in the cluster, and the actions that it needs.
 
 use cluster::api::endpoint::{join_host_port, parse_host_port};
 use cluster::artifacts::node_labels::ZONE;
@@ -12,16 +12,16 @@ use crate::drift::{self, differences};
 use crate::file::endpoint::is_same_address;
 use crate::file::{ClusterFile, Endpoint, HostSpec, Role, State, TAINTS};
 
-/// What hosts are to each other.
+/// The cluster file and the observed state, with the hosts that play a special part in the plan.
 pub(super) struct View<'a> {
     file: &'a ClusterFile,
     seen: &'a FleetState,
     pub(super) member: Option<&'a HostSpec>,
-    /// What that node is like.
+    /// The facts of `member`.
     member_facts: Option<&'a HostFacts>,
     /// The host that creates the cluster, if there is none.
     founder: Option<&'a HostSpec>,
-    /// The host that upgrades what all have in common, if that is to be done.
+    /// The host that upgrades the cluster-wide configuration, unless an API server has the new version already.
     upgrader: Option<&'a HostSpec>,
 }
 
@@ -31,7 +31,7 @@ impl<'a> View<'a> {
         let member = member(file, &seen.hosts);
         let unfinished = |host: &HostSpec| facts(host).and_then(|found| found.unfinished.as_deref());
         let may_found = |host: &&HostSpec| facts(host).is_some() && unfinished(host) != Some("join");
-        // Where a cluster was begun, its creation goes on.
+        // An interrupted `init` resumes on the same host.
         let begun = file.present(Role::ControlPlane).find(|host| unfinished(host) == Some("init"));
         let is_upgraded =
             |(found, _): &(HostFacts, i64)| found.api_server.as_ref() == Some(&file.kubernetes_version);
@@ -49,18 +49,18 @@ impl<'a> View<'a> {
         }
     }
 
-    /// What is to be done on a host, or why it cannot become what the file says.
+    /// Returns the actions for a host, or why it cannot be brought in line with the file.
     pub(super) fn actions(&self, host: &HostSpec, found: &HostFacts) -> Result<Vec<Action>, String> {
         match (&found.node, host.state) {
             (None, State::Absent) => {
-                // A removal that was interrupted has closed the node, or stopped its kubelet a moment ago. Otherwise, the host has left long
-                // ago, and what is there now may be needed.
+                // An interrupted removal has cordoned the node, or stopped its kubelet a moment ago. Otherwise the host
+                // left long ago, and what runs there now may be needed.
                 let is_begun =
                     |node: &KnownNode| !found.serves_others && (node.is_cordoned_by_us || node.is_ready);
                 let action = |node| if is_begun(node) { Action::FinishRemoval } else { Action::Forget };
                 Ok(self.named(host).filter(|node| node.is_on(found)).map(action).into_iter().collect())
             }
-            // A reset cannot be undone, so it is for nodes of this cluster alone.
+            // A reset cannot be undone, so only nodes of this cluster are reset.
             (Some(_), State::Absent) if !self.is_ours(found) => Err(self.foreign_node(found)),
             (Some(node), State::Absent) => {
                 self.recognize(host, found, node)?;
@@ -72,7 +72,8 @@ impl<'a> View<'a> {
                 }
                 Ok(vec![Action::Remove])
             }
-            // What was begun goes on when the same command is given again.
+            // An unfinished `init` or `join` falls through to the next arm, which resumes it by running the command
+            // again.
             (Some(node), State::Present) if found.unfinished.is_none() => {
                 if !self.is_ours(found) {
                     return Err(self.foreign_node(found));
@@ -116,7 +117,8 @@ impl<'a> View<'a> {
         self.member_facts.is_some_and(|member| member.shares_authority(found))
     }
 
-    /// Why a node is not taken for one of this cluster, and what to do. It may be needed, so nobody is told to clean it.
+    /// Explains why a node does not count as part of this cluster, and what to do. The node may be in use, so the text
+    /// never suggests a reset.
     fn foreign_node(&self, found: &HostFacts) -> String {
         let (known, own) = (authority(self.file, &self.seen.hosts), found.authority.as_deref());
         if let Some(known) = known.filter(|known| !found.has_authority(known)) {
@@ -143,7 +145,8 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Makes sure that a node of this cluster is the one that the file means: whatever is done to it is done by its name, too.
+    /// Checks that a node of this cluster is the one that the file means, because steps also address it by its node
+    /// name.
     fn recognize(&self, host: &HostSpec, found: &HostFacts, node: &String) -> Result<(), String> {
         if *node != host.name {
             return Err(format!("the cluster knows it as {node}; correct the name in the file"));
@@ -158,24 +161,24 @@ impl<'a> View<'a> {
         }
     }
 
-    /// The node that the cluster knows by the name of a host.
+    /// Returns the Node that has the name of this host.
     fn named(&self, host: &HostSpec) -> Option<&KnownNode> {
         self.seen.nodes.iter().find(|node| node.name == host.name)
     }
 
-    /// Whether a node is certainly on another machine than this one.
+    /// Whether a Node certainly runs on a different machine than the one with the facts `found`.
     fn is_elsewhere(&self, node: &KnownNode, found: &HostFacts) -> bool {
         found.machine_id().is_some() && !node.machine.is_empty() && !node.is_on(found)
     }
 
-    /// Whether the endpoint of the cluster is nothing but the API server of this host.
+    /// Whether the endpoint of the cluster is simply the address of this host's API server.
     fn is_endpoint(&self, found: &HostFacts) -> bool {
         let address = |endpoint: &Option<String>| Some(parse_host_port(endpoint.as_deref()?).ok()?.0);
         let own = address(&found.endpoint);
         own.is_some() && own == address(&self.file.endpoint_address())
     }
 
-    /// What a host needs for the endpoint of the file, or why it cannot have it.
+    /// Returns the actions that a host needs to use the endpoint of the file, or why it cannot use it.
     pub(super) fn endpoint(
         &self,
         host: &HostSpec,
@@ -191,7 +194,7 @@ impl<'a> View<'a> {
         let serves = |proxy: &String| {
             *proxy == address || (*endpoint == Endpoint::Proxy && proxy.ends_with(&format!(":{PORT}")))
         };
-        // The proxy of a new node may be left from another cluster.
+        // A proxy on a joining host may be left over from another cluster, so it is started again.
         if endpoint.is_on(host) && (becomes_node || !found.proxy.as_ref().is_some_and(serves)) {
             if found.is_proxy_port_taken {
                 return Err(format!(
@@ -204,7 +207,7 @@ impl<'a> View<'a> {
             |found: &Option<String>| found.as_ref().is_some_and(|found| !is_same_address(found, &address));
         let cluster = &self.seen.cluster;
         let is_new = differs(&cluster.endpoint);
-        // Nodes may have a way of their own to a load balancer that has not changed, such as a proxy of somebody else.
+        // If the load balancer has not changed, nodes may keep their own route to it, such as a third-party proxy.
         let all_follow = !matches!(endpoint, Endpoint::Elsewhere(_))
             || is_new
             || cluster.remembered.get(NEXT_ENDPOINT) == Some(&address);
@@ -215,7 +218,7 @@ impl<'a> View<'a> {
         Ok(actions)
     }
 
-    /// What is to be done about a host that leaves, and that cannot be reached.
+    /// Returns the action for a host that is marked `absent` and is unreachable.
     pub(super) fn gone(&self, host: &HostSpec) -> Result<Option<Action>, String> {
         match self.named(host).filter(|_| self.seen.silent.contains(&host.name)) {
             None => Ok(None),
@@ -227,7 +230,7 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Where API servers are and will be, each with its zone.
+    /// Returns the addresses of current and future API servers, each with its zone.
     pub(super) fn api_servers(&self) -> Vec<String> {
         let place = |host: &HostSpec| {
             let (found, _) = self.seen.hosts.get(&host.name)?;
@@ -241,7 +244,7 @@ impl<'a> View<'a> {
     fn upgrade(&self, host: &HostSpec, found: &HostFacts) -> Result<Vec<Action>, String> {
         let version = &self.file.kubernetes_version;
         match versions(found, version) {
-            // Its programs are new, and an earlier run has not got as far as a kubelet that works.
+            // The programs are new, but an earlier run stopped before the new kubelet worked.
             Versions::Right
                 if !self.file.bundle.0.is_empty()
                     && self.node(host).is_some_and(|node| is_left_behind(node, version)) =>
@@ -286,7 +289,7 @@ impl<'a> View<'a> {
         Ok((!is_prepared).then_some(Action::Prepare).into_iter().chain([becomes]).collect())
     }
 
-    /// The step that sets labels and taints of a node that is there.
+    /// Returns the step that updates the labels and taints of an existing node.
     pub(super) fn marks(&self, host: &HostSpec) -> Option<Step> {
         let node = self.node(host)?;
         let named_taints = self.seen.own.get(&host.name).and_then(|own| own.fields.get(TAINTS)?.parse().ok());
@@ -294,7 +297,7 @@ impl<'a> View<'a> {
         (!changes.is_empty()).then(|| Step { changes, ..Step::new(&host.name, Action::Mark) })
     }
 
-    /// The steps by which the settings that all nodes share reach this one.
+    /// Returns the steps that apply changed cluster-wide settings on this host.
     pub(super) fn settings(&self, host: &HostSpec) -> Vec<Step> {
         let Some(node) = self.node(host) else { return Vec::new() };
         let edits = &self.seen.settings.edits;
@@ -308,7 +311,7 @@ impl<'a> View<'a> {
         change.into_iter().chain(follow).collect()
     }
 
-    /// The step after which certificates of a control-plane node are renewed automatically, or are not, as the file says.
+    /// Returns the step that turns automatic certificate renewal on or off on a control-plane node, to match the file.
     pub(super) fn certificates(&self, host: &HostSpec, found: &HostFacts) -> Option<Step> {
         let (is_wanted, is_renewed) = (self.file.renews_certificates(), found.renews_certificates?);
         let is_complete = self.node(host).is_some() && found.unfinished.is_none();
@@ -316,7 +319,7 @@ impl<'a> View<'a> {
         (is_complete && is_wanted != is_renewed).then(|| Step::new(&host.name, action))
     }
 
-    /// A node that is there and stays.
+    /// Returns the Node of a host that has joined and stays in the cluster.
     fn node(&self, host: &HostSpec) -> Option<&KnownNode> {
         let node = self.named(host)?;
         (host.state == State::Present && self.seen.hosts.get(&host.name)?.0.node.is_some()).then_some(node)
@@ -330,7 +333,8 @@ impl<'a> View<'a> {
         foreign.filter(|foreign| !foreign.names.is_empty()).collect()
     }
 
-    /// Nodes of the cluster that the file does not name. One whose name belongs to another machine is none of the file's.
+    /// Returns the nodes of the cluster that the file does not list. That includes a node whose name the file uses for
+    /// a different, absent machine.
     pub(super) fn unlisted(&self) -> Vec<String> {
         let is_listed = |node: &&KnownNode| {
             let host = self.file.hosts.iter().find(|host| host.name == node.name);

@@ -1,24 +1,25 @@
-//! Variables of the environment, which k0sctl puts into its files before it reads them.
+//! Substitutes environment variables, as k0sctl does before it parses its files.
 //!
-//! Answers to the library `envsubst` that it uses. Where a variable is not set, the text stays, so that somebody can see what is missing.
+//! Follows the library `envsubst`, which k0sctl uses. An unset variable stays in the text, so that the user can see
+//! what is missing.
 
 use std::collections::BTreeSet;
 
-/// A text with the values of variables.
+/// A text after substitution.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Filled {
     pub text: String,
-    /// What has no value, as it stands in the text: `$ADDRESS`.
+    /// The unset variables, as written in the text: `$ADDRESS`.
     pub unset: BTreeSet<String>,
 }
 
-/// Puts variables into a text.
+/// Substitutes the variables in a text.
 pub fn fill(text: &str, variable: &dyn Fn(&str) -> Option<String>) -> Filled {
     let mut filled = Filled::default();
     let mut rest = text;
     while let Some((before, after)) = rest.split_once('$') {
         filled.text.push_str(before);
-        // Two signs stand for one.
+        // `$$` is an escaped dollar sign.
         if let Some(after) = after.strip_prefix('$') {
             filled.text.push('$');
             rest = after;
@@ -43,7 +44,7 @@ pub fn fill(text: &str, variable: &dyn Fn(&str) -> Option<String>) -> Filled {
     filled
 }
 
-/// What follows the sign: `NAME`, or `{NAME:-default}` on one line. Also returns the rest.
+/// Splits off what follows a dollar sign: `NAME`, or `{NAME:-default}` on one line. Also returns the rest of the text.
 fn expression(text: &str) -> Option<(&str, &str)> {
     let Some(inner) = text.strip_prefix('{') else {
         return Some(name(text)).filter(|(name, _)| !name.is_empty() && *name != "_");
@@ -51,11 +52,11 @@ fn expression(text: &str) -> Option<(&str, &str)> {
     let end = inner
         .find(['}', '\n', '\r'])
         .filter(|end| inner.get(*end..).is_some_and(|it| it.starts_with('}')))?;
-    // Both brackets belong to it.
+    // The expression includes both braces.
     (!name(inner).0.is_empty()).then(|| text.split_at(end + 2))
 }
 
-/// A name, and what follows it.
+/// Splits a text into a leading variable name and the rest.
 fn name(text: &str) -> (&str, &str) {
     text.split_at(text.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(text.len()))
 }
@@ -66,7 +67,7 @@ fn value(expression: &str, variable: &dyn Fn(&str) -> Option<String>) -> Option<
     let found = variable(name);
     let counts_if_empty = !rest.starts_with(':');
     let rest = rest.strip_prefix(':').unwrap_or(rest);
-    // The other value may be a variable, too.
+    // The default or alternative value may itself be a variable.
     let other = |text: &str| match text.strip_prefix('$') {
         Some(name) => variable(name),
         None => Some(text.to_owned()),

@@ -1,10 +1,10 @@
-//! Flags that k0sctl passes to `k0s install`.
+//! Converts the flags that k0sctl passes to `k0s install`.
 
 use super::super::kubelet_arguments::{self, Outcome};
 use super::super::words::words;
 use crate::file::HostSpec;
 
-/// Flags that say how k0s runs, not what the node is.
+/// Flags that need no note, because they configure k0s itself and not the node.
 const SILENT: [&str; 24] = [
     "--api-server-stop-timeout",
     "--config",
@@ -37,11 +37,11 @@ const SILENT: [&str; 24] = [
 pub struct Flag {
     pub name: String,
     pub value: Option<String>,
-    /// Its number in the list.
+    /// The index of the flag in the list.
     pub position: usize,
 }
 
-/// Reads a list of flags: `--name=value`, `--name value`, or the value in an item of its own.
+/// Parses a list of flags: `--name=value`, `--name value`, or the value in a separate item.
 pub fn parse<'a>(items: impl Iterator<Item = &'a str>) -> Vec<Flag> {
     let mut flags: Vec<Flag> = Vec::new();
     for (position, item) in items.enumerate() {
@@ -70,12 +70,12 @@ pub fn is_on(flags: &[Flag], name: &str) -> bool {
     flags.iter().any(|flag| flag.name == name && flag.value.as_deref() != Some("false"))
 }
 
-/// The value of a flag.
+/// Returns the value of the last flag with this name.
 pub fn value<'a>(flags: &'a [Flag], name: &str) -> Option<&'a str> {
     flags.iter().rfind(|flag| flag.name == name)?.value.as_deref()
 }
 
-/// Gives a host what a flag says. Returns what it cannot have, for notes.
+/// Applies a flag to a host. Returns notes about what could not be applied.
 pub fn add(flag: &Flag, host: &mut HostSpec) -> Vec<String> {
     let value = flag.value.as_deref().unwrap_or_default();
     let is_taken = match flag.name.as_str() {
@@ -85,7 +85,7 @@ pub fn add(flag: &Flag, host: &mut HostSpec) -> Vec<String> {
         "--enable-cloud-provider" => {
             value == "false" || kubelet_arguments::add("cloud-provider", "external", host) == Outcome::Taken
         }
-        // That of kubeadm's nodes.
+        // Only the directory that kubeadm's nodes use is accepted without a note.
         "--kubelet-root-dir" => value == "/var/lib/kubelet",
         name => SILENT.contains(&name),
     };
@@ -96,7 +96,7 @@ fn lost(name: &str) -> String {
     format!("the flag {name} has no equivalent")
 }
 
-/// Adds arguments of the kubelet.
+/// Adds kubelet arguments to a host. Returns notes about those that could not be added.
 fn add_arguments(list: &str, host: &mut HostSpec) -> Vec<String> {
     let words = words(list).unwrap_or_else(|| list.split_whitespace().map(str::to_owned).collect());
     let flags = parse(words.iter().map(String::as_str));
@@ -104,7 +104,7 @@ fn add_arguments(list: &str, host: &mut HostSpec) -> Vec<String> {
         let value = flag.value.as_deref().unwrap_or("true");
         match kubelet_arguments::add(&flag.name, value, host) {
             Outcome::Labels(reasons) => reasons,
-            // The host has got this name already.
+            // The host already has this name.
             Outcome::Name(name) if name == host.name => Vec::new(),
             Outcome::Taken => Vec::new(),
             Outcome::Name(_) | Outcome::Refused => vec![lost(&flag.name)],
@@ -113,7 +113,7 @@ fn add_arguments(list: &str, host: &mut HostSpec) -> Vec<String> {
     refused.collect()
 }
 
-/// Arguments of a component, `--a=b --c=d`, without their dashes.
+/// Parses the arguments of a component, `--a=b --c=d`, into names without dashes and values.
 pub fn arguments(list: &str) -> Vec<(String, String)> {
     let words = words(list).unwrap_or_default();
     let flags = parse(words.iter().map(String::as_str));

@@ -1,6 +1,6 @@
-//! The hosts of a file of k0sctl.
+//! Converts the hosts of a k0sctl file.
 //!
-//! Answers to its type `Host`, and to the connections of the library `rig`.
+//! Follows k0sctl's type `Host`, and the connection types of the library `rig`.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -15,18 +15,18 @@ use super::super::{Draft, RUNS_HERE, host, ssh_arguments};
 use super::flags::{self, Flag};
 use crate::file::{HostSpec, Role, Ssh, State};
 
-/// The ways in which it uses SSH, and the user whom it takes if none is named.
+/// The keys of k0sctl's SSH connection types, each with its default user.
 const CONNECTIONS: [(&str, Option<&str>); 2] = [("ssh", Some("root")), ("openSSH", None)];
 const ROLES: [&str; 4] = ["controller", "worker", "controller+worker", "single"];
 
-/// What all hosts say together.
+/// What is collected across all hosts.
 #[derive(Debug, Default)]
 pub struct Summary {
-    /// What keeps k0sctl from reading the file.
+    /// The faults for which k0sctl would reject the file.
     pub faults: Vec<Fault>,
-    /// Profiles of kubelets in use.
+    /// The worker profile of each host that runs a kubelet.
     pub profiles: Vec<String>,
-    /// Flags of control planes, which concern the whole cluster.
+    /// The controller flags that concern the whole cluster, each with its position.
     pub flags: Vec<(Flag, String)>,
     seen: BTreeMap<(String, u16), String>,
 }
@@ -72,7 +72,7 @@ pub fn add<'a>(file: &Foreign<'a>, node: &'a Node, draft: &mut Draft, summary: &
     if is_on("reset") {
         host.state = State::Absent;
     }
-    // Such a host also runs ordinary Pods.
+    // A controller without taints also runs ordinary Pods.
     let is_free = is_on("noTaints") || flags::is_on(&flags, "--no-taints") || role_text == "single";
     host.taints = (is_free && role == Role::ControlPlane).then(Vec::new);
     for flag in &flags {
@@ -90,14 +90,14 @@ pub fn add<'a>(file: &Foreign<'a>, node: &'a Node, draft: &mut Draft, summary: &
             }
         }
     }
-    // A controller alone has no kubelet.
+    // A host that is only a controller has no kubelet.
     if role_text != "controller" {
         summary.profiles.push(flags::value(&flags, "--profile").unwrap_or("default").to_owned());
     }
     draft.hosts.push(host);
 }
 
-/// What the host is. Flags count more than the field, as with k0sctl.
+/// Returns the k0sctl role of a host. As in k0sctl, flags override the field.
 fn role<'a>(file: &Foreign<'a>, node: &'a Node, flags: &[Flag], summary: &mut Summary) -> Option<String> {
     let field = file.take(node, "role");
     let text = field.and_then(|field| foreign::text(&field.to_json())).unwrap_or_default();
@@ -117,7 +117,7 @@ fn role<'a>(file: &Foreign<'a>, node: &'a Node, flags: &[Flag], summary: &mut Su
     Some(by_flag.map_or(text, |(_, role)| (*role).to_owned()))
 }
 
-/// How the host is reached; `None`: not over SSH, or the file cannot be right.
+/// Returns the SSH settings of a host, or `None` if it is not reached over SSH or its connection is invalid.
 fn connection<'a>(
     file: &Foreign<'a>,
     node: &'a Node,
@@ -168,7 +168,7 @@ fn ssh<'a>(file: &Foreign<'a>, node: &'a Node, user: Option<&str>, draft: &mut D
     let mut ssh = Ssh { address, user, port, key, jump, ..Ssh::default() };
     if let Some(Json::Object(options)) = file.take(node, "options").map(Node::to_json) {
         for (name, value) in options {
-            // `ssh` knows yes and no.
+            // `ssh` spells booleans `yes` and `no`.
             let value = match value {
                 Json::Bool(value) => if value { "yes" } else { "no" }.into(),
                 other => foreign::text(&other).unwrap_or_default(),

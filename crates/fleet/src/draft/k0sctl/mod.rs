@@ -1,6 +1,6 @@
-//! From a file of k0sctl.
+//! Drafts a cluster file from a k0sctl file.
 //!
-//! Facts are from its README, the configuration reference of k0s, and the readers of both.
+//! Based on the README of k0sctl, the configuration reference of k0s, and the parsers of both.
 
 mod environment;
 mod flags;
@@ -20,17 +20,17 @@ use crate::document::{self, refused};
 
 use hosts::Summary;
 
-/// Kinds of documents, by the beginning of `apiVersion` and by `kind`. Case doesn't count.
+/// The kinds of documents, each as the prefix of `apiVersion` and the `kind`. Both are case-insensitive.
 const HOSTS: (&str, &str) = ("k0sctl.k0sproject.io/", "Cluster");
 const SETTINGS: (&str, &str) = ("k0s.k0sproject.io/", "ClusterConfig");
-/// What changes nothing if it has this value, because k0s has it anyway, or because it is about k0s itself.
+/// The values that need no note, because they are the defaults of k0s or only concern k0s itself.
 const DEFAULTS: &str = include_str!("defaults.tsv");
-/// What the settings of k0s consist of, as every object of Kubernetes.
+/// The top-level fields of a k0s configuration, which are those of every Kubernetes object.
 const TOP: [&str; 5] = ["apiVersion", "kind", "metadata", "spec", "status"];
 /// Where k0s keeps certificates and keys.
 const CERTIFICATES: &str = "/var/lib/k0s/pki";
 
-/// Describes the hosts of a file of k0sctl as a new cluster. `variable` tells those of the environment.
+/// Describes the hosts of a k0sctl file as a new cluster. `variable` looks up environment variables.
 pub fn from_k0sctl(
     path: &Path,
     text: &str,
@@ -79,11 +79,11 @@ pub fn from_k0sctl(
     Ok(draft)
 }
 
-/// The document with the hosts, and in it the settings that others have. Also returns further documents.
+/// Returns the `Cluster` document with all `ClusterConfig` documents merged into it, and the remaining documents.
 fn root(path: &Path, text: &str) -> Result<(Node, Vec<Node>), FleetError> {
     let documents = match document::read(path, text) {
         Ok(document) => vec![document.root],
-        // Unlike a file of ours, one of k0sctl can have several.
+        // Unlike a cluster file, a k0sctl file may have several documents.
         Err(error) => match yaml::parse_documents(text) {
             Ok(all) if all.iter().any(|document| document.root.value != Value::Null) => all
                 .into_iter()
@@ -128,7 +128,7 @@ fn is(root: &Node, (group, kind): (&str, &str)) -> bool {
     text("apiVersion").starts_with(group) && text("kind") == kind.to_lowercase()
 }
 
-/// A value below these names.
+/// Nests a value under this path of keys.
 fn below(names: &[&str], node: Node) -> Node {
     names.iter().rev().fold(node, |value, name| {
         let span = value.span;
@@ -137,7 +137,7 @@ fn below(names: &[&str], node: Node) -> Node {
     })
 }
 
-/// Adds what a value does not have yet.
+/// Merges `other` into `node`. Existing values win.
 fn merge(node: &mut Node, other: Node) {
     match (&mut node.value, other.value) {
         (Value::Null, value) => *node = Node { value, span: other.span },
@@ -153,7 +153,7 @@ fn merge(node: &mut Node, other: Node) {
     }
 }
 
-/// Tells of settings that stand beside `spec`, where k0s does not look for them.
+/// Adds notes for settings that are outside `spec`, where k0s does not look for them.
 fn tell_misplaced<'a>(file: &Foreign<'a>, config: Option<&'a Node>, draft: &mut Draft) {
     let Some(config) = config else { return };
     let Value::Mapping(fields) = &config.value else { return };
@@ -164,12 +164,12 @@ fn tell_misplaced<'a>(file: &Foreign<'a>, config: Option<&'a Node>, draft: &mut 
     }
 }
 
-/// Tells where the new file has a variable that is not set.
+/// Adds notes for the taken values that contain an unset variable.
 fn tell_unset(file: &Foreign<'_>, node: &Node, is_taken: bool, unset: &BTreeSet<String>, draft: &mut Draft) {
     let is_taken = is_taken || file.is_taken(node);
     match &node.value {
         Value::String(text) if is_taken && unset.iter().any(|missing| text.contains(missing)) => {
-            // What else it says may be a password.
+            // The note does not quote the text, which may contain a password.
             let message = "k0sctl puts variables into this text that are not set here: write their values into the new file";
             draft.note(Some(file.place(node.span)), message);
         }

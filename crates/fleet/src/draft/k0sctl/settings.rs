@@ -1,6 +1,6 @@
-//! The configuration of k0s, as far as kubeadm has it.
+//! Converts the k0s configuration, as far as kubeadm has equivalents.
 //!
-//! Answers to its type `ClusterConfig`. What the file does not say is as k0s has it.
+//! Follows the k0s type `ClusterConfig`. Settings that the file omits have the defaults of k0s.
 
 use cluster::api::endpoint::join_host_port;
 use serde_json::{Map, Value as Json, json};
@@ -15,7 +15,7 @@ const CLUSTER: &str = "ClusterConfiguration";
 const KUBELET: &str = "KubeletConfiguration";
 const PROXY: &str = "KubeProxyConfiguration";
 
-/// Where its settings go that kubeadm has as well: path, document and field.
+/// The k0s settings that kubeadm also has: k0s path, kubeadm document and field.
 const SETTINGS: [(&str, &str, &[&str]); 14] = [
     ("api.ca.expiresAfter", CLUSTER, &["caCertificateValidityPeriod"]),
     ("api.ca.certificatesExpireAfter", CLUSTER, &["certificateValidityPeriod"]),
@@ -47,12 +47,12 @@ const GATED: [(&str, &str); 5] = [
     ("kubelet", KUBELET),
     ("kube-proxy", PROXY),
 ];
-/// What k0s has for ranges that are not named, and for the part of a node in IPv6.
+/// The k0s defaults for the Pod range, the Service range, and the size of a node's IPv6 range.
 const PODS: &str = "10.244.0.0/16";
 const SERVICES: &str = "10.96.0.0/12";
 const NODE_MASK: &str = "117";
 
-/// Settings of k0s on their way into a draft.
+/// The `spec` of a k0s configuration, with helpers that take values by path.
 struct Settings<'f, 'a> {
     file: &'f Foreign<'a>,
     spec: Option<&'a Node>,
@@ -77,12 +77,12 @@ impl<'a> Settings<'_, 'a> {
     }
 }
 
-/// Puts the settings into a draft. Without any, they are those of k0s.
+/// Adds the settings to a draft. Without a `spec`, the defaults of k0s apply.
 pub fn convert<'a>(file: &Foreign<'a>, spec: Option<&'a Node>, hosts: &Summary, draft: &mut Draft) {
     let settings = Settings { file, spec };
     endpoint(&settings, draft);
     if let Some(names) = settings.take("api.sans").map(Node::to_json) {
-        // A single one needs no list.
+        // A single name may be written without a list.
         let names = if names.is_array() { names } else { json!([names]) };
         draft.set(CLUSTER, &["apiServer", "certSANs"], names);
     }
@@ -134,7 +134,7 @@ pub fn convert<'a>(file: &Foreign<'a>, spec: Option<&'a Node>, hosts: &Summary, 
     }
 }
 
-/// Where the settings stand in the file.
+/// The path of the settings in a k0sctl file.
 const ROOT: &str = "spec.k0s.config.spec.";
 
 /// Adds arguments that the component does not have yet.
@@ -159,7 +159,7 @@ fn disable(component: &str, place: &str, draft: &mut Draft) {
     }
 }
 
-/// Where API servers are reached.
+/// Converts the control-plane endpoint.
 fn endpoint(settings: &Settings<'_, '_>, draft: &mut Draft) {
     let port = settings.text("api.port").unwrap_or_else(|| "6443".into());
     if port != "6443" {
@@ -180,11 +180,11 @@ fn endpoint(settings: &Settings<'_, '_>, draft: &mut Draft) {
     }
     let address = settings.text("api.externalAddress").or(virtual_address.flatten());
     draft.endpoint = address.map(|address| join_host_port(&address, &port));
-    // The new cluster has a proxy on every node as well.
+    // Node-local load balancing needs no note: the new cluster also has a proxy on every node.
     settings.take("network.nodeLocalLoadBalancing");
 }
 
-/// The addresses of Pods and Services, in the families that the cluster has.
+/// Converts the Pod and Service ranges, for the IP families of the cluster.
 fn ranges(settings: &Settings<'_, '_>, draft: &mut Draft) {
     let has_two = settings.is_on("network.dualStack.enabled");
     let is_v6_first = settings.text("network.primaryAddressFamily").as_deref() == Some("IPv6");
@@ -204,7 +204,7 @@ fn ranges(settings: &Settings<'_, '_>, draft: &mut Draft) {
         };
         if field == "podSubnet" && ranges.contains(':') {
             let name = if ranges.contains(',') { "node-cidr-mask-size-ipv6" } else { "node-cidr-mask-size" };
-            // What the file says itself counts more.
+            // An explicit argument in the file takes precedence.
             add_once(draft, "controllerManager", vec![(name.to_owned(), NODE_MASK.to_owned())]);
         }
         draft.set(CLUSTER, &["networking", field], json!(ranges));
@@ -225,7 +225,7 @@ fn network(settings: &Settings<'_, '_>, draft: &mut Draft) {
                 place,
                 "kube-router is replaced by Flannel, which has no NetworkPolicies; network: names others",
             );
-            // Its other details go with it.
+            // The other kube-router settings are dropped with it, without further notes.
             let router = settings.take("network.kuberouter");
             let fields = ["peerRouterIPs", "extraArgs.peer-router-ips"];
             let mut peers = fields.into_iter().filter_map(|name| router?.at(name));
@@ -262,7 +262,7 @@ fn gates(settings: &Settings<'_, '_>, draft: &mut Draft) {
     }
 }
 
-/// Settings of kubelets by the name of their profile. The file has one set of them for all.
+/// Converts the worker profiles. The new file has only one set of kubelet settings for all hosts.
 fn profiles(settings: &Settings<'_, '_>, used: &[String], draft: &mut Draft) {
     let Some(Value::Sequence(profiles)) = settings.take("workerProfiles").map(|profiles| &profiles.value)
     else {
@@ -291,7 +291,7 @@ fn profiles(settings: &Settings<'_, '_>, used: &[String], draft: &mut Draft) {
     }
 }
 
-/// A value without fields that say nothing.
+/// Removes the fields that are null, empty or `0s`.
 fn without_nothing(value: Json) -> Json {
     match value {
         Json::Object(fields) => {

@@ -20,7 +20,7 @@ fn read(text: &str) -> (ClusterFile, Draft) {
     (read_back(&draft), draft)
 }
 
-/// A cluster with these settings of k0s.
+/// Imports a cluster with these k0s settings.
 #[track_caller]
 fn with_settings(spec: &str) -> (ClusterFile, Draft) {
     read(&format!("{HEAD}{CONTROLLER}  k0s: {{config: {{spec: {spec}}}}}\n"))
@@ -72,7 +72,7 @@ spec:
     let [cp1, node2] = file.hosts.as_slice() else { panic!("{:?}", file.hosts) };
     assert_eq!((cp1.name.as_str(), cp1.ssh.user.as_deref(), cp1.ssh.port), ("cp1", Some("root"), None));
     assert_eq!(cp1.internal_address, "10.9.0.1".parse().ok());
-    // The usual taint of control-plane nodes stays.
+    // The default taint of control-plane nodes stays.
     assert_eq!((cp1.labels.len(), cp1.taints.as_ref().map(Vec::len)), (2, Some(2)));
     assert_eq!((node2.name.as_str(), node2.ssh.jump.as_deref()), ("node-2", Some("jump@10.0.0.9")));
     assert_eq!(node2.ssh.options["StrictHostKeyChecking"], "yes");
@@ -109,7 +109,7 @@ fn settings_may_be_in_a_document_of_their_own() {
     let (file, draft) = read(&format!("{HEAD}{CONTROLLER}{settings}---\n# nothing\n"));
     assert_eq!((file.network_name(), file.endpoint_address().as_deref()), (Some("calico"), Some("lb:6443")));
     check_notes(&draft, &[]);
-    // What stands beside the hosts counts more.
+    // Settings in the `Cluster` document take precedence.
     let own = "  k0s: {config: {spec: {network: {provider: custom}}}}\n";
     let object = "---\napiVersion: v1\nkind: Namespace\nmetadata: {name: a}\n";
     let (file, draft) = read(&format!("{settings}---\n{HEAD}{CONTROLLER}{own}{object}"));

@@ -1,4 +1,5 @@
-//! Settings of the kubelet that are not the same on all hosts. The new file has one set of them for all, and arguments for single hosts.
+//! Converts kubelet settings that differ between hosts. The new file has one kubelet configuration for all hosts, and
+//! arguments for single hosts.
 
 use host::diagnostic::Fault;
 
@@ -9,7 +10,8 @@ use super::variables::Variables;
 use crate::draft::foreign::text;
 use crate::file::Argument;
 
-/// Gives a host its own values where they differ from those of the cluster, also if Kubespray has them for everybody.
+/// Adds a kubelet argument for each setting in which the host differs from the cluster, even if the host's value is the
+/// default.
 pub fn add(cluster: &Variables, host: &Variables, arguments: &mut Vec<Argument>) {
     for (name, argument) in BY_HOST {
         let usual = TARGETS.iter().find(|(known, ..)| known == name).map_or("", |(_, usual, _)| *usual);
@@ -28,7 +30,8 @@ pub fn add(cluster: &Variables, host: &Variables, arguments: &mut Vec<Argument>)
     }
 }
 
-/// Names settings that only some hosts have, the first control-plane node among them: in the new file, all have them.
+/// Returns notes for the settings that the first control-plane node has and some other hosts lack. In the new file,
+/// they apply to all hosts.
 pub fn spread(cluster: &Variables, hosts: &[String]) -> Vec<Fault> {
     let mut notes = Vec::new();
     for (name, usual, target) in TARGETS {

@@ -1,6 +1,6 @@
-//! Inventories in the INI notation.
+//! Parses inventories in INI format.
 //!
-//! Answers to the plugin `ini` of Ansible.
+//! Follows Ansible's `ini` plugin.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::draft::words::words_before_comment;
 
 const COMMENT: char = '#';
 
-/// What the lines of a section are.
+/// What the lines of a section contain.
 #[derive(Clone, Copy)]
 enum Section {
     Hosts,
@@ -23,7 +23,7 @@ enum Section {
     Variables,
 }
 
-/// Reads an inventory into another one.
+/// Parses an INI inventory and adds it to `inventory`.
 pub fn parse(path: &Path, text: &str, inventory: &mut Inventory) -> Result<(), FleetError> {
     let (mut group, mut section) = ("ungrouped".to_owned(), Section::Hosts);
     for (number, line) in text.lines().enumerate() {
@@ -82,7 +82,7 @@ pub fn parse(path: &Path, text: &str, inventory: &mut Inventory) -> Result<(), F
     Ok(())
 }
 
-/// The name of a section: `[name]`, which only a comment can follow.
+/// Returns the name in a section header, `[name]`, which only a comment may follow.
 fn header(line: &str) -> Option<&str> {
     let (name, rest) = line.strip_prefix('[')?.split_once(']')?;
     let rest = rest.trim_start();

@@ -1,6 +1,6 @@
-//! An inventory of Ansible: groups of hosts and of groups, and variables of both.
+//! An Ansible inventory: groups of hosts and of groups, and the variables of both.
 //!
-//! Answers to `InventoryData` and `VariableManager` of Ansible.
+//! Follows Ansible's `InventoryData` and `VariableManager`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -12,71 +12,71 @@ use super::pattern::{self, MOST};
 
 /// The group with every host.
 pub const ALL: &str = "all";
-/// A variable by which groups of the same depth are put in order.
+/// The variable that orders groups of the same depth.
 const PRIORITY: &str = "ansible_group_priority";
-/// Groups to which Kubespray adds hosts of others.
+/// The groups that Kubespray extends, each with the groups whose hosts it adds.
 const GROWING: [(&str, &[&str]); 4] = [
     ("kube_control_plane", &["kube-master"]),
     ("kube_node", &["kube-node"]),
     ("calico_rr", &["calico-rr"]),
     ("k8s_cluster", &["kube_node", "kube_control_plane", "calico_rr"]),
 ];
-/// How often hosts may be in groups, all together.
+/// The limit on the total number of group memberships.
 const MOST_MEMBERS: usize = 50 * MOST;
 
-/// A variable as somebody has set it.
+/// A variable as written, before its templates are evaluated.
 #[derive(Debug)]
 pub struct Variable {
     pub value: Value,
-    /// `None`: nobody has set it; Kubespray has this value for it.
+    /// Where the variable is set. `None` means that the value is a Kubespray default.
     pub place: Option<String>,
 }
 
 /// Variables that are set in one place.
 pub type Layer = BTreeMap<String, Arc<Variable>>;
 
-/// Hosts and groups that have something in common.
+/// A group of hosts and child groups, with its variables.
 #[derive(Debug, Default)]
 pub struct Group {
-    /// Where it begins.
+    /// The position where the group is first defined.
     pub place: Option<String>,
     pub hosts: Vec<String>,
     pub children: Vec<String>,
-    /// As the inventory itself has them.
+    /// The variables in the inventory file itself.
     pub inline: Layer,
-    /// As files beside it have them.
+    /// The variables from `group_vars`.
     pub beside: Layer,
 }
 
-/// The variables of a host alone.
+/// The variables of a single host, from the inventory file and from `host_vars`.
 #[derive(Debug, Default)]
 pub struct Own {
     pub inline: Layer,
     pub beside: Layer,
 }
 
-/// An inventory while it is read.
+/// An inventory that is still being read.
 #[derive(Debug, Default)]
 pub struct Inventory {
     pub groups: BTreeMap<String, Group>,
     pub hosts: BTreeMap<String, Own>,
-    /// What somebody should know who has written it.
+    /// Notes for the user about the inventory files.
     pub notes: Vec<Fault>,
 }
 
-/// An inventory that has been read.
+/// An inventory whose group memberships and variable precedence are resolved.
 #[derive(Debug, Default)]
 pub struct Settled {
-    /// The hosts of each group and of those in it, in the order in which they are named.
+    /// The hosts of each group, including those of its children, in the order in which they are listed.
     pub members: BTreeMap<String, Vec<String>>,
-    /// The groups of each host, without the one that has all.
+    /// The groups of each host, except `all`.
     pub groups: BTreeMap<String, Vec<String>>,
-    /// What is set for each host. Later layers count more.
+    /// The variables of each host. Later layers take precedence.
     pub layers: BTreeMap<String, Vec<Arc<Layer>>>,
 }
 
 impl Inventory {
-    /// A group, made if there is none.
+    /// Returns a group, and creates it if it does not exist.
     pub fn group(&mut self, name: &str) -> &mut Group {
         self.groups.entry(name.to_owned()).or_default()
     }
@@ -101,14 +101,14 @@ impl Inventory {
         if self.hosts.len() > MOST { Err(format!("there are more than {MOST} hosts")) } else { Ok(()) }
     }
 
-    /// Finds out who belongs where, and in which order variables count. Fails with a group that contains itself.
+    /// Resolves group memberships and variable precedence. Fails if a group contains itself.
     pub fn settle(self) -> Result<Settled, String> {
         let depths = self.depths()?;
         let mut order: Vec<&str> = self.groups.keys().map(String::as_str).collect();
         order.sort_by_key(|name| depths.get(*name));
         let mut members: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         let mut total = 0;
-        // A group is deeper than those that contain it.
+        // Start with the deepest groups, so that children are resolved before their parents.
         for name in order.iter().rev() {
             let Some(group) = self.groups.get(*name) else { continue };
             let inner =
@@ -142,7 +142,8 @@ impl Inventory {
         Ok(Settled { layers: self.layers(&depths, &members), members, groups })
     }
 
-    /// What counts for each host: the widest groups first, files after the inventory itself, and its own last.
+    /// Orders the variables of each host by rising precedence: outer groups before inner ones, the inventory before
+    /// variable files, and the host's own last.
     fn layers(
         mut self,
         depths: &BTreeMap<String, usize>,
@@ -180,7 +181,7 @@ impl Inventory {
         layers
     }
 
-    /// How many groups each group is in, one in another.
+    /// Returns the nesting depth of each group.
     fn depths(&self) -> Result<BTreeMap<String, usize>, String> {
         let mut parents: BTreeMap<&str, usize> = self.groups.keys().map(|name| (name.as_str(), 0)).collect();
         for child in self.groups.values().flat_map(|group| &group.children) {

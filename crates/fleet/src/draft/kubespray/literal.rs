@@ -1,12 +1,12 @@
-//! Literals of Python: inventories in the INI notation have their values in them.
+//! Parses Python literals, which are the values in INI inventories.
 //!
-//! Answers to `ast.literal_eval`, with which Ansible reads them. Whatever isn't a literal is text.
+//! Follows `ast.literal_eval`, which Ansible uses. Anything that is not a literal is a string.
 
 use std::str::Chars;
 
 use serde_json::{Map, Number, Value};
 
-/// Lists within lists. Nobody writes more.
+/// The nesting limit, far above what real inventories use.
 const DEEPEST: usize = 30;
 
 /// The value of a literal, or the text itself.
@@ -31,7 +31,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Takes a sign if it comes next.
+    /// Consumes `sign` if it comes next.
     fn takes(&mut self, sign: char) -> bool {
         self.skip_blanks();
         let is_next = self.peek() == Some(sign);
@@ -55,7 +55,7 @@ impl Reader<'_> {
             '[' => Some(Value::Array(self.items('[', ']', depth)?.0)),
             '(' => {
                 let (mut items, has_comma) = self.items('(', ')', depth)?;
-                // Brackets around a single value don't make a list of it.
+                // Parentheses around a single value without a comma do not make a tuple.
                 if items.len() == 1 && !has_comma { items.pop() } else { Some(Value::Array(items)) }
             }
             '{' => self.mapping(depth),
@@ -64,7 +64,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Values between brackets, and whether a comma follows the last.
+    /// Parses the values between brackets. Also returns whether there is a trailing comma.
     fn items(&mut self, open: char, close: char, depth: usize) -> Option<(Vec<Value>, bool)> {
         let (mut items, mut has_comma) = (Vec::new(), true);
         self.takes(open);
@@ -78,7 +78,7 @@ impl Reader<'_> {
         Some((items, has_comma))
     }
 
-    /// A mapping, or a set.
+    /// Parses a dict or a set.
     fn mapping(&mut self, depth: usize) -> Option<Value> {
         let (mut fields, mut items, mut has_comma) = (Map::new(), Vec::new(), true);
         self.takes('{');
@@ -102,7 +102,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Text in quotes, and all that follows, which belongs to it.
+    /// Parses a quoted string. Adjacent strings are concatenated, as in Python.
     fn text(&mut self) -> Option<Value> {
         let mut text = String::new();
         while let Some(quote @ ('"' | '\'')) = self.peek() {
@@ -134,7 +134,7 @@ impl Reader<'_> {
         Some(vec![char::from_u32(code)?])
     }
 
-    /// A number, or one of the words with a meaning.
+    /// Parses a number, `True`, `False` or `None`.
     fn word(&mut self) -> Option<Value> {
         let mut word = String::new();
         while let Some(c) = self.peek().filter(|c| !" \t,:[](){}#'\"".contains(*c)) {
@@ -169,7 +169,7 @@ fn number(word: &str) -> Option<Value> {
         return i64::from_str_radix(&digits, *base).ok().map(|number| (sign * number).into());
     }
     if plain.bytes().all(|c| c.is_ascii_digit()) {
-        // Zeros in front are no number, but a text such as that of a host's name.
+        // Digits with leading zeros are not a number, but a string such as a host name.
         let is_padded = plain.starts_with('0') && plain.bytes().any(|c| c != b'0');
         return (!is_padded)
             .then(|| plain.parse::<i64>().ok())

@@ -1,6 +1,6 @@
-//! From an inventory of Kubespray: files in Ansible's notations, and the variables beside them.
+//! Drafts a cluster file from a Kubespray inventory and the variable files beside it.
 //!
-//! Facts are from the documents of Kubespray about inventories and variables, and from Ansible's own readers.
+//! Based on Kubespray's documentation of inventories and variables, and on Ansible's parsers.
 
 mod by_host;
 mod ini;
@@ -37,10 +37,10 @@ const WORKERS: &str = "kube_node";
 const ETCD: &str = "etcd";
 const BASTIONS: &str = "bastion";
 
-/// Arguments for `ssh`, in the order in which Ansible gives them.
+/// The variables with arguments for `ssh`, in the order in which Ansible passes them.
 const SSH_ARGUMENTS: [&str; 3] = ["ansible_ssh_args", "ansible_ssh_common_args", "ansible_ssh_extra_args"];
 
-/// Nodes by labels that Kubernetes does not let them set, each with its place.
+/// The nodes that have a label which a node cannot set itself, by the position and text of that label.
 type RefusedLabels = BTreeMap<(Option<String>, String), Vec<String>>;
 
 /// Describes the hosts of an inventory: a file, or a directory with several.
@@ -111,7 +111,8 @@ pub fn from_kubespray(machine: &dyn Observe, path: &Path) -> Result<Draft, Fleet
     Ok(draft)
 }
 
-/// Whether a file is an inventory with a cluster: people leave the sample of Kubespray empty, and fill another one.
+/// Whether a file is an inventory with control-plane nodes. Users often leave Kubespray's sample empty and fill another
+/// file.
 fn has_control_planes(machine: &dyn Observe, path: &Path) -> bool {
     let settled = sources::read(machine, path).ok().and_then(|inventory| inventory.settle().ok());
     settled.is_some_and(|it| it.members.get(CONTROL_PLANES).is_some_and(|hosts| !hosts.is_empty()))
@@ -121,7 +122,8 @@ fn members(hosts: &[String]) -> BTreeSet<&String> {
     hosts.iter().collect()
 }
 
-/// How Ansible reaches a host. Of two names for the same, the later one counts.
+/// Returns the SSH settings with which Ansible reaches a host. Of two names for one setting, the `ansible_ssh_` one
+/// wins.
 fn ssh(variables: &Variables, draft: &mut Draft) -> Ssh {
     let take = |names: [&str; 2]| names.iter().rev().find_map(|name| variables.text(name));
     let is_local = variables.text("ansible_connection").as_deref() == Some("local");
@@ -152,7 +154,7 @@ fn ssh(variables: &Variables, draft: &mut Draft) -> Ssh {
     ssh
 }
 
-/// A host with what its variables say.
+/// Builds a host from its variables.
 fn describe(
     role: Role,
     taints: Option<Vec<Taint>>,
@@ -203,9 +205,9 @@ fn describe(
     host
 }
 
-/// Where a host is reached by the others.
+/// Sets the address at which other nodes reach the host.
 fn addresses(variables: &Variables, host: &mut HostSpec, draft: &mut Draft) {
-    // Services listen at the first one. The other may be an address that the host itself does not have.
+    // Services listen on `ip`. `access_ip` may be an address that the host itself does not have.
     let names = if variables.is_on("ipv4_stack") { ["ip", "access_ip"] } else { ["ip6", "access_ip6"] };
     let [own, others] = names.map(|name| variables.take(name));
     let address = |found: &Option<VariableValue>| text(&found.as_ref()?.value)?.parse().ok();

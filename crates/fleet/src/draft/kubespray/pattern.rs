@@ -1,20 +1,19 @@
-//! Hosts as inventories write them: many in one line, `node[01:20].example.org`, and with a port, `node1:2222`.
+//! Parses host patterns: ranges such as `node[01:20].example.org`, and ports such as `node1:2222`.
 //!
-//! Answers to `parse_address` and `expand_hostname_range` of Ansible.
+//! Follows Ansible's `parse_address` and `expand_hostname_range`.
 
-/// More hosts than any cluster has.
+/// The limit on the number of hosts, above the size of any cluster.
 pub const MOST: usize = 20_000;
 
-/// What a pattern stands for.
+/// The hosts that a pattern expands to.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Hosts {
-    /// Their names.
     pub names: Vec<String>,
-    /// The port of their SSH servers.
+    /// The SSH port, if the pattern has one.
     pub port: Option<u16>,
 }
 
-/// Reads a pattern, or says what is wrong with it.
+/// Parses a pattern, or returns what is wrong with it.
 pub fn parse(pattern: &str) -> Result<Hosts, String> {
     let (name, port) = port(pattern);
     if port.is_none() && name.ends_with(':') {
@@ -23,7 +22,7 @@ pub fn parse(pattern: &str) -> Result<Hosts, String> {
     Ok(Hosts { names: expand(name)?, port })
 }
 
-/// Takes a port off: `node1:22`, `[fd00::1]:22`. An address with more colons has none.
+/// Splits off a port: `node1:22`, `[fd00::1]:22`. An IPv6 address without brackets has none.
 fn port(pattern: &str) -> (&str, Option<u16>) {
     let without = (pattern, None);
     let Some((name, port)) = pattern.rsplit_once(':') else { return without };
@@ -37,11 +36,11 @@ fn port(pattern: &str) -> (&str, Option<u16>) {
         is_in_range = c == '[' || (is_in_range && c != ']');
         c == ':' && !is_in_range
     });
-    // The port may be the end of a range.
+    // A number after a colon inside brackets is the end of a range, not a port.
     if has_other || is_in_range { without } else { (name, Some(port)) }
 }
 
-/// The names that a pattern stands for.
+/// Expands the ranges of a pattern into names.
 fn expand(pattern: &str) -> Result<Vec<String>, String> {
     let mut names = vec![String::new()];
     let mut rest = pattern;
@@ -60,14 +59,14 @@ fn expand(pattern: &str) -> Result<Vec<String>, String> {
     Ok(names)
 }
 
-/// What is before a range, in it, and after it.
+/// Splits a text at its first range: the part before, the range, and the part after.
 fn first_range(text: &str) -> Option<(&str, &str, &str)> {
     let (before, rest) = text.split_once('[')?;
     let (range, after) = rest.split_once(']')?;
     range.contains(':').then_some((before, range, after))
 }
 
-/// `01:20`, `a:f` or, with a step, `0:20:5`. Both ends are in it.
+/// Expands an inclusive range: `01:20`, `a:f` or, with a step, `0:20:5`.
 fn values(range: &str) -> Result<Vec<String>, &'static str> {
     const FORM: &str = "has a range that is not written like [1:20] or [a:f]";
     let mut parts = range.split(':');
@@ -78,7 +77,7 @@ fn values(range: &str) -> Result<Vec<String>, &'static str> {
     }
     let first = if first.is_empty() { "0" } else { first };
     if let (Ok(from), Ok(to)) = (first.parse::<u32>(), last.parse::<u32>()) {
-        // Zeros in front belong to the name.
+        // Leading zeros set the width of the numbers.
         let width = if first.starts_with('0') && first.len() > 1 { first.len() } else { 0 };
         if width > 0 && width != last.len() {
             return Err("has a range whose ends differ in length");

@@ -1,4 +1,4 @@
-//! Variables that have no place in the new file, and which of them somebody should know of.
+//! Decides which of the variables that did not go into the new file deserve a note.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -13,9 +13,10 @@ use super::variables::{Known, Variables};
 use crate::draft::foreign::text;
 use crate::draft::notes;
 
-/// What Kubespray does if nobody says otherwise, one variable a line; `*`: whatever the value is, nothing depends on it here.
+/// The defaults of Kubespray, one variable per line. `*` means that the value never matters here.
 const DEFAULTS: &str = include_str!("defaults.tsv");
-/// How the names of variables begin that say what a cluster is like. Others are somebody's own, or about how Kubespray works.
+/// The prefixes of variables that describe the cluster. Other variables are the user's own, or configure Kubespray
+/// itself.
 const CONCERNS: [&str; 39] = [
     "additional_",
     "ansible_become_pass",
@@ -57,9 +58,9 @@ const CONCERNS: [&str; 39] = [
     "typha_",
     "upstream_dns_servers",
 ];
-/// Networks that the new cluster does not have, whatever is chosen.
+/// Stands for the networks that the new cluster never has, whatever the inventory selects.
 const OTHERS: &str = "";
-/// Names that begin so count only if this is chosen, as a network or a container runtime.
+/// Variables with these prefixes matter only if the named network or container runtime is selected.
 const OPTIONAL: [(&str, &str); 7] = [
     ("kube_ovn_", OTHERS),
     ("kube_router_", OTHERS),
@@ -69,7 +70,7 @@ const OPTIONAL: [(&str, &str); 7] = [
     ("flannel_", "flannel"),
     ("containerd_", "containerd"),
 ];
-/// Switches with another name than `NAME_enabled`, and how the names of their details begin.
+/// The switches that are not named `NAME_enabled`, each after the prefix of the variables that it controls.
 const SWITCHES: [(&str, &str); 10] = [
     ("auto_renew_certificates_", "auto_renew_certificates"),
     ("audit_", "kubernetes_audit"),
@@ -82,9 +83,9 @@ const SWITCHES: [(&str, &str); 10] = [
     ("kube_apiserver_tracing_", "kube_apiserver_tracing"),
     ("external_", "external_cloud_provider"),
 ];
-/// Variables that Kubespray does not look at if the other one is set.
+/// Kubespray ignores the first variable of a pair if the second is set.
 const REPLACED: [(&str, &str); 1] = [("etcd_metrics_port", "etcd_listen_metrics_urls")];
-/// How names end that say from where Kubespray takes programs and images. Here, the bundle has them.
+/// The suffixes of variables that say where Kubespray downloads programs and images. Here, those come from the bundle.
 const ORIGINS: [&str; 8] = [
     "_download_url",
     "_checksum",
@@ -96,7 +97,7 @@ const ORIGINS: [&str; 8] = [
     "_repo_key_url",
 ];
 
-/// The variables that everybody has: those of Kubespray, as far as they are plain values, and where the inventory is.
+/// Returns the variables that every host has: Kubespray's plain default values, and the location of the inventory.
 pub fn defaults(path: &Path) -> Layer {
     let variable = |name: &str, value| (name.to_owned(), Arc::new(Variable { value, place: None }));
     let rows = DEFAULTS.lines().filter_map(|line| line.split_once('\t')).filter(|(_, value)| *value != "*");
@@ -107,7 +108,7 @@ pub fn defaults(path: &Path) -> Layer {
     own.chain(places.map(|(name, value)| variable(name, value.into()))).collect()
 }
 
-/// What only some hosts have, and what has no equivalent, each with its place, in the order of the files.
+/// Returns notes, in file order, for the variables that only some hosts have or that have no equivalent.
 pub fn of(known: &Arc<Known>, cluster: &Variables, hosts: &[String]) -> Vec<Fault> {
     let chosen = ["kube_network_plugin", "container_manager"].map(|name| cluster.text(name));
     let is_without_effect = |name: &str| {
@@ -118,7 +119,7 @@ pub fn of(known: &Arc<Known>, cluster: &Variables, hosts: &[String]) -> Vec<Faul
     for (host, name, variable) in known.rest(hosts) {
         let value = &variable.value;
         let is_known = is_known(name);
-        // Where the cluster has another value, also a default and a switch that is off say something.
+        // If the cluster has a different value, even a default or a disabled switch matters.
         let common = cluster.own(name).filter(|_| is_known).map(|common| common.value);
         let differs = common.is_some() && known.variables_of(host).own(name).map(|own| own.value) != common;
         let is_silent = (is_nothing(value) || is_default(name, value)) && !differs
@@ -127,7 +128,7 @@ pub fn of(known: &Arc<Known>, cluster: &Variables, hosts: &[String]) -> Vec<Faul
         if is_silent || !(is_known || concerns(name)) {
             continue;
         }
-        // The value may be a secret.
+        // The note does not show the value, which may be a secret.
         let reason = match is_known {
             true if common.is_some() && !differs => continue,
             true => "counts only for some hosts, and is not in the new file",
@@ -158,7 +159,7 @@ fn is_known(name: &str) -> bool {
     names.any(|known| known == name) || others.into_iter().any(|known| known == name)
 }
 
-/// Whether a variable switches something off, or says nothing: the new cluster has nothing that it could leave out.
+/// Whether a value is empty or disables something. The new cluster has no such features to turn off.
 fn is_nothing(value: &Value) -> bool {
     let is_empty = matches!(value, Value::Null)
         || *value == json!([])
@@ -169,7 +170,7 @@ fn is_nothing(value: &Value) -> bool {
             .is_some_and(|text| ["", "false", "no", "off", "none"].contains(&text.to_lowercase().as_str()))
 }
 
-/// Whether Kubespray has the same value anyway, or uses it for nothing that is left of it.
+/// Whether a value is Kubespray's default, or does not matter for the new cluster.
 fn is_default(name: &str, value: &Value) -> bool {
     let mut rows = DEFAULTS.lines().filter_map(|line| line.split_once('\t'));
     let is_usual = |default: &str| {
@@ -179,8 +180,8 @@ fn is_default(name: &str, value: &Value) -> bool {
         || rows.any(|(known, default)| known == name && is_usual(default))
 }
 
-/// Whether a variable only says more about something that has a switch: where that is on, it has a note of its own. Or another one
-/// counts in its place.
+/// Whether a variable is only a detail of a feature with a switch, which gets its own note if it is on. Also true if
+/// another variable overrides this one.
 fn is_detail(name: &str, cluster: &Variables) -> bool {
     let has_switch = |start: &str| {
         let switch = format!("{start}_enabled");

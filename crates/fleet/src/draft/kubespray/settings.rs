@@ -1,4 +1,4 @@
-//! Settings of the whole cluster, from variables to documents of kubeadm.
+//! Converts cluster-wide variables into kubeadm documents.
 
 use cluster::api::endpoint::join_host_port;
 use kubeadm::network::MAKE_CILIUM;
@@ -10,11 +10,11 @@ use super::variables::{VariableValue, Variables};
 use crate::draft::foreign::text;
 use crate::draft::{Draft, without_holder};
 
-/// Networks by their names there, and here.
+/// The Pod networks, each by its name in Kubespray and in the cluster file.
 const NETWORKS: [(&str, &str); 3] = [("calico", "calico"), ("cilium", CILIUM), ("flannel", "flannel")];
-/// Its manifest has to be made.
+/// The file name for the manifest of Cilium, which the user has to create.
 const CILIUM: &str = "cilium.yaml";
-/// With these values, something else does the work of kube-proxy: network, variable.
+/// Network and variable: if the variable is true, something else replaces kube-proxy. An empty network matches any.
 const WITHOUT_PROXY: [(&str, &str); 4] = [
     ("", "kube_proxy_remove"),
     ("cilium", "cilium_kube_proxy_replacement"),
@@ -32,10 +32,10 @@ const UNUSABLE: [(&str, &str); 7] = [
     ("Webhook", "needs a file with its server"),
 ];
 const GONE: &str = "does not exist any more";
-/// The name that Kubespray gives to a load balancer without one. Only files that it writes itself know it.
+/// Kubespray's default name for a load balancer. It resolves only through files that Kubespray writes.
 const NAMELESS: &str = "lb-apiserver.kubernetes.local";
 
-/// Puts the settings of a cluster into its draft, as its first control-plane node has them.
+/// Adds the cluster-wide settings to the draft, taking them from the variables of the first control-plane node.
 pub fn convert(variables: &Variables, draft: &mut Draft) {
     if let Some(VariableValue { value, place }) = variables.own("kube_version") {
         draft.take_version(&text(&value).unwrap_or_default(), place);
@@ -78,7 +78,7 @@ pub fn convert(variables: &Variables, draft: &mut Draft) {
     }
     gates(variables, draft);
     let replaced = WITHOUT_PROXY.iter().filter(|(owner, _)| owner.is_empty() || *owner == network);
-    // For Cilium, `strict` and `partial` were values, too.
+    // For Cilium, `strict` and `partial` used to be valid values too. Only `strict` counts as a replacement here.
     let is_replaced = |name: &str| {
         variables
             .own(name)
@@ -109,7 +109,7 @@ pub fn convert(variables: &Variables, draft: &mut Draft) {
     }
 }
 
-/// Where API servers are reached.
+/// Converts the control-plane endpoint.
 fn endpoint(variables: &Variables, draft: &mut Draft) {
     let balancer = variables.own("loadbalancer_apiserver").map(|found| found.value).unwrap_or_default();
     let virtual_address = variables.own("kube_vip_address").filter(|_| variables.is_on("kube_vip_enabled"));
@@ -135,7 +135,7 @@ fn endpoint(variables: &Variables, draft: &mut Draft) {
     draft.endpoint = name.map(|(name, _)| name).or(address).map(|host| join_host_port(&host, &port));
 }
 
-/// The addresses of Pods and Services, in the families that the cluster has.
+/// Converts the Pod and Service ranges, for the IP families of the cluster.
 fn ranges(variables: &Variables, draft: &mut Draft) {
     let has_v4 = variables.is_on("ipv4_stack");
     let has_v6 = variables.is_on("ipv6_stack") || variables.is_on("enable_dual_stack_networks");
@@ -169,7 +169,7 @@ fn ranges(variables: &Variables, draft: &mut Draft) {
     }
 }
 
-/// Parts of the API server that can be chosen, without those that would keep it from starting.
+/// Converts the admission plugins and authorization modes, without those that would keep the API server from starting.
 fn parts(variables: &Variables, draft: &mut Draft) {
     let lists = [
         ("kube_apiserver_enable_admission_plugins", "enable-admission-plugins"),
@@ -213,10 +213,10 @@ fn gates(variables: &Variables, draft: &mut Draft) {
     }
 }
 
-/// Puts a value where it goes.
+/// Stores a value at its target in the draft.
 fn set(target: Target, value: Value, draft: &mut Draft) {
     match target {
-        // Kubespray writes such values into YAML, where the text `true` isn't one any more.
+        // Kubespray writes these values into YAML unquoted, where a string such as `true` becomes a boolean.
         Target::Field(kind @ (KUBELET | PROXY), path) => {
             let is_text = path.first().is_some_and(|field| field.ends_with("Reserved"));
             let value =
@@ -254,7 +254,7 @@ fn as_yaml(value: Value) -> Value {
     parsed.filter(|parsed| !parsed.is_null()).unwrap_or(value)
 }
 
-/// A value as an argument: a list becomes `a,b`.
+/// Formats a value as an argument: a list becomes `a,b`.
 fn joined(value: &Value) -> Option<String> {
     match value {
         Value::Array(items) => {
@@ -265,7 +265,7 @@ fn joined(value: &Value) -> Option<String> {
     }
 }
 
-/// Whether a value is one of these, or says nothing.
+/// Whether a value is an empty collection, or one of the values in `usual`, which are separated by `|`.
 pub fn means(value: &Value, usual: &str) -> bool {
     let is_empty =
         value.as_array().is_some_and(Vec::is_empty) || value.as_object().is_some_and(Map::is_empty);

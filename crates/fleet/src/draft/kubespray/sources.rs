@@ -1,7 +1,7 @@
-//! Which files Ansible reads of an inventory, and in which notation they are.
+//! Finds and reads the files of an inventory that Ansible would read, and detects their format.
 //!
-//! Answers to `InventoryManager`, and to `find_vars_files` of its loader, which the plugin `host_group_vars` uses. Other names are
-//! those of backups and notes.
+//! Follows `InventoryManager`, and `find_vars_files` of Ansible's loader, which the plugin `host_group_vars` uses.
+//! Files with other names are backups or notes.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -16,15 +16,15 @@ use super::{ini, yaml_form};
 use crate::FleetError;
 use crate::document::{self, refused};
 
-/// Endings of files in YAML. Ansible takes only these, in small letters.
+/// The extensions of YAML files. Ansible accepts only these, in lower case.
 const YAML: [&str; 3] = ["yml", "yaml", "json"];
-/// Endings that don't count in a directory of inventories, as the settings of Kubespray have them.
+/// The extensions that are ignored in an inventory directory, according to Kubespray's settings.
 const IGNORED: [&str; 13] =
     ["orig", "bak", "ini", "cfg", "retry", "pyc", "pyo", "creds", "gpg", "swp", "md", "txt", "rst"];
-/// What else is in such a directory.
+/// The entries of an inventory directory that are not inventories.
 const OTHERS: [&str; 6] = ["group_vars", "host_vars", "vars_plugins", "artifacts", "credentials", "patches"];
 const VAULT: &str = "$ANSIBLE_VAULT";
-/// Directories within directories. Links could make them endless.
+/// The nesting limit for directories, because links could form a cycle.
 const DEEPEST: usize = 8;
 
 /// Reads an inventory, a file or a directory with several, and the variables beside it.
@@ -66,15 +66,15 @@ pub fn read(machine: &dyn Observe, path: &Path) -> Result<Inventory, FleetError>
     }
 }
 
-/// What is told of files with variables.
+/// The notes and errors from reading variable files.
 #[derive(Default)]
 struct Findings {
     notes: Vec<Fault>,
-    /// Where Ansible ends, too.
+    /// The faults at which Ansible would fail too.
     errors: Vec<Fault>,
 }
 
-/// Whether a file in a directory of inventories is one.
+/// Whether a file in an inventory directory is an inventory.
 fn counts(name: &OsString) -> bool {
     let name = name.to_string_lossy();
     let ending = name.rsplit_once('.').map_or("", |(_, ending)| ending);
@@ -84,7 +84,8 @@ fn counts(name: &OsString) -> bool {
         || OTHERS.contains(&name.as_ref()))
 }
 
-/// The other files in the directory of an inventory that may be one. Those with the ending of the samples count only if they are named.
+/// Returns the other files beside an inventory that may be inventories. That includes `.ini` files such as the samples,
+/// which Ansible reads only if they are named explicitly.
 pub fn beside(machine: &dyn Observe, path: &Path) -> Vec<PathBuf> {
     let directory = match path.parent() {
         Some(parent) if parent != Path::new("") => parent,
@@ -99,7 +100,7 @@ pub fn beside(machine: &dyn Observe, path: &Path) -> Vec<PathBuf> {
     names.map(|name| directory.join(name)).filter(|other| names_in(machine, other).is_none()).collect()
 }
 
-/// The names in a directory, or in one to which a link leads.
+/// Lists a directory, following a link. Returns `None` if the path is not a directory.
 fn names_in(machine: &dyn Observe, path: &Path) -> Option<Vec<OsString>> {
     let kind = machine.info(path).ok()??.kind;
     let may_be_one = matches!(kind, FileKind::Directory | FileKind::Link);
@@ -138,7 +139,7 @@ fn read_file(machine: &dyn Observe, path: &Path, inventory: &mut Inventory) -> R
             format!("only Ansible can read this inventory; let it write another one: {command}"),
         ));
     }
-    // Ansible tries its notations one after the other.
+    // Ansible tries its formats in turn, so the content decides as well as the extension.
     let is_ini = text.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with(['#', ';']));
     let is_ini = is_ini.is_some_and(|line| line.starts_with('[') && !is_mapping);
     if (is_yaml && !is_ini) || (ending.is_none() && is_mapping) {
@@ -150,7 +151,7 @@ fn read_file(machine: &dyn Observe, path: &Path, inventory: &mut Inventory) -> R
     parsed.map_err(|error| if is_mapping { refused(path, whole(), in_yaml) } else { error })
 }
 
-/// Comments may be in any encoding, so they don't count if the text is not in UTF-8.
+/// Removes the comment lines from content that is not UTF-8, because comments may be in any encoding.
 fn without_comments(content: Vec<u8>) -> Vec<u8> {
     if std::str::from_utf8(&content).is_ok() {
         return content;
@@ -176,7 +177,8 @@ impl Directory {
         Self { path, names }
     }
 
-    /// The variables of a group or host: a directory or file of its name, or the first file with an ending.
+    /// Reads the variables of a group or host: from the directory or file with its name, or else from the first such
+    /// file with a YAML extension.
     fn variables_of(&self, machine: &dyn Observe, name: &str, found: &mut Findings) -> Layer {
         let endings = YAML.map(|ending| format!("{name}.{ending}"));
         let mut candidates = std::iter::once(name).chain(endings.iter().map(String::as_str));
@@ -189,7 +191,7 @@ impl Directory {
     }
 }
 
-/// Reads a file, or all files in a directory that count, each after those before it.
+/// Reads a file, or all variable files in a directory. Later files override earlier ones.
 fn read_all(machine: &dyn Observe, path: &Path, depth: usize, layer: &mut Layer, found: &mut Findings) {
     let Some(names) = names_in(machine, path) else { return read_variables(machine, path, layer, found) };
     if depth > DEEPEST {
@@ -238,7 +240,7 @@ fn read_variables(machine: &dyn Observe, path: &Path, layer: &mut Layer, found: 
     }
 }
 
-/// Variables that are the fields of a mapping.
+/// Converts the fields of a mapping into variables.
 pub fn variables_of(path: &Path, node: &yaml::Node) -> Layer {
     let Yaml::Mapping(fields) = &node.value else { return Layer::new() };
     let variable = |field: &yaml::Entry| Variable {

@@ -1,6 +1,6 @@
-//! Variables that end up in documents of kubeadm, and where.
+//! Maps Kubespray variables to their places in kubeadm documents.
 //!
-//! Answers to the templates of Kubespray for `kubeadm-config` and `kubelet-config`.
+//! Follows Kubespray's templates for `kubeadm-config` and `kubelet-config`.
 
 /// Where the value of a variable goes.
 #[derive(Clone, Copy)]
@@ -26,10 +26,10 @@ const MANAGER: &str = "controllerManager";
 const SCHEDULER: &str = "scheduler";
 const ETCD: &str = "etcd";
 
-/// A variable, the values that mean what kubeadm does anyway, and where others go. Several values are separated by `|`.
+/// A variable, the values that equal kubeadm's default (separated by `|`), and the target of any other value.
 pub type Row = (&'static str, &'static str, Target);
 
-/// The table.
+/// All variables that map directly to one target.
 pub const TARGETS: &[Row] = &[
     ("kube_image_repo", IMAGES, Field(CLUSTER, &["imageRepository"])),
     ("kubeadm_image_repo", IMAGES, Field(CLUSTER, &["imageRepository"])),
@@ -160,16 +160,16 @@ pub const TARGETS: &[Row] = &[
     ("system_pid_reserved", "", Field(KUBELET, &["systemReserved", "pid"])),
 ];
 
-/// The variable from which a component gets an argument.
+/// Returns the variable from which a component gets this argument.
 pub fn variable_of(argument: &str) -> Option<&'static str> {
     let is_meant = |target: &Target| matches!(target, Argument(_, name) if *name == argument);
     TARGETS.iter().find(|(.., target)| is_meant(target)).map(|(name, ..)| *name)
 }
 
-/// Where the images of Kubernetes are, and were: old places have no new ones.
+/// The current and former registries of Kubernetes images. The former ones have no new images, so they are not copied.
 const IMAGES: &str = "registry.k8s.io|k8s.gcr.io|gcr.io/google-containers|gcr.io/google_containers|{{ gcr_image_repo }}/google-containers";
 
-/// Arguments of the API server that count only if it asks an OpenID provider.
+/// Variables and the API server arguments that they set. They apply only if OpenID Connect is enabled.
 pub const OIDC: &[(&str, &str)] = &[
     ("kube_oidc_url", "oidc-issuer-url"),
     ("kube_oidc_client_id", "oidc-client-id"),
@@ -180,7 +180,7 @@ pub const OIDC: &[(&str, &str)] = &[
     ("kube_oidc_groups_prefix", "oidc-groups-prefix"),
 ];
 
-/// Settings of the kubelet that can differ between hosts, and its arguments for them.
+/// The kubelet settings that may differ between hosts, each with its kubelet argument.
 pub const BY_HOST: &[(&str, &str)] = &[
     ("kubelet_max_pods", "max-pods"),
     ("kubelet_pod_pids_limit", "pod-max-pids"),
@@ -200,7 +200,7 @@ pub const BY_HOST: &[(&str, &str)] = &[
     ("kubelet_topology_manager_scope", "topology-manager-scope"),
 ];
 
-/// Feature gates of a component alone, and those of all where it has none of its own.
+/// The variables with the feature gates of one component. A component without its own gets `kube_feature_gates`.
 pub const GATES: &[(&str, Target)] = &[
     ("kube_apiserver_feature_gates", Argument(API, "feature-gates")),
     ("kube_controller_feature_gates", Argument(MANAGER, "feature-gates")),
@@ -209,10 +209,10 @@ pub const GATES: &[(&str, Target)] = &[
     ("kube_proxy_feature_gates", Field(PROXY, &["featureGates"])),
 ];
 
-/// Settings of every component that accepts TLS connections.
+/// The settings of every component that serves TLS: variable, argument and kubelet field.
 pub const TLS: &[(&str, &str, &str)] = &[
     ("tls_min_version", "tls-min-version", "tlsMinVersion"),
     ("tls_cipher_suites", "tls-cipher-suites", "tlsCipherSuites"),
 ];
-/// These components.
+/// The control-plane components that get the TLS and profiling arguments.
 pub const SERVERS: [&str; 3] = [API, MANAGER, SCHEDULER];

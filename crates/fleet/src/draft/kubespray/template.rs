@@ -1,7 +1,7 @@
-//! Templates in variables: what can be computed from the inventory alone.
+//! Evaluates the templates in variables, as far as the inventory alone allows.
 //!
-//! They are in the language Jinja2. Whatever asks a host, looks something up or uses a filter of Ansible's that is not here cannot be
-//! computed.
+//! The templates are Jinja2. One that needs facts from a host, a lookup, or an Ansible filter that is not implemented
+//! here cannot be evaluated.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,17 +13,18 @@ use serde_json::Value as Json;
 
 use super::variables::Variables;
 
-/// Templates that lead to others. A chain that is longer may well have no end.
+/// The limit on chains of templates that refer to other templates. A longer chain may be endless.
 const LONGEST_CHAIN: usize = 16;
-/// How much a template may do, and how large its result may be: a few short ones could otherwise fill the memory.
+/// The limits on the work of a template and the size of its result. A few short templates could otherwise fill the
+/// memory.
 const STEPS: u64 = 10_000;
 const LARGEST: usize = 16 << 10;
 
-/// Computes, and remembers results.
+/// The template engine, with a cache of results.
 #[derive(Debug)]
 pub struct Templates {
     environment: Environment<'static>,
-    /// By host and variable; `None`: it is being computed.
+    /// The results by host and variable. `None` marks an evaluation in progress, to detect cycles.
     results: Mutex<HashMap<(String, String), Option<Value>>>,
 }
 
@@ -43,12 +44,12 @@ impl Default for Templates {
     }
 }
 
-/// Whether Ansible would compute a text.
+/// Whether Ansible would treat a text as a template.
 pub fn is_template(text: &str) -> bool {
     text.contains("{{") || text.contains("{%")
 }
 
-/// What Ansible's filter `bool` takes for true.
+/// Whether Ansible's `bool` filter takes a text for true.
 pub fn is_true(text: &str) -> bool {
     ["true", "yes", "on", "1"].contains(&text.to_lowercase().as_str())
 }
@@ -57,7 +58,7 @@ fn failure(reason: &'static str) -> Error {
     Error::new(ErrorKind::InvalidOperation, reason)
 }
 
-/// Computes a template for a host. One that is nothing but an expression has the type of its value.
+/// Evaluates a template for a host. A template that is a single expression keeps the type of its value.
 pub fn evaluate(variables: &Variables, template: &str, depth: usize) -> Result<Value, Error> {
     if depth > LONGEST_CHAIN {
         return Err(failure("the templates lead to too many others"));
@@ -167,7 +168,7 @@ impl Object for Hosts {
     }
 }
 
-/// A result as it would stand in a file; `None`: it is none, or too large.
+/// Converts a result to JSON. Returns `None` if it has no JSON form or is too large.
 pub fn to_json(value: &Value) -> Option<Json> {
     let mut budget = LARGEST;
     json_within(value, &mut budget)

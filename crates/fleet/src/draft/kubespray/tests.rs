@@ -12,7 +12,7 @@ use crate::file::{Argument, ClusterFile};
 
 const ONE: &str = "[kube_control_plane]\ncp1 ansible_host=192.0.2.11\n";
 
-/// An inventory in a directory of its own.
+/// An inventory in a temporary directory.
 struct Files(TempDir);
 
 impl Files {
@@ -44,13 +44,13 @@ impl Files {
     }
 }
 
-/// A cluster of one host with these variables.
+/// Imports a cluster of one host with these variables.
 #[track_caller]
 fn with_variables(text: &str) -> (ClusterFile, String) {
     Files::new(&[("hosts", ONE), ("group_vars/all.yml", text)]).read("hosts")
 }
 
-/// A document of kubeadm.
+/// Returns the kubeadm document of this kind.
 fn document<'a>(file: &'a ClusterFile, kind: &str) -> &'a Value {
     file.kubeadm.iter().find(|document| document["kind"] == kind).unwrap_or(&Value::Null)
 }
@@ -164,7 +164,7 @@ fn only_files_count_that_ansible_reads() {
     {
         files.write(&format!("group_vars/all/{name}"), version(9).as_bytes());
     }
-    // With a directory of this name, files don't count; nor do names of other groups.
+    // The directory `all` hides the file `all.yml`. Files that are named after no group or host are ignored too.
     files.write("group_vars/all.yml", version(9).as_bytes());
     files.write("group_vars/kube-control-plane.yml", version(9).as_bytes());
     files.write("host_vars/cp1.bak", version(9).as_bytes());
@@ -315,7 +315,7 @@ fn a_host_keeps_its_own_settings_also_if_they_are_usual_ones() {
         notes,
         "host_vars/w1.yml:3:1: kubelet_rotate_server_certificates counts only for some hosts, and is not in the new file"
     );
-    // What the control plane has is for all in the new file.
+    // The settings of the control plane apply to all hosts in the new file.
     let files = Files::new(&[("hosts", hosts), ("group_vars/kube_control_plane.yml", common)]);
     let (file, notes) = files.read("hosts");
     assert_eq!(file.hosts[2].kubelet_extra_args.len(), 2);
@@ -352,7 +352,7 @@ fn notes_tell_only_what_changes_the_result() {
         ["7:1: metallb_enabled", "11:1: calico_version", "12:1: calico_mtu", "15:1: upstream_dns_servers"];
     let expected = expected.map(|it| format!("group_vars/all.yml:{it} has no equivalent"));
     assert_eq!(notes, expected.join("\n"));
-    // Alone it opens a port for others.
+    // Without `etcd_listen_metrics_urls`, the variable opens a port to other hosts, so it gets a note.
     let (_, notes) = with_variables("etcd_metrics_port: 2381\n");
     assert_eq!(notes, "group_vars/all.yml:1:1: etcd_metrics_port has no equivalent");
 }
@@ -458,11 +458,11 @@ fn kube_proxy_is_left_out_where_something_else_does_its_work() {
     check("kube_proxy_remove: true\n", disabled());
     check("kube_proxy_remove: false\n", Value::Null);
     check("calico_bpf_enabled: true\n", disabled());
-    // Its variables count only if it is there.
+    // Cilium's variables apply only if Cilium is the network.
     check("cilium_kube_proxy_replacement: true\n", Value::Null);
 }
 
-/// Nodes that join have to agree with those that are there.
+/// Joining nodes have to use the same cgroup driver as the existing ones.
 #[test]
 fn kubelets_keep_their_cgroup_driver() {
     let driver = |variables: &str| {

@@ -1,4 +1,4 @@
-//! The variables that a host has, with what their templates say.
+//! Looks up the variables of a host and evaluates their templates.
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,30 +10,30 @@ use super::inventory::{Layer, Settled, Variable};
 use super::template::{self, Templates};
 use crate::draft::foreign::{mentions, text};
 
-/// How the values of Ansible's vault begin.
+/// The prefix of values that are encrypted with Ansible Vault.
 const VAULT: &str = "$ANSIBLE_VAULT";
 
-/// Everything that is known of all hosts.
+/// The variables of all hosts, and which of them were used.
 #[derive(Debug)]
 pub struct Known {
     pub settled: Settled,
-    /// What Kubespray has for variables that nobody sets.
+    /// Kubespray's defaults for variables that are not set.
     defaults: Layer,
     pub(super) templates: Templates,
-    /// Variables that somebody has asked for.
+    /// The variables that were looked up, by identity.
     taken: Mutex<HashSet<usize>>,
-    /// Variables of which something is missing, with the reason.
+    /// The position and note for each variable that could not be fully resolved.
     lost: Mutex<BTreeSet<(Option<String>, String)>>,
 }
 
-/// The variables of a host.
+/// A view of the variables of one host.
 #[derive(Clone, Debug)]
 pub struct Variables {
     pub known: Arc<Known>,
     pub host: String,
 }
 
-/// The value of a variable.
+/// The resolved value of a variable, and where it is set.
 #[derive(Clone, Debug, PartialEq)]
 pub struct VariableValue {
     pub value: Value,
@@ -46,32 +46,31 @@ impl Known {
         Arc::new(Self { settled, defaults, templates: Templates::default(), taken, lost })
     }
 
-    /// The variables of a host.
     pub fn variables_of(self: &Arc<Self>, host: &str) -> Variables {
         Variables { known: self.clone(), host: host.to_owned() }
     }
 
-    /// The hosts of groups, in the order in which they are named.
+    /// Returns the hosts of these groups, in the order in which they are listed.
     pub fn hosts_of(&self, groups: &[&str]) -> Vec<String> {
         let all = groups.iter().filter_map(|group| self.settled.members.get(*group)).flatten();
         let mut known = HashSet::new();
         all.filter(|host| known.insert(*host)).cloned().collect()
     }
 
-    /// What is missing, because only Ansible can compute or decrypt it.
+    /// Returns notes for the values that are missing because only Ansible can evaluate or decrypt them.
     pub fn lost(&self) -> Vec<Fault> {
         let lost = std::mem::take(&mut *self.lost.lock().unwrap_or_else(PoisonError::into_inner));
         lost.into_iter().map(|(place, message)| Fault { place, message, suggestion: None }).collect()
     }
 
-    /// Where a name or a flag stands among the variables.
+    /// Returns the position of a variable whose value contains this name or flag.
     pub fn place_of(&self, word: &str) -> Option<String> {
         let variables = self.settled.layers.values().flatten().flat_map(|layer| layer.iter());
         let places = variables.filter(|(_, variable)| mentions(&variable.value, word));
         places.filter_map(|(_, variable)| variable.place.clone()).min()
     }
 
-    /// Variables of these hosts that nobody has asked for, each once, with the first host that has it.
+    /// Returns the variables of these hosts that were never looked up, each once, with the first host that has it.
     pub fn rest<'a>(&'a self, hosts: &'a [String]) -> Vec<(&'a str, &'a str, &'a Variable)> {
         let taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut seen, mut rest) = (HashSet::new(), Vec::new());
@@ -79,7 +78,7 @@ impl Known {
             for (depth, layer) in layers.iter().enumerate() {
                 for (name, variable) in layer.iter() {
                     let number = number(variable);
-                    // Others that count more may say something else.
+                    // Skip a variable that a later layer overrides.
                     let counts = || layers.iter().skip(depth + 1).all(|later| !later.contains_key(name));
                     if !taken.contains(&number) && !seen.contains(&number) && counts() {
                         seen.insert(number);
@@ -92,13 +91,13 @@ impl Known {
     }
 }
 
-/// Tells variables apart that say the same.
+/// Returns the identity of a variable, which distinguishes variables with equal values.
 fn number(variable: &Arc<Variable>) -> usize {
     Arc::as_ptr(variable).addr()
 }
 
 impl Variables {
-    /// What somebody has set, and the value that Kubespray has otherwise.
+    /// Returns the variable that applies to the host, or else Kubespray's default, and marks it as used.
     pub(super) fn find(&self, name: &str) -> Option<&Arc<Variable>> {
         let layers = self.known.settled.layers.get(&self.host).into_iter().flatten();
         let found =
@@ -107,7 +106,7 @@ impl Variables {
         Some(found)
     }
 
-    /// Takes a variable. What only Ansible can compute is missing in it, and told later.
+    /// Returns the resolved value of a variable. Parts that only Ansible can compute are left out and reported later.
     pub fn take(&self, name: &str) -> Option<VariableValue> {
         let variable = self.find(name)?;
         let mut reasons = BTreeSet::new();
@@ -120,12 +119,12 @@ impl Variables {
             .map(|value| VariableValue { value, place: variable.place.clone() })
     }
 
-    /// The same, if somebody has set it.
+    /// Like [`Self::take`], but ignores Kubespray's defaults.
     pub fn own(&self, name: &str) -> Option<VariableValue> {
         self.take(name).filter(|found| found.place.is_some())
     }
 
-    /// Takes a single value.
+    /// Takes a scalar variable as text.
     pub fn text(&self, name: &str) -> Option<String> {
         text(&self.take(name)?.value)
     }
@@ -135,7 +134,8 @@ impl Variables {
         self.text(name).is_some_and(|text| template::is_true(&text))
     }
 
-    /// A value without what only Ansible knows.
+    /// Evaluates the templates in a value. Drops the parts that only Ansible can compute, and adds the reasons to
+    /// `reasons`.
     fn resolve(&self, value: &Value, reasons: &mut BTreeSet<&'static str>) -> Option<Value> {
         match value {
             Value::String(text) if text.starts_with(VAULT) => {

@@ -1,6 +1,6 @@
-//! Inventories in the YAML notation.
+//! Parses inventories in YAML format.
 //!
-//! Answers to the plugin `yaml` of Ansible, which leaves out what is no part of a group.
+//! Follows Ansible's `yaml` plugin, which ignores keys that are not part of a group.
 
 use std::path::Path;
 
@@ -11,7 +11,7 @@ use super::sources::variables_of;
 use crate::FleetError;
 use crate::document::{place, refused};
 
-/// Reads an inventory into another one.
+/// Adds a YAML inventory to `inventory`.
 pub fn parse(path: &Path, root: &Node, inventory: &mut Inventory) -> Result<(), FleetError> {
     let Value::Mapping(groups) = &root.value else {
         return Err(refused(path, place(path, root.span), "an inventory is a mapping of groups"));
@@ -31,7 +31,7 @@ fn add(path: &Path, entry: &Entry, inventory: &mut Inventory) -> Result<(), Flee
         let single;
         let entries = match &field.value.value {
             Value::Mapping(entries) => entries.as_slice(),
-            // A single host or group needs no colon.
+            // A single host or group may be written as a string, without a colon.
             Value::String(text) => {
                 let value = Node { value: Value::Null, span: field.value.span };
                 single = [Entry { key: text.clone(), key_span: field.value.span, value }];

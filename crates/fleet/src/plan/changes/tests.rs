@@ -1,4 +1,4 @@
-//! A running cluster whose file has changed.
+//! Tests the plans for a running cluster whose file has changed.
 
 use std::path::Path;
 
@@ -23,7 +23,7 @@ fn file(fields: &str, of_host: &str) -> ClusterFile {
     file
 }
 
-/// A cluster of one node, as an earlier release has left it.
+/// Returns a one-node cluster as an earlier release left it, without recorded values.
 fn cluster() -> FleetState {
     let facts = HostFacts {
         node: Some("cp1".into()),
@@ -49,7 +49,7 @@ fn altered(name: &str, from: &str, to: &str) -> Vec<Altered> {
     vec![Altered { name: name.into(), from: Some(from.into()), to: Some(to.into()) }]
 }
 
-/// Steps and notes begin with these words.
+/// Checks that the steps and notes of the plan begin with the `expected` texts.
 #[track_caller]
 fn check(file: &ClusterFile, seen: &FleetState, expected: &[&str]) -> Plan {
     let plan = plan(file, seen).unwrap();
@@ -93,7 +93,7 @@ fn nodes_follow_another_load_balancer_only_if_the_file_has_changed() {
     check(&file("endpoint: old", ""), &seen, &[]);
     check(&file("endpoint: 'new:6443'", ""), &seen, &[SWITCH]);
     check(&file("", ""), &seen, &["endpoint stays old:6443"]);
-    // The node has a way of its own, unless a run was interrupted.
+    // The node may keep its own route to the endpoint, unless a switch was interrupted.
     seen.cluster.endpoint = Some("new:6443".into());
     check(&file("endpoint: new", ""), &seen, &[]);
     seen.cluster.remembered.insert(NEXT_ENDPOINT.into(), "new".into());
@@ -166,14 +166,14 @@ fn the_taint_of_a_control_plane_node_follows_only_a_change_of_the_file() {
     let (usual, none) = (file("", ""), file("", "taints: []"));
     let mut seen = cluster();
     own(&mut seen).fields = usual.own_settings(&usual.hosts[0]).fields;
-    // Somebody has removed it by hand.
+    // The taint was removed by hand.
     check(&usual, &seen, &[]);
     seen.nodes[0].marks.taints.insert(TAINT.into(), String::new());
     check(&none, &seen, &["remove taint node-role"]);
     own(&mut seen).fields.clear();
     check(&none, &seen, &[]);
     own(&mut seen).fields = none.own_settings(&none.hosts[0]).fields;
-    // The file had named it among others.
+    // The previous file listed the taint explicitly.
     seen.nodes[0].applied = seen.nodes[0].marks.clone();
     check(&usual, &seen, &[]);
     seen.nodes[0].marks.taints.clear();
