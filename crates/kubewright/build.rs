@@ -1,4 +1,4 @@
-//! What only a build script can do for a program that is small and starts at once.
+//! Compresses the error explanations and sets linker options, so that the program is small and starts quickly.
 #![allow(clippy::disallowed_macros, clippy::disallowed_methods, reason = "this is how cargo is told")]
 
 use std::env::var;
@@ -10,7 +10,7 @@ use std::process::Command;
 use flate2::Compression;
 use flate2::write::DeflateEncoder;
 
-/// Explanations of errors would be a hundredth of the program, and are hardly ever read.
+/// The error explanations. Uncompressed, they would be 1% of the program, and they are rarely read.
 const EXPLANATIONS: &str = "src/commands/explain/codes.txt";
 
 fn main() -> io::Result<()> {
@@ -32,21 +32,22 @@ fn tell_linker() {
     }
     let Some(linker) = Linker::find() else { return };
     let directory = var("CARGO_MANIFEST_DIR").unwrap_or_default();
-    // Functions of generic code that came out equal are kept once.
+    // Merge identical functions, which generic code often produces.
     linker.tell("--icf=all");
     linker.tell(&format!("-T{directory}/no-unwinding.ld"));
     if linker == Linker::LldOfCompiler {
-        // At an address of its own, as Go's programs are, 23,000 others need not be corrected at each start: half of its time.
+        // At a fixed load address, as with Go programs, 23,000 relocations are not needed. They took half of the
+        // startup time.
         println!("cargo:rustc-link-arg-bins=-no-pie");
     }
 }
 
-/// What links, if it understands the options.
+/// A linker that understands the options.
 #[derive(PartialEq)]
 enum Linker {
-    /// LLVM's, called by rustc itself.
+    /// LLVM's linker, called by rustc directly.
     Lld,
-    /// LLVM's, called by a C compiler.
+    /// LLVM's linker, called through a C compiler.
     LldOfCompiler,
 }
 
@@ -66,7 +67,7 @@ impl Linker {
     }
 }
 
-/// On this one target rustc links with the LLD that it brings. Compilers of distributions may bring none.
+/// Whether rustc links with its bundled LLD, which it does only on this target. A distribution's rustc may lack LLD.
 fn rustc_brings_lld() -> bool {
     let target = var("TARGET").unwrap_or_default();
     let printed = Command::new(var("RUSTC").unwrap_or_default()).args(["--print", "sysroot"]).output();

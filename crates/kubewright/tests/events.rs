@@ -18,7 +18,7 @@ kind: ClusterConfiguration
 kubernetesVersion: v1.37.0
 ";
 
-/// Runs a command in a directory; its events, without what each has.
+/// Runs a command in a directory, and returns its events without the fields that all events share.
 fn events(directory: &Path, words: &str) -> Vec<Value> {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kubewright"));
     let output = command.args(words.split(' ')).current_dir(directory).env_clear().output().unwrap();

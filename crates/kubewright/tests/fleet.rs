@@ -1,4 +1,4 @@
-//! `cluster` on hosts that are directories: what is adopted, drained, wiped and deleted, and what is left alone.
+//! Tests `cluster` against fake hosts that are directories: what is adopted, drained, reset, deleted or left alone.
 
 #![allow(
     clippy::disallowed_methods,
@@ -21,7 +21,7 @@ use tempfile::TempDir;
 
 const UP: &str = "cluster up --provider provider --yes";
 
-/// Hosts, a provider that makes them, and everything that both are told.
+/// Fake hosts, a fake provider that creates them, and a log of the commands that both receive.
 struct Stage(TempDir);
 
 impl Stage {
@@ -41,7 +41,7 @@ impl Stage {
         self.0.path().join(name)
     }
 
-    /// Changes what a host is: the files in its directory.
+    /// Sets the state of a host by writing files into its directory.
     fn host(&self, name: &str, files: &[(&str, &str)]) {
         fs::create_dir_all(self.path("hosts").join(name)).unwrap();
         for (file, text) in files {
@@ -49,7 +49,7 @@ impl Stage {
         }
     }
 
-    /// Runs the program in a directory of its own.
+    /// Runs the program in this subdirectory of the stage.
     fn run(&self, directory: &str, words: &str) -> Output {
         self.run_at_home(self.0.path(), directory, words)
     }
@@ -57,7 +57,7 @@ impl Stage {
     fn run_at_home(&self, home: &Path, directory: &str, words: &str) -> Output {
         fs::create_dir_all(self.path(directory)).unwrap();
         let search = format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", self.0.path().display());
-        // A test can install the program, to put others beside it.
+        // A test can install a copy of the program, to put builds for other processors beside it.
         let installed = Some(self.path("kubewright")).filter(|program| program.exists());
         let mut command = Command::new(installed.unwrap_or_else(|| env!("CARGO_BIN_EXE_kubewright").into()));
         command.args(words.split(' ')).current_dir(self.path(directory)).env_clear();
@@ -78,7 +78,7 @@ impl Stage {
         assert!(!output.status.success() && said.contains(reason), "{words}: {said}");
     }
 
-    /// What hosts and the provider were told since the last time, a line each.
+    /// Returns the commands that the hosts and the provider have received since the last call, one per line.
     fn told(&self) -> Vec<String> {
         let log = fs::read_to_string(self.path("log")).unwrap_or_default();
         fs::write(self.path("log"), "").unwrap();
@@ -95,7 +95,7 @@ impl Stage {
         file.lines().find_map(|line| line.strip_prefix("  cluster: ")).unwrap().to_owned()
     }
 
-    /// A cluster that a file describes by hand.
+    /// Writes a cluster file with these hosts, as a user would by hand.
     fn describe(&self, hosts: &str) {
         self.describe_in("a", &format!("\n{hosts}"));
     }
@@ -112,7 +112,7 @@ fn text(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
 }
 
-/// Where in the log something stands.
+/// Returns the index of the first log line that contains `words`.
 #[track_caller]
 fn place(told: &[String], words: &str) -> usize {
     told.iter().position(|line| line.contains(words)).unwrap_or_else(|| panic!("no {words} in {told:#?}"))
@@ -171,13 +171,13 @@ fn a_file_is_of_one_cluster() {
     stage.succeeds("a", "cluster apply --yes c.yaml");
     let hash = stage.file("hosts/cp1/ca");
     assert!(stage.file("a/c.yaml").contains(&format!("kind: Cluster\ncaCertHash: {hash}\n")));
-    // The address belongs to a cluster of somebody else now.
+    // The address now belongs to a node of another cluster.
     stage.host("cp1", &[("ca", &hash.replace('0', "1"))]);
     stage.refuses("a", "cluster apply --yes c.yaml", "it is a node of another cluster");
     stage.told();
     stage.refuses("a", "cluster reset --yes c.yaml", "not known as a node of this cluster");
     never(&stage.told(), "reset");
-    // On a new machine a new cluster begins.
+    // On a reinstalled machine, a new cluster is created.
     fs::remove_dir_all(stage.path("hosts/cp1")).unwrap();
     stage.host("cp1", &[]);
     stage.host("other", &[("ca", "1"), ("node", "x")]);
@@ -198,7 +198,7 @@ fn an_older_file_resets_no_cluster_that_has_another_control_plane_node() {
     never(&stage.told(), "reset");
     stage.succeeds("a", "cluster reset --yes --allow-quorum-loss c.yaml");
     place(&stage.told(), "cp1: reset");
-    // What is broken can still be deleted.
+    // A cluster that does not respond can still be deleted.
     stage.succeeds("a", "cluster apply --yes c.yaml");
     stage.host("cp1", &[("mute", "")]);
     stage.succeeds("a", "cluster reset --yes c.yaml");
@@ -228,7 +228,7 @@ fn several_control_plane_nodes_need_no_load_balancer() {
         assert!(started < place(&told, "cp1: init"), "{told:#?}");
     }
     assert!(stage.file("hosts/cp1/input").contains("\"controlPlaneEndpoint\":\"127.0.0.1:7443\""));
-    // Nodes that reach their cluster in another way follow, once all can.
+    // Nodes that use another endpoint are switched, once all of them can reach the new one.
     hosts.iter().for_each(|host| stage.host(host, &[("reaches", "api:6443")]));
     stage.succeeds("a", "cluster apply --yes c.yaml");
     let told = stage.told();
@@ -273,7 +273,7 @@ fn a_run_that_was_replaced_ends_at_every_host() {
     assert_eq!(output.status.code(), Some(5), "{}", text(&output));
     let told = stage.told();
     never(&told, "join");
-    // What is right is said by whoever works on the cluster now.
+    // Recording the baseline is left to the run that has taken over.
     never(&told, "cp1? {\"settle\"");
 }
 
@@ -304,7 +304,7 @@ fn a_run_that_was_replaced_takes_no_change_back() {
     let revert = "cluster drift --revert --yes c.yaml";
     stage.succeeds("a", revert);
     place(&stage.told(), "a1? {\"judge\"");
-    // Only the member knows it, and its turn comes later.
+    // Only the member knows that the lock is lost, and it is not the first host to revert.
     stage.host("cp1", &[("lost", "")]);
     let output = stage.run("a", revert);
     assert_eq!(output.status.code(), Some(5), "{}", text(&output));
@@ -335,7 +335,7 @@ fn a_crowded_server_gets_a_second_login() {
     };
     let output = plan(8);
     assert!(output.status.success(), "{}", text(&output));
-    // No server has too many of so few.
+    // With so few hosts, a server does not refuse concurrent logins, so there is no retry.
     let output = plan(7);
     assert!(!output.status.success() && text(&output).contains("Connection closed"), "{}", text(&output));
 }
@@ -373,7 +373,7 @@ fn a_plan_accepts_what_an_import_has_written() {
     }
     let said = stage.succeeds("a", "cluster plan c.yaml");
     assert!(said.contains("create the cluster"), "{said}");
-    // What no import writes is refused with what to do.
+    // A value that no import writes is rejected with help.
     stage.describe("- {name: cp1, role: control-plane, ssh: {address: 10.0.0.1}}\nnetwork: cilium\n");
     stage.refuses("a", "cluster plan c.yaml", "name its file here: helm template cilium");
 }
@@ -393,7 +393,7 @@ fn files_and_plans_of_earlier_programs_are_carried_out() {
     stage.host("10.0.0.22", &[]);
     stage.succeeds("a", "cluster apply cluster.yaml --plan plan.json");
     place(&stage.told(), "10.0.0.22: join");
-    // Its provider knows it by the name that all had then.
+    // The provider knows this cluster by the name that all clusters had in that release.
     stage.host("a-cp1.cluster", &[]);
     stage.succeeds("a", "cluster up --zone b --workers 1 --yes --dry-run machines.yaml");
 }
@@ -416,7 +416,7 @@ fn a_plan_refuses_what_init_and_join_refuse() {
     for expected in ["insecure-port", "SidecarContainers=true", "c.yaml:7:21: kubelet would not start"] {
         assert!(said.contains(expected), "{expected} in {said}");
     }
-    // The same of a host that joins a running cluster. One that is a node already works with what it has.
+    // The same applies to a host that joins a running cluster. An existing node already works with its arguments.
     stage.describe("- {name: cp1, role: control-plane}\n");
     stage.succeeds("a", "cluster apply --yes c.yaml");
     stage.describe(&hosts);

@@ -31,7 +31,7 @@ fn every_mistake_is_answered_with_its_cause_and_what_to_do() {
     assert!(wrong.is_empty(), "these are answered otherwise:\n\n{}", wrong.join("\n"));
 }
 
-/// Requests go where `--cert-dir` says also beside a file. Other commands find certificates where the file says.
+/// `generate-csr` uses `--cert-dir` even with `--config`. Other commands use the directory in the configuration file.
 #[test]
 fn a_flag_without_effect_is_named_and_no_other() {
     let directory = tempfile::tempdir().unwrap();

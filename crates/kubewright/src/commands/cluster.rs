@@ -65,7 +65,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
 }
 
-/// The file that was named.
+/// Reads and parses the cluster file that the command line names.
 fn file(command: &Command<'_>) -> Result<(PathBuf, ClusterFile), Failure> {
     let help = || Some("see: kubewright cluster --help; an example: kubewright cluster example".into());
     let path = command.invocation.positionals.first().map(PathBuf::from);
@@ -80,7 +80,7 @@ fn file(command: &Command<'_>) -> Result<(PathBuf, ClusterFile), Failure> {
     Ok((path, found))
 }
 
-/// A file with the patches and bundles that it names.
+/// Parses a cluster file, and reads the patches and bundles that it names.
 fn parse(command: &Command<'_>, path: &Path, text: &str) -> Result<ClusterFile, Failure> {
     let mut found = ClusterFile::parse(path, text).map_err(|e| Failure::of(&e))?;
     let release = command.context.release_for(&found.kubernetes_version);
@@ -90,12 +90,13 @@ fn parse(command: &Command<'_>, path: &Path, text: &str) -> Result<ClusterFile, 
     Ok(found)
 }
 
-/// A command line that makes no sense.
+/// Returns the failure for an invalid command line.
 fn usage(message: impl Into<String>, help: &str) -> Failure {
     Failure::invalid(Code("cluster.usage"), message, Some(help.to_owned()))
 }
 
-/// Refuses a flag that limits a command to something, and has no value: a variable of a script that is not set must not mean everything.
+/// Rejects an empty value for a flag that limits the scope of a command. An unset variable in a script must not mean
+/// "everything".
 fn refuse_empty<T: ?Sized>(command: &Command<'_>, name: Name<T>, is_empty: bool) -> Result<(), Failure> {
     if is_empty && command.invocation.flags.changed(name) {
         return Err(usage(
@@ -111,14 +112,14 @@ fn connect<'f>(command: &Command<'_>, file: &'f ClusterFile) -> Result<Arrival<'
     Ok(Fleet::connect(file, &sockets(command)?, &programs(command)?))
 }
 
-/// This program, and those for other processors beside it.
+/// Returns this program, and the builds for other processors in its directory.
 fn programs(command: &Command<'_>) -> Result<Programs, Failure> {
     let own = Path::new(THIS_PROGRAM);
     let installed = command.context.host.read_link(own).map_err(|e| Failure::of(&e))?;
     Programs::new(own, installed.parent().unwrap_or(&installed)).map_err(|e| Failure::of(&e))
 }
 
-/// Reaches all hosts and compares them with the file.
+/// Connects to all hosts and compares them with the file.
 fn compare<'f>(
     command: &Command<'_>,
     path: &Path,
@@ -126,7 +127,8 @@ fn compare<'f>(
 ) -> Result<(Fleet<'f>, FleetState, Plan), Failure> {
     let failed = |e: FleetError| Failure::of(&e);
     let arrival = connect(command, file)?;
-    // A running cluster was made with its settings, whatever would be said of them today.
+    // Validate only for a new cluster: a running one already works with its settings, even if they would be rejected
+    // today.
     if !arrival.hosts.values().any(|(found, _)| found.node.is_some()) {
         file.check_new_cluster(path).map_err(failed)?;
     }
@@ -139,17 +141,17 @@ fn compare<'f>(
     Ok((fleet, seen, plan))
 }
 
-/// An interrupted run has left a command that is still running.
+/// Reports a wait for a command that an interrupted run left running.
 fn waits(host: &str, command: &str) {
     render::print_error(&format!("waiting for {host}: {command}\n"));
 }
 
-/// Asks whether that may be done.
+/// Asks the user to confirm what was just shown.
 fn confirm(command: &Command<'_>) -> Result<(), Failure> {
     command.confirm(Code("cluster.not-confirmed"), "\nDo this?")
 }
 
-/// What others are told who want to work on the hosts meanwhile.
+/// Returns the description of this run that other runs see when they try to take its locks.
 fn holder(command: &Command<'_>, path: &Path) -> String {
     let holder = Holder {
         operation: format!("{} {}", command.invocation.command.join(" "), path.display()),

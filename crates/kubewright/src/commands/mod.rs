@@ -1,4 +1,4 @@
-//! From an invocation to an operation, and from its outcome to text and exit status. One file per command.
+//! Turns an invocation into an operation, and its outcome into text and an exit status. One file per command.
 
 mod bundle;
 mod certs;
@@ -53,23 +53,23 @@ use crate::render::{self, JsonReporter, TextProgress, TextReporter};
 
 pub use failure::Failure;
 
-/// Where records and the lock live.
+/// The directory for records and the lock.
 const STATE_DIRECTORY: &str = "/var/lib/kubewright";
 
 /// What a command works with.
 pub struct Command<'a> {
     pub invocation: &'a Invocation,
-    /// How `init`, `join` and `reset` tell what happens.
+    /// Whether the command prints text or JSON events.
     pub output: Output,
-    /// For operations.
+    /// The context that is passed to operations.
     pub context: Context<'a>,
 }
 
-/// What the reference fails to do if nobody gets to read it. For everything else it doesn't look.
+/// The commands at which kubeadm fails if its output cannot be written. It ignores that error in all others.
 const RESULTS: [&[&str]; 3] =
     [&["certs", "check-expiration"], &["config", "images", "list"], &["token", "list"]];
 
-/// Runs a command to its exit status.
+/// Runs a command and returns its exit status.
 pub fn run(
     called_as: CalledAs,
     acting: Acting,
@@ -123,10 +123,10 @@ pub fn run(
     }
 }
 
-/// Gives a failure that says only that something was awaited in vain its cause, as far as this host knows it.
+/// Adds the cause to a failure that only reports a timeout, as far as this host can determine it.
 fn explain_wait(context: Context<'_>, failure: &mut Failure) {
     let code = failure.diagnostic.code;
-    // Who cannot reach another host learns nothing from this one.
+    // Only a wait for this host can be diagnosed here. A failure to reach another host cannot.
     let is_of_this_host = evidence::is_awaited(code) && code.0.starts_with("change.");
     if context.does(Difference::ExplainsTimeouts)
         && is_of_this_host
@@ -139,23 +139,23 @@ fn explain_wait(context: Context<'_>, failure: &mut Failure) {
     failure.evidence = evidence::gather(context.host, code);
 }
 
-/// How an operation tells what happens.
+/// How an operation reports its progress and result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// For people.
+    /// Text for people to read.
     Text,
-    /// One event a line, the last one the report.
+    /// One JSON event per line. The last one is the report.
     Json,
 }
 
-/// As `kubewright`, most commands offer a choice.
+/// Returns the output format. Only as `kubewright` do most commands offer JSON events.
 fn output(called_as: CalledAs, invocation: &Invocation) -> Output {
     let flags = &invocation.flags;
     let offers = called_as.does(Difference::PrintsEvents) && flags.offer_events();
     if offers && flags.string(names::OUTPUT) == "json" { Output::Json } else { Output::Text }
 }
 
-/// The name of the operation in its events. Phases have that of the whole.
+/// Returns the name of the operation in its events. A phase uses the name of its parent command.
 fn operation(invocation: &Invocation) -> String {
     match invocation.command.as_slice() {
         [whole @ ("init" | "join" | "reset" | "upgrade"), ..] => (*whole).to_owned(),
@@ -164,7 +164,7 @@ fn operation(invocation: &Invocation) -> String {
 }
 
 impl Command<'_> {
-    /// The feature gates that were typed.
+    /// Parses the value of `--feature-gates`.
     pub fn feature_gates(&self) -> Result<BTreeMap<String, bool>, Failure> {
         let release = self.context.release;
         let mut warnings = Vec::new();
@@ -180,7 +180,7 @@ impl Command<'_> {
         })
     }
 
-    /// Tells how work goes on that is done by other programs.
+    /// Returns a progress display for work that other programs do.
     pub fn progress(&self) -> Box<dyn Progress> {
         match self.output {
             Output::Text => Box::new(TextProgress::begin()),
@@ -188,7 +188,7 @@ impl Command<'_> {
         }
     }
 
-    /// Asks before something is changed, unless `--yes` was typed. The code is that of the refusal.
+    /// Asks for confirmation before a change, unless `--yes` was given. `code` is the error code of a refusal.
     pub fn confirm(&self, code: Code, question: &str) -> Result<(), Failure> {
         let is_agreed = self.invocation.flags.bool(names::YES);
         let outcome = confirm(self.context, &Question::new(question), is_agreed, &mut self.answers());
@@ -204,7 +204,7 @@ impl Command<'_> {
         }
     }
 
-    /// Tells what the operation came to: as text, or as the last line of JSON.
+    /// Reports the result of the operation, as text or as the last line of JSON.
     pub fn report(&self, text: &str, report: serde_json::Value) {
         match self.output {
             Output::Text => render::print(text),
@@ -212,7 +212,7 @@ impl Command<'_> {
         }
     }
 
-    /// Tells what an operation came to that failed nevertheless: as text, or as further fields of its report.
+    /// Reports the partial result of an operation that failed, as text or as further fields of its report.
     pub fn report_failed(&self, text: &str, came_to: Value, failure: Failure) -> Failure {
         if self.output == Output::Text {
             render::print(text);
@@ -256,17 +256,17 @@ fn dispatch(command: &Command<'_>) -> Result<(), Failure> {
 
 /// Runs an operation that waits for the network, on one thread.
 pub fn wait<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
-    // Whoever was first has chosen the same provider.
+    // If a provider is already installed, it is the same one.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(Failure::runtime)?;
     let result = runtime.block_on(future);
-    // Names are looked up on threads that nobody can stop: who has given up doesn't wait for silent name servers.
+    // DNS lookups run on threads that cannot be stopped. Do not wait for them if a name server does not respond.
     runtime.shutdown_background();
     Ok(result)
 }
 
-/// `--rootfs`: everything happens below another root.
+/// Changes the root directory if `--rootfs` was given.
 fn change_root(invocation: &Invocation) -> Result<(), Failure> {
     match invocation.flags.string(names::ROOTFS) {
         "" => Ok(()),

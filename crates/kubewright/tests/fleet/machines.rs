@@ -1,4 +1,4 @@
-//! Machines that a provider makes for a cluster, and those of others beside them.
+//! Tests machines that a provider creates for a cluster, and the machines of other clusters beside them.
 
 use serde_json::{Value, json};
 
@@ -67,7 +67,7 @@ fn nothing_is_changed_if_nobody_answers() {
 #[test]
 fn machines_that_exist_are_no_part_of_a_new_cluster() {
     let stage = Stage::new();
-    // This provider does not tell clusters apart.
+    // This provider lists the same machine for every cluster.
     let provider = "#!/bin/sh\necho \"$1\" >>\"${0%/*}/log\"\necho '{\"machines\":[{\"name\":\"cp1\",\"ssh\":{\"address\":\"x\"}}]}'\n";
     fs::write(stage.path("provider"), provider).unwrap();
     stage.refuses("a", UP, "provider has machines already, although this cluster is a new one: cp1");
@@ -95,7 +95,7 @@ fn an_interrupted_up_goes_on_with_its_own_machines() {
     stage.succeeds("a", UP);
     never(&stage.told(), "provider: create");
     assert_eq!(stage.name("a/cluster.yaml"), name);
-    // The same for a further zone.
+    // An interrupted run for a further zone resumes as well.
     fs::write(stage.path("kills"), "").unwrap();
     let further = "cluster up --zone b --workers 1 --yes";
     assert_eq!(stage.run("a", further).status.code(), None);
@@ -165,7 +165,8 @@ fn a_node_of_another_cluster_is_neither_adopted_nor_deleted() {
     assert!(stage.path(&format!("hosts/b-w1.{name}")).exists());
 }
 
-/// Two clusters as the first releases made them: with one name at their provider, and nothing in their files that tells them apart.
+/// Returns two clusters as the first releases created them: with the same name at the provider, and nothing in their
+/// files that distinguishes them.
 fn with_shared_name() -> Stage {
     let stage = Stage::new();
     for (directory, zone) in [("a", "a"), ("b", "b")] {
@@ -202,7 +203,7 @@ fn clusters_that_share_a_name_at_their_provider_leave_each_other_alone() {
 #[test]
 fn a_machine_of_which_nobody_knows_whose_it_is_has_to_be_confirmed() {
     let stage = with_shared_name();
-    // It is being made a node by somebody else, or was never one.
+    // Someone else is still joining the machine, or it was never a node.
     for name in ["node", "ca"] {
         fs::remove_file(stage.path("hosts/b-w1.cluster").join(name)).unwrap();
     }
@@ -216,11 +217,11 @@ fn a_machine_of_which_nobody_knows_whose_it_is_has_to_be_confirmed() {
     }
     stage.refuses("a", "cluster down --yes --except b-w2 c.yaml", "lists no machine b-w2");
     never(&stage.told(), "provider: delete");
-    // It is of the others.
+    // The user declares that the machine belongs to the other cluster.
     let file = stage.file("a/c.yaml");
     stage.succeeds("a", "cluster down --yes --except b-w1 c.yaml");
     assert!(stage.path("hosts/b-w1.cluster").exists());
-    // It is of this cluster: the file gets the lines that were shown.
+    // The user confirms that the machine belongs to this cluster, by adding the suggested lines to the file.
     let stage = with_shared_name();
     fs::remove_file(stage.path("hosts/b-w1.cluster/node")).unwrap();
     let said = text(&stage.run("a", down));
@@ -245,7 +246,7 @@ fn a_file_that_was_copied_for_another_cluster_adopts_nothing() {
     assert!(!stage.file("b/c.yaml").contains("cp1"));
 }
 
-/// A cluster with a control plane of its own, and a worker of a provider.
+/// Returns a cluster with a control-plane node that was set up by hand, and a worker from a provider.
 fn with_own_control_plane() -> Stage {
     let stage = Stage::new();
     stage.host("cp1", &[]);
@@ -289,7 +290,7 @@ fn an_older_file_ends_no_cluster_that_has_another_control_plane_node() {
     stage.host("cp2", &[("node", "cp2"), ("control-plane", ""), ("ca", &ca)]);
     stage.refuses("a", "cluster down --yes", "first: kubewright node remove cp2");
     never(&stage.told(), "provider: delete");
-    // It has left the cluster.
+    // The other control-plane node has left the cluster.
     fs::remove_dir_all(stage.path("hosts/cp2")).unwrap();
     stage.succeeds("a", "cluster down --yes");
 }
@@ -317,7 +318,7 @@ fn no_node_is_deleted_undrained_because_its_control_plane_is_silent() {
     fs::rename(stage.path("hosts/cp1"), stage.path("away")).unwrap();
     stage.refuses("a", "cluster down --yes c.yaml", "No route to host");
     never(&stage.told(), "provider: delete");
-    // It is gone for good.
+    // The control-plane node is gone for good.
     let file = stage.file("a/c.yaml").replace("- name: cp1\n  role: control-plane\n", "");
     fs::write(stage.path("a/c.yaml"), file).unwrap();
     stage.succeeds("a", "cluster down --yes c.yaml");
@@ -345,7 +346,7 @@ fn an_older_file_takes_no_labels_away_by_the_way() {
 #[test]
 fn changes_of_the_file_stay_that_are_made_while_machines_are_created() {
     let stage = Stage::new();
-    // Somebody creates another zone of the same new cluster.
+    // Another run creates a further zone of the same new cluster.
     let other_zone = "printf -- '- name: c-w1\\n  state: absent\\n' >>cluster.yaml\n";
     fs::write(stage.path("on-create"), other_zone).unwrap();
     stage.succeeds("a", UP);
@@ -355,7 +356,7 @@ fn changes_of_the_file_stay_that_are_made_while_machines_are_created() {
     stage.succeeds("a", further);
     let file = stage.file("a/cluster.yaml");
     assert!(file.contains("# meanwhile\n") && file.contains("- name: b-w1\n"), "{file}");
-    // Before machines are created, the same command can be given again.
+    // If the file changes before machines are created, the command fails and can be run again.
     stage.told();
     for (directory, words) in [("a", "cluster up --zone d --workers 1 --yes"), ("b", UP)] {
         fs::write(stage.path("on-list"), "echo '# before' >>cluster.yaml\n").unwrap();
@@ -370,7 +371,7 @@ fn workers_are_counted_whatever_their_numbers_are() {
     let stage = Stage::new();
     stage.succeeds("a", &format!("{UP} --workers 3"));
     let name = stage.name("a/cluster.yaml");
-    // Somebody has removed one by hand.
+    // A worker was removed by hand.
     fs::remove_dir_all(stage.path(&format!("hosts/w2.{name}"))).unwrap();
     fs::remove_file(stage.path("clusters").join(&name).join("w2")).unwrap();
     let file = stage.file("a/cluster.yaml");
@@ -434,7 +435,7 @@ fn a_host_that_has_only_the_name_of_a_machine_is_not_wiped() {
     let stage = Stage::new();
     stage.succeeds("a", &format!("{UP} --workers 1"));
     let name = stage.name("a/cluster.yaml");
-    // Somebody has another w1.
+    // The file's w1 is a different machine than the provider's.
     stage.host("mine", &[("node", "w1"), ("ca", &stage.file(&format!("hosts/w1.{name}/ca")))]);
     let file = stage.file("a/cluster.yaml").replace(&format!("w1.{name}"), "mine");
     fs::write(stage.path("a/cluster.yaml"), file).unwrap();

@@ -1,4 +1,5 @@
-//! Hosts with another processor than this machine. Nothing for that processor runs here: its program is ours with another header.
+//! Tests hosts whose processor differs from this machine's. No foreign code runs: the build for the other processor is
+//! this program with a changed ELF header.
 
 use std::fs;
 use std::path::Path;
@@ -15,7 +16,8 @@ const HOSTS: &str = "- {name: cp1, role: control-plane}\n- {name: w1}\n";
 fn stage() -> Stage {
     let stage = Stage::new();
     let (built, installed) = (env!("CARGO_BIN_EXE_kubewright"), stage.path("kubewright"));
-    // While this process has a program open for writing, the children of other tests inherit it, and nobody can start it.
+    // Copy with `cp`: if this process had the file open for writing, the children of other tests would inherit the
+    // descriptor, and the program could not be executed.
     assert!(Command::new("cp").arg(built).arg(installed).status().unwrap().success());
     stage.host("cp1", &[]);
     stage.host("w1", &[("machine", "s390x")]);

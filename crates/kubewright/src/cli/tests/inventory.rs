@@ -1,4 +1,4 @@
-//! The flags of every command are those of the reference, in each release.
+//! Tests that every command has the same flags as kubeadm's, in each release.
 
 use std::iter;
 
@@ -20,7 +20,7 @@ pub struct Row {
     pub default: String,
 }
 
-/// What the help of each release shows, as recorded from it.
+/// The flags in the help of each kubeadm release, recorded from the real program.
 const RECORDED: [(u64, &str); 4] = [
     (34, include_str!("../testdata/v1.34.4/inventory.tsv")),
     (35, include_str!("../testdata/v1.35.4/inventory.tsv")),
@@ -204,7 +204,7 @@ fn of_our_own_voice_contains_that_of_each_reference() {
     }
 }
 
-/// What commands with the same flags have in common.
+/// Returns the parent command for subcommands that share their flags, and otherwise the command itself.
 fn group(command: &str) -> &str {
     const GROUPS: [&str; 2] = ["kubewright certs renew", "kubewright init phase certs"];
     GROUPS.into_iter().find(|group| command.starts_with(group)).unwrap_or(command)
@@ -226,7 +226,7 @@ fn edition(called_as: CalledAs, minor: u64) -> Edition {
 
 const NONE: [Row; 0] = [];
 
-/// The flags of all commands, as the tables have them.
+/// Returns the flags of all commands, from the command tables.
 pub fn inventory(edition: Edition) -> Vec<Row> {
     all_places(edition).iter().flat_map(rows).collect()
 }
@@ -244,7 +244,7 @@ fn rows(place: &Place) -> Vec<Row> {
         })
         .collect();
     rows.sort();
-    // Help that only describes shows no flags.
+    // A help topic shows no flags.
     if place.command().is_topic() { Vec::new() } else { rows }
 }
 
@@ -257,7 +257,7 @@ pub fn parse_help(command: &str, help: &str) -> Vec<Row> {
         let default = line.rsplit_once(" (default ").and_then(|(_, rest)| rest.strip_suffix(')'));
         let (spec, _) = line.trim_start().split_once("   ").unwrap_or((line, ""));
         if !spec.starts_with('-') {
-            // The usage of the flag above goes on, and its default is at the end.
+            // This line continues the usage of the previous flag, whose default is at the end.
             if let (Some(row), Some(default)) = (rows.last_mut(), default) {
                 row.default = default.to_owned();
             }

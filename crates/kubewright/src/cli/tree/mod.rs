@@ -1,7 +1,7 @@
-//! The tree of commands of v1.37.0, as tables.
+//! The command tree of v1.37.0, as tables.
 //!
-//! Names, aliases, types, defaults and the order of phases are the reference's; descriptions are our own. Phases stand
-//! in the order in which they run, other commands in the order in which the reference offers them as suggestions.
+//! Names, aliases, types, defaults and the order of phases are kubeadm's; the descriptions are our own. Phases are
+//! listed in the order in which they run, and other commands in the order in which kubeadm suggests them.
 
 mod bundle;
 mod certs;
@@ -40,7 +40,7 @@ use super::command::Command;
 use super::flag::Flag;
 use super::offered::Offered;
 
-/// The program.
+/// The root of the command tree.
 pub static ROOT: Command = Command::topic("kubeadm", "Set up and maintain Kubernetes clusters", COMMANDS)
     .long(program::LONG)
     .persistent(&[
@@ -92,7 +92,7 @@ const COMMANDS: &[Command] = &[
     program::ANSWERS_WITHOUT_DESCRIPTIONS,
 ];
 
-/// Only under the name of the reference.
+/// Offered only when the program is called as `kubeadm`.
 const THEIRS: Offered = Offered::Only(CalledAs::Kubeadm);
-/// Only under the program's own name.
+/// Offered only when the program is called as `kubewright`.
 const OURS: Offered = Offered::Only(CalledAs::Kubewright);

@@ -61,7 +61,7 @@ On a worker node, the kubelet gets certificates of the new CA and restarts. Pods
 const STATUS: Command =
     Command::run("status", "Show how far the rotation is, and who still needs the old keys", &[PRINT]);
 
-/// What `certs rotate-ca finish` and `cluster rotate-ca` have in common.
+/// The flags that `certs rotate-ca finish` and `cluster rotate-ca` share.
 const FINISH_FLAGS: &[Flag] = &[
     Flag::duration(
         "trial",

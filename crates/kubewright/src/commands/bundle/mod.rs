@@ -32,15 +32,15 @@ use super::{Command, Failure, wait};
 use crate::cli::{Flags, names};
 use crate::render::{self, table};
 
-/// Downloaded as the projects publish it.
+/// The source that downloads what the projects publish.
 pub(super) const RELEASE: &str = "release";
 /// The programs of Kubernetes that nodes have.
 pub(super) const PROGRAMS: [&str; 2] = ["kubelet", "kubectl"];
-/// Compiled from published source.
+/// The source that compiles from published source code.
 pub(super) const MODULES: &str = "modules";
-/// Files that somebody has put together.
+/// The prefix of the source that takes the user's files from a directory.
 const DIRECTORY: &str = "dir:";
-/// What `--with` can add.
+/// The value of `--with` that adds the conformance tests.
 const TESTS: &str = "conformance";
 
 /// Runs a command of the group.
@@ -60,7 +60,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             Ok(())
         }
         ["bundle", "load"] => {
-            // A node is given the images of its next release before it is upgraded.
+            // Accept any release, because a node gets the images of its next release before it is upgraded.
             let pin = pin(&command.invocation.flags)?;
             let package =
                 Package::open(command.context, file(command)?, &pin, architecture(), BundleRelease::Any)
@@ -79,7 +79,7 @@ fn verify_all(command: &Command<'_>) -> Result<(), Failure> {
     let verified = look(command, &pin(flags)?)?;
     let root = flags.string(names::TRUSTED_ROOT);
     let trust = published::trust(command.context, root)?;
-    // Whoever signs images of their own has other ones.
+    // With a custom trust root, the user signs their own images, so the built-in digests do not apply.
     let pins = root.is_empty().then(Pins::default);
     let signed = signatures::check(command.context.host, file(command)?, &verified, &trust, pins.as_ref())?;
     let Verified { manifest, digest } = verified;
@@ -97,7 +97,7 @@ fn file<'a>(command: &Command<'a>) -> Result<&'a Path, Failure> {
     named.map(Path::new).ok_or_else(|| usage("no bundle was given".into()))
 }
 
-/// Which bundle it has to be, as `--digest` says.
+/// Returns the digest that `--digest` requires of the bundle.
 pub(super) fn pin(flags: &Flags) -> Result<Pin, Failure> {
     if !flags.changed(names::DIGEST) {
         return Ok(Pin::Unpinned);
@@ -109,7 +109,7 @@ pub(super) fn pin(flags: &Flags) -> Result<Pin, Failure> {
     })
 }
 
-/// Looks at the bundle that is named, for whatever machine it is.
+/// Verifies the bundle on the command line, whatever its architecture.
 fn look(command: &Command<'_>, pin: &Pin) -> Result<Verified, Failure> {
     verify(command.context.host, file(command)?, pin).map_err(|e| Failure::of(&e))
 }
@@ -157,13 +157,13 @@ fn create(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Tells why something is compiled that could have been downloaded.
+/// Reports that everything is compiled because the download servers are unreachable.
 pub(super) fn unreached(error: &DownloadError, progress: &mut dyn Progress) {
     let reason = Diagnostic::of(error).one_line();
     progress.tell(&format!("the download servers cannot be reached, so everything is compiled ({reason})"));
 }
 
-/// Makes a bundle of what the projects publish, for this machine alone, and returns it with its digest.
+/// Downloads a release into a bundle in this machine's cache, and returns its path and digest.
 pub(super) fn fetch(command: &Command<'_>) -> Result<(PathBuf, Pin), Failure> {
     let (version, contents, _published) = download(command, &[])?.map_err(|e| Failure::of(&e))?;
     let path = private_cache(command.context)?.join(published::DOWNLOADS).join(file_name(&version));
@@ -171,7 +171,7 @@ pub(super) fn fetch(command: &Command<'_>) -> Result<(PathBuf, Pin), Failure> {
     Ok((path, Pin::Digest(digest)))
 }
 
-/// What a bundle is called, unless somebody says otherwise.
+/// Returns the default file name of a bundle.
 pub fn file_name(version: &str) -> String {
     format!("kubernetes-{version}-{}.bundle", architecture())
 }
@@ -181,7 +181,8 @@ fn write(path: &Path, version: &str, contents: Result<Vec<Content>, BundleError>
     digest.map_err(|source| Failure::of(&PrepareError::Bundle { path: path.to_owned(), source }))
 }
 
-/// Downloads what the projects publish, with these images of a Pod network. `Err` inside: no server was reached.
+/// Downloads what the projects publish, with these images of a Pod network. The inner `Err` means that no server was
+/// reached.
 fn download(command: &Command<'_>, of_network: &[&str]) -> Result<Result<Contents, DownloadError>, Failure> {
     let named = command.invocation.flags.string(names::KUBERNETES_VERSION);
     let published = published::fetch_with(command, named, &PROGRAMS, of_network)?;
@@ -194,10 +195,11 @@ fn download(command: &Command<'_>, of_network: &[&str]) -> Result<Result<Content
     })
 }
 
-/// Version and files, and what keeps others from changing these meanwhile.
+/// The version, the files, and the download whose lock keeps other runs from changing them.
 type Contents = (String, Result<Vec<Content>, BundleError>, Option<Published>);
 
-/// The release that is compiled for a name: without one, the one that is kept compiled for tests.
+/// Returns the release to compile for a `--kubernetes-version`. The default is the release that is kept compiled for
+/// tests.
 pub(super) fn compiled_release(named: &str) -> Result<String, Failure> {
     if named.is_empty() {
         return Ok(super::dev::version(named));
@@ -215,7 +217,7 @@ fn compile(command: &Command<'_>, named: &str, of_network: &[&str]) -> Result<Co
     Ok((version, of_components(&set).map(|contents| contents.into_iter().chain(images).collect()), None))
 }
 
-/// Upstream's tests of a release, which are compiled whatever the rest comes from.
+/// Returns upstream's conformance tests of a release. They are always compiled, whatever the source of the rest.
 fn tests(command: &Command<'_>, version: &str) -> Result<Vec<Content>, Failure> {
     let cache = private_cache(command.context)?;
     let tests = components::ensure_conformance(&cache, version, &mut *command.progress());
@@ -233,7 +235,7 @@ fn tests(command: &Command<'_>, version: &str) -> Result<Vec<Content>, Failure> 
     ])
 }
 
-/// How old a release is, and whether there is a newer one.
+/// Describes how old a release is, and whether there is a newer one.
 fn age(version: &str, News { signed, newest, mirror }: News, now: Timestamp) -> String {
     let days = now.duration_since(signed).as_hours() / 24;
     let source = mirror.map(|mirror| format!(", according to {mirror}")).unwrap_or_default();
@@ -247,7 +249,8 @@ fn age(version: &str, News { signed, newest, mirror }: News, now: Timestamp) -> 
     format!("Kubernetes {version} was signed {days} days ago{newer}.\n")
 }
 
-/// Whoever gets the bundle can prepare a machine, and type what `init` prints.
+/// Returns this program as files of the bundle, so that its user can prepare a machine and run the commands that `init`
+/// prints.
 fn itself() -> impl Iterator<Item = Content> {
     let content = |path| Content {
         path: format!("{ROOT}{path}"),
@@ -299,11 +302,11 @@ mod tests {
     use crate::env::SystemClock;
     use crate::render::TextReporter;
 
-    /// Why `bundle create` fails with these flags, on a machine whose cache cannot be trusted.
+    /// Returns the error of `bundle create` with these flags, on a machine whose cache cannot be trusted.
     fn refusal(flags: &str) -> Diagnostic {
         let machine = LocalHost::new(None);
         let host = Overlay::over(&machine);
-        // Everybody can change everything on it.
+        // A world-writable root directory makes the cache untrusted.
         host.write_file(&FileSpec::new(Path::new("/"), 0o777, b"")).unwrap();
         let context = Context {
             release: Release::newest(),
@@ -315,7 +318,7 @@ mod tests {
             reporter: &TextReporter::new(CalledAs::Kubewright, 0),
             state_directory: Path::new("/var/lib/kubewright"),
         };
-        // Nobody can compile this release, so nothing begins here in any case.
+        // This release cannot be compiled, so no build starts even if the check fails.
         let line = format!("bundle create --kubernetes-version=v1.37.0-rc.1 {flags}");
         let words: Vec<OsString> = line.split(' ').map(OsString::from).collect();
         let Parsed::Run(invocation) = parse(Edition::newest(CalledAs::Kubewright), &words) else {
@@ -325,7 +328,7 @@ mod tests {
         Diagnostic::clone(&run(&command).unwrap_err().diagnostic)
     }
 
-    /// Nodes run as root what is packed.
+    /// Nodes run the contents of a bundle as root.
     #[test]
     fn nothing_is_packed_from_a_cache_that_others_can_change() {
         for source in ["--source=modules", "--source=dir:/nowhere --with=conformance"] {

@@ -11,7 +11,7 @@ use crate::commands::{Command, Failure};
 
 /// The networks whose manifest comes with this program. Both are Flannel.
 const NAMES: [&str; 2] = ["flannel", "flannel-host-gw"];
-/// The images that this manifest names.
+/// The images in the Flannel manifest.
 const IMAGES: [&str; 2] =
     ["ghcr.io/flannel-io/flannel-cni-plugin:v1.10.0-flannel1", "ghcr.io/flannel-io/flannel:v0.28.11"];
 
@@ -27,7 +27,7 @@ pub(super) fn images(command: &Command<'_>) -> Result<&'static [&'static str], F
     }
 }
 
-/// The same images, compiled from published source.
+/// Returns the images of Flannel, compiled from published source.
 pub(super) fn compiled(command: &Command<'_>, version: &str) -> Result<Vec<Content>, Failure> {
     let images =
         components::ensure_flannel(&private_cache(command.context)?, version, &mut *command.progress());

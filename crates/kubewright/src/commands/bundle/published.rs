@@ -1,4 +1,4 @@
-//! The contents of a bundle as the projects publish them.
+//! Downloads and verifies the contents of a bundle as the projects publish them.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -31,31 +31,31 @@ use super::{image_archive, usage};
 use crate::cli::Flags;
 use crate::cli::names;
 
-/// What proves whose files are, beside them on every node.
+/// The directory for the signatures of the files, which is installed on every node.
 pub(super) const SIGNED: &str = "usr/share/kubewright/signed";
-/// The folder of the cache with all that was downloaded.
+/// The directory of the cache that holds all downloads.
 pub(super) const DOWNLOADS: &str = "downloads";
-/// Programs for etcd's data, which its image has.
+/// The etcd tools that are extracted from the etcd image.
 const ETCD_PROGRAMS: [&str; 2] = ["usr/local/bin/etcdctl", "usr/local/bin/etcdutl"];
-/// So soon it is clear whether there are servers, which are asked twice.
+/// The limits for the first request, which quickly shows whether any server is reachable.
 const FIRST_ANSWER: Patience = Patience { answer: Duration::from_secs(5), attempts: 2, ..Patience::USUAL };
-/// Whoever waits longer wants to know why.
+/// A retry delay longer than this is reported with its reason.
 const SHORT: Duration = Duration::from_secs(5);
-/// Who knows the newest release.
+/// The server that names the newest release.
 const KUBERNETES: &str = "dl.k8s.io";
 
-/// A release that is there.
+/// A release that has been downloaded.
 pub struct Published {
     pub version: String,
     pub programs: NodePrograms,
     pub images: Vec<Image>,
     /// The SHA-256 of each program when it was verified.
     digests: BTreeMap<PathBuf, String>,
-    /// What proves whose all that is, by the names of programs and images.
+    /// The signatures, by the name of the program or image.
     evidence: Vec<(String, Evidence)>,
-    /// Its age, as far as that is known.
+    /// The age of the release, if it is known.
     pub news: Option<News>,
-    /// Files stay what they are until it is gone.
+    /// Holds the lock that keeps other runs from changing the files.
     _store: Store,
 }
 
@@ -64,12 +64,12 @@ pub struct News {
     pub signed: Timestamp,
     /// The newest patch release of its minor version.
     pub newest: Option<String>,
-    /// The server that says so in the place of the project's.
+    /// The mirror that named the newest release in place of the project's server.
     pub mirror: Option<String>,
 }
 
 impl Published {
-    /// What a bundle has of it: just what was verified, whoever could change the files since.
+    /// Returns the files for a bundle, each with its verified digest, so that a file changed since then is rejected.
     pub(super) fn contents(&self) -> Result<Vec<Content>, Failure> {
         let files = published_files(&self.programs, self.sandbox_image());
         let files = files.map_err(|e| Failure::of(&DevError::from(ComponentsError::from(e))))?;
@@ -97,14 +97,14 @@ impl Published {
         Content { path: format!("{ROOT}{path}"), mode, source }
     }
 
-    /// What the sandboxes of Pods are made of.
+    /// Returns the `pause` image, from which Pod sandboxes are created.
     pub fn sandbox_image(&self) -> &str {
         let pause = self.images.iter().find(|image| image.reference.contains("/pause:"));
         pause.map_or("", |image| image.reference.as_str())
     }
 }
 
-/// How files are to be fetched.
+/// The download options from the command line.
 struct Wishes {
     mirrors: Mirrors,
     trust: Option<Trust>,
@@ -128,7 +128,8 @@ impl Wishes {
     }
 }
 
-/// Fetches a version for this machine, or what is still missing of it, with these programs of Kubernetes. `Err` inside: no server was reached.
+/// Downloads a version for this machine, with these Kubernetes programs. Cached files are reused. The inner `Err` means
+/// that no server was reached.
 pub fn fetch(
     command: &Command<'_>,
     named: &str,
@@ -137,7 +138,7 @@ pub fn fetch(
     fetch_with(command, named, programs, &[])
 }
 
-/// The same with images of other projects, which the Kubernetes release team does not sign.
+/// Like [`fetch`], but also downloads images of other projects, which the Kubernetes release team does not sign.
 pub(super) fn fetch_with(
     command: &Command<'_>,
     named: &str,
@@ -148,7 +149,7 @@ pub(super) fn fetch_with(
     wait(fetch_by(command, &wishes, (named, architecture()), programs, unsigned))?
 }
 
-/// What signatures are checked with: the public instance of Sigstore, or that of a file.
+/// Returns the trust root for signatures: the one in the file at `path`, or else that of the public Sigstore instance.
 pub(super) fn trust(context: Context<'_>, path: &str) -> Result<Trust, Failure> {
     let trust = if path.is_empty() { Trust::public() } else { Trust::from_json(&text(context, path)?) };
     trust.map_err(|e| Failure::of(&e))
@@ -199,7 +200,7 @@ async fn fetch_by(
     let newest = match newest {
         Ok(newest) => Some(newest),
         Err(e) if e.is_offline() => return Ok(Err(e)),
-        // A mirror may have nothing but the version that is wanted.
+        // A mirror may have only the wanted version, and no list of releases.
         Err(DownloadError::Status { .. } | DownloadError::Outdated { .. }) if wanted.patch.is_some() => None,
         Err(e) => return Err(Failure::of(&e)),
     };
@@ -222,7 +223,7 @@ async fn fetch_by(
     Ok(Ok(Published { version, programs, images, digests, evidence, news, _store: store }))
 }
 
-/// What has arrived.
+/// The downloaded files and their signatures.
 struct Fetched {
     programs: NodePrograms,
     digests: BTreeMap<PathBuf, String>,
@@ -331,7 +332,7 @@ impl All<'_> {
     }
 }
 
-/// Where the programs of a project are.
+/// Returns the directory that holds the programs of a project.
 fn directory(programs: &[KnownFile]) -> PathBuf {
     programs.first().and_then(|program| program.path.parent()).map(Path::to_owned).unwrap_or_default()
 }
@@ -349,7 +350,7 @@ mod tests {
 
     use super::*;
 
-    /// Whoever can write to the cache could exchange a file after it was verified.
+    /// Anyone who can write to the cache could replace a file after it was verified.
     #[test]
     fn a_bundle_gets_nothing_but_what_was_verified() {
         let directory = tempfile::tempdir().unwrap();
@@ -389,7 +390,7 @@ mod tests {
         };
         assert_eq!(verified("root/usr/bin/kubelet"), Some(kubelet));
         assert_eq!(verified("images/registry.k8s.io/pause/3.10.2.tar"), Some(pause));
-        // No digest fits a program that nobody has verified.
+        // A program that was not verified gets an empty digest, which no file matches.
         assert_eq!(verified("root/usr/bin/kubectl").unwrap().sha256, "");
         assert!(contents.iter().all(|content| !matches!(content.source, Packed::File(_))));
     }

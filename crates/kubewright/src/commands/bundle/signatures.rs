@@ -1,4 +1,4 @@
-//! The signatures in a bundle: they prove whose its programs and images are, without a network.
+//! Checks the signatures in a bundle, which prove the origin of its programs and images without network access.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,10 +12,11 @@ use kubeadm::actions::bundled::read;
 use super::published::SIGNED;
 use crate::commands::Failure;
 
-/// Where Kubernetes' programs are.
+/// The directory of the Kubernetes programs on a node.
 const PROGRAMS: &str = "usr/bin/";
 
-/// Checks every signature, and tells what they prove, and what has none. What is signed has to be of the release that the bundle names.
+/// Checks every signature, and returns a text that lists the signed and unsigned files. Signed files must belong to the
+/// release that the bundle names.
 pub(super) fn check(
     host: &dyn Observe,
     path: &Path,
@@ -68,16 +69,16 @@ fn unproven(path: &str, source: Refusal) -> Failure {
     failure
 }
 
-/// A file of a bundle, as signatures see it.
+/// A file of a bundle, classified for matching it with a signature.
 #[derive(Debug, PartialEq, Eq)]
 enum Subject<'a> {
-    /// `kubelet`, where the node has that of Kubernetes.
+    /// A program in the directory of the Kubernetes programs, such as `kubelet`.
     Program(&'a str),
     Image {
         name: &'a str,
         reference: String,
     },
-    /// Of others, or settings: folder and name.
+    /// A file of another project, or a configuration file: its directory and name.
     Other(String, &'a str),
 }
 
@@ -99,7 +100,7 @@ impl<'a> Subject<'a> {
         Self::Other(folder, name)
     }
 
-    /// What its signature is called. Nothing else has one.
+    /// Returns the name of the file's signature. It is empty for files that cannot have one.
     fn name(&self) -> &str {
         match self {
             Self::Program(name) | Self::Image { name, .. } => name,

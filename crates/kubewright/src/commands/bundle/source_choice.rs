@@ -1,7 +1,8 @@
-//! What happens without `--source` if no download server is reached.
+//! Decides what happens without `--source` if no download server is reachable.
 //!
-//! Signed downloads and compiled programs are not the same, and anybody on the way can keep servers from a machine. So that alone does not
-//! decide: somebody has to agree, or the machine has only ever compiled.
+//! Compiled programs are not the same as signed downloads, and anyone on the network path can block the servers. So
+//! unreachable servers alone do not cause a compilation: the user has to agree, unless the machine has only ever
+//! compiled.
 
 use std::io::{IsTerminal as _, stdin};
 
@@ -15,16 +16,16 @@ use crate::cli::names;
 use crate::commands::private_cache::private_cache;
 use crate::commands::{Command, Failure};
 
-/// Who can decide.
+/// Whether to compile, to ask the user, or to fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Decision {
-    /// Somebody has agreed beforehand, or this machine has compiled the release, and never downloaded one.
+    /// The user has agreed in advance, or this machine has compiled the release and never downloaded one.
     Compile,
     Ask,
     Refuse,
 }
 
-/// Returns if everything is to be compiled.
+/// Returns `Ok` if everything is to be compiled, and otherwise the download error.
 pub(super) fn agree_to_compile(
     command: &Command<'_>,
     error: &DownloadError,

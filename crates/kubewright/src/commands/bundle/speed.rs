@@ -1,24 +1,24 @@
-//! How fast a file arrives, and how long it still takes.
+//! Formats the progress of a download: its speed and the time left.
 
 use std::time::{Duration, Instant};
 
 use downloads::Course;
 
-/// How often the line changes.
+/// How often the progress line is updated.
 const LINE_REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 const MEGABYTE: f64 = 1e6;
 
-/// Follows one file after another.
+/// Tracks the progress of one file at a time.
 #[derive(Default)]
 pub(super) struct Speed {
     what: String,
-    /// When something was there first, and how much.
+    /// The time of the first progress report, and the bytes present then.
     begun: Option<(Instant, u64)>,
     shown: Option<Instant>,
 }
 
 impl Speed {
-    /// The line that tells how far a file is, if it is time for another one.
+    /// Returns a new progress line, or `None` if the last one is too recent.
     pub fn line(&mut self, course: Course<'_>) -> Option<String> {
         self.line_at(course, Instant::now())
     }

@@ -1,4 +1,5 @@
-//! What to do if what was downloaded is not proven: the release team's own signatures are missing at times, or wrong.
+//! Advice for a download whose signature cannot be verified. The release team's own signatures are sometimes missing or
+//! wrong.
 
 use cluster::api::version::KubernetesVersion;
 use cluster::release::Release;
@@ -6,7 +7,7 @@ use downloads::{DownloadError, Mirrors, Refusal};
 
 use crate::commands::Failure;
 
-/// What is known of a release that is downloaded.
+/// What is known about the release that is being downloaded.
 #[derive(Clone, Copy)]
 pub(super) struct Advice<'a> {
     pub version: &'a str,
@@ -16,7 +17,7 @@ pub(super) struct Advice<'a> {
 }
 
 impl Advice<'_> {
-    /// Makes a failure of an error. It names a release that can be installed instead.
+    /// Converts an error into a failure. If a signature is at fault, the help names another release to install.
     pub fn explain(&self, error: &DownloadError) -> Failure {
         let mut failure = Failure::of(error);
         if let DownloadError::Unproven { source, .. } = error
@@ -49,7 +50,7 @@ impl Advice<'_> {
         )
     }
 
-    /// The patch release before this one, else the newest one, else that of the minor version before.
+    /// Returns the previous patch release, or else the newest one, or else the previous minor version.
     fn other_release(&self) -> Option<String> {
         let KubernetesVersion { major, minor, patch, .. } = self.version.parse().ok()?;
         if patch > 0 {
@@ -96,7 +97,7 @@ mod tests {
         let error = |source| DownloadError::Unproven { what: "kubelet".into(), source };
         let help = advice.explain(&error(Refusal::Content)).diagnostic.help.unwrap();
         assert!(help.starts_with("try without --mirror") && !help.contains("--signatures"), "{help}");
-        // The clock of this machine has nothing to do with the release.
+        // A wrong clock on this machine is not a fault of the release.
         let help = advice.explain(&error(Refusal::Clock("2030".into()))).diagnostic.help.unwrap();
         assert!(help.contains("clock"), "{help}");
     }

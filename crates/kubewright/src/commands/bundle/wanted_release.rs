@@ -1,4 +1,4 @@
-//! Which release `--kubernetes-version` means where its parts are brought here.
+//! Parses `--kubernetes-version` for the commands that download or compile a release.
 
 use cluster::api::version::KubernetesVersion;
 use cluster::release::Release;
@@ -9,14 +9,14 @@ use crate::commands::Failure;
 /// A patch release, or the newest one of a minor version.
 #[derive(Debug, PartialEq, Eq)]
 pub struct WantedRelease {
-    /// `1.37`.
+    /// The minor version, such as `1.37`.
     pub minor: String,
-    /// `v1.37.2`; `None`: the newest.
+    /// The patch release, such as `v1.37.2`, or `None` for the newest.
     pub patch: Option<String>,
 }
 
 impl WantedRelease {
-    /// Reads `v1.37.2`, `v1.37`, or `stable-1.37` as kubeadm calls that; without anything, the newest minor version is meant.
+    /// Parses `v1.37.2`, `v1.37`, or kubeadm's `stable-1.37`. An empty string means the newest minor version.
     pub fn parse(named: &str) -> Result<Self, Failure> {
         let newest = &Release::newest().version;
         if named.is_empty() {

@@ -39,7 +39,7 @@ pub fn resume(command: &Command<'_>) -> Result<(), Failure> {
     report(command, wait(rotation::resume(command.context, key.as_ref()))?, None)
 }
 
-/// Refuses the old keys, and deletes them.
+/// Refuses the old keys for a trial period, and then deletes them.
 pub fn finish(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let request = FinishRequest {
@@ -57,7 +57,7 @@ pub fn abort(command: &Command<'_>) -> Result<(), Failure> {
     report(command, wait(rotation::abort(command.context, is_agreed, &mut command.answers()))?, None)
 }
 
-/// Shows how far the rotation is.
+/// Shows the progress of the rotation.
 pub fn status(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let found = wait(rotation::status(command.context))?.map_err(|e| Failure::of(&e))?;
@@ -126,7 +126,7 @@ fn report(
     Ok(())
 }
 
-/// What to run next, and where.
+/// Describes which command to run next, and on which nodes.
 fn next_step(progress: &Progress, key: Option<&str>) -> String {
     let Next { step, nodes } = &progress.next;
     let mut named = nodes.iter().take(MOST_NAMED).cloned().collect::<Vec<_>>().join(", ");

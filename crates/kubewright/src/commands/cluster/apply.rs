@@ -1,4 +1,4 @@
-//! `cluster apply`: the hosts become what the file says.
+//! `cluster apply`: brings the hosts in line with the cluster file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -28,7 +28,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let stages = stages(command, &file)?;
     for (number, stage) in stages.iter().enumerate() {
         let then = stages.iter().skip(number + 1).map(|stage| stage.kubernetes_version.clone()).collect();
-        // Whoever agrees to the first version knows the others.
+        // The first plan lists the later versions, so its confirmation covers them.
         let is_confirmed = number > 0;
         let agreement = Agreement { plan: agreed.take(), is_confirmed, then, scope: Scope::File };
         command.report("", carry_out(command, &path, stage, agreement)?);
@@ -36,37 +36,37 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What somebody has agreed to.
+/// What the user has agreed to.
 pub(super) struct Agreement {
-    /// A plan that was kept. It is followed without a question.
+    /// A saved plan, which is followed without a prompt.
     pub(super) plan: Option<Plan>,
-    /// Nobody is to be asked.
+    /// Whether the user has already confirmed, so that no prompt is needed.
     pub(super) is_confirmed: bool,
-    /// Versions that follow.
+    /// The Kubernetes versions that follow this one.
     pub(super) then: Vec<String>,
-    /// What was talked of.
+    /// Which changes the agreement covers.
     pub(super) scope: Scope,
 }
 
-/// What somebody has talked of who agrees to a plan before it is there.
+/// The changes that a user covers by confirming before the plan exists.
 #[derive(PartialEq, Eq)]
 pub(super) enum Scope {
-    /// Everything that the file says.
+    /// All changes that the file requires.
     File,
-    /// Hosts become nodes.
+    /// Only the steps that turn hosts into nodes.
     Arriving,
-    /// These hosts leave the cluster.
+    /// The removal of these hosts, and the steps that turn hosts into nodes.
     Leaving(Vec<String>),
 }
 
 impl Agreement {
-    /// To that alone.
+    /// Returns a confirmed agreement that is limited to `scope`.
     pub(super) fn given(scope: Scope) -> Self {
         Self { plan: None, is_confirmed: true, then: Vec::new(), scope }
     }
 }
 
-/// Makes the hosts what a file says. Returns the report.
+/// Brings the hosts in line with the file, and returns the report.
 pub(super) fn carry_out(
     command: &Command<'_>,
     path: &Path,
@@ -82,7 +82,7 @@ pub(super) fn carry_out(
     let holder = holder(command, path);
     let failed = |e: FleetError| Failure::of(&e);
     if shown.steps.is_empty() {
-        // An earlier run was interrupted after its last step.
+        // An earlier run was interrupted after its last step, before it recorded the baselines.
         if seen.hosts.values().any(|(facts, _)| facts.is_unsettled) {
             fleet.settle_all(&shown.edits).map_err(failed)?;
         }
@@ -93,13 +93,13 @@ pub(super) fn carry_out(
         identify(command, path, file, &fleet, shown.member.as_ref());
         return story.end(file, &shown, RunSummary::default(), "");
     }
-    // One that is missing is no surprise in the middle.
+    // Verify the bundles now, so that a missing one does not stop the run halfway.
     let bundles = supplies(command, file, &seen, &shown)?;
     if agreed.is_none() && !is_confirmed {
         confirm(command)?;
     }
     let _hold = fleet.hold(&seen, &holder).map_err(failed)?;
-    // Since somebody has agreed, others may have been at work.
+    // Plan again under the lock, because others may have changed the hosts since the user agreed.
     let seen = fleet.look(&seen, waits).map_err(failed)?;
     let current = plan(file, &seen).map_err(failed)?;
     let hosts = current.changed_since(&agreed.unwrap_or(shown));
@@ -121,7 +121,7 @@ pub(super) fn carry_out(
     story.end(file, &current, outcome, all_is_well(&current))
 }
 
-/// Keeps in the file which cluster it is of, unless it says so.
+/// Writes the hash of the cluster's CA into the file, unless the file has it already.
 fn identify(
     command: &Command<'_>,
     path: &Path,
@@ -136,7 +136,7 @@ fn identify(
     }
 }
 
-/// Nodes that somebody has not talked of must not be changed or removed by the way.
+/// Fails if the plan would change or remove nodes outside the scope that the user agreed to.
 fn refuse_others(path: &Path, plan: &Plan, scope: &Scope) -> Result<(), Failure> {
     use Action::{Init, Join, JoinControlPlane, Prepare, StartProxy, Uncordon};
     let is_agreed = |step: &&Step| match scope {
@@ -159,7 +159,7 @@ fn refuse_others(path: &Path, plan: &Plan, scope: &Scope) -> Result<(), Failure>
     Err(Failure::refused(Code("cluster.other-changes"), message, &help))
 }
 
-/// The plan that somebody has agreed to before.
+/// Reads the saved plan that `--plan` names.
 fn agreed(command: &Command<'_>) -> Result<Option<Plan>, Failure> {
     let path = command.invocation.flags.string(names::PLAN);
     if path.is_empty() {
@@ -194,7 +194,7 @@ fn supplies(
     bundles.map(|(processor, bundle)| Ok((processor, supply(command, &bundle.path, file)?))).collect()
 }
 
-/// A bundle that the file names, which has to have the version that the file names.
+/// Verifies a bundle, and checks that it has the Kubernetes version of the cluster file.
 fn supply(command: &Command<'_>, path: &Path, file: &ClusterFile) -> Result<Supply, Failure> {
     let Verified { manifest, digest } =
         verify(command.context.host, path, &Pin::Unpinned).map_err(|e| Failure::of(&e))?;

@@ -1,4 +1,4 @@
-//! `cluster drift`: what others have changed on nodes, and what becomes of it.
+//! `cluster drift`: shows what others have changed on nodes, and accepts, reverts or ignores it.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ use crate::commands::format::format;
 use crate::render::document::Document;
 use crate::render::{self, table};
 
-/// What is to become of changes.
+/// What to do with the changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Choice {
     Accept,
@@ -84,7 +84,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Leaves out what others have changed elsewhere than in these places.
+/// Keeps only the changes to these files and objects. An empty list keeps all.
 fn keep_only(listed: &mut Vec<Edited>, places: &[String]) -> Result<(), Failure> {
     let has =
         |place: &String| listed.iter().flat_map(|edited| &edited.edits).any(|edit| edit.place == *place);
@@ -106,8 +106,9 @@ fn usage(message: String, help: &str) -> Failure {
     Failure::invalid(Code("cluster.usage"), message, Some(help.to_owned()))
 }
 
-/// What is to be taken back of what was listed. Whoever wants a setting back has not thought of every file that others have made since, such as
-/// the static Pod that serves the control-plane endpoint. So these have to be named.
+/// Returns the listed changes that are reverted. New files are removed only if `--only` names them: a user who wants a
+/// setting back may not have thought of every file that others have added, such as the static Pod that serves the
+/// control-plane endpoint.
 fn taken_back(listed: &[Edited], only: &[String]) -> Vec<Edited> {
     let mut meant = listed.to_vec();
     if only.is_empty() {
@@ -116,19 +117,21 @@ fn taken_back(listed: &[Edited], only: &[String]) -> Vec<Edited> {
     meant
 }
 
-/// Takes back what was listed, once all hosts have said that it is possible.
+/// Reverts the listed changes, after a dry run has succeeded on all hosts.
 fn revert(fleet: &Fleet<'_>, seen: &FleetState, shown: &[Edited]) -> Result<(), FleetError> {
     fleet.judge(seen, |host| DriftDecision::Rehearse(of_host(shown, host)))?;
     fleet.judge(seen, |host| DriftDecision::Revert(of_host(shown, host)))
 }
 
-/// What a host may count as right, or put off: changes of its own, and of objects, which are listed once for all control-plane nodes.
+/// Returns the changes that a host accepts or ignores: its own, and those to cluster objects, which are listed only
+/// once for all control-plane nodes.
 fn known_to(shown: &[Edited], host: &str) -> BTreeSet<Edit> {
     let all = shown.iter().flat_map(|edited| edited.edits.iter().map(move |edit| (&edited.host, edit)));
     all.filter(|(of, edit)| *of == host || !edit.is_of_host()).map(|(_, edit)| edit.clone()).collect()
 }
 
-/// What a host takes back. Control-plane nodes may remember an object differently: the first that tells of it decides.
+/// Returns the changes that a host reverts. Control-plane nodes may have different baselines of an object, so only the
+/// first node that reports the object reverts it.
 fn of_host(shown: &[Edited], host: &str) -> BTreeSet<Edit> {
     let others = shown.iter().take_while(|edited| edited.host != host).flat_map(|edited| &edited.edits);
     let taken: BTreeSet<&String> = others.filter(|edit| !edit.is_of_host()).map(|edit| &edit.place).collect();
@@ -136,7 +139,7 @@ fn of_host(shown: &[Edited], host: &str) -> BTreeSet<Edit> {
     own.filter(|edit| !taken.contains(&edit.place)).cloned().collect()
 }
 
-/// Tells what stays, a line each.
+/// Returns a note with the files and objects that are not reverted, one per line.
 fn staying(listed: &[Edited], only: &[String], width: usize) -> String {
     let all = listed.iter().flat_map(|edited| edited.edits.iter().map(move |edit| (&edited.host, edit)));
     let lines = |stays: &dyn Fn(&Edit) -> bool| -> String {
@@ -161,7 +164,7 @@ fn staying(listed: &[Edited], only: &[String], width: usize) -> String {
     text
 }
 
-/// Tells what lasts only until the next upgrade.
+/// Returns a note with the changes that the next upgrade overwrites.
 fn passing(shown: &[Edited], width: usize) -> String {
     let mut passing = shown.to_vec();
     passing.iter_mut().for_each(|edited| edited.edits.retain(is_lost_with_upgrades));
@@ -171,7 +174,7 @@ fn passing(shown: &[Edited], width: usize) -> String {
     }
 }
 
-/// `None`: changes are only shown.
+/// Returns the choice that the flags make, or `None` if changes are only shown.
 fn choice(command: &Command<'_>) -> Result<Option<Choice>, Failure> {
     let flags = &command.invocation.flags;
     let usage = |message: String| usage(message, "see: kubewright cluster drift --help");

@@ -1,4 +1,4 @@
-//! `cluster init`: the file of a cluster, made from what there is.
+//! `cluster init`: generates a cluster file from addresses, a running cluster, or the files of another tool.
 
 use std::path::{Path, PathBuf};
 
@@ -24,7 +24,7 @@ use crate::render::document::Document;
 
 const FILE: &str = "cluster.yaml";
 
-/// A file, and what somebody should know who uses it. One program prints it, and another one reads it.
+/// A generated file and its notes. With `--from-host`, the program on the host prints this, and the local one reads it.
 #[derive(Deserialize)]
 struct Described {
     file: String,
@@ -37,7 +37,7 @@ struct Note {
     message: String,
 }
 
-/// Writes the file, or prints it for programs.
+/// Writes the file or, with a structured output format, prints it.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let path = target(command);
@@ -60,9 +60,9 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         render::print(&rendered);
         return Ok(());
     }
-    // A name alone has no directory, in which files are completed.
+    // A bare file name has no parent directory, which is needed for the temporary file.
     let place = Path::new(".").join(&path);
-    // Settings of etcd and of the control plane can have passwords.
+    // Only the owner may read the file, because etcd and control-plane settings can contain passwords.
     host.write_file(&FileSpec::new(&place, 0o600, file.as_bytes())).map_err(|e| Failure::of(&e))?;
     for Note { place, message } in &notes {
         let place = place.as_ref().map(|place| format!("{place}: ")).unwrap_or_default();
@@ -77,12 +77,12 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The file that is written.
+/// Returns the path of the file to write.
 fn target(command: &Command<'_>) -> PathBuf {
     command.invocation.positionals.first().map_or_else(|| PathBuf::from(FILE), PathBuf::from)
 }
 
-/// Describes a cluster by what a flag names.
+/// A function that describes a cluster from the value of a `--from-*` flag.
 type Source = fn(&Command<'_>, &str, &Login) -> Result<Described, Failure>;
 
 const SOURCES: [(Name<str>, Source); 4] = [
@@ -159,7 +159,7 @@ fn finish(draft: Draft) -> Described {
     Described { file, notes: notes.collect() }
 }
 
-/// The same of a draft that another tool's file has led to. What `cluster plan` would refuse is told now.
+/// Like `finish`, for a draft from another tool's file. Adds notes for everything that `cluster plan` would reject.
 fn finish_other(command: &Command<'_>, draft: Draft) -> Described {
     let mut described = finish(draft);
     let path = target(command);
@@ -174,7 +174,7 @@ fn finish_other(command: &Command<'_>, draft: Draft) -> Described {
     described
 }
 
-/// Lets a control-plane node describe its cluster: its API server need not be reachable from here.
+/// Has a control-plane node describe its cluster, so that the API server need not be reachable from this machine.
 fn from_host(command: &Command<'_>, address: &str, login: &Login) -> Result<Described, Failure> {
     let host = HostSpec { name: address.into(), ssh: login.at(address), ..HostSpec::default() };
     let (connection, _) = Connection::open(&host, &sockets(command)?, &super::programs(command)?)
@@ -185,8 +185,8 @@ fn from_host(command: &Command<'_>, address: &str, login: &Login) -> Result<Desc
         let message = format!("{address} does not describe its cluster: {e}");
         Failure::plain(Code("cluster.command"), message, None)
     })?;
-    // The other nodes are reached in the same way. What a host says does not decide what runs on this machine: only what its
-    // cluster is like gets into the file.
+    // The other nodes use the same login. The host's answer must not decide what runs on this machine, so only the
+    // state of the cluster goes into the file.
     let login = Login { user: host.ssh.user.clone(), ..login.clone() };
     let draft = draft::from_described(&answer.file, &login).map_err(|e| Failure::of(&e))?;
     let said = answer.notes.into_iter().map(|Note { message, .. }| {

@@ -1,4 +1,4 @@
-//! `cluster kubeconfig`: the administrator's kubeconfig, for other machines than the nodes.
+//! `cluster kubeconfig`: prints the administrator's kubeconfig, for use on machines other than the nodes.
 
 use fleet::plan::member;
 use host::Code;
@@ -10,7 +10,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let (_, file) = file(command)?;
     let arrival = connect(command, &file)?;
     let Some(member) = member(&file, &arrival.hosts) else {
-        // Why nobody can be asked is told by the hosts that were not reached.
+        // If a host was not reached, its error is the likely reason why no control-plane node was found.
         if let Some((_, error)) = arrival.errors.into_iter().next() {
             return Err(Failure::of(&error));
         }

@@ -1,7 +1,8 @@
-//! `cluster up`, `scale` and `down`: the machines of a cluster come from a provider, and become hosts of its file.
+//! `cluster up`, `scale` and `down`: a provider creates the machines of a cluster, which become hosts in its file.
 //!
-//! A provider finds machines by a name, which anybody can give. So a new cluster gets a name of its own, machines stand in the file before they
-//! are made and until they are deleted, and what else a provider lists has to prove that it belongs to the cluster.
+//! A provider finds machines by a name that anyone can assign. So a new cluster gets a unique name, the file lists
+//! machines from before they are created until they are deleted, and any other machine that the provider lists has to
+//! prove that it belongs to the cluster.
 
 mod arrival;
 mod departure;
@@ -24,16 +25,17 @@ pub(super) use arrival::{scale, up};
 pub(super) use departure::down;
 
 const FILE: &str = "cluster.yaml";
-/// The provider that is a part of this program.
+/// The name of the provider that is built into this program.
 const LOCAL: &str = "local";
-/// A provider may make names of machines, networks and tags of it.
+/// The length limit for the stem of a cluster's name. A provider may use the name in those of machines, networks and
+/// tags.
 const LONGEST_NAME: usize = 23;
 
 fn path(command: &Command<'_>) -> PathBuf {
     command.invocation.positionals.first().map_or_else(|| PathBuf::from(FILE), PathBuf::from)
 }
 
-/// The file of a cluster that a provider has made.
+/// Reads the file of a cluster whose machines a provider has created.
 fn existing(command: &Command<'_>) -> Result<(Record, MachineProvider), Failure> {
     let path = path(command);
     let missing = || {
@@ -57,7 +59,7 @@ fn open(provider: &MachineProvider) -> Provider {
     Provider { words, cluster: provider.cluster.clone() }
 }
 
-/// Who makes machines, and for which cluster.
+/// Returns the provider and the cluster's name there, from the file or else from `--provider`.
 fn chosen(
     command: &Command<'_>,
     path: &Path,
@@ -78,19 +80,20 @@ fn chosen(
     }
 }
 
-/// A name that no other cluster has: files have the same names in many directories.
+/// Generates a unique cluster name. The file name alone is not enough, because many directories have the same one.
 fn new_name(path: &Path) -> Result<String, Failure> {
     let stem = path.file_stem().and_then(|name| name.to_str()).unwrap_or_default().to_lowercase();
     let plain = |letter: char| if letter.is_ascii_alphanumeric() { letter } else { '-' };
     let stem: String = stem.chars().map(plain).take(LONGEST_NAME).collect();
     let stem = Some(stem.trim_matches('-')).filter(|stem| !stem.is_empty()).unwrap_or("cluster");
-    // Six letters and digits that nobody can foresee.
+    // The id of a new token supplies six random letters and digits.
     let random = BootstrapToken::generate()
         .map_err(|e| Failure::plain(host::Code("host.randomness"), e.to_string(), None))?;
     Ok(format!("{stem}-{}", random.id()))
 }
 
-/// The machines of a zone, by role and number. Those that cannot become nodes are refused before there are any.
+/// Returns `count` numbered machines of this role in the zone. Fails before any is created if they could not become
+/// nodes.
 fn machines(command: &Command<'_>, role: Role, count: usize) -> Result<Vec<Machine>, Failure> {
     let flags = &command.invocation.flags;
     let given = |name| Some(flags.string(name).to_owned()).filter(|text: &String| !text.is_empty());
@@ -134,7 +137,7 @@ fn names_of<'a>(machines: impl IntoIterator<Item = &'a Machine>) -> String {
     machines.into_iter().map(|machine| machine.name.as_str()).collect::<Vec<_>>().join(", ")
 }
 
-/// Those of some machines that the file does not name: somebody with a newer copy has made them nodes.
+/// Returns those of the machines that the file does not list. Someone with a newer copy of the file has added them.
 fn unnamed<'a>(
     record: &Record,
     machines: impl IntoIterator<Item = &'a Machine>,
@@ -144,7 +147,7 @@ fn unnamed<'a>(
     Ok(machines.into_iter().filter(is_unnamed).cloned().collect())
 }
 
-/// Says which machines the file does not name, for a question about them.
+/// Returns a line for the prompt that names the machines which the file does not list.
 fn beyond(path: &Path, unnamed: &[Machine]) -> String {
     match unnamed {
         [] => String::new(),

@@ -1,4 +1,4 @@
-//! `cluster patches`: what `cluster apply` sends to a host, kept there for `init`, `join` and `upgrade`.
+//! `cluster patches`: stores the patches that `cluster apply` sends to a host, for `init`, `join` and `upgrade`.
 
 use std::io::{Read, stdin};
 
@@ -11,7 +11,7 @@ use crate::render;
 /// Saves the files, and prints the directory.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let mut sent = String::new();
-    // What has not come whole is no JSON.
+    // A read error needs no handling, because truncated input fails to parse as JSON.
     let _ = stdin().lock().read_to_string(&mut sent);
     let files = serde_json::from_str(&sent).map_err(|e| {
         let message = format!("standard input is not a JSON object with files and their text: {e}");

@@ -12,7 +12,7 @@ use crate::commands::format::format;
 use crate::render::document::Document;
 use crate::render::{self, table};
 
-/// How settings outlast an upgrade.
+/// The help on how to keep kubelet settings across an upgrade.
 pub(super) const HELP_TO_KEEP: &str =
     "  help: to keep settings of a kubelet, add them to the patches of its host ('patches' in the file)\n";
 /// The kind of the document that `cluster apply --plan` takes.
@@ -71,7 +71,7 @@ fn document(plan: &Plan) -> Document {
     )
 }
 
-/// What others have changed on a host.
+/// Converts the changes by others on a host into a document for structured output.
 pub(super) fn edited(edited: &Edited) -> Document {
     Document::Object(vec![
         ("host", Document::text(&edited.host)),
@@ -89,7 +89,7 @@ fn edit(edit: &Edit) -> Document {
     ])
 }
 
-/// The same for people, a line each.
+/// Formats the changes by others as text, one per line.
 pub(super) fn edits(edited: &[Edited], width: usize) -> String {
     let lines = edited.iter().flat_map(|Edited { host, edits }| {
         edits.iter().map(move |edit| format!("  {host:width$}  {}\n", table::cell(&edit.to_string())))
@@ -108,7 +108,7 @@ fn change(change: &Difference) -> Document {
     ])
 }
 
-/// What is said of hosts on which nothing is left to do.
+/// Returns the sentence for a cluster in which nothing is left to do.
 pub(super) fn all_is_well(plan: &Plan) -> &'static str {
     if plan.notes.is_empty() && plan.fixed.is_empty() {
         "All hosts are what the file says"
@@ -117,7 +117,7 @@ pub(super) fn all_is_well(plan: &Plan) -> &'static str {
     }
 }
 
-/// The plan for people.
+/// Formats the plan as text.
 pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
     let width = file.hosts.iter().map(|host| host.name.len()).max().unwrap_or_default();
     let mut text: String =

@@ -1,4 +1,4 @@
-//! `cluster reset`: a whole cluster is deleted.
+//! `cluster reset`: deletes a whole cluster.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         command.report("", story.end(&file, &shown, RunSummary::default(), "")?);
         return Ok(());
     }
-    // The cluster may be what is broken. Then there is nobody to be asked.
+    // A broken cluster cannot list its nodes, and can still be deleted.
     let nodes = fleet.nodes(&hosts).unwrap_or_default();
     refuse_half(command, &path, &nodes, |name| file.hosts.iter().any(|host| host.name == name))?;
     if command.output == Output::Text {
@@ -52,7 +52,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let order = Order { plan: &current, bundles: &BTreeMap::new(), holder: &holder, told: &told };
     let outcome = story.follow(|| fleet.apply(order));
     if file.ca_cert_hash.is_some() && outcome.failed.is_empty() {
-        // Otherwise it happens when the hosts become a new one.
+        // If this fails, the hash is removed when a new cluster is created on the hosts.
         let _ = forget_identity(command, &path);
     }
     command.report("", story.end(&file, &current, outcome, "The cluster is deleted")?);

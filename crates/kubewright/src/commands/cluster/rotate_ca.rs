@@ -23,7 +23,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let order = order(command, &finish_flags)?;
     let failed = |e: FleetError| Failure::of(&e);
     let arrival = connect(command, &file)?;
-    // A worker that is off can follow later.
+    // A worker that is switched off can be updated later.
     let (needed, others): (Vec<_>, Vec<_>) = arrival
         .errors
         .into_iter()
@@ -58,7 +58,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     report(command, &format!("kubewright cluster rotate-ca {}", ShellWord::of(&path)), end)
 }
 
-/// What was typed, and the question before it. `None`: `status`.
+/// Returns the requested step and its confirmation prompt, or `None` for `status`.
 fn order<'a>(
     command: &'a Command<'_>,
     finish_flags: &'a [String],
@@ -91,7 +91,7 @@ fn order<'a>(
     }))
 }
 
-/// The flags that were typed for `certs rotate-ca finish`.
+/// Returns the flags to pass on to `certs rotate-ca finish`.
 fn finish_flags(command: &Command<'_>) -> Vec<String> {
     let flags = &command.invocation.flags;
     let trial = flags

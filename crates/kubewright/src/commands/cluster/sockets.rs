@@ -1,4 +1,4 @@
-//! Where `ssh` keeps the sockets of connections that several commands share.
+//! Chooses the directory for the control sockets of shared SSH connections.
 
 use std::path::{Path, PathBuf};
 
@@ -6,19 +6,20 @@ use host::{FileKind, Host, ShellWord};
 
 use super::{Command, Failure, usage};
 
-/// The kernel takes no longer path for a socket. `ssh` adds a name of 53 letters, and 17 more until it is complete.
+/// The length limit for the directory. The kernel allows 107 bytes for a socket path. The socket's name takes 53, and
+/// `ssh` appends 17 more while it creates the socket.
 const LONGEST: usize = 107 - 53 - 17;
 
-/// The directory for them, which belongs to this user alone.
+/// Returns the directory for the sockets, which only this user can access.
 pub(super) fn sockets(command: &Command<'_>) -> Result<PathBuf, Failure> {
     let host = command.context.host;
     let uid = host.facts().map_err(|e| Failure::of(&e))?.uid;
-    // Whoever may log in to the hosts need not be root here.
+    // Prefer the home directory, because a user who can log in to the hosts need not be root on this machine.
     let home = command.context.environment.home.as_deref();
     let usual = home.map_or_else(|| command.context.state_directory.join("ssh"), |home| home.join(".ssh"));
     let places = [
         usual.clone(),
-        // Directories of users can have long names, such as those of a domain.
+        // These are fallbacks for a home directory with a long path, such as that of a domain user.
         PathBuf::from(format!("/run/user/{uid}")),
         PathBuf::from(format!("/tmp/kubewright-ssh-{uid}")),
     ];
@@ -34,7 +35,8 @@ pub(super) fn sockets(command: &Command<'_>) -> Result<PathBuf, Failure> {
     }
 }
 
-/// Whoever could put a socket there would get everything that is meant for the hosts.
+/// Whether only this user can access the directory. Anyone who could put a socket there would receive everything that
+/// is meant for the hosts.
 fn is_private(host: &dyn Host, place: &Path, uid: u32) -> bool {
     let info = host.info(place).ok().flatten();
     info.is_some_and(|it| it.kind == FileKind::Directory && it.uid == uid && it.mode & 0o077 == 0)

@@ -1,4 +1,4 @@
-//! A cluster that is several minor versions behind gets one after the other.
+//! Splits an upgrade across several minor versions into one stage for each version.
 
 use cluster::api::version::KubernetesVersion;
 use fleet::file::{Bundles, ClusterFile, State};
@@ -8,7 +8,7 @@ use kubeadm::actions::bundled::manifest;
 
 use super::{Command, Failure, connect, waits};
 
-/// The files that the hosts are to follow, one after the other. The last one is that of the user.
+/// Returns the cluster files to apply, in order. The last one is the user's own.
 pub(super) fn stages(command: &Command<'_>, file: &ClusterFile) -> Result<Vec<ClusterFile>, Failure> {
     let target: Option<KubernetesVersion> = file.kubernetes_version.parse().ok();
     let mut between = Vec::new();
@@ -49,7 +49,7 @@ pub(super) fn stages(command: &Command<'_>, file: &ClusterFile) -> Result<Vec<Cl
     Ok(stages)
 }
 
-/// Refuses to begin if a host would lack its bundle at a later version.
+/// Fails before the first stage if a host has no bundle for one of the stages.
 fn require_bundles(stage: &ClusterFile, seen: &FleetState) -> Result<(), Failure> {
     for host in stage.hosts.iter().filter(|host| host.state == State::Present) {
         if let Some(processor) = seen.processors.get(&host.name)

@@ -1,4 +1,4 @@
-//! `cluster status`: how the hosts of a file are, at one look.
+//! `cluster status`: shows the state of all hosts of a cluster file.
 
 use fleet::file::{ClusterFile, HostSpec, Role, State};
 use fleet::hosts::Arrival;
@@ -10,13 +10,13 @@ use crate::commands::format::format;
 use crate::render::document::Document;
 use crate::render::{self, table};
 
-/// How a host is.
+/// The state of one host.
 struct Row<'a> {
     host: &'a HostSpec,
-    /// It is a node that takes Pods, or is not to be one.
+    /// Whether the host matches the file: a ready node if it is present, and no node if it is absent.
     is_well: bool,
     state: String,
-    /// Of its kubelet.
+    /// The version of the kubelet.
     version: String,
 }
 
@@ -24,7 +24,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let (_, file) = file(command)?;
     let arrival = connect(command, &file)?;
-    // Hosts can be looked at whatever the cluster does.
+    // The hosts are shown even if the cluster does not respond.
     let (nodes, silence) = match arrival.fleet.nodes(&arrival.hosts) {
         Ok(nodes) => (nodes, None),
         Err(e) => (Vec::new(), Some(Failure::of(&e).reference_text)),

@@ -1,5 +1,5 @@
-//! Whether a cluster that is to be deleted has control-plane nodes that nobody has talked of: an old copy of the file does not name those that
-//! somebody has added since. Without a majority of its members, etcd would stop there, too.
+//! Checks whether a cluster that is to be deleted has other control-plane nodes. An old copy of the file does not list
+//! those that were added since, and their etcd members would lose quorum.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use crate::commands::{Command, Failure};
 const CODE: Code = Code("cluster.still-needed");
 const ANYWAY: &str = "if nobody needs the cluster any more, add --allow-quorum-loss";
 
-/// Refuses to delete hosts if the cluster has control-plane nodes beside them.
+/// Refuses to delete hosts if the cluster has control-plane nodes besides them.
 pub(super) fn refuse_half(
     command: &Command<'_>,
     path: &Path,
@@ -35,7 +35,7 @@ pub(super) fn refuse_half(
     Err(Failure::refused(CODE, message, &help))
 }
 
-/// Refuses it if these control-plane hosts do not tell which nodes the cluster has.
+/// Refuses to delete hosts if these control-plane hosts cannot list the nodes of the cluster.
 pub(super) fn refuse_unknown(command: &Command<'_>, silent: &[&str]) -> Result<(), Failure> {
     if silent.is_empty() || is_given_up(command) {
         return Ok(());

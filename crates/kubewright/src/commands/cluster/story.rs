@@ -1,4 +1,4 @@
-//! How a run on many hosts is told: as lines for people, or as events for programs.
+//! Reports a run on many hosts, as lines of text or as JSON events.
 
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
@@ -17,10 +17,10 @@ use super::{Command, Failure, Output};
 use crate::commands::operation;
 use crate::render::{self, HostLines, JsonReporter};
 
-/// How often the times on the screen change.
+/// How often the elapsed times on the screen are updated.
 const TICK: Duration = Duration::from_secs(1);
 
-/// How a run is told.
+/// The output of a run, in one of the two formats.
 pub(super) enum Story {
     Lines { lines: HostLines, begin: Instant },
     Events(JsonReporter),
@@ -38,7 +38,7 @@ impl Story {
         }
     }
 
-    /// Says what is to be done.
+    /// Reports the plan.
     pub(super) fn planned(&self, file: &ClusterFile, plan: &Plan) {
         match self {
             Self::Lines { .. } => render::print(&text(file, plan)),
@@ -50,7 +50,7 @@ impl Story {
         }
     }
 
-    /// Lets time pass on the screen while something is done.
+    /// Runs `work`, and keeps updating the elapsed times on the screen meanwhile.
     pub(super) fn follow<T>(&self, work: impl FnOnce() -> T) -> T {
         let Self::Lines { lines, .. } = self else { return work() };
         render::print("\n");
@@ -67,7 +67,7 @@ impl Story {
         })
     }
 
-    /// Says what happens on a host.
+    /// Reports an event of a host.
     pub(super) fn told(&self, host: &str, told: HostEvent<'_>) {
         let events = match self {
             Self::Events(events) => events,
@@ -91,7 +91,8 @@ impl Story {
         events.on(host, event);
     }
 
-    /// Says what the run came to, and returns its report. `all_is_well` is the sentence for a run that did everything.
+    /// Reports the result of the run, and returns its report. `all_is_well` is the sentence for a run that did
+    /// everything.
     pub(super) fn end(
         &self,
         file: &ClusterFile,
@@ -101,7 +102,8 @@ impl Story {
     ) -> Result<Value, Failure> {
         let mut came_to = summary(&outcome);
         if !outcome.failed.is_empty() {
-            // One failure that has ended the run says everything, and so does whoever has taken over the cluster.
+            // Return the original error if a single failure stopped the run, or if another run has taken over the
+            // cluster.
             let is_alone = outcome.is_cut_short && outcome.failed.len() == 1;
             let is_decisive =
                 |(_, error): &(String, FleetError)| is_alone || matches!(error, FleetError::Busy { .. });
@@ -122,7 +124,7 @@ impl Story {
     }
 }
 
-/// Names the hosts on which something is left to do.
+/// Returns the error that names the hosts with unfinished steps.
 fn partly(file: &ClusterFile, plan: &Plan, outcome: &RunSummary) -> FleetError {
     let is_left =
         |name: &&String| plan.steps.iter().any(|step| step.host == **name && !outcome.done.contains(step));
@@ -130,7 +132,7 @@ fn partly(file: &ClusterFile, plan: &Plan, outcome: &RunSummary) -> FleetError {
     FleetError::Partly { hosts, all: file.hosts.len() }
 }
 
-/// What a run came to, for its report.
+/// Returns the finished steps and the failures of a run, for its report.
 fn summary(outcome: &RunSummary) -> Value {
     let failure = |(host, error): &(String, FleetError)| {
         let Diagnostic { code, help, .. } = Diagnostic::of(error);

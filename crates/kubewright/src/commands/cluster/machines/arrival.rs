@@ -1,4 +1,4 @@
-//! Machines that are made, and become nodes.
+//! Creates machines and turns them into nodes.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -22,11 +22,11 @@ use crate::commands::cluster::record::{Record, by_hand};
 use crate::commands::cluster::{connect, parse, usage};
 use crate::commands::{Command, Failure};
 
-/// How long a new machine may take until somebody can log in.
+/// The timeout for a new machine to accept SSH logins.
 const FIRST_LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
 const LOGIN_PAUSE: Duration = Duration::from_secs(3);
 
-/// Makes the machines of a zone, and a cluster of them or a part of one.
+/// Creates the machines of a zone, and either creates a cluster from them or adds them to one.
 pub(in super::super) fn up(command: &Command<'_>) -> Result<(), Failure> {
     let path = path(command);
     let record = Record::read(command, &path)?;
@@ -65,9 +65,9 @@ pub(in super::super) fn up(command: &Command<'_>) -> Result<(), Failure> {
     welcome(command, record, &provider, &wanted, &strangers)
 }
 
-/// Makes the workers of a zone as many as wanted.
+/// Scales the workers of a zone to the wanted number.
 pub(in super::super) fn scale(command: &Command<'_>) -> Result<(), Failure> {
-    // Nobody who forgets the number wants none.
+    // A missing number must not mean zero workers.
     if !command.invocation.flags.changed(names::WORKERS) {
         return Err(usage("the number of workers is missing", "add it, for example: --workers 2"));
     }
@@ -78,7 +78,7 @@ pub(in super::super) fn scale(command: &Command<'_>) -> Result<(), Failure> {
     let is_worker = |machine: &&Machine| {
         machine.role == Role::Worker && machine.zone.as_deref().unwrap_or_default() == zone
     };
-    // They count whatever their names are: one between them may be gone, and others may have made some.
+    // Count the workers regardless of their names: the numbering may have gaps, and others may have created some.
     let mut wanted: Vec<Machine> = listed.machines.iter().filter(is_worker).cloned().collect();
     wanted.sort_by_key(|machine| (machine.name.len(), machine.name.clone()));
     let surplus = wanted.split_off(count.min(wanted.len()));
@@ -96,7 +96,7 @@ pub(in super::super) fn scale(command: &Command<'_>) -> Result<(), Failure> {
     welcome(command, record, &provider, &wanted, &strangers)
 }
 
-/// Refuses a provider that knows machines of a cluster which nobody has made yet.
+/// Fails if the provider already lists machines for a cluster that is new.
 fn refuse_existing(provider: &MachineProvider) -> Result<(), Failure> {
     let listed = open(provider).list().map_err(failed)?.machines;
     if listed.is_empty() {
@@ -109,14 +109,14 @@ fn refuse_existing(provider: &MachineProvider) -> Result<(), Failure> {
     Err(Failure::refused(Code("cluster.foreign-machines"), message, help))
 }
 
-/// Wanted machines that exist already, but for those that the file names.
+/// Returns the wanted machines that already exist and that the file does not list.
 fn strangers(record: &Record, wanted: &[Machine], listed: &Listed) -> Result<Vec<Machine>, Failure> {
     let is_wanted = |machine: &&Machine| wanted.iter().any(|it| it.name == machine.name);
     unnamed(record, listed.machines.iter().filter(is_wanted))
 }
 
-/// Makes machines, adds them to the file, and makes them what it says. They stand there before they exist: whoever is killed between finds
-/// them again.
+/// Creates machines, adds them to the file, and applies it. The file lists them before they exist, so that they are
+/// found again after a killed run.
 fn welcome(
     command: &Command<'_>,
     mut record: Record,
@@ -124,7 +124,7 @@ fn welcome(
     wanted: &[Machine],
     strangers: &[Machine],
 ) -> Result<(), Failure> {
-    // What is wrong in the file is told before there are machines that wait for it.
+    // Report faults in the file before any machine is created.
     if !record.text.is_empty() && record.hosts()?.present().next().is_some() {
         parse(command, &record.path, &record.text)?;
     }
@@ -157,10 +157,10 @@ fn welcome(
         Ok((parse(command, &record.path, &text)?, text))
     };
     let hosts = wait_for_login(command, &complete(&record)?.0)?;
-    // All that takes minutes, in which others may have changed the file.
+    // Creating the machines takes minutes, in which others may have changed the file.
     record = record.again(command)?;
     let (file, text) = complete(&record)?;
-    // Somebody may have made machines of the same names meanwhile. The file must not name theirs.
+    // Someone may have created machines with the same names meanwhile. The file must not list those.
     let taken = foreign_nodes(&record, &new, &hosts)?;
     if !taken.is_empty() {
         let without = |text: String, name: &String| Hosts::read(&text)?.remove(name);
@@ -178,7 +178,7 @@ fn unwritten(path: &Path, machines: &[Machine]) -> Failure {
     by_hand(path, "add", &machines.iter().map(|machine| machine.name.as_str()).collect::<Vec<_>>())
 }
 
-/// The file of a cluster whose machines are being made.
+/// Returns the placeholder file for a cluster whose machines are being created.
 fn begin(provider: &MachineProvider) -> String {
     format!(
         "# The machines of this cluster are being created. If that was interrupted, run the same command again.\n\
@@ -191,7 +191,7 @@ fn section(provider: &MachineProvider) -> String {
     yaml::to_string(&json!({ "provider": { "program": provider.program, "cluster": provider.cluster } }))
 }
 
-/// A file that was written by hand, with who makes machines from now on.
+/// Appends the `provider` field to a file that was written by hand.
 fn with_provider(record: &Record, provider: &MachineProvider) -> Result<String, Failure> {
     let text = format!("{}\n{}", record.text, section(provider));
     if Hosts::read(&text).is_some_and(|hosts| hosts.provider().as_ref() == Some(provider)) {
@@ -202,7 +202,7 @@ fn with_provider(record: &Record, provider: &MachineProvider) -> Result<String, 
     }
 }
 
-/// The file with these hosts, in place of what it has of those that were not there yet.
+/// Returns the text of the file with these hosts, which replace their `absent` placeholders.
 fn enlist(record: &Record, new: &[HostSpec]) -> Option<String> {
     let mut text = record.text.clone();
     for host in new {
@@ -220,14 +220,14 @@ fn enlist(record: &Record, new: &[HostSpec]) -> Option<String> {
     Some(text)
 }
 
-/// The file of a new cluster, with the machines that others are creating for it meanwhile.
+/// Adds to the file of a new cluster the machines that other runs are creating for it meanwhile.
 fn with_others(record: &Record, new: &[HostSpec], text: &str) -> Option<String> {
     let mut others = Hosts::read(&record.text)?.file().hosts;
     others.retain(|host| new.iter().all(|it| it.name != host.name));
     Hosts::read(text)?.add(&others)
 }
 
-/// The file of a new cluster.
+/// Generates the file of a new cluster.
 fn describe(
     command: &Command<'_>,
     provider: &MachineProvider,
@@ -258,7 +258,7 @@ fn describe(
     text
 }
 
-/// Machines that were just made may not let anybody in yet. Returns what all hosts are like.
+/// Waits until all new machines accept logins, and returns the facts of all hosts.
 fn wait_for_login(command: &Command<'_>, file: &ClusterFile) -> Result<BTreeMap<String, Dated>, Failure> {
     let begin = Instant::now();
     loop {

@@ -1,4 +1,4 @@
-//! Machines that leave their cluster, and are deleted.
+//! Removes machines from their cluster and deletes them.
 
 use fleet::file::{HostSpec, Hosts, MachineProvider, Role, State};
 use fleet::provider::Machine;
@@ -13,7 +13,7 @@ use crate::commands::cluster::record::{Record, by_hand};
 use crate::commands::cluster::{parse, refuse_empty};
 use crate::commands::{Command, Failure};
 
-/// Deletes the machines of a zone, or all.
+/// Deletes the machines of a zone, or all machines.
 pub(in super::super) fn down(command: &Command<'_>) -> Result<(), Failure> {
     let (record, provider) = existing(command)?;
     let zone = command.invocation.flags.string(names::ZONE);
@@ -51,7 +51,7 @@ pub(in super::super) fn down(command: &Command<'_>) -> Result<(), Failure> {
     end(command, record, &provider, &listed, &going)
 }
 
-/// Lets nodes leave the cluster, and deletes their machines.
+/// Removes nodes from the cluster and deletes their machines.
 pub(super) fn dismiss(
     command: &Command<'_>,
     record: Record,
@@ -65,7 +65,7 @@ pub(super) fn dismiss(
     marked(&record, going)?;
     let question = format!("Empty and delete the machines {}.", names_of(going));
     agree(command, &(question + &beyond(&record.path, &strangers) + &listed.others()))?;
-    // What the file does not name may be a node all the same.
+    // A machine that the file does not list may still be a node.
     file.hosts.extend(strangers.iter().map(Machine::host));
     let is_going = |host: &&mut HostSpec| going.iter().any(|machine| machine.name == host.name);
     file.hosts.iter_mut().filter(is_going).for_each(|host| host.state = State::Absent);
@@ -92,7 +92,7 @@ fn end(
     let question =
         format!("Delete the whole cluster with all its data, and the machines {}.", names_of(going));
     agree(command, &(question + &beyond(&record.path, &strangers) + &listed.others()))?;
-    // Nodes without their control plane would only complain.
+    // Delete the workers first, because they would only log errors without their control plane.
     let (control_planes, workers): (Vec<Machine>, Vec<Machine>) =
         going.iter().cloned().partition(|machine| machine.role == Role::ControlPlane);
     delete(command, record, provider, &[&workers, &control_planes])?;
@@ -102,7 +102,7 @@ fn end(
     Ok(())
 }
 
-/// The file in which these machines are absent.
+/// Returns the text of the file with these machines marked `absent`.
 fn marked(record: &Record, machines: &[Machine]) -> Result<String, Failure> {
     let mut text = record.text.clone();
     for machine in machines {
@@ -112,8 +112,8 @@ fn marked(record: &Record, machines: &[Machine]) -> Result<String, Failure> {
     Ok(text)
 }
 
-/// Deletes machines, one group after the other. Until they are gone, they stand in the file as absent: whoever is killed meanwhile finds them
-/// again.
+/// Deletes machines, one group after the other. The file lists them as `absent` until they are gone, so that they are
+/// found again after a killed run.
 fn delete(
     command: &Command<'_>,
     record: Record,
@@ -130,7 +130,7 @@ fn delete(
     forget(command, record, &all)
 }
 
-/// Takes machines out of the file. Without any host that is left, it is of no cluster any more.
+/// Removes machines from the file. If no present host is left, also removes the other entries and the CA hash.
 fn forget(command: &Command<'_>, record: Record, gone: &[Machine]) -> Result<(), Failure> {
     let mut record = record.again(command)?;
     let mut text = record.text.clone();

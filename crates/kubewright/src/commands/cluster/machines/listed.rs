@@ -1,4 +1,4 @@
-//! What a provider lists, looked at before anything of it is adopted or deleted.
+//! Checks the machines that a provider lists, before any of them is adopted or deleted.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -19,11 +19,11 @@ use crate::commands::{Command, Failure};
 
 /// The machines that a provider lists for a file.
 pub(super) struct Listed {
-    /// Those of the cluster, as far as anybody knows.
+    /// The machines that belong, or may belong, to the cluster.
     pub(super) machines: Vec<Machine>,
-    /// Those of other clusters that have the same name at the provider.
+    /// The machines of other clusters that have the same cluster name at the provider.
     foreign: Vec<Machine>,
-    /// Those of which it is not certain whose they are, by name, and why.
+    /// The machines whose owner is uncertain, by name.
     doubts: BTreeMap<String, Doubt>,
     evidence: Evidence,
 }
@@ -31,13 +31,14 @@ pub(super) struct Listed {
 struct Doubt {
     reason: String,
     mention: Mention,
-    /// The host that the file may name, if the machine is of its cluster.
+    /// The entry to add to the file if the machine does belong to its cluster.
     missing: Option<HostSpec>,
 }
 
 impl Listed {
-    /// Asks the provider, and looks at machines that the file does not name. `others` are those of which somebody has said that they are
-    /// of another cluster. With `is_whole`, all hosts of the file are looked at, too.
+    /// Lists the provider's machines, and examines those that the file does not list. `others` are the machines that
+    /// the user has declared to belong to another cluster. With `is_whole`, the hosts of the file are always examined
+    /// too.
     pub(super) fn look(
         command: &Command<'_>,
         record: &Record,
@@ -46,14 +47,14 @@ impl Listed {
         is_whole: bool,
     ) -> Result<Self, Failure> {
         let mut all = open(provider).list().map_err(failed)?.machines;
-        // With a mistyped name, the wrong one would go.
+        // With a mistyped name, the machine that was meant to stay would be deleted.
         if let Some(name) = others.iter().find(|name| all.iter().all(|machine| machine.name != **name)) {
             let message = format!("{} lists no machine {name}", provider.program);
             return Err(usage(message, &format!("its machines are: {}", names_of(&all))));
         }
         all.retain(|machine| !others.contains(&machine.name));
         let (written, file) = (record.hosts()?.file(), described(record)?);
-        // A group can say how hosts are reached, also otherwise than the provider does.
+        // A group may change the SSH settings of a host, so also compare with the entry as it is written.
         let mention = |machine: &Machine| match Mention::of(machine, &file.hosts) {
             Mention::Elsewhere => Mention::of(machine, &written.hosts),
             mention => mention,
@@ -84,7 +85,7 @@ impl Listed {
         Ok(this)
     }
 
-    /// Refuses to delete machines if it is not certain that they are of the cluster.
+    /// Fails unless all of these machines, which are to be deleted, certainly belong to the cluster.
     pub(super) fn refuse_doubtful(&self, path: &Path, machines: &[Machine]) -> Result<(), Failure> {
         let is_meant = |name: &str, _: &Doubt| machines.iter().any(|machine| machine.name == name);
         self.refuse_unless_certain(path, is_meant, "leave those of others out with --except NAME")
@@ -117,13 +118,13 @@ impl Listed {
         refuse(faults.collect(), &help)
     }
 
-    /// Refuses to make machines whose names are taken by those of others.
+    /// Fails if a wanted name is taken by a machine that belongs, or may belong, to another cluster.
     pub(super) fn refuse_taken(&self, path: &Path, wanted: &[Machine]) -> Result<(), Failure> {
         let is_taken = |name: &String| self.foreign.iter().any(|machine| machine.name == *name);
         let names = wanted.iter().map(|machine| machine.name.clone());
         refuse_names(&names.filter(is_taken).collect::<Vec<_>>())?;
         let is_wanted = |name: &str| wanted.iter().any(|machine| machine.name == name);
-        // One that is being created may let nobody in yet.
+        // A machine that is being created may not accept logins yet.
         let is_new = |name: &str, doubt: &Doubt| {
             doubt.mention == Mention::Announced
                 && self.evidence.machines.get(name).is_some_and(Result::is_err)
@@ -134,12 +135,13 @@ impl Listed {
         self.refuse_unless_certain(path, is_meant, "if one is of another cluster, choose another --zone")
     }
 
-    /// Whether the cluster has a control plane beside these machines, and so lives on without them.
+    /// Whether the cluster has a control-plane node besides these machines, and so survives their deletion.
     pub(super) fn lives_without(&self, going: &[Machine]) -> bool {
         self.control_planes().any(|host| going.iter().all(|machine| machine.name != host.name))
     }
 
-    /// The hosts of the file that may be control-plane nodes. One that cannot be reached may be well.
+    /// Returns the hosts of the file that may be control-plane nodes. An unreachable host counts, because it may be
+    /// running.
     fn control_planes(&self) -> impl Iterator<Item = &HostSpec> {
         let is_node = |host: &&HostSpec| {
             self.evidence.hosts.get(&host.name).is_none_or(|(found, _)| found.node.is_some())
@@ -147,7 +149,7 @@ impl Listed {
         self.evidence.file.present(Role::ControlPlane).filter(is_node)
     }
 
-    /// Refuses to delete a cluster that may have control-plane nodes beside these machines.
+    /// Refuses to delete a cluster that may have control-plane nodes besides these machines.
     pub(super) fn refuse_half(
         &self,
         command: &Command<'_>,
@@ -164,7 +166,7 @@ impl Listed {
         }
     }
 
-    /// Says which machines stay because they are of others, for a question.
+    /// Returns a line for the prompt that names the machines which stay because they belong to another cluster.
     pub(super) fn others(&self) -> String {
         match self.foreign.as_slice() {
             [] => String::new(),
@@ -173,13 +175,13 @@ impl Listed {
     }
 }
 
-/// The file as far as it can be read: that of a cluster which is being created or deleted describes none.
+/// Parses the file, or only its hosts if it is incomplete, as it is while the cluster is being created or deleted.
 fn described(record: &Record) -> Result<ClusterFile, Failure> {
     let written = record.hosts()?.file();
     Ok(ClusterFile::parse(&record.path, &record.text).unwrap_or(written))
 }
 
-/// Looks at the hosts of a file, and at machines where their provider says that they are.
+/// Gathers the facts of the hosts in the file, and of the machines at the addresses that the provider reports.
 fn gather(command: &Command<'_>, mut file: ClusterFile, machines: &[&Machine]) -> Result<Evidence, Failure> {
     // Machines that are being created have no address yet.
     file.hosts.retain(|host| host.state == State::Present || host.ssh.address.is_some());
@@ -195,14 +197,14 @@ fn gather(command: &Command<'_>, mut file: ClusterFile, machines: &[&Machine]) -
         found.into_iter().map(|(name, (facts, _))| (name, Ok(facts))).chain(silent).collect();
     let (hosts, nodes) = {
         let Arrival { fleet, hosts, .. } = connect(command, &file)?;
-        // One that does not answer has no nodes either.
+        // An empty list of nodes also means that the cluster did not respond.
         let nodes = fleet.nodes(&hosts).ok().filter(|nodes| !nodes.is_empty());
         (hosts, nodes)
     };
     Ok(Evidence { file, hosts, machines, nodes })
 }
 
-/// Machines that are new to a file, and nodes of others already, by name.
+/// Returns the names of the machines that are new to the file but are already nodes of another cluster.
 pub(super) fn foreign_nodes(
     record: &Record,
     new: &[HostSpec],
@@ -220,7 +222,7 @@ pub(super) fn foreign_nodes(
     Ok(foreign.map(|(name, _)| name).collect())
 }
 
-/// Refuses to make machines with these names, which others have.
+/// Fails for these machine names, which another cluster uses.
 pub(super) fn refuse_names(names: &[String]) -> Result<(), Failure> {
     let fault = |name: &String| Fault {
         place: Some(name.clone()),
