@@ -15,9 +15,9 @@ pub const CONFORMANCE: &str = "conformance/";
 
 const SCHEMA: &str = "kubewright.dev/bundle/v1";
 /// The largest file that a bundle may contain. Files are read into memory, so this also bounds a reader's memory use.
-const LARGEST: u64 = 1 << 30;
+const MAX_FILE_BYTES: u64 = 1 << 30;
 /// The longest path that fits into a tar header without extensions.
-const LONGEST: usize = 100;
+const MAX_PATH_BYTES: usize = 100;
 
 /// The table of contents of a bundle, with the Kubernetes version and architecture that it is for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,10 +103,10 @@ impl Manifest {
                     "is outside the folders that a bundle may have"
                 }
                 () if !path.split('/').all(is_plain) => "is not a plain path",
-                () if path.len() > LONGEST => "is too long",
+                () if path.len() > MAX_PATH_BYTES => "is too long",
                 () if !seen.insert(path) => "is listed twice",
                 () if *mode & !0o755 != 0 => "has permissions that no file of a node has",
-                () if *size > LARGEST => "is larger than any file of a node",
+                () if *size > MAX_FILE_BYTES => "is larger than any file of a node",
                 () => continue,
             };
             return Err(BundleError::Path { path: path.clone(), reason });

@@ -162,7 +162,7 @@ pub enum Question {
 impl Question {
     /// Returns the timeout for the answer. It is longer for questions that may wait for the API server or restart a
     /// service.
-    pub(crate) fn patience(&self) -> Duration {
+    pub(crate) fn answer_timeout(&self) -> Duration {
         match self {
             Self::Facts | Self::Lock { .. } | Self::Confirm | Self::Listen { .. } => Duration::from_secs(120),
             _ => Duration::from_secs(900),
@@ -223,7 +223,7 @@ impl Refusal {
 
 /// An agent that holds the host lock exits if it receives nothing for this long, because the connection is lost or the
 /// run has ended.
-pub(crate) const SILENCE: Duration = Duration::from_secs(20);
+pub(crate) const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The state that the agent keeps between questions.
 #[derive(Default)]
@@ -254,7 +254,7 @@ pub async fn serve(context: Context<'_>, questions: impl Read + Send + 'static, 
     let mut held = Held::default();
     loop {
         let line = match held.host {
-            Some(_) => timeout(SILENCE, lines.recv()).await.ok().flatten(),
+            Some(_) => timeout(HEARTBEAT_TIMEOUT, lines.recv()).await.ok().flatten(),
             None => lines.recv().await,
         };
         let Some(line) = line else { break };

@@ -216,9 +216,10 @@ impl Fleet<'_> {
         let words = ["node", "drain", node, "--temporary"].into_iter();
         let words = words.chain(losses.allowed()).chain(timeout.as_deref());
         // The command may print nothing for as long as the drain timeout of the cluster file.
-        let patience =
+        let silence_timeout =
             COMMAND_SILENCE_TIMEOUT + losses.timeout.map_or(Duration::ZERO, |timeout| timeout.or_zero());
-        let drained = member.operate_patiently(patience, &words.collect::<Vec<_>>(), &[], site.event);
+        let drained =
+            member.operate_with_timeout(silence_timeout, &words.collect::<Vec<_>>(), &[], site.event);
         let Err(error) = drained else { return Ok(()) };
         member.query::<()>(&Question::Uncordon { node: node.clone() })?;
         Err(match error {

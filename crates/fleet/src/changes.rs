@@ -11,7 +11,7 @@ use crate::agent::Question;
 use crate::apply::{Site, Supply};
 use crate::connection::{Connection, Upload};
 use crate::drift::Difference;
-use crate::hosts::{CROWD, Fleet, all};
+use crate::hosts::{Fleet, PARALLEL_QUERIES, all};
 use crate::parallel::in_parallel;
 use crate::plan::{FleetState, NEXT_ENDPOINT, Plan};
 
@@ -35,7 +35,7 @@ impl Fleet<'_> {
             self.file.hosts.iter().filter(|host| seen.own.get(&host.name).is_some_and(|own| own.is_news));
         let nodes: Vec<_> =
             hosts.filter_map(|host| Some((host, self.connections.get(&host.name)?))).collect();
-        let done = in_parallel(&nodes, CROWD, |(host, node)| {
+        let done = in_parallel(&nodes, PARALLEL_QUERIES, |(host, node)| {
             let bundle = self.file.bundle_contents(node.processor);
             receive(node, Received::Unchanged(OwnSettings { bundle, ..self.file.own_settings(host) }))
         });

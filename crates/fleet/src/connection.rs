@@ -33,9 +33,9 @@ const PARENT: &str = "/var/lib";
 /// The prefix of the first line of our own output. Some hosts print a banner before it.
 const GREETING: &str = "kubewright-host";
 /// The timeout for the SSH login.
-const LOGIN: Duration = Duration::from_secs(120);
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(120);
 /// The free space in bytes that a host needs in addition to the size of the program.
-const MARGIN: u64 = 64 << 20;
+const FREE_SPACE_MARGIN: u64 = 64 << 20;
 
 /// An open connection to a host.
 #[derive(Debug)]
@@ -98,7 +98,7 @@ impl Connection {
         session.ask(&Question::Facts);
         let begin = Instant::now();
         let greeting = loop {
-            match session.line(LOGIN.saturating_sub(begin.elapsed())) {
+            match session.line(LOGIN_TIMEOUT.saturating_sub(begin.elapsed())) {
                 Ok(line) => {
                     if let Some(greeting) = line.strip_prefix(GREETING) {
                         break greeting.trim().to_owned();
@@ -129,14 +129,14 @@ impl Connection {
             self.processor = processor;
             return self.greet(programs, fitting);
         }
-        let patience = Question::Facts.patience();
-        let mut line = session.line(patience);
+        let answer_timeout = Question::Facts.answer_timeout();
+        let mut line = session.line(answer_timeout);
         if let Some(way) = line.as_deref().ok().and_then(|line| line.strip_prefix(WANTED)) {
             // The columns of `df` are device, size, used and free.
             let free =
                 words.nth(3).and_then(|kilobytes| kilobytes.parse::<u64>().ok()).map(|free| free << 10);
-            if let Some(free) = free.filter(|free| *free < length + MARGIN) {
-                let needed = (length + MARGIN) >> 20;
+            if let Some(free) = free.filter(|free| *free < length + FREE_SPACE_MARGIN) {
+                let needed = (length + FREE_SPACE_MARGIN) >> 20;
                 return Err(
                     self.unfit(&format!("{PARENT} has {} MiB free, and needs {needed} MiB", free >> 20))
                 );
@@ -146,9 +146,9 @@ impl Connection {
             } else {
                 session.send(&program.whole()?)
             };
-            line = sent.and_then(|()| session.line(patience)).and_then(|_| {
+            line = sent.and_then(|()| session.line(answer_timeout)).and_then(|_| {
                 session.ask(&Question::Facts);
-                session.line(patience)
+                session.line(answer_timeout)
             });
         }
         match line.map(|line| Session::read::<HostFacts>(&line)) {
@@ -169,7 +169,7 @@ impl Connection {
         let mut session = self.session.lock().unwrap_or_else(PoisonError::into_inner);
         let answer = session.as_ref().map_or(Err(Silence::Ended), |session| {
             session.ask(question);
-            session.answer(question.patience())
+            session.answer(question.answer_timeout())
         });
         match answer {
             Ok(answer) => answer.map_err(|refusal| self.refused(question, refusal)),

@@ -15,7 +15,7 @@ use lifecycle::node::facts::HostFacts;
 use lifecycle::node::reach::{Port, Reach, Target};
 
 use crate::FleetError;
-use crate::agent::{Question, SILENCE};
+use crate::agent::{HEARTBEAT_TIMEOUT, Question};
 use crate::connection::{Connection, Upload};
 use crate::file::{ClusterFile, HostSpec, Ssh, State, own_notation};
 use crate::parallel::in_parallel;
@@ -24,11 +24,11 @@ use crate::programs::Programs;
 use crate::reach::{self, Way};
 
 /// The number of hosts that are queried at once.
-pub(crate) const CROWD: usize = 32;
+pub(crate) const PARALLEL_QUERIES: usize = 32;
 /// The number of concurrent logins that a default SSH server never refuses. See `MaxStartups` in sshd_config(5).
-const LOGINS: usize = 8;
+const SAFE_PARALLEL_LOGINS: usize = 8;
 /// How long to wait for a command that an earlier run left running on a host.
-const REST: Duration = Duration::from_secs(900);
+const LEFTOVER_COMMAND_TIMEOUT: Duration = Duration::from_secs(900);
 const COMMAND_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A cluster file with open connections to its hosts.
@@ -59,7 +59,10 @@ pub struct Arrival<'a> {
 impl<'a> Arrival<'a> {
     /// Gathers the state of the cluster. Fails if a host that is not marked `absent` was not reached. `on_wait` is
     /// called with the host and the command when a leftover command has to be waited for.
-    pub fn complete(self, told: impl Fn(&str, &str) + Sync) -> Result<(Fleet<'a>, FleetState), FleetError> {
+    pub fn complete(
+        self,
+        on_wait: impl Fn(&str, &str) + Sync,
+    ) -> Result<(Fleet<'a>, FleetState), FleetError> {
         // A machine that is gone can leave the cluster.
         let (absent, present): (Vec<_>, Vec<_>) =
             self.errors.into_iter().partition(|(host, _)| host.state == State::Absent);
@@ -67,7 +70,7 @@ impl<'a> Arrival<'a> {
             return Err(error);
         }
         let silent = absent.into_iter().map(|(host, _)| host.name.clone()).collect();
-        let hosts = self.fleet.settle(self.hosts, told)?;
+        let hosts = self.fleet.wait_for_leftovers(self.hosts, on_wait)?;
         let seen = self.fleet.survey(hosts, silent)?;
         Ok((self.fleet, seen))
     }
@@ -93,12 +96,12 @@ impl<'a> Fleet<'a> {
             });
             failed.collect::<Vec<_>>()
         };
-        let mut errors = reach(&first, CROWD);
-        errors.extend(reach(&others, CROWD));
+        let mut errors = reach(&first, PARALLEL_QUERIES);
+        errors.extend(reach(&others, PARALLEL_QUERIES));
         // If `~/.ssh/config` routes all hosts through one server, it may have refused some of the concurrent logins.
-        if file.hosts.len() > LOGINS {
+        if file.hosts.len() > SAFE_PARALLEL_LOGINS {
             let again: Vec<&HostSpec> = errors.iter().map(|(host, _)| *host).collect();
-            errors = reach(&again, LOGINS);
+            errors = reach(&again, SAFE_PARALLEL_LOGINS);
         }
         Arrival { fleet: Self { file, connections: Arc::new(connections) }, hosts, errors }
     }
@@ -107,18 +110,21 @@ impl<'a> Fleet<'a> {
     pub fn look(
         &self,
         earlier: &FleetState,
-        told: impl Fn(&str, &str) + Sync,
+        on_wait: impl Fn(&str, &str) + Sync,
     ) -> Result<FleetState, FleetError> {
-        self.survey(self.facts(told)?, earlier.silent.clone())
+        self.survey(self.facts(on_wait)?, earlier.silent.clone())
     }
 
     /// Gathers the facts of all hosts again, without querying the cluster.
-    pub fn facts(&self, told: impl Fn(&str, &str) + Sync) -> Result<BTreeMap<String, Dated>, FleetError> {
+    pub fn facts(&self, on_wait: impl Fn(&str, &str) + Sync) -> Result<BTreeMap<String, Dated>, FleetError> {
         let ask = |connection: &&Connection| {
             connection.query(&Question::Facts).map(|facts| (connection.name.clone(), dated(facts)))
         };
         let connections: Vec<&Connection> = self.connections.values().collect();
-        self.settle(all(in_parallel(&connections, CROWD, ask))?.into_iter().collect(), told)
+        self.wait_for_leftovers(
+            all(in_parallel(&connections, PARALLEL_QUERIES, ask))?.into_iter().collect(),
+            on_wait,
+        )
     }
 
     /// Returns the hash of a host's CA, if the host is a node. The value is written into the cluster file, so anything
@@ -129,28 +135,28 @@ impl<'a> Fleet<'a> {
     }
 
     /// Waits for commands that an interrupted run left running, and returns the updated facts.
-    fn settle(
+    fn wait_for_leftovers(
         &self,
         hosts: BTreeMap<String, Dated>,
-        told: impl Fn(&str, &str) + Sync,
+        on_wait: impl Fn(&str, &str) + Sync,
     ) -> Result<BTreeMap<String, Dated>, FleetError> {
         let hosts: Vec<(String, Dated)> = hosts.into_iter().collect();
-        let settled = in_parallel(&hosts, hosts.len(), |(name, facts)| {
+        let waited = in_parallel(&hosts, hosts.len(), |(name, facts)| {
             let (mut facts, begin) = (facts.clone(), Instant::now());
             while let (Some(command), Some(connection)) = (&facts.0.under_way, self.connections.get(name)) {
-                if begin.elapsed() > REST {
+                if begin.elapsed() > LEFTOVER_COMMAND_TIMEOUT {
                     let reason = format!("{command} is still running there");
                     return Err(FleetError::unfit(name, &reason, None));
                 }
                 if begin.elapsed() < COMMAND_POLL_INTERVAL {
-                    told(name, command);
+                    on_wait(name, command);
                 }
                 thread::sleep(COMMAND_POLL_INTERVAL);
                 facts = dated(connection.query(&Question::Facts)?);
             }
             Ok((name.clone(), facts))
         });
-        Ok(all(settled)?.into_iter().collect())
+        Ok(all(waited)?.into_iter().collect())
     }
 
     /// The nodes of the cluster, if there is one.
@@ -174,10 +180,10 @@ impl<'a> Fleet<'a> {
             let edits = connection.query(&Question::Edits)?;
             Ok(Edited { host: connection.name.clone(), edits })
         };
-        let mut found = all(in_parallel(&nodes, CROWD, ask))?;
-        let mut told = BTreeSet::new();
+        let mut found = all(in_parallel(&nodes, PARALLEL_QUERIES, ask))?;
+        let mut reported = BTreeSet::new();
         for edited in &mut found {
-            edited.edits.retain(|edit| edit.is_of_host() || told.insert(edit.clone()));
+            edited.edits.retain(|edit| edit.is_of_host() || reported.insert(edit.clone()));
         }
         found.retain(|edited| !edited.edits.is_empty());
         Ok(found)
@@ -190,7 +196,7 @@ impl<'a> Fleet<'a> {
 
     /// Records the current state of every node as its baseline, except for `edits`, the changes by others before the
     /// run.
-    pub fn settle_all(&self, edits: &[Edited]) -> Result<(), FleetError> {
+    pub fn record_baselines(&self, edits: &[Edited]) -> Result<(), FleetError> {
         self.note_all(edits, |earlier| Question::Settle { earlier })
     }
 
@@ -211,7 +217,7 @@ impl<'a> Fleet<'a> {
                 None => Ok(()),
             }
         };
-        all(in_parallel(&nodes, CROWD, note)).map(drop)
+        all(in_parallel(&nodes, PARALLEL_QUERIES, note)).map(drop)
     }
 
     /// Applies on each node the decision that `verdict` returns for its drift.
@@ -252,7 +258,7 @@ impl<'a> Fleet<'a> {
             connection.query(&question).map(|opened: Vec<Port>| (name.clone(), opened))
         };
         let opened: BTreeMap<String, Vec<Port>> =
-            all(in_parallel(&listeners, CROWD, listen))?.into_iter().collect();
+            all(in_parallel(&listeners, PARALLEL_QUERIES, listen))?.into_iter().collect();
         let target = |way: Way| {
             let target = reach::target(&way, address(&way.to)?, &opened)?;
             Some((way, target))
@@ -266,7 +272,7 @@ impl<'a> Fleet<'a> {
             let Some((connection, address)) = on(name) else { return Ok(()) };
             connection.query::<Vec<Port>>(&Question::Listen { address, ports: Vec::new() }).map(drop)
         };
-        all(in_parallel(&listeners, CROWD, close))?;
+        all(in_parallel(&listeners, PARALLEL_QUERIES, close))?;
         match reach::faults(tried) {
             faults if faults.is_empty() => Ok(()),
             faults => Err(FleetError::Unfit { faults }),
@@ -280,7 +286,7 @@ impl<'a> Fleet<'a> {
             by_host.entry(way.from.clone()).or_default().push((way, target));
         }
         let by_host: Vec<(String, Vec<(Way, Target)>)> = by_host.into_iter().collect();
-        let tried = in_parallel(&by_host, CROWD, |(name, ways)| {
+        let tried = in_parallel(&by_host, PARALLEL_QUERIES, |(name, ways)| {
             let Some(connection) = self.connections.get(name) else { return Ok(Vec::new()) };
             let targets = ways.iter().map(|(_, target)| *target).collect();
             let found: Vec<Reach> = connection.query(&Question::Reach { targets })?;
@@ -297,7 +303,7 @@ impl<'a> Fleet<'a> {
             let result = connection.execute(words, |text| line(&connection.name, text));
             result.err().map(|error| (connection.name.clone(), error))
         };
-        in_parallel(&connections, CROWD, run).into_iter().flatten().collect()
+        in_parallel(&connections, PARALLEL_QUERIES, run).into_iter().flatten().collect()
     }
 
     /// Locks all hosts and the cluster. `holder` is the description of this run that other runs see.
@@ -314,7 +320,7 @@ impl<'a> Fleet<'a> {
         connections.sort_by_key(identity);
         if let Some((first, others)) = connections.split_first() {
             take(first)?;
-            all(in_parallel(others, CROWD, take))?;
+            all(in_parallel(others, PARALLEL_QUERIES, take))?;
         }
         // If no nodes were listed, the cluster lock is not needed.
         if let Some(member) = member(self.file, &seen.hosts).filter(|_| !seen.nodes.is_empty()) {
@@ -323,7 +329,7 @@ impl<'a> Fleet<'a> {
         let (sign, end) = mpsc::channel();
         let connections = self.connections.clone();
         thread::spawn(move || {
-            while end.recv_timeout(SILENCE / 4) == Err(RecvTimeoutError::Timeout) {
+            while end.recv_timeout(HEARTBEAT_TIMEOUT / 4) == Err(RecvTimeoutError::Timeout) {
                 connections.values().for_each(Connection::beat);
             }
         });

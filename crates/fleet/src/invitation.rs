@@ -27,12 +27,12 @@ use crate::agent::Refusal;
 
 /// The lifetime of a token, in case nothing is left to delete it. The token is needed until the host has pulled its
 /// images.
-const LIFETIME: Duration = Duration::from_secs(30 * 60);
+const TOKEN_LIFETIME: Duration = Duration::from_secs(30 * 60);
 /// How long a joining host may continue after the run has ended, before its credentials are deleted.
-const GRACE: Duration = Duration::from_secs(120);
+const JOIN_GRACE_PERIOD: Duration = Duration::from_secs(120);
 /// How long to retry deleting credentials while the API server is unreachable.
 const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(120);
-const WITHDRAWAL_PAUSE: Duration = Duration::from_secs(2);
+const WITHDRAWAL_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 const DESCRIPTION: &str = "One host joins by kubewright cluster apply";
 
 /// Credentials for one host.
@@ -62,7 +62,7 @@ pub(crate) struct Invitations {
 
 impl Default for Invitations {
     fn default() -> Self {
-        Self { made: Vec::new(), kubeconfig: ADMIN_KUBECONFIG.into(), grace: GRACE }
+        Self { made: Vec::new(), kubeconfig: ADMIN_KUBECONFIG.into(), grace: JOIN_GRACE_PERIOD }
     }
 }
 
@@ -77,7 +77,7 @@ impl Invitations {
         let key = key.map_err(|e| Refusal { reason: e.to_string(), help: None })?;
         let token = BootstrapToken {
             description: DESCRIPTION.into(),
-            ttl: Some(GoDuration::from(LIFETIME)),
+            ttl: Some(GoDuration::from(TOKEN_LIFETIME)),
             ..BootstrapToken::default()
         };
         let init = InitConfiguration { bootstrap_tokens: vec![token], ..InitConfiguration::default() };
@@ -115,7 +115,7 @@ impl Invitations {
         let begin = Instant::now();
         for invitation in &self.made {
             while self.delete(context, invitation).await.is_err() && begin.elapsed() < WITHDRAWAL_TIMEOUT {
-                sleep(WITHDRAWAL_PAUSE).await;
+                sleep(WITHDRAWAL_RETRY_INTERVAL).await;
             }
         }
     }

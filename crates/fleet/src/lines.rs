@@ -8,15 +8,15 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// The size limit of a line. It fits a list of five thousand nodes with all their labels.
-const LONGEST: usize = 64 << 20;
+const MAX_LINE_BYTES: usize = 64 << 20;
 /// How many bytes at the end of a command's standard error are kept.
-const LAST: usize = 64 << 10;
+const STDERR_TAIL_BYTES: usize = 64 << 10;
 /// How many lines at the end of a command's standard error are shown.
-const LAST_LINES: usize = 5;
+const STDERR_TAIL_LINES: usize = 5;
 /// Lines that are passed on to the user are split after this many bytes.
-const WIDEST: usize = 1 << 20;
+const MAX_SHOWN_LINE_BYTES: usize = 1 << 20;
 /// How long a process may take to exit after it has closed its output.
-const END: Duration = Duration::from_secs(30);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Why no line could be read.
@@ -50,8 +50,8 @@ impl Lines {
         let (sender, receiver) = sync_channel(0);
         thread::spawn(move || {
             let mut pipe = BufReader::new(pipe);
-            while let Some(line) = read_line(&mut pipe, LONGEST) {
-                let is_endless = line.len() >= LONGEST;
+            while let Some(line) = read_line(&mut pipe, MAX_LINE_BYTES) {
+                let is_endless = line.len() >= MAX_LINE_BYTES;
                 if sender.send((!is_endless).then_some(line)).is_err() || is_endless {
                     break;
                 }
@@ -61,8 +61,8 @@ impl Lines {
     }
 
     /// Returns the next line, including its line ending.
-    pub(crate) fn next(&self, patience: Duration) -> Result<String, Silence> {
-        match self.0.recv_timeout(patience) {
+    pub(crate) fn next(&self, timeout: Duration) -> Result<String, Silence> {
+        match self.0.recv_timeout(timeout) {
             Ok(Some(line)) => Ok(String::from_utf8_lossy(&line).into_owned()),
             Ok(None) => Err(Silence::Endless),
             Err(RecvTimeoutError::Disconnected) => Err(Silence::Ended),
@@ -81,7 +81,7 @@ fn read_line(pipe: &mut impl BufRead, longest: usize) -> Option<Vec<u8>> {
 /// Passes each line to `line`, for display. Invalid UTF-8 is replaced.
 pub(crate) fn each_line(pipe: impl Read, line: impl Fn(&str)) {
     let mut pipe = BufReader::new(pipe);
-    while let Some(found) = read_line(&mut pipe, WIDEST) {
+    while let Some(found) = read_line(&mut pipe, MAX_SHOWN_LINE_BYTES) {
         line(String::from_utf8_lossy(&found).trim_end_matches('\n'));
     }
 }
@@ -99,13 +99,13 @@ impl Complaint {
 
     /// Returns the last lines. The wait is limited, because another process may keep the pipe open.
     pub(crate) fn last_lines(self) -> String {
-        last_lines(&self.0.recv_timeout(END).unwrap_or_default())
+        last_lines(&self.0.recv_timeout(EXIT_TIMEOUT).unwrap_or_default())
     }
 }
 
 fn last_lines(text: &str) -> String {
     let lines: Vec<&str> = text.trim().lines().collect();
-    let from = lines.len().saturating_sub(LAST_LINES);
+    let from = lines.len().saturating_sub(STDERR_TAIL_LINES);
     match lines.get(from..) {
         Some([]) | None => "it said nothing".into(),
         Some(last) => last.join("; "),
@@ -114,11 +114,11 @@ fn last_lines(text: &str) -> String {
 
 /// Reads everything and keeps the end, where a command says why it has failed.
 fn read_last(mut pipe: impl Read) -> String {
-    let (mut last, mut part) = (Vec::new(), vec![0; LAST]);
+    let (mut last, mut part) = (Vec::new(), vec![0; STDERR_TAIL_BYTES]);
     // On a read error, keep what has arrived so far.
     while let Ok(length @ 1..) = pipe.read(&mut part) {
         last.extend_from_slice(part.get(..length).unwrap_or_default());
-        let surplus = last.len().saturating_sub(LAST);
+        let surplus = last.len().saturating_sub(STDERR_TAIL_BYTES);
         last.drain(..surplus);
     }
     String::from_utf8_lossy(&last).into_owned()
@@ -127,7 +127,7 @@ fn read_last(mut pipe: impl Read) -> String {
 /// Waits for a process to exit, and kills it after a timeout. Returns whether it succeeded.
 pub(crate) fn end(child: &mut Child) -> bool {
     let begin = Instant::now();
-    while begin.elapsed() < END {
+    while begin.elapsed() < EXIT_TIMEOUT {
         match child.try_wait() {
             Ok(Some(status)) => return status.success(),
             Ok(None) => thread::sleep(EXIT_POLL_INTERVAL),
@@ -154,7 +154,7 @@ mod tests {
     #[test]
     fn lines_are_heard_one_by_one_and_then_the_end() {
         let lines = Lines::of(Cursor::new(b"a\nb\xff\nc".to_vec()));
-        let heard: Vec<_> = (0..4).map(|_| lines.next(END)).collect();
+        let heard: Vec<_> = (0..4).map(|_| lines.next(EXIT_TIMEOUT)).collect();
         assert_eq!(heard, [Ok("a\n".into()), Ok("b\u{fffd}\n".into()), Ok("c".into()), Err(Silence::Ended)]);
     }
 
@@ -162,7 +162,7 @@ mod tests {
     fn a_line_without_an_end_is_no_answer() {
         let lines = Lines::of(repeat(b'y'));
         assert_eq!(lines.next(Duration::from_secs(60)), Err(Silence::Endless));
-        assert_eq!(lines.next(END), Err(Silence::Ended));
+        assert_eq!(lines.next(EXIT_TIMEOUT), Err(Silence::Ended));
     }
 
     #[test]
@@ -173,9 +173,9 @@ mod tests {
 
     #[test]
     fn only_the_end_of_a_long_complaint_is_kept() {
-        let text = "x".repeat(3 * LAST) + "why";
+        let text = "x".repeat(3 * STDERR_TAIL_BYTES) + "why";
         let last = read_last(Cursor::new(text));
-        assert_eq!(last.len(), LAST);
+        assert_eq!(last.len(), STDERR_TAIL_BYTES);
         assert!(last.ends_with("xwhy"));
     }
 }

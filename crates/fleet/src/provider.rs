@@ -13,8 +13,8 @@ use crate::FleetError;
 use crate::file::{HostSpec, Role, Ssh};
 
 /// How often a request is attempted, because cloud APIs fail now and then.
-const ATTEMPTS: u32 = 5;
-const PROVIDER_PAUSE: Duration = Duration::from_secs(1);
+const MAX_ATTEMPTS: u32 = 5;
+const PROVIDER_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The timeout for a new machine to get an address.
 const ADDRESS_TIMEOUT: Duration = Duration::from_secs(900);
 
@@ -94,9 +94,9 @@ impl Provider {
         while !missing(&answer).is_empty() {
             let request = json!({ "cluster": self.cluster, "machines": missing(&answer) });
             match self.ask_once("create", &request) {
-                Err(e) if attempt == ATTEMPTS => return Err(e),
-                Err(_) => thread::sleep(PROVIDER_PAUSE * 2_u32.pow(attempt - 1)),
-                Ok(_) if attempt == ATTEMPTS => {
+                Err(e) if attempt == MAX_ATTEMPTS => return Err(e),
+                Err(_) => thread::sleep(PROVIDER_RETRY_INTERVAL * 2_u32.pow(attempt - 1)),
+                Ok(_) if attempt == MAX_ATTEMPTS => {
                     return Err(
                         self.failed("create", "it did not create the machines, and reported no error")
                     );
@@ -113,7 +113,7 @@ impl Provider {
             if begin.elapsed() > ADDRESS_TIMEOUT {
                 return Err(self.failed("list", &format!("{} has no address", silent.name)));
             }
-            thread::sleep(PROVIDER_PAUSE);
+            thread::sleep(PROVIDER_RETRY_INTERVAL);
             answer = self.list()?;
         }
         Ok(answer)
@@ -129,8 +129,10 @@ impl Provider {
         let mut attempt = 1;
         loop {
             match self.ask_once(verb, request) {
-                Err(_) if attempt < ATTEMPTS => thread::sleep(PROVIDER_PAUSE * 2_u32.pow(attempt - 1)),
-                settled => return settled,
+                Err(_) if attempt < MAX_ATTEMPTS => {
+                    thread::sleep(PROVIDER_RETRY_INTERVAL * 2_u32.pow(attempt - 1))
+                }
+                result => return result,
             }
             attempt += 1;
         }
@@ -217,7 +219,7 @@ for machine in m-*; do [ ! -e "$machine" ] || printf '%s{"name":"%s","ssh":{"add
             words: vec!["sh".into(), "-c".into(), "echo no quota >&2; exit 3".into()],
             cluster: "c".into(),
         };
-        let told = provider.ask_once("create", &json!({})).unwrap_err().to_string();
-        assert!(told.ends_with("no quota"), "{told}");
+        let message = provider.ask_once("create", &json!({})).unwrap_err().to_string();
+        assert!(message.ends_with("no quota"), "{message}");
     }
 }

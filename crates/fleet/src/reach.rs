@@ -25,9 +25,9 @@ const PATHS: [(Option<Role>, Option<Role>, Port, &str); 4] = [
 const NETWORKS: [(&str, Port); 3] = [("flannel", udp(8472)), ("calico", tcp(179)), ("cilium", udp(8472))];
 const POD_NETWORK: &str = "Pod network";
 /// A port that every node needs on every other is tested from at most this many hosts, to avoid quadratic work.
-const SAMPLE: usize = 4;
+const SAMPLED_SENDERS: usize = 4;
 /// At most this many hosts are named in one message.
-const NAMED: usize = 4;
+const MAX_NAMED_HOSTS: usize = 4;
 
 const fn tcp(number: u16) -> Port {
     Port { protocol: Protocol::Tcp, number }
@@ -86,7 +86,7 @@ pub(crate) fn ways(file: &ClusterFile, seen: &FleetState, plan: &Plan, network: 
 /// Whether host `from` is in the sample that tests host `to`. The sampled hosts are far apart in the file, and so often
 /// in different zones.
 fn is_sampled(from: usize, to: usize, all: usize) -> bool {
-    let step = all.div_ceil(SAMPLE).max(1);
+    let step = all.div_ceil(SAMPLED_SENDERS).max(1);
     (to + all - from) % all % step == 1 % step
 }
 
@@ -146,9 +146,11 @@ pub(crate) fn faults(tried: Vec<(Way, Reach)>) -> Vec<Fault> {
 }
 
 fn list(names: &[String]) -> String {
-    match names.len().checked_sub(NAMED) {
+    match names.len().checked_sub(MAX_NAMED_HOSTS) {
         None | Some(0) => names.join(", "),
-        Some(more) => format!("{} and {more} others", names.get(..NAMED).unwrap_or_default().join(", ")),
+        Some(more) => {
+            format!("{} and {more} others", names.get(..MAX_NAMED_HOSTS).unwrap_or_default().join(", "))
+        }
     }
 }
 
@@ -229,7 +231,7 @@ hosts: [{name: cp1, role: control-plane}, {name: cp2, role: control-plane}, {nam
         for all in 2..200 {
             let senders =
                 |to: usize| (0..all).filter(|from| *from != to && is_sampled(*from, to, all)).count();
-            let expected = if all <= SAMPLE { all - 1..=all - 1 } else { 2..=SAMPLE };
+            let expected = if all <= SAMPLED_SENDERS { all - 1..=all - 1 } else { 2..=SAMPLED_SENDERS };
             assert!((0..all).all(|to| expected.contains(&senders(to))), "{all}");
         }
     }

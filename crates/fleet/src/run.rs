@@ -22,7 +22,7 @@ use crate::plan::{Action, Plan, Step};
 use crate::rolling::spread;
 
 /// The number of hosts that are changed at once. It is low because all images come from one place.
-const CROWD: usize = 10;
+const PARALLEL_STEPS: usize = 10;
 
 /// What happens on a host.
 #[derive(Clone, Copy, Debug)]
@@ -49,7 +49,7 @@ pub struct Order<'a> {
     /// The description of this run that other runs see when they try to take its locks.
     pub holder: &'a str,
     /// Receives the events of the run, each with the name of its host.
-    pub told: &'a (dyn Fn(&str, HostEvent<'_>) + Sync),
+    pub on_event: &'a (dyn Fn(&str, HostEvent<'_>) + Sync),
 }
 
 /// The result of a run.
@@ -83,35 +83,35 @@ impl Fleet<'_> {
     pub fn apply(&self, order: Order<'_>) -> RunSummary {
         let run = Run { fleet: self, order, outcome: Mutex::default(), facts: OnceLock::new() };
         run.begin();
-        run.each(Action::Prepare, CROWD);
-        run.each(Action::LoadImages, CROWD);
+        run.each(Action::Prepare, PARALLEL_STEPS);
+        run.each(Action::LoadImages, PARALLEL_STEPS);
         run.each(Action::UpgradeCluster, 1);
         run.drained(Action::UpgradeNode);
-        run.each(Action::AddImages, CROWD);
+        run.each(Action::AddImages, PARALLEL_STEPS);
         run.drained(Action::ReplacePrograms);
         run.each(Action::ConfigureCluster, 1);
         run.cautiously(Action::ConfigureNode);
         run.cautiously(Action::Patch);
         run.cautiously(Action::SetArguments);
-        run.each(Action::StartProxy, CROWD);
+        run.each(Action::StartProxy, PARALLEL_STEPS);
         run.switch_endpoint();
         run.each(Action::Init, 1);
         // Each node becomes an etcd member before the next one starts to join.
         run.each(Action::JoinControlPlane, 1);
-        run.each(Action::Join, CROWD);
+        run.each(Action::Join, PARALLEL_STEPS);
         run.each(Action::ApplyNetwork, 1);
         run.each(Action::Remove, 1);
         run.each(Action::FinishRemoval, 1);
         run.each(Action::Forget, 1);
         // Reset control-plane nodes one at a time, so that their members leave etcd cleanly for as long as possible.
         let (control_planes, workers) = run.by_role(Action::Reset);
-        run.all(&workers, CROWD);
+        run.all(&workers, PARALLEL_STEPS);
         run.all(&control_planes, 1);
-        run.each(Action::Uncordon, CROWD);
-        run.each(Action::Mark, CROWD);
-        run.each(Action::RenewCertificates, CROWD);
-        run.each(Action::LeaveCertificates, CROWD);
-        run.settle();
+        run.each(Action::Uncordon, PARALLEL_STEPS);
+        run.each(Action::Mark, PARALLEL_STEPS);
+        run.each(Action::RenewCertificates, PARALLEL_STEPS);
+        run.each(Action::LeaveCertificates, PARALLEL_STEPS);
+        run.record_baselines();
         run.outcome.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -170,7 +170,7 @@ impl<'a> Run<'a> {
         self.all(&control_planes, 1);
         let (first, others) = workers.split_at(workers.len().min(1));
         self.all(first, 1);
-        self.all(others, CROWD);
+        self.all(others, PARALLEL_STEPS);
     }
 
     /// Drains nodes, and replaces their programs.
@@ -205,14 +205,14 @@ impl<'a> Run<'a> {
 
     /// Records new baselines on the nodes, if this run has changed how they work. An error is reported only if nothing
     /// else has failed, because the earlier failure matters more. Does nothing if another run has taken over.
-    fn settle(&self) {
+    fn record_baselines(&self) {
         let Some(step) = self.first_change().filter(|_| !self.outcome().is_replaced()) else { return };
         // The last step may have taken long enough to lose the cluster lock.
-        let settled = match self.member().map(Connection::confirm) {
+        let recorded = match self.member().map(Connection::confirm) {
             Some(Err(error @ FleetError::Busy { .. })) => Err(error),
-            _ => self.fleet.settle_all(&self.order.plan.edits),
+            _ => self.fleet.record_baselines(&self.order.plan.edits),
         };
-        if let Err(error) = settled
+        if let Err(error) = recorded
             && self.outcome().failed.is_empty()
         {
             self.fail(step, error);
@@ -231,7 +231,7 @@ impl<'a> Run<'a> {
             let connection = self.fleet.connections.get(&step.host)?;
             self.fleet.prove_endpoint(connection).err().map(|error| self.fail(step, error))
         };
-        if in_parallel(&steps, CROWD, prove).iter().any(Option::is_some) {
+        if in_parallel(&steps, PARALLEL_STEPS, prove).iter().any(Option::is_some) {
             return;
         }
         if let Err(error) = self.fleet.announce_endpoint(member) {
@@ -248,7 +248,7 @@ impl<'a> Run<'a> {
         }
         self.all(last, 1);
         self.all(others, 1);
-        self.all(&workers, CROWD);
+        self.all(&workers, PARALLEL_STEPS);
     }
 
     /// Upgrades the nodes, and at the end retries those that could not be drained.
@@ -257,7 +257,7 @@ impl<'a> Run<'a> {
             |step: &&Step| self.host(step).and_then(|host| host.labels.get(ZONE)).map_or("", String::as_str);
         let mut ordered: Vec<&Step> = spread(steps.iter().collect(), zone).into_iter().copied().collect();
         ordered.sort_by_key(|step| !self.order.plan.down.contains(&step.host));
-        let pass_over = |step: &Step, error| (self.order.told)(&step.host, HostEvent::PassedOver(&error));
+        let pass_over = |step: &Step, error| (self.order.on_event)(&step.host, HostEvent::PassedOver(&error));
         let again = self.round(&ordered, at_once, pass_over);
         self.round(&again, at_once, |step, error| self.fail(step, error));
     }
@@ -379,13 +379,13 @@ impl<'a> Run<'a> {
             }
         }
         self.confirm(connection)?;
-        (self.order.told)(&step.host, HostEvent::Begun(step.action));
+        (self.order.on_event)(&step.host, HostEvent::Begun(step.action));
         work(Site {
             connection,
             host,
-            event: &|event| (self.order.told)(&step.host, HostEvent::Event(event)),
+            event: &|event| (self.order.on_event)(&step.host, HostEvent::Event(event)),
         })?;
-        (self.order.told)(&step.host, HostEvent::Done(step.action));
+        (self.order.on_event)(&step.host, HostEvent::Done(step.action));
         self.outcome().done.push(step.clone());
         Ok(())
     }
@@ -398,7 +398,7 @@ impl<'a> Run<'a> {
     /// Records a failure. The run stops if a control-plane node has failed, if another run has taken over, or if
     /// `options.failures` is reached. Failed drains do not count towards that limit.
     fn fail(&self, step: &Step, error: FleetError) {
-        (self.order.told)(&step.host, HostEvent::Failed(&error));
+        (self.order.on_event)(&step.host, HostEvent::Failed(&error));
         let is_worker = self.host(step).is_some_and(|host| host.role == Role::Worker);
         let mut outcome = self.outcome();
         outcome.failed.push((step.host.clone(), error));

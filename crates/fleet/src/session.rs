@@ -12,7 +12,7 @@ use crate::agent::{Question, Refusal};
 use crate::lines::{self, Complaint, Lines, Silence};
 
 /// Files are sent to a host in parts of this many bytes.
-pub(crate) const PART: usize = 512 << 10;
+pub(crate) const PART_BYTES: usize = 512 << 10;
 /// The timeout for a host to acknowledge one part.
 const PART_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -30,9 +30,9 @@ impl Session {
     /// Takes over a child process. Returns `None` if its standard streams are not pipes.
     pub(crate) fn of(mut child: Child) -> Option<Self> {
         let (errors, mut input) = (child.stderr.take()?, child.stdin.take()?);
-        let (questions, told) = channel::<Vec<u8>>();
+        let (questions, queued) = channel::<Vec<u8>>();
         // Write errors are ignored: the caller notices an exited process when it waits for the answer.
-        thread::spawn(move || told.into_iter().try_for_each(|told| input.write_all(&told)));
+        thread::spawn(move || queued.into_iter().try_for_each(|bytes| input.write_all(&bytes)));
         Some(Self {
             questions,
             answers: Lines::of(child.stdout.take()?),
@@ -41,43 +41,43 @@ impl Session {
         })
     }
 
-    fn tell(&self, words: &[u8]) {
+    fn write(&self, words: &[u8]) {
         let _ = self.questions.send(words.to_vec());
     }
 
     /// Sends a question without waiting for the answer.
     pub(crate) fn ask(&self, question: &Question) {
         let line = serde_json::to_string(question).unwrap_or_default();
-        self.tell(format!("{line}\n").as_bytes());
+        self.write(format!("{line}\n").as_bytes());
     }
 
     /// Sends a heartbeat.
     pub(crate) fn beat(&self) {
-        self.tell(b"\n");
+        self.write(b"\n");
     }
 
     /// Sends the length of a file, then the file in parts. Waits for the acknowledgement of each part, because `sshd`
     /// spends more time on a long queue than on everything else.
     pub(crate) fn send(&self, file: &[u8]) -> Result<(), Silence> {
-        self.tell(format!("{}\n", file.len()).as_bytes());
-        for part in file.chunks(PART) {
+        self.write(format!("{}\n", file.len()).as_bytes());
+        for part in file.chunks(PART_BYTES) {
             // On some hosts, `head -c` would read past the end of this part if the next one had arrived.
-            self.tell(part);
+            self.write(part);
             self.line(PART_TIMEOUT)?;
         }
         Ok(())
     }
 
-    pub(crate) fn line(&self, patience: Duration) -> Result<String, Silence> {
-        self.answers.next(patience)
+    pub(crate) fn line(&self, timeout: Duration) -> Result<String, Silence> {
+        self.answers.next(timeout)
     }
 
     /// Reads the answer to the oldest unanswered question.
     pub(crate) fn answer<T: DeserializeOwned>(
         &self,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Result<T, Refusal>, Silence> {
-        self.line(patience).map(|line| Self::read(&line))
+        self.line(timeout).map(|line| Self::read(&line))
     }
 
     /// Parses a line as an answer or a refusal.

@@ -9,7 +9,7 @@ use crate::FleetError;
 use crate::agent::Question;
 use crate::connection::Connection;
 use crate::file::{HostSpec, State};
-use crate::hosts::{CROWD, Dated, Fleet, all};
+use crate::hosts::{Dated, Fleet, PARALLEL_QUERIES, all};
 use crate::parallel::in_parallel;
 use crate::plan::{FleetState, member};
 
@@ -62,8 +62,9 @@ impl Fleet<'_> {
             Some((connection, Question::OwnSettings(settings)))
         };
         let nodes: Vec<(&Connection, Question)> = self.file.hosts.iter().filter_map(node).collect();
-        let answers =
-            in_parallel(&nodes, CROWD, |(node, question)| Ok((node.name.clone(), node.query(question)?)));
+        let answers = in_parallel(&nodes, PARALLEL_QUERIES, |(node, question)| {
+            Ok((node.name.clone(), node.query(question)?))
+        });
         Ok(all(answers)?.into_iter().collect())
     }
 }

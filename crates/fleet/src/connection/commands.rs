@@ -15,13 +15,13 @@ use crate::lines::{self, Complaint, Lines, Silence, each_line};
 use crate::upload::Upload;
 
 /// While a command prints nothing, the host is checked at this interval.
-const PULSE: Duration = Duration::from_secs(60);
+const LIVENESS_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// The longest time that a command may print nothing, unless it was given a longer timeout.
 pub(crate) const COMMAND_SILENCE_TIMEOUT: Duration = Duration::from_secs(3600);
 /// The slowest expected upload rate in bytes per second. It determines the timeout of an upload.
-const PACE: u64 = 16 << 10;
+const MIN_UPLOAD_RATE: u64 = 16 << 10;
 /// The size limit for the output of a command.
-const LONGEST: usize = 64 << 20;
+const MAX_OUTPUT_BYTES: usize = 64 << 20;
 
 /// What a command reads from its standard input.
 #[derive(Clone, Copy)]
@@ -74,13 +74,13 @@ impl Connection {
 
     /// Runs an operation of this program, passes its events to `event`, and returns its report.
     pub fn operate(&self, words: &[&str], input: &[u8], event: impl Fn(&Value)) -> Result<Value, FleetError> {
-        self.operate_patiently(COMMAND_SILENCE_TIMEOUT, words, input, event)
+        self.operate_with_timeout(COMMAND_SILENCE_TIMEOUT, words, input, event)
     }
 
     /// Like [`Self::operate`], with a custom limit on how long the operation may print nothing.
-    pub(crate) fn operate_patiently(
+    pub(crate) fn operate_with_timeout(
         &self,
-        patience: Duration,
+        silence_timeout: Duration,
         words: &[&str],
         input: &[u8],
         event: impl Fn(&Value),
@@ -88,7 +88,7 @@ impl Connection {
         let line = self.line(&[words, &["-o", "json"]].concat());
         let text = |value: &Value| value.as_str().map(str::to_owned);
         let (mut report, mut findings) = (Value::Null, Vec::new());
-        let hear = |line: &str| {
+        let on_line = |line: &str| {
             let Ok(found) = serde_json::from_str::<Value>(line) else { return Ok(()) };
             match found["event"].as_str() {
                 Some("report") => report = found["report"].clone(),
@@ -99,7 +99,7 @@ impl Connection {
             Ok(())
         };
         let child = self.start(&line, Input::Bytes(input))?;
-        let failure = self.attend(&title(words), child, PULSE, patience, hear)?;
+        let failure = self.attend(&title(words), child, LIVENESS_CHECK_INTERVAL, silence_timeout, on_line)?;
         let Some(said) = failure else { return Ok(report) };
         let error = &report["error"];
         let texts = |value: &Value| -> Vec<String> {
@@ -125,45 +125,53 @@ impl Connection {
     /// Runs a command, and returns what it prints.
     fn succeed(&self, what: &str, line: &str, input: Input<'_>) -> Result<String, FleetError> {
         let mut output = String::new();
-        let hear = |line: &str| {
+        let on_line = |line: &str| {
             output.push_str(line);
-            if output.len() < LONGEST { Ok(()) } else { Err(Silence::Endless) }
+            if output.len() < MAX_OUTPUT_BYTES { Ok(()) } else { Err(Silence::Endless) }
         };
-        let patience = match input {
+        let silence_timeout = match input {
             Input::Bytes(_) => COMMAND_SILENCE_TIMEOUT,
-            Input::File(parcel) => COMMAND_SILENCE_TIMEOUT + Duration::from_secs(parcel.length / PACE),
+            Input::File(upload) => {
+                COMMAND_SILENCE_TIMEOUT + Duration::from_secs(upload.length / MIN_UPLOAD_RATE)
+            }
         };
-        match self.attend(what, self.start(line, input)?, PULSE, patience, hear)? {
+        match self.attend(
+            what,
+            self.start(line, input)?,
+            LIVENESS_CHECK_INTERVAL,
+            silence_timeout,
+            on_line,
+        )? {
             None => Ok(output),
             Some(said) => Err(self.failed(what, &said)),
         }
     }
 
-    /// Passes the output of a command to `hear` until the command exits. If it fails, returns the last lines of its
-    /// standard error. After each `pulse` without output, checks that the host responds and that the cluster lock is
-    /// not lost.
+    /// Passes the output of a command to `on_line` until the command exits. If it fails, returns the last lines of its
+    /// standard error. After each `check_interval` without output, checks that the host responds and that the cluster
+    /// lock is not lost.
     fn attend(
         &self,
         what: &str,
         mut child: Child,
-        pulse: Duration,
-        patience: Duration,
-        mut hear: impl FnMut(&str) -> Result<(), Silence>,
+        check_interval: Duration,
+        silence_timeout: Duration,
+        mut on_line: impl FnMut(&str) -> Result<(), Silence>,
     ) -> Result<Option<String>, FleetError> {
         let errors = child.stderr.take().map(Complaint::of);
         let lines = child.stdout.take().map(Lines::of);
         let mut silent = Duration::ZERO;
         let result = loop {
-            match lines.as_ref().map_or(Err(Silence::Ended), |lines| lines.next(pulse)) {
+            match lines.as_ref().map_or(Err(Silence::Ended), |lines| lines.next(check_interval)) {
                 Ok(line) => {
                     silent = Duration::ZERO;
-                    if let Err(silence) = hear(&line) {
+                    if let Err(silence) = on_line(&line) {
                         break Err(self.failed(what, &silence.to_string()));
                     }
                 }
                 Err(Silence::Ended) => break Ok(()),
-                Err(Silence::Late) if silent < patience => {
-                    silent += pulse;
+                Err(Silence::Late) if silent < silence_timeout => {
+                    silent += check_interval;
                     if let Err(error) = self.confirm() {
                         break Err(error);
                     }
@@ -196,7 +204,7 @@ impl Connection {
     fn start(&self, line: &str, input: Input<'_>) -> Result<Child, FleetError> {
         let stdin = match input {
             Input::Bytes(_) => Stdio::piped(),
-            Input::File(parcel) => parcel.open()?.into(),
+            Input::File(upload) => upload.open()?.into(),
         };
         let mut child = self.spawn(line, stdin)?;
         if let (Some(mut pipe), Input::Bytes(input)) = (child.stdin.take(), input) {
@@ -230,7 +238,7 @@ mod tests {
     }
 
     /// Returns the output of `command`, on a host whose agent is the shell script `answers`.
-    fn said(answers: &str, command: &str, patience: Duration) -> Result<String, String> {
+    fn said(answers: &str, command: &str, silence_timeout: Duration) -> Result<String, String> {
         let host = Connection {
             name: "w1".into(),
             processor: "amd64",
@@ -240,11 +248,11 @@ mod tests {
             session: Mutex::new(Session::of(shell(answers))),
         };
         let mut said = String::new();
-        let hear = |line: &str| {
+        let on_line = |line: &str| {
             said.push_str(line);
             Ok(())
         };
-        let result = host.attend("it", shell(command), Duration::from_millis(20), patience, hear);
+        let result = host.attend("it", shell(command), Duration::from_millis(20), silence_timeout, on_line);
         result.map(|_| said).map_err(|e| e.to_string())
     }
 

@@ -1,6 +1,6 @@
 //! The shell scripts with which a host receives this program in parts, verifies its digest and runs it.
 
-use crate::session::PART;
+use crate::session::PART_BYTES;
 
 /// The host prints this word to request the program, and again when it has received it.
 pub(super) const WANTED: &str = "kubewright-wanted";
@@ -26,7 +26,7 @@ pub(super) fn receive(directory: &str, path: &str, length: u64, digest: &str) ->
     // An older `sync` takes no file argument, and flushes everything.
     format!(
         "new={path}.$$; read -r left && umask 077 && mkdir -p {directory} && {{ while test $left -gt 0; do \
-         part=$((left < {PART} ? left : {PART})); head -c $part && echo >&3; left=$((left - part)); done | $1 >$new; }} 3>&1 && \
+         part=$((left < {PART_BYTES} ? left : {PART_BYTES})); head -c $part && echo >&3; left=$((left - part)); done | $1 >$new; }} 3>&1 && \
          {is_whole} && chmod 700 $new && {{ sync $new 2>/dev/null || sync; }} && mv $new {path} && echo {WANTED} && exec {path} cluster agent; \
          rm -f $new; echo 'the program did not arrive as it was sent' >&2; exit 1"
     )
@@ -86,7 +86,7 @@ mod tests {
 
     #[test]
     fn a_host_becomes_the_program_that_it_gets() {
-        for length in [100, PART, 3 * PART + 1] {
+        for length in [100, PART_BYTES, 3 * PART_BYTES + 1] {
             let program = program(length);
             assert_eq!(received("cat", &program, &program), [WANTED, "cluster agent"]);
             let mut packing = GzEncoder::new(Vec::new(), Compression::none());

@@ -87,7 +87,7 @@ impl<'a> Foreign<'a> {
             if self.is_taken(part) || self.is_silent(&path, part) {
                 continue;
             }
-            if self.has_settled(part, &path) {
+            if self.has_handled_part(part, &path) {
                 self.collect(part, &path, rest);
             } else {
                 let message = format!("{path} has no equivalent");
@@ -102,13 +102,13 @@ impl<'a> Foreign<'a> {
     }
 
     /// Whether any part of this value was taken, or needs no note.
-    fn has_settled(&self, node: &Node, path: &str) -> bool {
-        let is_settled = |part: &Node, path: &str| {
-            self.is_taken(part) || self.is_silent(path, part) || self.has_settled(part, path)
+    fn has_handled_part(&self, node: &Node, path: &str) -> bool {
+        let is_handled = |part: &Node, path: &str| {
+            self.is_taken(part) || self.is_silent(path, part) || self.has_handled_part(part, path)
         };
         match &node.value {
             Value::Mapping(fields) => {
-                fields.iter().any(|field| is_settled(&field.value, &format!("{path}.{}", field.key)))
+                fields.iter().any(|field| is_handled(&field.value, &format!("{path}.{}", field.key)))
             }
             // A list of which nothing was taken is reported as a whole, even if its items contain disabled settings.
             Value::Sequence(_) => self.has_taken(node),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use host::diagnostic::Fault;
 
 /// At most this many further lines are named in a merged note.
-const MOST: usize = 8;
+const MAX_NAMED_LINES: usize = 8;
 
 /// Merges notes that say the same about several lines of one file, such as those of similar hosts.
 pub(super) fn condense(notes: &mut Vec<Fault>) {
@@ -26,9 +26,9 @@ pub(super) fn condense(notes: &mut Vec<Fault>) {
         true
     });
     for (note, lines) in notes.iter_mut().zip(lines) {
-        let named: Vec<String> = lines.iter().take(MOST).map(ToString::to_string).collect();
+        let named: Vec<String> = lines.iter().take(MAX_NAMED_LINES).map(ToString::to_string).collect();
         let word = if lines.len() == 1 { "line" } else { "lines" };
-        let rest = lines.len().saturating_sub(MOST);
+        let rest = lines.len().saturating_sub(MAX_NAMED_LINES);
         let rest = if rest > 0 { format!(" and {rest} others") } else { String::new() };
         if !named.is_empty() {
             note.message.push_str(&format!(" (also {word} {}{rest})", named.join(", ")));

@@ -36,7 +36,7 @@ const USELESS: [(&str, &str, &str, &str); 1] = [(
 /// `kube-controller-manager` has no cloud providers of its own any more.
 const CLOUDS: (&str, &str, [&str; 2]) = ("kube-controller-manager", "cloud-provider", ["", "external"]);
 /// The limit on the number of malformed fields that are removed. No real file has that many.
-const MOST: usize = 100;
+const MAX_REMOVED_FIELDS: usize = 100;
 
 /// Checks settings against one Kubernetes version, and collects those that are removed.
 struct Judge<'a> {
@@ -184,7 +184,7 @@ impl Draft {
     /// Removes unknown fields, and fields with values of the wrong type.
     fn leave_out_misshapen(&mut self, release: &'static Release, place: &dyn Fn(&str) -> Option<String>) {
         let path = Path::new("new");
-        for _ in 0..MOST {
+        for _ in 0..MAX_REMOVED_FIELDS {
             let text = self.to_yaml("");
             let (Ok(document), Ok(file)) = (document::read(path, &text), ClusterFile::parse(path, &text))
             else {

@@ -3,7 +3,7 @@
 use cluster::api::dns_name::is_valid_subdomain;
 use cluster::artifacts::node_labels::is_allowed;
 
-const LONGEST: usize = 63;
+const MAX_LABEL_LENGTH: usize = 63;
 
 /// Returns why a kubelet cannot set this label, or `None` if it can.
 pub(crate) fn fault(key: &str, value: &str) -> Option<String> {
@@ -13,7 +13,7 @@ pub(crate) fn fault(key: &str, value: &str) -> Option<String> {
     }
     if !value.is_empty() && !is_word(value) {
         return Some(format!(
-            "{value:?} cannot be the value of a label: use at most {LONGEST} letters, digits, - _ and ."
+            "{value:?} cannot be the value of a label: use at most {MAX_LABEL_LENGTH} letters, digits, - _ and ."
         ));
     }
     (!is_allowed(key)).then(|| {
@@ -26,7 +26,7 @@ pub(crate) fn fault(key: &str, value: &str) -> Option<String> {
 fn is_word(text: &str) -> bool {
     let is_inner = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     let is_outer = |c: Option<char>| c.is_some_and(|c| c.is_ascii_alphanumeric());
-    text.len() <= LONGEST
+    text.len() <= MAX_LABEL_LENGTH
         && text.chars().all(is_inner)
         && is_outer(text.chars().next())
         && is_outer(text.chars().last())

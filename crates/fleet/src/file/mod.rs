@@ -236,7 +236,7 @@ impl ClusterFile {
         if found.endpoint.is_none() && found.present(Role::ControlPlane).count() > 1 {
             found.endpoint = Some(Endpoint::Proxy);
         }
-        found.hosts.iter_mut().for_each(|host| host.settle(path));
+        found.hosts.iter_mut().for_each(|host| host.apply_derived_fields(path));
         found.ca_cert_hash = found.ca_cert_hash.as_deref().and_then(own_notation);
         Ok(found)
     }

@@ -30,7 +30,7 @@ impl ClusterFile {
 
 impl HostSpec {
     /// Adds the zone and region labels, and resolves the patch directory relative to the cluster file.
-    pub(super) fn settle(&mut self, file: &Path) {
+    pub(super) fn apply_derived_fields(&mut self, file: &Path) {
         if let Some(patches) = &mut self.patches {
             patches.directory = file.parent().unwrap_or(Path::new("")).join(&patches.directory);
         }

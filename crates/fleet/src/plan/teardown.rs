@@ -26,11 +26,11 @@ pub(crate) fn authority<'a>(
     file: &'a ClusterFile,
     hosts: &'a BTreeMap<String, (HostFacts, i64)>,
 ) -> Option<&'a str> {
-    let told = |host: &HostSpec| {
+    let reported = |host: &HostSpec| {
         let found = &hosts.get(&host.name)?.0;
         found.authority.as_deref().filter(|_| found.node.as_ref() == Some(&host.name))
     };
-    file.ca_cert_hash.as_deref().or_else(|| file.present(Role::ControlPlane).find_map(told))
+    file.ca_cert_hash.as_deref().or_else(|| file.present(Role::ControlPlane).find_map(reported))
 }
 
 /// Whether a node certainly belongs to the cluster of the file: it has the cluster's CA, or shares a CA with a

@@ -61,14 +61,14 @@ pub fn from_k0sctl(
         draft.take_version(&text, Some(file.place(version.span)));
     }
     settings::convert(&file, root.at("spec.k0s.config.spec"), &summary, &mut draft);
-    tell_misplaced(&file, root.at("spec.k0s.config"), &mut draft);
+    note_misplaced(&file, root.at("spec.k0s.config"), &mut draft);
     let place = |word: &str| {
         let flags = hosts.iter().filter_map(|host| host.get("installFlags"));
         root.at("spec.k0s").into_iter().chain(flags).find_map(|part| file.place_of(part, word))
     };
     draft.use_own_certificates(CERTIFICATES, &place);
     draft.leave_out_refused(&place);
-    tell_unset(&file, &root, false, &filled.unset, &mut draft);
+    note_unset(&file, &root, false, &filled.unset, &mut draft);
     draft.notes.extend(file.rest());
     if let Some(first) = others.first() {
         let message =
@@ -154,7 +154,7 @@ fn merge(node: &mut Node, other: Node) {
 }
 
 /// Adds notes for settings that are outside `spec`, where k0s does not look for them.
-fn tell_misplaced<'a>(file: &Foreign<'a>, config: Option<&'a Node>, draft: &mut Draft) {
+fn note_misplaced<'a>(file: &Foreign<'a>, config: Option<&'a Node>, draft: &mut Draft) {
     let Some(config) = config else { return };
     let Value::Mapping(fields) = &config.value else { return };
     for field in fields.iter().filter(|field| !TOP.contains(&field.key.as_str())) {
@@ -165,7 +165,7 @@ fn tell_misplaced<'a>(file: &Foreign<'a>, config: Option<&'a Node>, draft: &mut 
 }
 
 /// Adds notes for the taken values that contain an unset variable.
-fn tell_unset(file: &Foreign<'_>, node: &Node, is_taken: bool, unset: &BTreeSet<String>, draft: &mut Draft) {
+fn note_unset(file: &Foreign<'_>, node: &Node, is_taken: bool, unset: &BTreeSet<String>, draft: &mut Draft) {
     let is_taken = is_taken || file.is_taken(node);
     match &node.value {
         Value::String(text) if is_taken && unset.iter().any(|missing| text.contains(missing)) => {
@@ -174,10 +174,10 @@ fn tell_unset(file: &Foreign<'_>, node: &Node, is_taken: bool, unset: &BTreeSet<
             draft.note(Some(file.place(node.span)), message);
         }
         Value::Mapping(fields) => {
-            fields.iter().for_each(|field| tell_unset(file, &field.value, is_taken, unset, draft));
+            fields.iter().for_each(|field| note_unset(file, &field.value, is_taken, unset, draft));
         }
         Value::Sequence(items) => {
-            items.iter().for_each(|item| tell_unset(file, item, is_taken, unset, draft))
+            items.iter().for_each(|item| note_unset(file, item, is_taken, unset, draft))
         }
         _ => {}
     }

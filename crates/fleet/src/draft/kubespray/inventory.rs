@@ -8,7 +8,7 @@ use std::sync::Arc;
 use host::diagnostic::Fault;
 use serde_json::Value;
 
-use super::pattern::{self, MOST};
+use super::pattern::{self, MAX_HOSTS};
 
 /// The group with every host.
 pub const ALL: &str = "all";
@@ -22,7 +22,7 @@ const GROWING: [(&str, &[&str]); 4] = [
     ("k8s_cluster", &["kube_node", "kube_control_plane", "calico_rr"]),
 ];
 /// The limit on the total number of group memberships.
-const MOST_MEMBERS: usize = 50 * MOST;
+const MAX_MEMBERSHIPS: usize = 50 * MAX_HOSTS;
 
 /// A variable as written, before its templates are evaluated.
 #[derive(Debug)]
@@ -66,7 +66,7 @@ pub struct Inventory {
 
 /// An inventory whose group memberships and variable precedence are resolved.
 #[derive(Debug, Default)]
-pub struct Settled {
+pub struct ResolvedInventory {
     /// The hosts of each group, including those of its children, in the order in which they are listed.
     pub members: BTreeMap<String, Vec<String>>,
     /// The groups of each host, except `all`.
@@ -98,11 +98,15 @@ impl Inventory {
             self.hosts.entry(name.clone()).or_default().inline.extend(variables.clone());
             self.group(group).hosts.push(name);
         }
-        if self.hosts.len() > MOST { Err(format!("there are more than {MOST} hosts")) } else { Ok(()) }
+        if self.hosts.len() > MAX_HOSTS {
+            Err(format!("there are more than {MAX_HOSTS} hosts"))
+        } else {
+            Ok(())
+        }
     }
 
     /// Resolves group memberships and variable precedence. Fails if a group contains itself.
-    pub fn settle(self) -> Result<Settled, String> {
+    pub fn resolve(self) -> Result<ResolvedInventory, String> {
         let depths = self.depths()?;
         let mut order: Vec<&str> = self.groups.keys().map(String::as_str).collect();
         order.sort_by_key(|name| depths.get(*name));
@@ -117,7 +121,7 @@ impl Inventory {
             let all = group.hosts.iter().map(String::as_str).chain(inner).filter(|host| known.insert(*host));
             let all: Vec<&str> = all.collect();
             total += all.len();
-            if total > MOST_MEMBERS {
+            if total > MAX_MEMBERSHIPS {
                 return Err(format!("{name} and other groups have too many hosts"));
             }
             members.insert(name, all);
@@ -139,7 +143,7 @@ impl Inventory {
         for (name, hosts) in members.iter().filter(|(name, _)| *name != ALL) {
             hosts.iter().for_each(|host| groups.entry(host.clone()).or_default().push(name.clone()));
         }
-        Ok(Settled { layers: self.layers(&depths, &members), members, groups })
+        Ok(ResolvedInventory { layers: self.layers(&depths, &members), members, groups })
     }
 
     /// Orders the variables of each host by rising precedence: outer groups before inner ones, the inventory before
@@ -221,7 +225,7 @@ mod tests {
 
     #[track_caller]
     fn check(inventory: Inventory, expected: &[i64]) {
-        let layers = inventory.settle().unwrap().layers;
+        let layers = inventory.resolve().unwrap().layers;
         let found: Vec<i64> = layers["n1"].iter().filter_map(|layer| layer["x"].value.as_i64()).collect();
         assert_eq!(found, expected);
     }
@@ -254,7 +258,7 @@ mod tests {
         let mut inventory = Inventory::default();
         inventory.add_hosts("m[1:2]", "kube-master", Layer::new(), "").unwrap();
         inventory.add_hosts("w1", "kube_node", Layer::new(), "").unwrap();
-        let members = inventory.settle().unwrap().members;
+        let members = inventory.resolve().unwrap().members;
         assert_eq!(members["kube_control_plane"], ["m1", "m2"]);
         assert_eq!(members["k8s_cluster"], ["w1", "m1", "m2"]);
     }
@@ -264,6 +268,6 @@ mod tests {
         let mut inventory = Inventory::default();
         inventory.group("a").children.push("b".into());
         inventory.group("b").children.push("a".into());
-        assert_eq!(inventory.settle().unwrap_err(), "the group a contains itself");
+        assert_eq!(inventory.resolve().unwrap_err(), "the group a contains itself");
     }
 }

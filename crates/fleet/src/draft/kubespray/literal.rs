@@ -7,7 +7,7 @@ use std::str::Chars;
 use serde_json::{Map, Number, Value};
 
 /// The nesting limit, far above what real inventories use.
-const DEEPEST: usize = 30;
+const MAX_DEPTH: usize = 30;
 
 /// The value of a literal, or the text itself.
 pub fn value(text: &str) -> Value {
@@ -47,7 +47,7 @@ impl Reader<'_> {
     }
 
     fn value(&mut self, depth: usize) -> Option<Value> {
-        if depth > DEEPEST {
+        if depth > MAX_DEPTH {
             return None;
         }
         self.skip_blanks();

@@ -49,7 +49,7 @@ pub fn from_kubespray(machine: &dyn Observe, path: &Path) -> Result<Draft, Fleet
     let mut inventory = sources::read(machine, path)?;
     let found = std::mem::take(&mut inventory.notes);
     let etcd = inventory.groups.get(ETCD).and_then(|group| group.place.clone());
-    let known = Known::new(inventory.settle().map_err(fail)?, rest::defaults(path));
+    let known = Known::new(inventory.resolve().map_err(fail)?, rest::defaults(path));
     let control_planes = known.hosts_of(&[CONTROL_PLANES]);
     let workers = known.hosts_of(&[WORKERS]);
     let Some(first) = control_planes.first().map(|name| known.variables_of(name)) else {
@@ -114,8 +114,8 @@ pub fn from_kubespray(machine: &dyn Observe, path: &Path) -> Result<Draft, Fleet
 /// Whether a file is an inventory with control-plane nodes. Users often leave Kubespray's sample empty and fill another
 /// file.
 fn has_control_planes(machine: &dyn Observe, path: &Path) -> bool {
-    let settled = sources::read(machine, path).ok().and_then(|inventory| inventory.settle().ok());
-    settled.is_some_and(|it| it.members.get(CONTROL_PLANES).is_some_and(|hosts| !hosts.is_empty()))
+    let resolved = sources::read(machine, path).ok().and_then(|inventory| inventory.resolve().ok());
+    resolved.is_some_and(|it| it.members.get(CONTROL_PLANES).is_some_and(|hosts| !hosts.is_empty()))
 }
 
 fn members(hosts: &[String]) -> BTreeSet<&String> {

@@ -3,7 +3,7 @@
 //! Follows Ansible's `parse_address` and `expand_hostname_range`.
 
 /// The limit on the number of hosts, above the size of any cluster.
-pub const MOST: usize = 20_000;
+pub const MAX_HOSTS: usize = 20_000;
 
 /// The hosts that a pattern expands to.
 #[derive(Debug, PartialEq, Eq)]
@@ -46,8 +46,8 @@ fn expand(pattern: &str) -> Result<Vec<String>, String> {
     let mut rest = pattern;
     while let Some((before, range, after)) = first_range(rest) {
         let values = values(range).map_err(|reason| format!("{pattern:?} {reason}"))?;
-        if names.len().saturating_mul(values.len()) > MOST {
-            return Err(format!("{pattern:?} stands for more than {MOST} hosts"));
+        if names.len().saturating_mul(values.len()) > MAX_HOSTS {
+            return Err(format!("{pattern:?} stands for more than {MAX_HOSTS} hosts"));
         }
         names = names
             .iter()
@@ -82,7 +82,7 @@ fn values(range: &str) -> Result<Vec<String>, &'static str> {
         if width > 0 && width != last.len() {
             return Err("has a range whose ends differ in length");
         }
-        if usize::try_from(to.saturating_sub(from)).unwrap_or(usize::MAX) / step > MOST {
+        if usize::try_from(to.saturating_sub(from)).unwrap_or(usize::MAX) / step > MAX_HOSTS {
             return Err("stands for too many hosts");
         }
         return Ok((from..=to).step_by(step).map(|number| format!("{number:0width$}")).collect());

@@ -115,7 +115,7 @@ pub fn of(known: &Arc<Known>, cluster: &Variables, hosts: &[String]) -> Vec<Faul
         let owner = OPTIONAL.iter().find(|(start, _)| name.starts_with(start));
         owner.is_some_and(|(_, owner)| !chosen.iter().flatten().any(|it| it == owner))
     };
-    let mut told = BTreeSet::new();
+    let mut findings = BTreeSet::new();
     for (host, name, variable) in known.rest(hosts) {
         let value = &variable.value;
         let is_known = is_known(name);
@@ -135,13 +135,13 @@ pub fn of(known: &Arc<Known>, cluster: &Variables, hosts: &[String]) -> Vec<Faul
             false => "has no equivalent",
         };
         let place = variable.place.clone();
-        told.insert((
+        findings.insert((
             notes::position(place.as_deref().unwrap_or_default()),
             place,
             format!("{name} {reason}"),
         ));
     }
-    told.into_iter().map(|(_, place, message)| Fault { place, message, suggestion: None }).collect()
+    findings.into_iter().map(|(_, place, message)| Fault { place, message, suggestion: None }).collect()
 }
 
 fn concerns(name: &str) -> bool {

@@ -25,7 +25,7 @@ const IGNORED: [&str; 13] =
 const OTHERS: [&str; 6] = ["group_vars", "host_vars", "vars_plugins", "artifacts", "credentials", "patches"];
 const VAULT: &str = "$ANSIBLE_VAULT";
 /// The nesting limit for directories, because links could form a cycle.
-const DEEPEST: usize = 8;
+const MAX_DEPTH: usize = 8;
 
 /// Reads an inventory, a file or a directory with several, and the variables beside it.
 pub fn read(machine: &dyn Observe, path: &Path) -> Result<Inventory, FleetError> {
@@ -194,7 +194,7 @@ impl Directory {
 /// Reads a file, or all variable files in a directory. Later files override earlier ones.
 fn read_all(machine: &dyn Observe, path: &Path, depth: usize, layer: &mut Layer, found: &mut Findings) {
     let Some(names) = names_in(machine, path) else { return read_variables(machine, path, layer, found) };
-    if depth > DEEPEST {
+    if depth > MAX_DEPTH {
         return found.errors.push(fault(path, "too many directories are in one another here"));
     }
     for name in names.iter().filter_map(|name| name.to_str()) {

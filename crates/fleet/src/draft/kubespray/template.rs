@@ -17,8 +17,8 @@ use super::variables::Variables;
 const LONGEST_CHAIN: usize = 16;
 /// The limits on the work of a template and the size of its result. A few short templates could otherwise fill the
 /// memory.
-const STEPS: u64 = 10_000;
-const LARGEST: usize = 16 << 10;
+const MAX_TEMPLATE_STEPS: u64 = 10_000;
+const MAX_RESULT_BYTES: usize = 16 << 10;
 
 /// The template engine, with a cache of results.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ impl Default for Templates {
     fn default() -> Self {
         let mut environment = Environment::new();
         environment.set_undefined_behavior(UndefinedBehavior::Strict);
-        environment.set_fuel(Some(STEPS));
+        environment.set_fuel(Some(MAX_TEMPLATE_STEPS));
         environment.set_unknown_method_callback(pycompat::unknown_method_callback);
         environment.add_filter("bool", |value: Value| is_true(&value.to_string()));
         environment.add_filter("ternary", |value: bool, yes: Value, no: Value| if value { yes } else { no });
@@ -73,7 +73,9 @@ pub fn evaluate(variables: &Variables, template: &str, depth: usize) -> Result<V
     };
     match value.kind() {
         ValueKind::Undefined => Err(failure("it is not defined")),
-        _ if value.as_str().is_some_and(|text| text.len() > LARGEST) => Err(failure("the text is too long")),
+        _ if value.as_str().is_some_and(|text| text.len() > MAX_RESULT_BYTES) => {
+            Err(failure("the text is too long"))
+        }
         _ => Ok(value),
     }
 }
@@ -92,7 +94,7 @@ impl Object for Scope {
             "inventory_hostname" => Some(Value::from(host.as_str())),
             "inventory_hostname_short" => host.split('.').next().map(Value::from),
             "group_names" => {
-                let groups = self.variables.known.settled.groups.get(host)?;
+                let groups = self.variables.known.resolved.groups.get(host)?;
                 Some(groups.iter().map(String::as_str).map(Value::from).collect())
             }
             "groups" => Some(Value::from_object(Groups(self.variables.clone()))),
@@ -144,7 +146,7 @@ struct Groups(Variables);
 
 impl Object for Groups {
     fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
-        let members = self.0.known.settled.members.get(key.as_str()?)?;
+        let members = self.0.known.resolved.members.get(key.as_str()?)?;
         Some(members.iter().map(String::as_str).map(Value::from).collect())
     }
 }
@@ -161,7 +163,7 @@ impl Object for Hosts {
         let host = key.as_str()?;
         let known = &self.variables.known;
         known
-            .settled
+            .resolved
             .groups
             .contains_key(host)
             .then(|| Value::from_object(Scope { variables: known.variables_of(host), depth: self.depth }))
@@ -170,7 +172,7 @@ impl Object for Hosts {
 
 /// Converts a result to JSON. Returns `None` if it has no JSON form or is too large.
 pub fn to_json(value: &Value) -> Option<Json> {
-    let mut budget = LARGEST;
+    let mut budget = MAX_RESULT_BYTES;
     json_within(value, &mut budget)
 }
 
@@ -225,7 +227,7 @@ mod tests {
             "laugh0": "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx",
             "laugh1": "{{ laugh0 }}".repeat(200), "laugh2": "{{ laugh1 }}".repeat(200),
         }));
-        let known = Known::new(inventory.settle().unwrap(), Layer::new());
+        let known = Known::new(inventory.resolve().unwrap(), Layer::new());
         let found = evaluate(&known.variables_of("cp1"), template, 0).ok().and_then(|value| to_json(&value));
         assert_eq!(found.unwrap_or_default(), expected, "{template}");
     }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use host::diagnostic::Fault;
 use serde_json::Value;
 
-use super::inventory::{Layer, Settled, Variable};
+use super::inventory::{Layer, ResolvedInventory, Variable};
 use super::template::{self, Templates};
 use crate::draft::foreign::{mentions, text};
 
@@ -16,7 +16,7 @@ const VAULT: &str = "$ANSIBLE_VAULT";
 /// The variables of all hosts, and which of them were used.
 #[derive(Debug)]
 pub struct Known {
-    pub settled: Settled,
+    pub resolved: ResolvedInventory,
     /// Kubespray's defaults for variables that are not set.
     defaults: Layer,
     pub(super) templates: Templates,
@@ -41,9 +41,9 @@ pub struct VariableValue {
 }
 
 impl Known {
-    pub fn new(settled: Settled, defaults: Layer) -> Arc<Self> {
+    pub fn new(resolved: ResolvedInventory, defaults: Layer) -> Arc<Self> {
         let (taken, lost) = (Mutex::default(), Mutex::default());
-        Arc::new(Self { settled, defaults, templates: Templates::default(), taken, lost })
+        Arc::new(Self { resolved, defaults, templates: Templates::default(), taken, lost })
     }
 
     pub fn variables_of(self: &Arc<Self>, host: &str) -> Variables {
@@ -52,7 +52,7 @@ impl Known {
 
     /// Returns the hosts of these groups, in the order in which they are listed.
     pub fn hosts_of(&self, groups: &[&str]) -> Vec<String> {
-        let all = groups.iter().filter_map(|group| self.settled.members.get(*group)).flatten();
+        let all = groups.iter().filter_map(|group| self.resolved.members.get(*group)).flatten();
         let mut known = HashSet::new();
         all.filter(|host| known.insert(*host)).cloned().collect()
     }
@@ -65,7 +65,7 @@ impl Known {
 
     /// Returns the position of a variable whose value contains this name or flag.
     pub fn place_of(&self, word: &str) -> Option<String> {
-        let variables = self.settled.layers.values().flatten().flat_map(|layer| layer.iter());
+        let variables = self.resolved.layers.values().flatten().flat_map(|layer| layer.iter());
         let places = variables.filter(|(_, variable)| mentions(&variable.value, word));
         places.filter_map(|(_, variable)| variable.place.clone()).min()
     }
@@ -74,7 +74,7 @@ impl Known {
     pub fn rest<'a>(&'a self, hosts: &'a [String]) -> Vec<(&'a str, &'a str, &'a Variable)> {
         let taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut seen, mut rest) = (HashSet::new(), Vec::new());
-        for (host, layers) in hosts.iter().filter_map(|host| Some((host, self.settled.layers.get(host)?))) {
+        for (host, layers) in hosts.iter().filter_map(|host| Some((host, self.resolved.layers.get(host)?))) {
             for (depth, layer) in layers.iter().enumerate() {
                 for (name, variable) in layer.iter() {
                     let number = number(variable);
@@ -99,7 +99,7 @@ fn number(variable: &Arc<Variable>) -> usize {
 impl Variables {
     /// Returns the variable that applies to the host, or else Kubespray's default, and marks it as used.
     pub(super) fn find(&self, name: &str) -> Option<&Arc<Variable>> {
-        let layers = self.known.settled.layers.get(&self.host).into_iter().flatten();
+        let layers = self.known.resolved.layers.get(&self.host).into_iter().flatten();
         let found =
             layers.rev().find_map(|layer| layer.get(name)).or_else(|| self.known.defaults.get(name))?;
         self.known.taken.lock().unwrap_or_else(PoisonError::into_inner).insert(number(found));

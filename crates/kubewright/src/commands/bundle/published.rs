@@ -40,7 +40,7 @@ const ETCD_PROGRAMS: [&str; 2] = ["usr/local/bin/etcdctl", "usr/local/bin/etcdut
 /// The limits for the first request, which quickly shows whether any server is reachable.
 const FIRST_ANSWER: Patience = Patience { answer: Duration::from_secs(5), attempts: 2, ..Patience::USUAL };
 /// A retry delay longer than this is reported with its reason.
-const SHORT: Duration = Duration::from_secs(5);
+const LONGEST_UNREPORTED_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// The server that names the newest release.
 const KUBERNETES: &str = "dl.k8s.io";
 
@@ -180,7 +180,7 @@ async fn fetch_by(
     let proxies = |host: &str, port: u16| context.proxy_for(host, port);
     let tell = |line: &str| progress.borrow_mut().tell(line);
     let pauses = |error: &DownloadError, pause: Duration| {
-        if pause > SHORT {
+        if pause > LONGEST_UNREPORTED_RETRY_DELAY {
             let reason = Diagnostic::of(error).one_line();
             tell(&format!("{reason}; trying again in {} s", pause.as_secs()));
         }

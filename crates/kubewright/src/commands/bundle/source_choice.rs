@@ -34,8 +34,8 @@ pub(super) fn agree_to_compile(
     let cache = private_cache(command.context)?;
     let has_compiled = || compiled_release(named).is_ok_and(|version| are_there(&cache, &version));
     let has_downloaded = command.context.host.exists(&cache.join(DOWNLOADS));
-    let is_settled = command.invocation.flags.bool(names::YES) || (!has_downloaded && has_compiled());
-    match decide(is_settled, stdin().is_terminal()) {
+    let is_agreed = command.invocation.flags.bool(names::YES) || (!has_downloaded && has_compiled());
+    match decide(is_agreed, stdin().is_terminal()) {
         Decision::Compile => {
             unreached(error, &mut *command.progress());
             Ok(())
@@ -52,8 +52,8 @@ pub(super) fn agree_to_compile(
     }
 }
 
-fn decide(is_settled: bool, is_terminal: bool) -> Decision {
-    match (is_settled, is_terminal) {
+fn decide(is_agreed: bool, is_terminal: bool) -> Decision {
+    match (is_agreed, is_terminal) {
         (true, _) => Decision::Compile,
         (false, true) => Decision::Ask,
         (false, false) => Decision::Refuse,

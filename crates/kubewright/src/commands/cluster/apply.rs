@@ -84,7 +84,7 @@ pub(super) fn carry_out(
     if shown.steps.is_empty() {
         // An earlier run was interrupted after its last step, before it recorded the baselines.
         if seen.hosts.values().any(|(facts, _)| facts.is_unsettled) {
-            fleet.settle_all(&shown.edits).map_err(failed)?;
+            fleet.record_baselines(&shown.edits).map_err(failed)?;
         }
         if shown.has_news(&seen) {
             let _hold = fleet.hold(&seen, &holder).map_err(failed)?;
@@ -110,8 +110,8 @@ pub(super) fn carry_out(
     if current.steps.iter().any(|step| is_init(&step)) && file.ca_cert_hash.is_some() {
         forget_identity(command, path)?;
     }
-    let told = |host: &str, told: HostEvent<'_>| story.told(host, told);
-    let order = Order { plan: &current, bundles: &bundles, holder: &holder, told: &told };
+    let on_event = |host: &str, event: HostEvent<'_>| story.report_event(host, event);
+    let order = Order { plan: &current, bundles: &bundles, holder: &holder, on_event: &on_event };
     let outcome = story.follow(|| fleet.apply(order));
     let founder = outcome.done.iter().find(is_init).map(|step| &step.host);
     identify(command, path, file, &fleet, founder.or(current.member.as_ref()));

@@ -48,8 +48,8 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     if !hosts.is_empty() {
         return Err(failed(FleetError::Stale { hosts }));
     }
-    let told = |host: &str, told: HostEvent<'_>| story.told(host, told);
-    let order = Order { plan: &current, bundles: &BTreeMap::new(), holder: &holder, told: &told };
+    let on_event = |host: &str, event: HostEvent<'_>| story.report_event(host, event);
+    let order = Order { plan: &current, bundles: &BTreeMap::new(), holder: &holder, on_event: &on_event };
     let outcome = story.follow(|| fleet.apply(order));
     if file.ca_cert_hash.is_some() && outcome.failed.is_empty() {
         // If this fails, the hash is removed when a new cluster is created on the hosts.

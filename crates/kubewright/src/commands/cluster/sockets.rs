@@ -8,7 +8,7 @@ use super::{Command, Failure, usage};
 
 /// The length limit for the directory. The kernel allows 107 bytes for a socket path. The socket's name takes 53, and
 /// `ssh` appends 17 more while it creates the socket.
-const LONGEST: usize = 107 - 53 - 17;
+const MAX_DIRECTORY_BYTES: usize = 107 - 53 - 17;
 
 /// Returns the directory for the sockets, which only this user can access.
 pub(super) fn sockets(command: &Command<'_>) -> Result<PathBuf, Failure> {
@@ -23,7 +23,7 @@ pub(super) fn sockets(command: &Command<'_>) -> Result<PathBuf, Failure> {
         PathBuf::from(format!("/run/user/{uid}")),
         PathBuf::from(format!("/tmp/kubewright-ssh-{uid}")),
     ];
-    let is_short = |place: &&PathBuf| place.as_os_str().len() <= LONGEST;
+    let is_short = |place: &&PathBuf| place.as_os_str().len() <= MAX_DIRECTORY_BYTES;
     let is_there = |place: &&PathBuf| !place.starts_with("/run/user") || host.exists(place);
     let place = places.iter().filter(is_short).find(is_there).unwrap_or(&usual);
     host.create_directories(place, 0o700).map_err(|e| Failure::of(&e))?;

@@ -18,7 +18,7 @@ use crate::commands::operation;
 use crate::render::{self, HostLines, JsonReporter};
 
 /// How often the elapsed times on the screen are updated.
-const TICK: Duration = Duration::from_secs(1);
+const SCREEN_REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The output of a run, in one of the two formats.
 pub(super) enum Story {
@@ -57,7 +57,7 @@ impl Story {
         let (end, ended) = mpsc::channel::<()>();
         thread::scope(|scope| {
             scope.spawn(move || {
-                while ended.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
+                while ended.recv_timeout(SCREEN_REFRESH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                     lines.tick();
                 }
             });
@@ -68,11 +68,11 @@ impl Story {
     }
 
     /// Reports an event of a host.
-    pub(super) fn told(&self, host: &str, told: HostEvent<'_>) {
+    pub(super) fn report_event(&self, host: &str, host_event: HostEvent<'_>) {
         let events = match self {
             Self::Events(events) => events,
             Self::Lines { lines, .. } => {
-                return match told {
+                return match host_event {
                     HostEvent::Begun(action) => lines.begun(host, &action.to_string()),
                     HostEvent::Event(event) => lines.event(host, event),
                     HostEvent::Done(_) => lines.ended(host, "done"),
@@ -81,7 +81,7 @@ impl Story {
                 };
             }
         };
-        let event = match told {
+        let event = match host_event {
             HostEvent::Begun(action) => json!({ "event": "step-started", "action": action }),
             HostEvent::Event(event) => event.clone(),
             HostEvent::Done(action) => json!({ "event": "step-finished", "action": action }),

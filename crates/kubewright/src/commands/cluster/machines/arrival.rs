@@ -24,7 +24,7 @@ use crate::commands::{Command, Failure};
 
 /// The timeout for a new machine to accept SSH logins.
 const FIRST_LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
-const LOGIN_PAUSE: Duration = Duration::from_secs(3);
+const LOGIN_RETRY_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Creates the machines of a zone, and either creates a cluster from them or adds them to one.
 pub(in super::super) fn up(command: &Command<'_>) -> Result<(), Failure> {
@@ -271,6 +271,6 @@ fn wait_for_login(command: &Command<'_>, file: &ClusterFile) -> Result<BTreeMap<
                 command.context.say(format!("waiting until somebody can log in to {}", host.name));
             }
         }
-        thread::sleep(LOGIN_PAUSE);
+        thread::sleep(LOGIN_RETRY_INTERVAL);
     }
 }
