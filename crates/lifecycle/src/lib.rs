@@ -1,6 +1,7 @@
-//! What a cluster needs in its life besides kubeadm: machines that are ready for it, diagnosis, backups, one address for all control planes.
+//! Cluster operations beyond kubeadm's: preparing machines, diagnosis, backups, a shared control-plane endpoint, and
+//! more.
 //!
-//! Built from the operations of `kubeadm`, which knows nothing of this crate.
+//! Built on the operations of the `kubeadm` crate, which does not depend on this one.
 
 #![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
 

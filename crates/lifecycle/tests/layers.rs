@@ -1,4 +1,4 @@
-//! The folders of `kubeadm` and of `lifecycle` stand in layers: each uses those above it in its list, and none below.
+//! Checks that the modules of `kubeadm` and `lifecycle` form layers: each may use only those before it in its list.
 
 #![allow(
     clippy::disallowed_methods,
@@ -57,7 +57,7 @@ const LIFECYCLE: &[&str] = &[
     "lib",
 ];
 const CRATES: [(&str, &[&str]); 2] = [("kubeadm", KUBEADM), ("lifecycle", LIFECYCLE)];
-/// What `lib.rs` of `kubeadm` hands on.
+/// The names that the `lib.rs` of `kubeadm` re-exports.
 const HANDED_ON: [&str; 7] =
     ["Clock", "Context", "Difference", "Environment", "Event", "Reporter", "CalledAs"];
 
@@ -127,7 +127,7 @@ fn no_crate_depends_on_one_above_it() {
     }
 }
 
-/// The folders that a source names.
+/// Returns the top-level modules that a source file refers to.
 fn folders_used(source: &str) -> BTreeSet<String> {
     let code = code_of(source);
     let mut used = BTreeSet::new();

@@ -1,4 +1,4 @@
-//! What has one place: the names of paths and labels, ports, and what depends on the name that the program is called by.
+//! Checks that paths, labels, ports, and behavior that depends on the program's name are each defined in one place.
 
 #![allow(
     clippy::disallowed_methods,
@@ -15,11 +15,11 @@ use std::path::Path;
 
 use sources::{code_of, sources};
 
-/// `cluster`, where such names are, and the crates that use it.
+/// `cluster`, which defines these names, and the crates that use it.
 const CRATES: [&str; 6] = ["cluster", "kubeadm", "lifecycle", "fleet", "conformance", "kubewright"];
 const PORTS: &str = "cluster/src/ports.rs";
 const DIFFERENCES: &str = "kubeadm/src/context/difference.rs";
-/// Has the name of the program for each name that it is called by.
+/// This file may compare the name that the program was called by, because it chooses the name to print.
 const PROGRAM: &str = "kubewright/src/cli/mod.rs";
 
 #[test]

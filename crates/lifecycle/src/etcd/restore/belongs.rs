@@ -1,4 +1,4 @@
-//! Whether a snapshot belongs where it is to go.
+//! Checks that a snapshot fits this node: its etcd version, and the cluster that it came from.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use cluster::etcd::snapshot::Contents;
 
 use super::RestoreError;
 
-/// An etcd older than the one that wrote a snapshot may misread it.
+/// Refuses an etcd image older than the etcd that wrote the snapshot, because it may misread the data.
 pub(super) fn readable(storage_version: Option<&str>, image: &str) -> Result<(), RestoreError> {
     // Without a version there is nothing to compare; etcd itself refuses what it cannot read.
     match (storage_version.and_then(series), series(image_reference::tag(image))) {
@@ -19,10 +19,10 @@ pub(super) fn readable(storage_version: Option<&str>, image: &str) -> Result<(),
     }
 }
 
-/// Every cluster has an authority of its own. A snapshot that tells none, or one that is encrypted, is taken as it is.
+/// Checks by the CA that the snapshot is from this cluster. A snapshot whose CA is missing or encrypted is accepted.
 pub(super) fn same_cluster(contents: &Contents, path: &Path, authority: &[u8]) -> Result<(), RestoreError> {
     let authority = String::from_utf8_lossy(authority);
-    // While an authority is replaced there are two in either.
+    // During a CA rotation, either side may have two CAs, and one match is enough.
     let shares = |known: &str| {
         let certificates = known.split_inclusive("-----END CERTIFICATE-----").map(str::trim);
         certificates.filter(|certificate| !certificate.is_empty()).any(|it| authority.contains(it))
@@ -33,7 +33,7 @@ pub(super) fn same_cluster(contents: &Contents, path: &Path, authority: &[u8]) -
     }
 }
 
-/// The first two numbers of a version.
+/// Returns the major and minor version.
 fn series(version: &str) -> Option<(u64, u64)> {
     let mut numbers = version.trim_start_matches('v').split('.');
     Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))

@@ -1,4 +1,4 @@
-//! Why a snapshot is not restored, or a cluster not recovered.
+//! The errors of restoring a snapshot and of recovering a cluster.
 
 use std::path::PathBuf;
 
@@ -19,123 +19,101 @@ use thiserror::Error;
 use crate::encryption::EncryptionError;
 use crate::etcd::snapshot::SealError;
 
-/// Why a snapshot is not restored, or a cluster not recovered.
 #[derive(Debug, Error)]
 pub enum RestoreError {
     #[error(transparent)]
     Host(#[from] HostError),
     #[error(transparent)]
     SelfHosted(#[from] SelfHosted),
-    /// The snapshot cannot be used.
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
-    /// It cannot be taken.
+    /// Taking a snapshot failed.
     #[error(transparent)]
     Take(#[from] TakeError),
-    /// Certificates and keys cannot be opened.
+    /// The saved certificates and keys cannot be decrypted.
     #[error(transparent)]
     Keys(#[from] SealError),
-    /// The API server could not read the values of the snapshot.
+    /// The API server would not be able to decrypt the snapshot's values.
     #[error(transparent)]
     Encryption(#[from] EncryptionError),
-    /// The configuration in the snapshot cannot be used.
     #[error("the cluster configuration in the snapshot is not valid")]
     Configuration(#[source] LoadError),
-    /// The snapshot tells no configuration.
     #[error("the snapshot contains no readable cluster configuration")]
     NoConfiguration,
-    /// The container runtime refused.
     #[error("the container runtime returned an error")]
     Runtime(#[from] cri::Error),
-    /// The control plane does not come back.
+    /// The control plane did not start again.
     #[error(transparent)]
     Change(#[from] ChangeError),
     #[error(transparent)]
     Access(#[from] EtcdAccessError),
-    /// A member refused, or does not answer.
     #[error(transparent)]
     Etcd(#[from] EtcdError),
-    /// Members are down, or disagree.
+    /// Members are down, or their data differs.
     #[error(transparent)]
     Gate(#[from] GateError),
-    /// There is no room for what is made.
+    /// There is not enough disk space for the restored data.
     #[error(transparent)]
     Space(#[from] SpaceError),
-    /// etcd is not on this node.
     #[error("this node runs no etcd member")]
     NoMember,
-    /// The member of this node has no data.
     #[error("the etcd member on this node has no data")]
     NoData {
-        /// What an earlier recovery has saved of them.
+        /// The snapshot in which an earlier recovery saved the data.
         saved: Option<PathBuf>,
     },
-    /// The member of this node is down.
     #[error("the etcd member on this node does not respond")]
     Silent,
-    /// A machine without a control plane, and nothing to make one with.
     #[error("this machine has no control plane, and the cluster's certificates and keys were not given")]
     NoKeys,
-    /// A file of another cluster is in the place of one that was kept.
+    /// A file from another cluster is at the path of a saved file.
     #[error("{path} already exists, and differs from the copy saved with the snapshot")]
     OtherFile { path: PathBuf },
-    /// The snapshot is of a cluster with another authority.
     #[error("the snapshot is from another cluster: its CA is not the one in {authority}")]
     OtherCluster {
-        /// The authority of this node.
+        /// The path of this node's CA certificate.
         authority: PathBuf,
     },
-    /// The snapshot is of a newer etcd.
     #[error("the snapshot is from etcd {snapshot}, but this node has the older {image}")]
     Newer {
         snapshot: String,
-        /// The image that would read it.
+        /// This node's etcd image.
         image: String,
     },
-    /// The image is not there.
     #[error("the image {image}, which restores snapshots, is not on this node")]
     NoImage { image: String },
-    /// Nothing on this node can make data of a snapshot.
     #[error(
         "the image {image} lacks etcdutl, which restores snapshots, and this node has no other that fits"
     )]
     NoUtility {
         image: String,
-        /// An image that has it.
+        /// Another image that contains `etcdutl`.
         other: Option<String>,
-        /// Why that cannot be had.
+        /// The reason why `other` could not be pulled.
         #[source]
         cause: Option<cri::Error>,
     },
     #[error("etcd is working: a majority of its {voters} voting members is healthy")]
     HasQuorum {
-        /// How many there are.
         voters: usize,
     },
-    /// The cluster that this node's member would leave works.
+    /// The cluster that this node's member would leave still has quorum.
     #[error("etcd is working: a majority of its {voters} voting members is healthy")]
     OldHasQuorum {
-        /// How many there are.
         voters: usize,
     },
-    /// Another node has more.
     #[error("{member} has newer data: its member is at revision {revision}, this node's at {own}")]
     NotFreshest {
-        /// Who has more.
         member: String,
-        /// How much.
         revision: i64,
-        /// What this node has.
         own: i64,
     },
-    /// `etcdutl` refused.
     #[error("etcdutl failed with exit status {status}: {said}")]
     Utility {
         status: i32,
-        /// The last that it said.
+        /// The last line of its output.
         said: String,
     },
-    /// Nobody agreed.
     #[error(transparent)]
     NotConfirmed(#[from] Unconfirmed),
 }

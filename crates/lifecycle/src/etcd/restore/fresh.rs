@@ -1,7 +1,7 @@
-//! A cluster of which nothing is left but a snapshot and its keys, on a fresh machine.
+//! Restores a cluster on a fresh machine from only a snapshot and its keys.
 //!
-//! Only the data of etcd, and what no machine can make anew, are put in place. The rest is what `init` does anyway, with the
-//! configuration that the snapshot has.
+//! This module installs only the etcd data and the files that cannot be recreated. `init` then does the rest, with the
+//! configuration from the snapshot.
 
 use std::path::{Path, PathBuf};
 
@@ -23,30 +23,30 @@ use kubeadm::preflight::Check;
 use super::{ControlPlane, Making, RestoreError, RestoreRequest, Restored, belongs, rebuild};
 use crate::etcd::snapshot::{Kept, sealed};
 
-/// Certificates and keys that were kept with a snapshot.
+/// The certificates and keys that were saved with a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeptKeys {
-    /// The file beside the snapshot.
+    /// The encrypted file next to the snapshot.
     pub sealed: PathBuf,
-    /// The file with the key that opens it.
+    /// The file with the decryption key.
     pub key: PathBuf,
 }
 
-/// How `init` makes the control plane of what was restored.
+/// The options with which `init` builds the control plane on the restored data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Next {
-    /// The configuration of the cluster.
+    /// The file with the cluster's configuration.
     pub configuration: PathBuf,
-    /// Whether it was made with `--hardened`.
+    /// Whether the cluster was created with `--hardened`.
     pub hardened: bool,
-    /// The check that would refuse the data of etcd.
+    /// The preflight check that would reject the existing etcd data.
     pub ignored: CheckName,
-    /// What components read, and is not on this machine.
+    /// Files that components read but that are missing on this machine.
     pub missing: Vec<PathBuf>,
 }
 
 impl Next {
-    /// The command, for a person to copy.
+    /// Returns the `init` command for the user to copy.
     pub fn command(&self) -> String {
         let hardened = if self.hardened { " --hardened" } else { "" };
         let (configuration, ignored) = (ShellWord::of(&self.configuration), ShellWord::new(&self.ignored.0));
@@ -83,7 +83,7 @@ pub(super) async fn restore(
     super::keys::check_saved(context, source, &kept).await?;
     let _lock = lock::host_wide(context, "etcd restore")?;
     let (revision, configuration) = (snapshot.contents.revision, configuration.to_owned());
-    // The hash is compared meanwhile.
+    // Verify the hash while the data is being restored.
     let made = async |made: Making<'_>| {
         let (made, verified) = tokio::join!(made, snapshot.verify());
         verified?;
@@ -111,14 +111,14 @@ fn next(host: &dyn Observe, cluster: &ClusterConfiguration, data: &Path) -> Resu
     })
 }
 
-/// Certificates of single components name the machine that is gone.
+/// Whether the file is a component's certificate or key. These name the lost machine, so `init` recreates them.
 fn is_made_anew(path: &Path, certificates: &Path) -> bool {
     let Ok(name) = path.strip_prefix(certificates) else { return false };
     let mut single = CERTIFICATES.iter().filter(|spec| spec.authority.is_some());
     single.any(|spec| ["crt", "key"].iter().any(|end| name == Path::new(spec.base_name).with_extension(end)))
 }
 
-/// Volumes whose Pods don't start without them.
+/// Returns the missing host paths of volumes without which a Pod would not start.
 fn missing(
     host: &dyn Observe,
     cluster: &ClusterConfiguration,

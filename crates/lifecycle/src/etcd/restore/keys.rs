@@ -1,4 +1,4 @@
-//! Whether the API server can read what a snapshot has encrypted. This is known before anything stops.
+//! Checks that the API server can decrypt a snapshot's values, before anything is stopped.
 
 use cluster::etcd::snapshot::{Protections, Source};
 use host::Secret;
@@ -9,7 +9,7 @@ use super::{KeptKeys, RestoreError};
 use crate::encryption::restore::{self, Loan};
 use crate::etcd::snapshot::{Kept, SealError, sealed};
 
-/// On a machine without a control plane, only the saved files have keys.
+/// Checks the saved keys, which are the only ones on a machine without a control plane.
 pub(super) async fn check_saved(
     context: Context<'_>,
     source: &Source<'_>,
@@ -22,13 +22,13 @@ pub(super) async fn check_saved(
         Err(e) => Err(e.into()),
     };
     if checked.is_err() {
-        // The hash has not been compared yet, and a damaged snapshot can seem to need any key.
+        // The hash has not been verified yet, and a damaged snapshot can appear to need any key.
         cluster::etcd::snapshot::verify(source).await?;
     }
     checked
 }
 
-/// On a control-plane node, the saved files matter only if the node lacks a key.
+/// Checks the keys of a control-plane node. The saved files matter only if the node lacks a key.
 pub(super) async fn check_node(
     context: Context<'_>,
     api_server: &Manifest,

@@ -1,7 +1,7 @@
-//! A snapshot becomes a cluster again: on a node that has one, or on a fresh machine.
+//! Restores a cluster from a snapshot, on an existing node or on a fresh machine.
 //!
-//! Everything is checked before anything stops, and former data are moved aside, never removed. The work is done by etcd's own
-//! `etcdutl`: [`super::utility`].
+//! All checks run before anything is stopped, and the previous data is moved aside, never deleted. etcd's own `etcdutl`
+//! does the work: see [`super::utility`].
 
 mod belongs;
 pub(crate) mod error;
@@ -33,30 +33,31 @@ pub use error::RestoreError;
 pub use fresh::{KeptKeys, Next};
 pub(crate) use rebuild::{ControlPlane, Making, rebuild};
 
-/// How long a majority may take to show before it counts as lost.
+/// How long to look for a quorum before it counts as lost.
 pub(super) const QUORUM_LIMIT: Duration = Duration::from_secs(15);
 
-/// What is wanted.
+/// The options of `etcd restore`.
 pub struct RestoreRequest<'a> {
     pub snapshot: PathBuf,
-    /// Certificates and keys that were kept with it, for a machine without a control plane. Their key also decrypts the snapshot.
+    /// The certificates and keys saved with the snapshot, for a machine without a control plane. Their key also
+    /// decrypts the snapshot.
     pub keys: Option<KeptKeys>,
-    /// Restore it although the cluster works, or its authority is another one.
+    /// Restore even if the cluster has quorum or a different CA.
     pub force: bool,
     pub is_confirmed: bool,
     pub answers: &'a mut dyn BufRead,
 }
 
-/// What was restored.
+/// The result of `etcd restore`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restored {
     /// The newest revision of the snapshot.
     pub revision: u64,
-    /// Where the former data are.
+    /// The directory to which the previous data was moved.
     pub former: Option<PathBuf>,
-    /// Where others reach the member.
+    /// The client URL of the restored member.
     pub client_url: String,
-    /// How the control plane is made, if there is none yet.
+    /// How to create the control plane, if the machine has none yet.
     pub next: Option<Next>,
 }
 
@@ -78,7 +79,7 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
     let others = others(context, &site, &snapshot.contents.client_urls);
     let look = async || look(context, &site, others.as_ref()).await;
     if !request.force {
-        // A host of an external etcd does not know whose it is.
+        // An external etcd host has no cluster CA to compare with.
         if let Some(api_server) = &api_server {
             let authority = Path::new(api_server.argument("client-ca-file").unwrap_or_default());
             let mut content = context.host.read(authority)?.unwrap_or_default();
@@ -87,7 +88,7 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
                 .extend(context.host.read(&authority.with_file_name(FORMER_ROOTS_FILE))?.unwrap_or_default());
             belongs::same_cluster(&snapshot.contents, authority, &content)?;
         }
-        // A cluster that does not answer has nothing to lose but its former data, which stay.
+        // An unreachable cluster loses nothing, because its previous data is kept.
         let working = find_quorum(&look, QUORUM_LIMIT).await;
         working.map_or(Ok(()), |status| refuse_quorum(&status, &site.name))?;
     }
@@ -103,7 +104,7 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
     let question = Question { word: Some("restore"), ..Question::new(&consequence) };
     confirm(context, &question, request.is_confirmed, request.answers)?;
     let _lock = lock::host_wide(context, "etcd restore")?;
-    // Members that were away may be back.
+    // Check again, because unreachable members may have come back.
     let still_lost = async || match look_again(&look).await {
         Some(status) if !request.force => refuse_quorum(&status, &site.name),
         _ => Ok(()),
@@ -124,14 +125,16 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
     Ok(Restored { revision, former, client_url: site.client_url, next: None })
 }
 
-/// The way to the other members that a snapshot lists. They may go on where this node's member is silent, and its API server too.
+/// Returns a client for the other members in the snapshot. They may still work while this node's member and API server
+/// are down.
 fn others(context: Context<'_>, site: &EtcdMemberHost, listed: &[String]) -> Option<Client> {
     let others: Vec<String> = listed.iter().filter(|url| **url != site.client_url).cloned().collect();
     let client = access::client(context.host).ok()?;
     (!others.is_empty()).then(|| client.at(&others))
 }
 
-/// The cluster as this node knows it or, if others go on without that, as they do.
+/// Returns the cluster's status as this node sees it. If that shows no quorum, asks the other members, which may be
+/// working without this node.
 async fn look(
     context: Context<'_>,
     site: &EtcdMemberHost,
@@ -146,7 +149,8 @@ async fn look(
     }
 }
 
-/// Other members would go on without the one with this name, and with what they have.
+/// Refuses if the cluster has quorum and voting members other than `own`, because those would continue with their own
+/// data.
 fn refuse_quorum(status: &ClusterStatus, own: &str) -> Result<(), RestoreError> {
     let has_others = status.members.iter().any(|it| !it.member.is_learner && it.member.name != own);
     if has_others && status.has_quorum() {
@@ -167,7 +171,7 @@ mod tests {
         assert!(!refused(vec![answering(1, &[1])]));
         assert!(!refused(vec![silent(1), silent(2), silent(3)]));
         assert!(refused(vec![silent(1), answering(2, &[1, 2, 3]), silent(3)]));
-        // It was made anew from another member.
+        // The cluster was recreated from another member.
         assert!(refused(vec![answering(2, &[2])]));
     }
 }

@@ -1,4 +1,4 @@
-//! A cluster of one member, made from a snapshot.
+//! Builds a single-member etcd cluster from a snapshot.
 
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
@@ -22,21 +22,23 @@ use super::RestoreError;
 use crate::etcd::snapshot::encrypted::write_plain;
 use crate::etcd::utility::{self, Utility};
 
-/// How long it may take: it copies the snapshot, and reads it several times.
-const LIMIT: Duration = Duration::from_secs(1800);
-/// Clients remember revisions, and would wait for ever for what comes after them if the cluster had begun anew below. So it
-/// goes on far above, and forgets everything before: they read all of it again.
+/// The timeout for `etcdutl`, which copies the snapshot and reads it several times.
+const ETCDUTL_TIMEOUT: Duration = Duration::from_secs(1800);
+/// Clients remember revisions, and would wait forever if the cluster restarted at a lower one. So the revision jumps
+/// far ahead and all earlier ones are marked as compacted, which makes clients list everything again.
 const BUMP: &str = "--bump-revision=1000000000";
 
-/// The plain copy of an encrypted snapshot, beside the new data. `etcdutl` reads nothing else.
+/// The decrypted copy of an encrypted snapshot, next to the new data. `etcdutl` reads only unencrypted files.
 const COPY: &str = "snapshot.db";
 
-/// New data in the making.
+/// The future that builds the new data directory.
 pub(crate) type Making<'a> = Pin<Box<dyn Future<Output = Result<(), RestoreError>> + 'a>>;
 
-/// Makes this node's member anew, as the only one, and returns where its former data are. Until the new data are complete the
-/// control plane goes on; whatever fails afterwards, the former data are whole. `made` sees to it that they are made. `still_lost` has
-/// the last word, once this node's member can take no part in anything any more: nothing takes its place unless it passes.
+/// Recreates this node's member as the only one, and returns where its previous data was moved.
+///
+/// The control plane keeps running until the new data is complete, and the previous data survives any later failure.
+/// `made` must await the future that builds the new data. `still_lost` is the final check, run after this node's member
+/// has stopped. The data is replaced only if that check passes.
 pub(crate) async fn rebuild(
     context: Context<'_>,
     site: &EtcdMemberHost,
@@ -55,7 +57,7 @@ pub(crate) async fn rebuild(
     let placed = async {
         host.create_directories(&stage, 0o700)?;
         let plain = plain(host, snapshot, &stage).await?;
-        // It ends containers that it does not know. Those that it does know go on without it.
+        // Stop the kubelet, because it kills containers that it does not know. Its own containers keep running.
         kubelet(context, ServiceAction::Stop)?;
         context.tell(Notice::from(EtcdNotice::Restoring(snapshot.path().into())).into());
         let making = make(host, &runtime, (site, &utility), &plain, &stage, context.clock.now());
@@ -65,7 +67,7 @@ pub(crate) async fn rebuild(
         place(context, site, &stage)
     };
     let placed = placed.await;
-    // Before etcd starts: it may need the space.
+    // Remove the staging directory before etcd starts, because etcd may need the space.
     let cleared = host.remove_tree(&stage, KeepTop::Remove);
     match (control_plane, placed) {
         (ControlPlane::Here, Ok(former)) => {
@@ -75,7 +77,7 @@ pub(crate) async fn rebuild(
             Ok(former)
         }
         (ControlPlane::Here, Err(e)) => {
-            // What went wrong first says more. Nobody waits for a control plane that may have been broken before.
+            // Report the original error. Do not wait for the control plane, which may have been broken before.
             let _ = kubelet(context, ServiceAction::Start);
             Err(e)
         }
@@ -83,7 +85,8 @@ pub(crate) async fn rebuild(
     }
 }
 
-/// The snapshot as `etcdutl` reads it: the file itself, or a copy in a directory that is root's alone, and goes whatever happens.
+/// Returns a file that `etcdutl` can read: the snapshot itself, or a decrypted copy in `stage`. Only root can read that
+/// directory, and it is always removed.
 async fn plain(host: &dyn Host, snapshot: &Source<'_>, stage: &Path) -> Result<PathBuf, RestoreError> {
     if !snapshot.is_encrypted() {
         return Ok(snapshot.path().into());
@@ -96,9 +99,9 @@ async fn plain(host: &dyn Host, snapshot: &Source<'_>, stage: &Path) -> Result<P
 /// Whether there is a control plane on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ControlPlane {
-    /// It is stopped, and started again.
+    /// The control plane is stopped and started again.
     Here,
-    /// `init` is going to make it.
+    /// `init` will create the control plane.
     Planned,
 }
 
@@ -119,16 +122,16 @@ async fn make(
         format!("--name={name}"),
         format!("--initial-cluster={name}={peer_url}"),
         format!("--initial-advertise-peer-urls={peer_url}"),
-        // Makes another cluster of it, so that former members are not taken for new ones.
+        // A new token gives the cluster a new ID, so that former members cannot join by accident.
         format!("--initial-cluster-token=kubewright-{}", now.as_millisecond()),
-        // Whoever calls this has compared the hash, or does so now.
+        // The caller has verified the hash, or is doing so concurrently.
         "--skip-hash-check".to_owned(),
         BUMP.to_owned(),
         "--mark-compacted".to_owned(),
     ];
     let program = utility.run(&arguments, vec![snapshot.into()], vec![stage.into()]);
     let workbench = runtime.workbench("kubewright-etcd-restore", stage, site.cgroup_driver).await?;
-    let ended = workbench.run(&program, LIMIT).await;
+    let ended = workbench.run(&program, ETCDUTL_TIMEOUT).await;
     let removed = workbench.remove().await;
     let ended = ended?;
     removed?;
@@ -155,7 +158,7 @@ fn place(context: Context<'_>, site: &EtcdMemberHost, stage: &Path) -> Result<Op
     Ok(former)
 }
 
-/// The last that a program said; the runtime puts time, stream and a mark before each line.
+/// Returns the last line of a container log, without the runtime's prefix of time, stream and tag.
 fn last_line(host: &dyn Host, log: &Path) -> Result<String, HostError> {
     let text = host.read(log)?.unwrap_or_default();
     let text = String::from_utf8_lossy(&text);

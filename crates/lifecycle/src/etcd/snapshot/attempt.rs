@@ -1,4 +1,4 @@
-//! From whom a snapshot is taken, and when: after a boot etcd is not there for a minute or two.
+//! Chooses the member to take a snapshot from, and retries, because etcd is down for a minute or two after a boot.
 
 use std::path::Path;
 use std::time::Duration;
@@ -17,9 +17,9 @@ use tokio::time::{Instant, sleep};
 
 use super::SaveError;
 
-const PAUSE: Duration = Duration::from_secs(5);
+const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Takes a snapshot as soon as etcd gives one, if it does within a limit.
+/// Takes a snapshot, retrying etcd errors for up to `limit`.
 pub(super) async fn take_within(
     context: Context<'_>,
     limit: Duration,
@@ -38,7 +38,7 @@ pub(super) async fn take_within(
             context.tell(Notice::from(EtcdNotice::WaitingForSnapshot { reason, limit }).into());
             is_told = true;
         }
-        sleep(PAUSE.min(deadline.saturating_duration_since(Instant::now()))).await;
+        sleep(SNAPSHOT_RETRY_INTERVAL.min(deadline.saturating_duration_since(Instant::now()))).await;
     }
 }
 
@@ -52,7 +52,7 @@ async fn attempt(
     Ok(take(context.host, &client, file, key, site.as_ref().map(|site| site.directory.as_path())).await?)
 }
 
-/// Whether it may pass: a full disk does not.
+/// Whether the error comes from etcd and may be temporary. A full disk is not retried.
 fn is_of_etcd(failure: &SaveError) -> bool {
     matches!(
         failure,
@@ -62,7 +62,7 @@ fn is_of_etcd(failure: &SaveError) -> bool {
     )
 }
 
-/// The first member that follows a leader, or else the first that answers: it may lack what the others have.
+/// Returns the first member that has a leader, or else the first that responds, whose data may be behind the others'.
 async fn source(context: Context<'_>, client: &Client) -> Result<Client, EtcdError> {
     let mut silent = EtcdError::NoEndpoint;
     let mut alone = None;

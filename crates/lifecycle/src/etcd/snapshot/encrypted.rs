@@ -1,6 +1,8 @@
-//! Encrypted snapshots: reading them, and plain copies for etcd's own tools. `pki::StreamSealer` describes the format.
+//! Reads encrypted snapshots, and writes decrypted copies for etcd's own tools. `pki::StreamSealer` describes the
+//! format.
 //!
-//! A file says itself whether it is encrypted. Its name doesn't, so that a schedule can change without two kinds of files.
+//! Encryption is detected from the content, not the name, so that a schedule can change without two kinds of file
+//! names.
 
 use std::path::Path;
 
@@ -19,13 +21,11 @@ use super::sealed::read_key;
 pub enum ReadError {
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
-    /// The key cannot be read.
     #[error(transparent)]
     Key(#[from] SealError),
-    /// The host cannot be observed, or the copy not be written.
+    /// The host cannot be inspected, or the copy cannot be written.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// There is no room for a copy.
     #[error(transparent)]
     Space(#[from] SpaceError),
 }
@@ -41,16 +41,16 @@ impl Explain for ReadError {
     }
 }
 
-/// A plain copy.
+/// A decrypted copy of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decrypted {
-    /// Bytes.
+    /// The size in bytes.
     pub size: u64,
-    /// The SHA-256 that it ends with, in hexadecimal digits.
+    /// The trailing SHA-256, in hexadecimal.
     pub hash: String,
 }
 
-/// Writes a plain copy of a snapshot. One that is plain already is copied, so that scripts need not tell them apart.
+/// Writes a decrypted copy of a snapshot. An unencrypted snapshot is just copied, so that scripts can treat both alike.
 pub async fn decrypt(
     context: Context<'_>,
     snapshot: &Path,
@@ -66,7 +66,7 @@ pub async fn decrypt(
     Ok(Decrypted { size: source.size(), hash })
 }
 
-/// The snapshot in a file. The key is read only if it is encrypted: a plain one never needed it.
+/// Opens a snapshot file. The key file is read only if the snapshot is encrypted.
 pub(crate) fn source<'a, E: From<SnapshotError> + From<SealError>>(
     host: &'a dyn Observe,
     snapshot: &Path,
@@ -75,7 +75,8 @@ pub(crate) fn source<'a, E: From<SnapshotError> + From<SealError>>(
     Source::open(host, snapshot, || Ok(key_file.map(|path| read_key(host, path)).transpose()?))
 }
 
-/// Writes what etcd has sent, for root alone, and returns the hash that it ends with. The file has its name only when it is whole.
+/// Writes the unencrypted snapshot with mode 0600, and returns its trailing hash. The file gets its name only when it
+/// is complete.
 pub(crate) async fn write_plain(
     host: &dyn Host,
     source: &Source<'_>,
@@ -103,7 +104,7 @@ mod tests {
 
     use super::*;
 
-    /// What a member sends, here of several parts: its database and the SHA-256.
+    /// Returns a snapshot as a member sends it, a database and its SHA-256, large enough for several chunks.
     fn sent() -> Vec<u8> {
         let database: Vec<u8> = (0..3 << 20_u32).map(|place| (place ^ place >> 9) as u8).collect();
         let hash = digest(&SHA256, &database);

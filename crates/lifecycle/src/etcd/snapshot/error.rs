@@ -1,4 +1,4 @@
-//! Why there is no snapshot.
+//! The errors of `etcd snapshot save`.
 
 use cluster::etcd::EtcdError;
 use host::{Code, Explain, HostError};
@@ -8,20 +8,19 @@ use thiserror::Error;
 
 use super::SealError;
 
-/// Why there is no snapshot.
 #[derive(Debug, Error)]
 pub enum SaveError {
     #[error(transparent)]
     Access(#[from] EtcdAccessError),
     #[error(transparent)]
     Etcd(#[from] EtcdError),
-    /// It cannot be written.
+    /// The snapshot cannot be written.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// It did not arrive.
+    /// The snapshot could not be received.
     #[error(transparent)]
     Take(#[from] TakeError),
-    /// Certificates and keys cannot be sealed.
+    /// The certificates and keys cannot be encrypted.
     #[error(transparent)]
     Seal(#[from] SealError),
     #[error(transparent)]

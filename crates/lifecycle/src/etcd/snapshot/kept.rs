@@ -1,4 +1,5 @@
-//! Files of a control-plane node that no other machine can make: its certificates and keys, and what its components read besides.
+//! Collects the files of a control-plane node that cannot be recreated elsewhere: certificates, keys, and other files
+//! that its components read.
 
 use std::path::{Path, PathBuf};
 
@@ -15,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::SealError;
 
-/// What components see of their host and is not kept: every machine has its own, or `init` makes it.
+/// Mounted host paths that are not saved, because every machine has its own or `init` creates them.
 const OF_MACHINES: [&str; 18] = [
     "/dev",
     "/etc/hosts",
@@ -36,37 +37,36 @@ const OF_MACHINES: [&str; 18] = [
     SUPER_ADMIN_KUBECONFIG,
     TEMP_DIR,
 ];
-/// So many bytes of one volume are kept. Configuration has some kilobytes; what is larger is something else.
+/// The size limit for a saved volume. Configuration takes a few kilobytes, so a larger volume holds something else.
 const VOLUME_LIMIT: u64 = 4 << 20;
-/// What a file takes at least.
+/// The minimum size counted for each file.
 const BLOCK: u64 = 4096;
-/// What the system says of every link.
+/// The mode that Linux reports for every symlink.
 const MODE_OF_LINKS: u32 = 0o777;
 
-/// A file that was kept.
+/// A file that is saved with a snapshot.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Kept {
-    /// Where it was.
+    /// The original path.
     pub path: PathBuf,
-    /// Its permission bits. Earlier backups have those of the link where a file stood behind one.
+    /// The permission bits. For a file behind a symlink, backups of earlier releases have the symlink's mode.
     mode: u32,
     content: String,
 }
 
 impl Kept {
-    fn read(host: &dyn Observe, found: Found) -> Result<Self, SealError> {
-        let Found { path, file, mode } = found;
+    fn read(host: &dyn Observe, found: FoundFile) -> Result<Self, SealError> {
+        let FoundFile { path, file, mode } = found;
         let content = host.read(&file)?.ok_or_else(|| SealError::Missing { path: path.clone() })?;
         Ok(Self { path, mode, content: STANDARD.encode(Secret::new(content).expose()) })
     }
 
-    /// What is in it.
     pub fn content(&self) -> Secret<Vec<u8>> {
-        // It was written by this program, and its seal is whole.
+        // Decoding cannot fail: Kubewright wrote the content, and decryption has authenticated it.
         Secret::new(STANDARD.decode(&self.content).unwrap_or_default())
     }
 
-    /// Its permission bits when it comes back: nobody else may write it, nor read a key.
+    /// Returns the mode to restore. Other users can never write the file, or read a key.
     pub fn mode(&self) -> u32 {
         let extension = self.path.extension().unwrap_or_default();
         let widest = if extension == "key" || self.has_private_key() {
@@ -93,14 +93,15 @@ impl Drop for Kept {
     }
 }
 
-/// Everything in a file or directory.
+/// Reads a file, or all files below a directory.
 pub(super) fn all(host: &dyn Observe, path: &Path) -> Result<Vec<Kept>, SealError> {
-    let mut search = Search::of(host, u64::MAX, Wanted::Everything);
+    let mut search = Search::of(host, u64::MAX, SearchScope::Everything);
     search.look(path, path)?;
     search.found.into_iter().map(|found| Kept::read(host, found)).collect()
 }
 
-/// What volumes show to the components of the control plane beside their certificates, and which of them are too large to be kept.
+/// Returns the files in the control plane's volumes, other than certificates, and the volumes that are too large to
+/// save.
 pub(super) fn volumes(
     host: &dyn Observe,
     certificates: &Path,
@@ -112,7 +113,7 @@ pub(super) fn volumes(
             if path.starts_with(certificates) {
                 continue;
             }
-            let mut search = Search::of(host, VOLUME_LIMIT, Wanted::NotOfMachines);
+            let mut search = Search::of(host, VOLUME_LIMIT, SearchScope::NotOfMachines);
             search.look(path, path)?;
             if search.left == 0 {
                 large.push(path.to_owned());
@@ -131,16 +132,16 @@ fn is_of_machines(path: &Path, file: &Path) -> bool {
     known.any(|known| path.starts_with(known) || file.starts_with(known))
 }
 
-/// A file, where it is if links lead to it, and its permission bits there.
-struct Found {
+/// A file's path, its target after resolving symlinks, and the target's mode.
+struct FoundFile {
     path: PathBuf,
     file: PathBuf,
     mode: u32,
 }
 
-/// What is looked for.
+/// Which files a search collects.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Wanted {
+enum SearchScope {
     Everything,
     /// All but [`OF_MACHINES`].
     NotOfMachines,
@@ -148,16 +149,16 @@ enum Wanted {
 
 struct Search<'a> {
     host: &'a dyn Observe,
-    wanted: Wanted,
-    /// Bytes that may still be found; 0: there is more.
+    wanted: SearchScope,
+    /// The remaining byte budget; 0 if the limit was reached.
     left: u64,
-    /// The directories that it is in: a link may lead back to one of them.
+    /// The directories being visited, to detect symlink loops.
     within: Vec<PathBuf>,
-    found: Vec<Found>,
+    found: Vec<FoundFile>,
 }
 
 impl<'a> Search<'a> {
-    fn of(host: &'a dyn Observe, limit: u64, wanted: Wanted) -> Self {
+    fn of(host: &'a dyn Observe, limit: u64, wanted: SearchScope) -> Self {
         Self { host, wanted, left: limit, within: Vec::new(), found: Vec::new() }
     }
 
@@ -167,10 +168,10 @@ impl<'a> Search<'a> {
         }
         let missing = || SealError::Missing { path: path.into() };
         let file = match (self.host.canonical(file)?, self.wanted) {
-            (None, Wanted::Everything) => return Err(missing()),
-            // The control plane runs without what a link fails to lead to.
-            (None, Wanted::NotOfMachines) => return Ok(()),
-            (Some(file), Wanted::NotOfMachines) if is_of_machines(path, &file) => return Ok(()),
+            (None, SearchScope::Everything) => return Err(missing()),
+            // Skip a dangling symlink: the control plane already runs without its target.
+            (None, SearchScope::NotOfMachines) => return Ok(()),
+            (Some(file), SearchScope::NotOfMachines) if is_of_machines(path, &file) => return Ok(()),
             (Some(file), _) => file,
         };
         let info = self.host.info(&file)?.ok_or_else(missing)?;
@@ -184,9 +185,9 @@ impl<'a> Search<'a> {
             }
             FileKind::File => {
                 self.left = self.left.saturating_sub(info.size.max(BLOCK));
-                self.found.push(Found { path: path.into(), file, mode: info.mode });
+                self.found.push(FoundFile { path: path.into(), file, mode: info.mode });
             }
-            // Sockets, and what leads back.
+            // Skip sockets and symlink loops.
             _ => {}
         }
         Ok(())

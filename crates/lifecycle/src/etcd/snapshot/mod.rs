@@ -1,4 +1,4 @@
-//! Snapshots of etcd: taken, kept for a while, and taken again and again.
+//! Saves etcd snapshots, prunes old ones, and schedules them.
 
 mod attempt;
 pub(crate) mod encrypted;
@@ -27,39 +27,38 @@ pub use error::SaveError;
 pub(crate) use kept::Kept;
 pub use sealed::{SealError, sealed_path};
 
-/// What is wanted.
+/// The options of `etcd snapshot save`.
 #[derive(Clone, Debug)]
 pub struct SaveRequest {
-    /// Where the snapshot goes.
     pub place: Place,
-    /// What is encrypted, and the key. `None`: the snapshot is plain, and nothing is saved beside it.
+    /// What to encrypt, and the key. With `None`, the snapshot is unencrypted and nothing is saved next to it.
     pub encryption: Option<(Encrypted, KeySource)>,
-    /// How long etcd may take until it gives one.
+    /// How long to wait for etcd to deliver a snapshot.
     pub patience: Duration,
 }
 
 /// Where a snapshot goes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Place {
-    /// This file.
     File(PathBuf),
-    /// A file of this directory, named after the time.
+    /// A file in this directory, named after the current time.
     Directory {
-        /// The directory, made if it is not there.
+        /// The directory, which is created if needed.
         path: PathBuf,
-        /// So many are kept, the newest.
+        /// The number of newest snapshots to keep.
         keep: usize,
     },
 }
 
-/// What is encrypted of a backup.
+/// The parts of a backup that are encrypted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encrypted {
-    /// Certificates and keys of the cluster, which are saved beside a plain snapshot: without them nobody can use it on other machines.
+    /// The cluster's certificates and keys, saved next to an unencrypted snapshot. They are needed to restore it on
+    /// other machines.
     Pki,
     /// The snapshot. Certificates and keys are not saved.
     Snapshot,
-    /// The snapshot, and certificates and keys beside it.
+    /// The snapshot, and the certificates and keys next to it.
     All,
 }
 
@@ -76,9 +75,9 @@ impl Encrypted {
 /// The key that encrypts a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeySource {
-    /// A new one, which is shown once.
+    /// A new key, which is printed once.
     New,
-    /// The one in this file.
+    /// The key in this file.
     File(PathBuf),
 }
 
@@ -86,22 +85,21 @@ pub enum KeySource {
 #[derive(Clone, Debug)]
 pub struct Saved {
     pub file: PathBuf,
-    /// Bytes.
+    /// The size in bytes.
     pub size: u64,
-    /// The SHA-256 that it ends with, in hexadecimal digits.
+    /// The trailing SHA-256, in hexadecimal.
     pub hash: String,
     pub took: Duration,
-    /// The certificates and keys beside it.
+    /// The file with the encrypted certificates and keys.
     pub sealed: Option<PathBuf>,
-    /// What is encrypted.
     pub encrypted: Option<Encrypted>,
-    /// The key that decrypts it, if it is new.
+    /// The decryption key, if it was newly generated.
     pub key: Option<CertificateKey>,
-    /// Older ones that were removed.
+    /// The older snapshots that were removed.
     pub removed: Vec<PathBuf>,
 }
 
-/// Takes a snapshot. A run that is killed, or fails, leaves no file under its name.
+/// Takes a snapshot. A failed or interrupted run leaves no file under the final name.
 pub async fn save(context: Context<'_>, request: &SaveRequest) -> Result<Saved, SaveError> {
     let begin = Instant::now();
     let host = context.host;
@@ -113,7 +111,7 @@ pub async fn save(context: Context<'_>, request: &SaveRequest) -> Result<Saved, 
             path.join(retention::name(context.clock.now()))
         }
     };
-    // What can fail without etcd does so first.
+    // Do the steps that can fail without etcd first.
     let encrypted = request.encryption.as_ref().map(|(encrypted, _)| *encrypted);
     let key = match &request.encryption {
         None => None,
@@ -137,14 +135,14 @@ pub async fn save(context: Context<'_>, request: &SaveRequest) -> Result<Saved, 
         }
     }
     let taken = taken?;
-    // Better known now than in a disaster.
+    // Warn now if `etcdutl` is missing, rather than during a disaster.
     if let Some(shortage) = utility::shortage(host).await {
         context.tell(Warning::new(shortage).into());
     }
     let sealed = keys.map(|keys| {
         let path = sealed_path(&file);
         let written = host.write_file(&FileSpec::new(&path, 0o600, &keys.content));
-        // A snapshot without its keys must not drive out one that has them, nor fill the disk.
+        // A snapshot without its keys must not displace one that has them, or fill the disk.
         if written.is_err() && host.info(&path)?.is_none() {
             host.remove_file(&file)?;
         }
@@ -152,7 +150,7 @@ pub async fn save(context: Context<'_>, request: &SaveRequest) -> Result<Saved, 
     });
     let sealed = sealed.transpose()?;
     if let Place::Directory { path, keep } = &request.place {
-        // The snapshot is complete, whatever becomes of older ones.
+        // The snapshot is complete, so a failure to prune is only a warning.
         match retention::prune(host, path, *keep, &file) {
             Ok(pruned) => removed.extend(pruned),
             Err(e) => {
@@ -181,7 +179,7 @@ pub struct Verified {
     pub is_encrypted: bool,
 }
 
-/// Compares a snapshot with the hash that it ends with, and reads it.
+/// Verifies a snapshot's trailing hash, and reads its contents.
 pub async fn verify(
     context: Context<'_>,
     file: &Path,

@@ -1,4 +1,4 @@
-//! Snapshots that are taken again and again: their names, and how long they stay.
+//! The names and the retention of snapshots in a directory.
 
 use std::path::{Path, PathBuf};
 
@@ -11,7 +11,7 @@ use super::sealed_path;
 
 const BEGIN: &str = "etcd-";
 const END: &str = ".db";
-/// Sorts by time.
+/// With this format, names sort by time.
 const TIME: &str = "%Y%m%dT%H%M%SZ";
 
 /// The name of a snapshot that is taken now.
@@ -19,22 +19,22 @@ pub(super) fn name(now: Timestamp) -> String {
     format!("{BEGIN}{}{END}", now.strftime(TIME))
 }
 
-/// Removes what killed runs have left, which may be as large as a snapshot.
+/// Removes the temporary files of interrupted runs, which may be as large as a snapshot.
 pub(super) fn clean(host: &dyn Host, directory: &Path) -> Result<(), HostError> {
     let names = host.list(directory)?.unwrap_or_default();
     for name in names.iter().filter(|name| is_temporary(name)) {
         let name = name.to_string_lossy();
         let finished = name.trim_start_matches('.').split_once(".kubewright-").map(|(finished, _)| finished);
         if let Some(finished) = finished.filter(|finished| is_ours(finished)) {
-            // Whoever removes a file removes also what dead writers have left of it.
+            // `remove_file` also removes the temporary files that dead writers left for that path.
             host.remove_file(&directory.join(finished))?;
         }
     }
     Ok(())
 }
 
-/// Removes all but the newest, with what stands beside them. The one that was just taken stays, whatever others are called, and so do files of
-/// others.
+/// Removes all but the newest `keep` snapshots, with their key files. The snapshot just taken and unrelated files
+/// always stay.
 pub(super) fn prune(
     host: &dyn Host,
     directory: &Path,
@@ -48,10 +48,11 @@ pub(super) fn prune(
     remove(host, removed)
 }
 
-/// Removes, for a snapshot that finds no room, those that go after it anyway, as many as it takes. A disk with room for as many as are kept, and
-/// no more, would never take a new one.
+/// Frees `missing` bytes for a new snapshot by removing old ones that would be pruned afterwards anyway. Otherwise a
+/// disk with room for exactly `keep` snapshots could never take a new one.
 ///
-/// Nothing goes in vain, and one always stays: until the new one is whole it is all that there is.
+/// Removes nothing if that would not free enough. One snapshot always stays, because it is the only backup until the
+/// new one is complete.
 pub(super) fn make_room(
     host: &dyn Host,
     directory: &Path,
@@ -75,7 +76,7 @@ pub(super) fn make_room(
     if room < missing { Ok(Vec::new()) } else { remove(host, chosen) }
 }
 
-/// Returns what is gone. One that somebody protects keeps no other one there.
+/// Removes snapshots and returns the removed paths. A file that cannot be removed does not stop the others.
 fn remove(host: &dyn Host, snapshots: Vec<PathBuf>) -> Result<Vec<PathBuf>, HostError> {
     let (mut removed, mut failure) = (Vec::new(), None);
     for path in snapshots {
@@ -87,10 +88,10 @@ fn remove(host: &dyn Host, snapshots: Vec<PathBuf>) -> Result<Vec<PathBuf>, Host
     failure.filter(|_| removed.is_empty()).map_or(Ok(removed), Err)
 }
 
-/// The names of snapshots that go once this one is taken, the first to go first; `names` are sorted.
+/// Returns the snapshots to prune once `taken` exists, oldest first. `names` must be sorted.
 ///
-/// What is named after a later moment was taken while the clock was ahead. Nobody knows when, so it counts as older than all others: it must
-/// not drive out what is taken since.
+/// A name with a later time than `taken` comes from a clock that was ahead. Its real age is unknown, so it counts as
+/// the oldest and cannot displace newer snapshots.
 fn outdated<'a>(names: &[&'a str], keep: usize, taken: &str) -> Vec<&'a str> {
     let others = names.iter().copied().filter(|name| is_ours(name) && *name != taken);
     let (ahead, earlier): (Vec<&str>, Vec<&str>) = others.partition(|name| *name > taken);
@@ -165,7 +166,7 @@ mod tests {
             ("etcd-20261217T184500Z.db", "etcd-20261218T004500Z.db", "etcd-20991231T000000Z.db");
         assert_eq!(outdated(&[new, ahead], 1, new), [ahead]);
         assert_eq!(outdated(&[old, new, ahead], 2, new), [ahead]);
-        // A machine without a battery begins in 1970.
+        // A machine without a clock battery starts in 1970.
         let behind = "etcd-19700101T000100Z.db";
         assert_eq!(outdated(&[behind, old, new], 2, behind), [old]);
         assert_eq!(outdated(&[behind, old, new], 2, new), [behind]);
@@ -192,7 +193,7 @@ mod tests {
         check(3, 3, 101, &[]);
         check(3, 2, 101, &names[..2]);
         check(3, 28, 1, &[]);
-        // The only one stays until there is another.
+        // The only snapshot stays until there is another.
         check(1, 1, 1, &[]);
         check(2, 1, 1, &names[..1]);
     }

@@ -1,4 +1,4 @@
-//! Snapshots taken again and again by a timer of systemd.
+//! Takes snapshots regularly with a systemd timer.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -13,23 +13,23 @@ use kubeadm::actions::unit::timer::{Timer, end as end_timer};
 use super::{Encrypted, retention};
 
 const NAME: &str = "kubewright-etcd-snapshot";
-/// How long etcd may take until it gives a snapshot. The first one is due half a minute after a boot, when it is not there yet; and a run
-/// that failed counts, so that the next would come a whole interval later.
-const PATIENCE: &str = "15m";
+/// How long a scheduled run waits for etcd. The first run is due 30 s after a boot, before etcd is up. A failed run
+/// still counts for the timer, so the next would come a whole interval later.
+const ETCD_WAIT_TIMEOUT: &str = "15m";
 
 /// When snapshots are taken, and where they go.
 #[derive(Clone, Debug)]
 pub struct Schedule {
-    /// The time between two.
+    /// The interval between two snapshots.
     pub every: Duration,
-    /// So many are kept, the newest.
+    /// The number of newest snapshots to keep.
     pub keep: usize,
     pub directory: PathBuf,
-    /// What is encrypted, and the file with the key. `None`: snapshots are plain, and nothing is saved beside them.
+    /// What to encrypt, and the key file. With `None`, snapshots are unencrypted and nothing is saved next to them.
     pub encryption: Option<(Encrypted, PathBuf)>,
 }
 
-/// Lets systemd take snapshots; the first within a minute, so that it shows whether they can be taken.
+/// Installs the timer. The first snapshot is taken within a minute, which shows whether the schedule works.
 pub fn begin(context: Context<'_>, schedule: &Schedule) -> Result<(), HostError> {
     let timer = Timer {
         name: NAME,
@@ -43,20 +43,20 @@ pub fn begin(context: Context<'_>, schedule: &Schedule) -> Result<(), HostError>
     timer.begin(context.host)
 }
 
-/// Lets it take none any more; reports whether it did. Snapshots stay.
+/// Removes the timer, and returns whether there was one. Existing snapshots are kept.
 pub fn end(context: Context<'_>) -> Result<bool, HostError> {
     end_timer(context.host, NAME)
 }
 
-/// What was saved by a schedule.
+/// The snapshots that a schedule has saved.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Backups {
     pub directory: PathBuf,
-    /// When the newest snapshot was taken; `None`: there is none yet.
+    /// The time of the newest snapshot; `None` if there is none yet.
     pub newest: Option<Timestamp>,
 }
 
-/// Looks at what the schedule of this node has saved; `None`: it has none.
+/// Returns what this node's schedule has saved, or `None` if it has no schedule.
 pub fn observe(context: Context<'_>) -> Result<Option<Backups>, HostError> {
     let mut words = scheduled(context)?.into_iter().skip_while(|word| word != "--directory").skip(1);
     let Some(directory) = words.next().map(PathBuf::from) else { return Ok(None) };
@@ -81,7 +81,7 @@ fn words(schedule: &Schedule) -> Vec<OsString> {
     let Schedule { keep, directory, encryption, .. } = schedule;
     let mut words: Vec<OsString> = ["etcd", "snapshot", "save", "--directory"].map(Into::into).into();
     words.extend([directory.into(), "--keep".into(), keep.to_string().into()]);
-    words.extend(["--wait".into(), PATIENCE.into()]);
+    words.extend(["--wait".into(), ETCD_WAIT_TIMEOUT.into()]);
     if let Some((encrypted, key)) = encryption {
         words.extend(encrypted.has_snapshot().then(|| "--encrypt".into()));
         words.extend(encrypted.has_pki().then(|| "--with-pki".into()));

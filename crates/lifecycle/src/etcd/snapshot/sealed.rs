@@ -1,7 +1,7 @@
-//! Certificates and keys of a cluster, sealed beside a snapshot.
+//! The encrypted copy of a cluster's certificates and keys that is saved next to a snapshot.
 //!
-//! A snapshot alone is of no use on other machines: who has lost the authorities and the key of service accounts has lost the
-//! cluster, and who has lost the keys of an encryption at rest can read nothing. They are sealed as `upload-certs` seals them.
+//! A snapshot alone cannot be restored on other machines. The cluster needs its CAs and its service account key, and
+//! data encrypted at rest needs the encryption keys. The files are encrypted in the same way as `upload-certs` data.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -15,25 +15,20 @@ use thiserror::Error;
 
 use super::kept::{self, Kept};
 
-/// Why certificates and keys cannot be sealed, or opened.
+/// Why certificates and keys cannot be encrypted or decrypted.
 #[derive(Debug, Error)]
 pub enum SealError {
-    /// The host cannot be observed.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// There is no control plane whose keys could be kept.
     #[error("this host runs no API server as a static Pod, so it has no cluster keys to save")]
     NoControlPlane,
-    /// A file is missing.
     #[error("there is no file {path}")]
     Missing { path: PathBuf },
-    /// The key is none.
     #[error("{path} does not contain a valid key")]
     Key { path: PathBuf, source: CertificateKeyError },
-    /// They are sealed with another key, or damaged.
+    /// The file was encrypted with another key, or is damaged.
     #[error("{path} cannot be decrypted")]
     Sealed { path: PathBuf, source: pki::SealError },
-    /// The cryptographic library refused.
     #[error(transparent)]
     Failed(#[from] pki::SealError),
 }
@@ -65,7 +60,7 @@ impl Explain for SealError {
     }
 }
 
-/// Where certificates and keys stand beside a snapshot.
+/// Returns the path of the certificates and keys next to a snapshot.
 pub fn sealed_path(snapshot: &Path) -> PathBuf {
     let mut name = snapshot.as_os_str().to_owned();
     name.push(".pki");
@@ -80,15 +75,15 @@ pub(crate) fn read_key(host: &dyn Observe, path: &Path) -> Result<CertificateKey
     CertificateKey::from_hex(digits.trim()).map_err(|source| SealError::Key { path: path.into(), source })
 }
 
-/// What is sealed beside a snapshot.
+/// The encrypted certificates and keys for a snapshot.
 pub(crate) struct Sealed {
-    /// It.
     pub content: Vec<u8>,
-    /// What components of the control plane read, and is too large to be kept.
+    /// The volumes of control-plane components that were too large to save.
     pub left: Vec<PathBuf>,
 }
 
-/// Seals the certificates and keys of this node, what its API server encrypts with, and what else its components read.
+/// Encrypts this node's certificates and keys, its encryption configuration, and the other files that its components
+/// read.
 pub(crate) fn seal(host: &dyn Observe, key: &CertificateKey) -> Result<Sealed, SealError> {
     let api_server = Manifest::read(host, Component::KubeApiServer)?.ok_or(SealError::NoControlPlane)?;
     let authority = api_server.argument("client-ca-file").ok_or(SealError::NoControlPlane)?;
@@ -100,14 +95,14 @@ pub(crate) fn seal(host: &dyn Observe, key: &CertificateKey) -> Result<Sealed, S
     }
     let (volumes, left) = kept::volumes(host, certificates)?;
     kept.extend(volumes);
-    // Some are shown by several volumes.
+    // A file can be in several volumes.
     let mut paths = BTreeSet::new();
     kept.retain(|file| paths.insert(file.path.clone()));
     let plain = Secret::new(serde_json::to_vec(&kept).unwrap_or_default());
     Ok(Sealed { content: key.seal(plain.expose())?, left })
 }
 
-/// What was kept.
+/// Decrypts and returns the saved files.
 pub(crate) fn open(host: &dyn Observe, path: &Path, key: &CertificateKey) -> Result<Vec<Kept>, SealError> {
     let sealed = host.read(path)?.ok_or_else(|| SealError::Missing { path: path.into() })?;
     let unusable = |source| SealError::Sealed { path: path.into(), source };
@@ -123,7 +118,7 @@ mod tests {
 
     const FILE: &str = "/root/etcd.db.pki";
 
-    /// What opens of the files that this host seals.
+    /// Encrypts this host's files, then returns the decrypted files and the skipped volumes.
     fn reopened(machine: &mut FakeHost) -> (Vec<(String, Vec<u8>)>, Vec<PathBuf>) {
         let key = CertificateKey::generate().unwrap();
         let sealed = seal(machine, &key).unwrap();
@@ -135,7 +130,7 @@ mod tests {
 
     #[test]
     fn backups_of_earlier_releases_open() {
-        // Of commit d69dc36; the key was behind a link.
+        // Written by commit d69dc36, with the key behind a symlink.
         const EARLIER: &str = r#"[{"path":"/etc/kubernetes/pki/ca.key","mode":511,"content":"c2VjcmV0"}]"#;
         let key = CertificateKey::generate().unwrap();
         let mut machine = FakeHost::ready();
@@ -144,7 +139,7 @@ mod tests {
         let [file] = kept.as_slice() else { panic!("{}", kept.len()) };
         assert_eq!((file.path.as_path(), file.mode()), (Path::new("/etc/kubernetes/pki/ca.key"), 0o600));
         assert_eq!(file.content().expose(), b"secret");
-        // They read what is written today as well.
+        // Earlier releases can also read today's format.
         assert_eq!(serde_json::to_string(&kept).unwrap(), EARLIER);
     }
 

@@ -1,4 +1,4 @@
-//! Snapshots, sealed keys and schedules of version 1.
+//! Tests that snapshots, key files and schedules in format version 1 can still be read.
 
 use std::io::Read;
 
@@ -17,7 +17,7 @@ use super::*;
 const SERVICE: &str = "/etc/systemd/system/kubewright-etcd-snapshot.service";
 const TIMER: &str = "/etc/systemd/system/kubewright-etcd-snapshot.timer";
 
-/// What was kept beside the snapshot.
+/// Returns the files that were saved with the snapshot.
 fn kept() -> Vec<Kept> {
     let (key, backup) = (Path::new("/root/key"), Path::new("/root/etcd.db.pki"));
     let mut machine = FakeHost::ready();
