@@ -1,7 +1,8 @@
-//! Which servers are trusted: those that the reference trusts, too.
+//! TLS server verification that trusts the same servers as kubeadm.
 //!
-//! A library decides. It refuses some certificates for their form that Go's `crypto/x509` accepts, above all self-signed ones that say to be
-//! an authority, as `openssl req -x509` makes them. Only these are judged a second time, by [`pki`], which answers to Go.
+//! rustls decides first. It rejects some certificates for their form that Go's `crypto/x509` accepts, above all
+//! self-signed CA certificates as `openssl req -x509` creates them. Only these get a second chance with [`pki`], which
+//! follows Go.
 
 use std::error::Error;
 use std::io;
@@ -17,23 +18,23 @@ use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, OtherError, RootCertStore, SignatureScheme,
 };
 
-/// What speaks against a server's certificate.
+/// Why a server's certificate is not trusted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Distrust {
-    /// It is for other names.
+    /// The certificate is for other names.
     Name,
-    /// It is not valid now.
+    /// The certificate has expired or is not yet valid.
     Time,
-    /// Another authority has signed it.
+    /// An unknown CA signed the certificate.
     Issuer,
-    /// Its key is too short.
+    /// The key is too short.
     Key,
-    /// Anything else.
+    /// Any other problem.
     Form,
 }
 
 impl Distrust {
-    /// What helps. `authority` says how the one is trusted that has signed the server's certificate.
+    /// Returns the help text. `authority` is the advice on how to trust the CA that signed the server's certificate.
     pub(crate) fn help(self, authority: &str) -> String {
         match self {
             Self::Name => {
@@ -50,17 +51,17 @@ impl Distrust {
     }
 }
 
-/// The authorities that this host trusts, as DER.
+/// Returns the CAs that this host trusts, as DER.
 pub(crate) fn authorities_of_host() -> Vec<Vec<u8>> {
     rustls_native_certs::load_native_certs().certs.iter().map(|authority| authority.to_vec()).collect()
 }
 
-/// Lets a client trust these authorities, given as DER, as the reference would. Without any nobody is trusted.
+/// Makes a client trust these DER-encoded CAs as kubeadm would. With none, no server is trusted.
 pub(crate) fn trust(config: &mut ClientConfig, authorities: &[Vec<u8>]) {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(authorities.iter().map(|der| CertificateDer::from(der.as_slice())));
     let provider = Arc::new(aws_lc_rs::default_provider());
-    // One without authorities cannot be made; what the configuration has then trusts nobody.
+    // The verifier cannot be built without CAs. The configuration then keeps its own, which trusts no server.
     if let Ok(library) = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build() {
         let authorities = authorities.iter().filter_map(|der| Certificate::from_der(der).ok()).collect();
         config.dangerous().set_certificate_verifier(Arc::new(Verifier { library, authorities }));
@@ -74,7 +75,7 @@ struct Verifier {
 }
 
 impl Verifier {
-    /// Judges as Go does.
+    /// Verifies a certificate by Go's rules.
     fn judge(
         &self,
         shown: &CertificateDer<'_>,
@@ -94,7 +95,7 @@ impl Verifier {
                     let host = name.to_str();
                     return shown.check_host_name(&host).map_err(|e| OtherError(Arc::new(e)));
                 }
-                // What the others say of a certificate that is none of theirs says less.
+                // Keep a more specific error from the CA that did sign the certificate.
                 Err(VerifyError::UnknownAuthority { hint: None }) => {}
                 Err(e) => refusal = e,
             }
@@ -122,7 +123,7 @@ impl ServerCertVerifier for Verifier {
         match judged {
             Ok(()) if is_of_form(&refusal) => Ok(ServerCertVerified::assertion()),
             Ok(()) => Err(rustls::Error::InvalidCertificate(refusal)),
-            // It says more.
+            // Prefer the error by Go's rules, which is more specific.
             Err(reason) => Err(rustls::Error::InvalidCertificate(CertificateError::Other(reason))),
         }
     }
@@ -152,16 +153,16 @@ impl ServerCertVerifier for Verifier {
     }
 }
 
-/// A server proves that it has the key of its certificate, but the library knows no such short key.
+/// A server's key is shorter than rustls supports.
 ///
-/// DIFFERS: the reference connects to servers with RSA keys from 1024 bits on.
+/// DIFFERS: kubeadm connects to servers with RSA keys of 1024 bits or more.
 #[derive(Debug, thiserror::Error)]
 #[error("x509: the RSA key of the certificate has {bits} bits, but at least {SHORTEST_RSA} are needed")]
 struct ShortKey {
     bits: usize,
 }
 
-/// What is wrong with a server's signature if its key is too short, of which the library says only that the signature is bad.
+/// Returns a specific error if the server's key is too short. rustls only reports a bad signature.
 fn short_key(shown: &CertificateDer<'_>) -> Option<rustls::Error> {
     let bits = match Certificate::from_der(shown).ok()?.public_key().key_type() {
         KeyType::Rsa { bits } if *bits < SHORTEST_RSA => *bits,
@@ -171,7 +172,7 @@ fn short_key(shown: &CertificateDer<'_>) -> Option<rustls::Error> {
     Some(rustls::Error::InvalidCertificate(CertificateError::Other(reason)))
 }
 
-/// Whether the library objects to the form of a certificate or to the length of a key, and not to who has signed it, for whom and for when.
+/// Whether rustls objects to a certificate's form or key length, rather than to its issuer, names or validity period.
 fn is_of_form(refusal: &CertificateError) -> bool {
     use CertificateError as E;
     matches!(
@@ -183,12 +184,12 @@ fn is_of_form(refusal: &CertificateError) -> bool {
     )
 }
 
-/// Why the server's certificate is not trusted, if that is the reason of an error; in Go's words, which people search for.
+/// If the error is an untrusted server certificate, returns the reason in Go's wording, which users search for.
 pub(crate) fn distrust(error: &(dyn Error + 'static)) -> Option<(Distrust, String)> {
     if let Some(rustls::Error::InvalidCertificate(why)) = error.downcast_ref() {
         return Some(explain(why));
     }
-    // An input error keeps what caused it to itself.
+    // `io::Error::source` skips the wrapped error, so unwrap it explicitly.
     match error.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
         Some(cause) => distrust(cause),
         None => error.source().and_then(distrust),
@@ -219,7 +220,7 @@ fn explain(error: &CertificateError) -> (Distrust, String) {
         E::Expired | E::ExpiredContext { .. } => {
             told(Distrust::Time, "certificate has expired or is not yet valid: it has expired")
         }
-        // Through a proxy, nobody looks at its key.
+        // Through a proxy, the key's length is not checked separately.
         E::BadSignature => told(
             Distrust::Issuer,
             "certificate signed by unknown authority: its signature does not match, or its RSA key is too short",

@@ -1,7 +1,7 @@
-//! Where everything is on a node.
+//! The paths of files on a node.
 //!
-//! Owns the names, and one table of every file with its mode and the phase that makes it. Answers to upstream
-//! `cmd/kubeadm/app/constants`. Directories that a configuration can move are arguments.
+//! Defines the names, and one table of every file with its mode and the phase that creates it. Corresponds to upstream
+//! `cmd/kubeadm/app/constants`. Configurable directories are passed as arguments.
 
 use std::sync::LazyLock;
 
@@ -10,18 +10,18 @@ pub use crate::api::defaults::{CERTIFICATES_DIR, ETCD_DATA_DIR, MANIFESTS_DIR};
 
 /// Where Kubernetes keeps its configuration.
 pub const KUBERNETES_DIR: &str = "/etc/kubernetes";
-/// Where backups and dry runs go.
+/// The directory for backups and dry-run output.
 pub const TEMP_DIR: &str = "/etc/kubernetes/tmp";
-/// Where the kubelet runs.
+/// The kubelet's root directory.
 pub const KUBELET_DIR: &str = "/var/lib/kubelet";
 
 /// The administrator's kubeconfig.
 pub const ADMIN_KUBECONFIG: &str = "/etc/kubernetes/admin.conf";
-/// The kubeconfig that no authorization rule limits.
+/// The kubeconfig that bypasses authorization.
 pub const SUPER_ADMIN_KUBECONFIG: &str = "/etc/kubernetes/super-admin.conf";
 /// The kubelet's kubeconfig.
 pub const KUBELET_KUBECONFIG: &str = "/etc/kubernetes/kubelet.conf";
-/// The kubeconfig with which a joining kubelet asks for its certificate.
+/// The kubeconfig with which a joining kubelet requests its certificate.
 pub const BOOTSTRAP_KUBECONFIG: &str = "/etc/kubernetes/bootstrap-kubelet.conf";
 /// kube-controller-manager's kubeconfig.
 pub const CONTROLLER_MANAGER_KUBECONFIG: &str = "/etc/kubernetes/controller-manager.conf";
@@ -35,20 +35,20 @@ pub const ETCD_MANIFEST: &str = "/etc/kubernetes/manifests/etcd.yaml";
 
 /// The kubelet's configuration.
 pub const KUBELET_CONFIG: &str = "/var/lib/kubelet/config.yaml";
-/// What differs from node to node in it.
+/// The node-specific part of the kubelet's configuration.
 pub const KUBELET_INSTANCE_CONFIG: &str = "/var/lib/kubelet/instance-config.yaml";
 /// The kubelet's arguments, as an environment file.
 pub const KUBELET_FLAGS_ENV: &str = "/var/lib/kubelet/kubeadm-flags.env";
 
-/// The configurations of networks for Pods.
+/// The CNI network configurations.
 pub const CNI_CONFIG_DIR: &str = "/etc/cni/net.d";
-/// The programs that make them.
+/// The CNI plugin binaries.
 pub const CNI_PLUGINS_DIR: &str = "/opt/cni/bin";
-/// The name servers of a host.
+/// The host's DNS resolver configuration.
 pub const RESOLVER: &str = "/etc/resolv.conf";
-/// `1` if SELinux refuses what its policy does not allow. Without SELinux there is no such file.
+/// Contains `1` if SELinux is enforcing. The file does not exist without SELinux.
 pub const SELINUX_ENFORCE: &str = "/sys/fs/selinux/enforce";
-/// This program, also if its file has been removed or replaced since.
+/// The running executable, even if its file has since been removed or replaced.
 pub const THIS_PROGRAM: &str = "/proc/self/exe";
 
 /// The mode of the directories for certificates.
@@ -56,29 +56,24 @@ pub const CERTIFICATES_DIR_MODE: u32 = 0o755;
 /// The mode of every other directory.
 pub const PRIVATE_DIR_MODE: u32 = 0o700;
 
-/// Where a path starts.
+/// The base directory of a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Root {
-    /// [`KUBERNETES_DIR`].
     Kubernetes,
     /// The configured directory of certificates.
     Certificates,
-    /// [`MANIFESTS_DIR`].
     Manifests,
-    /// [`KUBELET_DIR`].
     Kubelet,
 }
 
 /// A file that the program writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct File {
-    /// Where its path starts.
     pub root: Root,
-    /// The rest of it.
+    /// The path relative to `root`.
     pub name: String,
-    /// Permissions.
     pub mode: u32,
-    /// The phase of `init` that makes it; `join` makes the same ones under its own names.
+    /// The `init` phase that creates the file. `join` creates the same files in phases with other names.
     pub phase: &'static str,
 }
 
@@ -86,7 +81,7 @@ fn file(root: Root, name: impl Into<String>, mode: u32, phase: &'static str) -> 
     File { root, name: name.into(), mode, phase }
 }
 
-/// Every file, in the order in which `init` makes them.
+/// Every file, in the order in which `init` creates them.
 pub static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
     use Root::{Certificates, Kubelet, Kubernetes, Manifests};
     let pair = |spec: &CertificateSpec| {
@@ -116,7 +111,7 @@ pub static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
 });
 
 impl File {
-    /// The path, certificates being in `certificates_dir`.
+    /// Returns the full path, with certificates in `certificates_dir`.
     pub fn path(&self, certificates_dir: &str) -> String {
         let root = match self.root {
             Root::Kubernetes => KUBERNETES_DIR,
@@ -148,7 +143,7 @@ pub fn public_key(certificates_dir: &str, base_name: &str) -> String {
     format!("{}.pub", join(certificates_dir, base_name))
 }
 
-/// Joins a directory and a name as Go's `filepath.Join`: `.`, `..` and doubled slashes are resolved.
+/// Joins a directory and a name like Go's `filepath.Join`, resolving `.`, `..` and doubled slashes.
 pub fn join(directory: &str, name: &str) -> String {
     let mut parts: Vec<&str> = Vec::new();
     let absolute = directory.starts_with('/');

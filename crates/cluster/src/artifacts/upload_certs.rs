@@ -1,7 +1,7 @@
-//! Certificates on their way to other control-plane nodes: the Secret `kubeadm-certs`.
+//! The Secret `kubeadm-certs`, which carries certificates to other control-plane nodes.
 //!
-//! Owns which files travel, under which names, and the objects. Sealing and unsealing them is the business of
-//! `pki`. Answers to upstream `cmd/kubeadm/app/phases/copycerts`.
+//! Defines the files, their keys in the Secret, and the API objects. `pki` does the encryption. Corresponds to upstream
+//! `cmd/kubeadm/app/phases/copycerts`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -17,7 +17,6 @@ use super::rbac::{BOOTSTRAP_TOKEN_GROUP, Subject, may_get};
 use crate::api::internal::{BootstrapToken, ClusterConfiguration, Etcd};
 use crate::api::token::BootstrapTokenString;
 
-/// The Secret.
 pub const KUBEADM_CERTS: &str = "kubeadm-certs";
 /// The `EncryptionConfiguration` of `kubewright encryption`, in the directory of the certificates.
 pub const ENCRYPTION_FILE: &str = "kubewright-encryption.yaml";
@@ -25,19 +24,19 @@ pub const ENCRYPTION_FILE: &str = "kubewright-encryption.yaml";
 pub const ENCRYPTION_ARGUMENT: &str = "encryption-provider-config";
 
 const ROLE: &str = "kubeadm:kubeadm-certs";
-/// How long the certificates stay.
+/// How long the uploaded certificates are kept.
 const LIFETIME: Duration = Duration::from_secs(2 * 60 * 60);
 
 const CERTIFICATES: [&str; 6] =
     ["ca.crt", "ca.key", "front-proxy-ca.crt", "front-proxy-ca.key", "sa.pub", "sa.key"];
 const ETCD_CERTIFICATES: [&str; 2] = ["etcd/ca.crt", "etcd/ca.key"];
 
-/// A file that travels.
+/// A file that is uploaded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transfer {
-    /// Its key in the Secret.
+    /// The key in the Secret.
     pub key: String,
-    /// Where it is on a node.
+    /// The path on a node.
     pub path: String,
 }
 
@@ -64,15 +63,16 @@ pub fn transfers(cluster: &ClusterConfiguration) -> Vec<Transfer> {
     transfers
 }
 
-/// Where the encryption keys are that belong to these files. Whoever uploads looks there in any case, because `init phase upload-certs`
-/// does not read the stored configuration, which alone says that the cluster has such keys.
+/// Returns the encryption configuration next to these files. An upload always looks for it, because
+/// `init phase upload-certs` does not read the stored configuration, the only place that says whether the cluster has
+/// one.
 pub fn encryption_keys(files: &[Transfer]) -> Option<Transfer> {
     let authority = files.iter().find(|file| file.key == CERTIFICATES[0])?;
     let path = Path::new(&authority.path).with_file_name(ENCRYPTION_FILE);
     Some(Transfer { key: ENCRYPTION_FILE.into(), path: path.display().to_string() })
 }
 
-/// The token that owns the Secret: when it ends, the Secret is collected with it.
+/// Returns the token that owns the Secret. When the token expires, the Secret is garbage-collected.
 pub fn lifetime_token(token: BootstrapTokenString) -> BootstrapToken {
     BootstrapToken {
         token,
@@ -84,8 +84,8 @@ pub fn lifetime_token(token: BootstrapTokenString) -> BootstrapToken {
     }
 }
 
-/// The Secret with sealed files, `None` being one that does not exist, owned by the Secret of a token; and who may
-/// read it.
+/// Returns the Secret with the encrypted files, owned by a token's Secret, and the RBAC objects for reading it. `None`
+/// stands for a missing file.
 pub fn objects(sealed: &BTreeMap<String, Option<Vec<u8>>>, owner_name: &str, owner_uid: &str) -> Vec<Object> {
     let encode = |content: &Option<Vec<u8>>| {
         content.as_ref().map_or(Value::Null, |bytes| STANDARD.encode(bytes).into())

@@ -25,23 +25,23 @@ const MEMBER_ADD: &str = "/etcdserverpb.Cluster/MemberAdd";
 const MEMBER_PROMOTE: &str = "/etcdserverpb.Cluster/MemberPromote";
 const MEMBER_REMOVE: &str = "/etcdserverpb.Cluster/MemberRemove";
 
-/// How etcd refuses, in `api/v3rpc/rpctypes/error.go`: its own client tells refusals apart by these words, too.
+/// Error messages from etcd's `api/v3rpc/rpctypes/error.go`. etcd's own client also matches errors by their text.
 const UNHEALTHY_CLUSTER: &str = "etcdserver: unhealthy cluster";
 const NOT_FOR_LEARNERS: &str = "etcdserver: rpc not supported for learner";
 
-/// How long dialling and each call may take, as with the reference.
-pub(super) const LIMIT: Duration = Duration::from_secs(2);
+/// The timeout for connecting and for each call, the same as kubeadm's.
+pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// A page of a scan can exceed the 4 MiB that gRPC allows by default. This is the limit of etcd's own client.
 const LARGEST_ANSWER: usize = i32::MAX as usize;
 
-/// Whom a client trusts, and who it is; all in PEM.
+/// The TLS credentials of a client, all in PEM.
 #[derive(Clone, Copy)]
 pub struct Identity<'a> {
-    /// The authority of the members' certificates.
+    /// The CA that signed the members' certificates.
     pub authority: &'a [u8],
     /// The client's certificate.
     pub certificate: &'a [u8],
-    /// Its key.
+    /// The client's private key.
     pub key: &'a [u8],
 }
 
@@ -53,41 +53,40 @@ pub struct Client {
 }
 
 impl Client {
-    /// Makes a client; no connection is opened yet.
+    /// Creates a client without connecting.
     pub fn new(endpoints: Vec<String>, identity: Identity<'_>) -> Result<Self, EtcdError> {
         Ok(Self { endpoints, tls: Arc::new(configure(identity)?) })
     }
 
-    /// A client of other members of the same cluster.
+    /// Returns a client for other endpoints of the same cluster.
     pub fn at(&self, endpoints: &[String]) -> Self {
         Self { endpoints: endpoints.to_vec(), tls: Arc::clone(&self.tls) }
     }
 
-    /// Where it asks.
     pub fn endpoints(&self) -> &[String] {
         &self.endpoints
     }
 
-    /// The members, as new as the cluster itself; the first endpoint that answers is believed.
+    /// Lists the members with a linearizable read, from the first endpoint that responds.
     pub async fn members(&self) -> Result<Vec<Member>, EtcdError> {
         let request = MemberListRequest { linearizable: true };
         Ok(self.call_any::<_, Members>(MEMBER_LIST, request).await?.members)
     }
 
-    /// The members as whoever answers first knows them, also where there is no majority.
+    /// Lists the members as the first responding endpoint knows them. Works without quorum.
     pub async fn known_members(&self) -> Result<Vec<Member>, EtcdError> {
         let request = MemberListRequest { linearizable: false };
         Ok(self.call_any::<_, Members>(MEMBER_LIST, request).await?.members)
     }
 
-    /// Announces a member that learns before it votes, so that the cluster does not depend on it yet; returns all.
+    /// Adds a member as a learner, so that the quorum does not depend on it yet. Returns all members.
     pub async fn add_learner(&self, peer_url: &str) -> Result<Vec<Member>, EtcdError> {
         let _mutation = Mutation::begin("call", format_args!("etcd add {peer_url}"));
         let request = MemberAddRequest { peer_urls: vec![peer_url.to_owned()], is_learner: true };
         Ok(self.call_any::<_, MemberAddResponse>(MEMBER_ADD, request).await?.members)
     }
 
-    /// Gives a learner its vote. Refused until it has caught up.
+    /// Promotes a learner to a voting member. etcd refuses until the learner has caught up.
     pub async fn promote(&self, id: u64) -> Result<(), EtcdError> {
         let _mutation = Mutation::begin("call", "etcd promote");
         self.call_any::<_, Members>(MEMBER_PROMOTE, MemberPromoteRequest { id }).await.map(drop)
@@ -99,7 +98,7 @@ impl Client {
         Ok(self.call_any::<_, Members>(MEMBER_REMOVE, MemberRemoveRequest { id }).await?.members)
     }
 
-    /// The identities of those members that are healthy.
+    /// Returns the IDs of the healthy members.
     pub async fn healthy(&self, members: &[Member]) -> Vec<u64> {
         let mut healthy = Vec::new();
         for member in members {
@@ -110,21 +109,21 @@ impl Client {
         healthy
     }
 
-    /// Whether a member answers at one of its addresses and follows a leader, so that its vote counts. Alarms are another matter:
-    /// every member tells those of the whole cluster, also of members that are gone.
+    /// Whether a member responds and has a leader, so that its vote counts. Alarms are ignored, because every member
+    /// reports those of the whole cluster, even of removed members.
     pub async fn is_healthy(&self, member: &Member) -> bool {
         self.status_of(member).await.is_some_and(|status| status.follows_a_leader())
     }
 
-    /// Whether a member answers at one of its addresses, be it well or not: its machine is not gone.
+    /// Whether a member responds at all, healthy or not, which shows that its machine still exists.
     pub async fn is_alive(&self, member: &Member) -> bool {
         self.status_of(member).await.is_some()
     }
 
-    /// Whether something accepts connections where others reach a member. One that is being filled has no address for clients yet.
+    /// Whether a member's peer URL accepts connections. A member that is still catching up has no client URL yet.
     pub async fn is_listening(&self, member: &Member) -> bool {
         for url in &member.peer_urls {
-            if connection::is_open(url, LIMIT).await {
+            if connection::is_open(url, CALL_TIMEOUT).await {
                 return true;
             }
         }
@@ -140,10 +139,10 @@ impl Client {
         Q: prost::Message + Clone + 'static,
         A: prost::Message + Default + 'static,
     {
-        self.call_within(LIMIT, path, request).await
+        self.call_within(CALL_TIMEOUT, path, request).await
     }
 
-    /// Asks one endpoint after the other, each for so long at most.
+    /// Tries each endpoint in turn, with `limit` as the timeout for each.
     pub(super) async fn call_within<Q, A>(
         &self,
         limit: Duration,
@@ -158,9 +157,10 @@ impl Client {
         for endpoint in &self.endpoints {
             match self.call(endpoint, limit, path, request.clone()).await {
                 Ok(answer) => return Ok(answer),
-                // Every member would say the same.
+                // Every member would refuse in the same way.
                 Err(refused @ EtcdError::Refused { .. }) => return Err(refused),
-                // Each judges by its own connections. This says more than that another one cannot be reached.
+                // Each member judges cluster health by its own connections, so try the next. Keep this error, which
+                // says more than an unreachable endpoint.
                 Err(_) if matches!(failure, EtcdError::MembersDown) => {}
                 Err(e) => failure = e,
             }
@@ -180,7 +180,7 @@ impl Client {
         A: prost::Message + Default + 'static,
     {
         let late = || EtcdError::Deadline { endpoint: endpoint.to_owned(), limit };
-        let channel = connection::open(endpoint, &self.tls, LIMIT).await?;
+        let channel = connection::open(endpoint, &self.tls, CALL_TIMEOUT).await?;
         let answer = async {
             let mut grpc = Grpc::new(channel).max_decoding_message_size(LARGEST_ANSWER);
             grpc.ready().await.map_err(|e| Answer::unavailable(e.to_string()))?;
@@ -193,7 +193,7 @@ impl Client {
             Ok(Err(status)) => Err(match status.code() {
                 Code::DeadlineExceeded => late(),
                 _ if status.message() == UNHEALTHY_CLUSTER => EtcdError::MembersDown,
-                // Others can answer what a learner may not.
+                // A learner cannot serve this call, but another member can.
                 _ if status.message() == NOT_FOR_LEARNERS => {
                     EtcdError::Unreachable { endpoint: endpoint.into(), reason: status.message().into() }
                 }
@@ -217,7 +217,7 @@ fn configure(identity: Identity<'_>) -> Result<rustls::ClientConfig, EtcdError> 
         .map_err(|e| unusable("protocol", e.to_string()))?
         .with_root_certificates(RootCertStore::empty())
         .with_client_auth_cert(chain, key)
-        // The library does not say what is wrong with a key.
+        // rustls does not say what is wrong with a key, so parse it again for the reason.
         .map_err(|e| match pki::PrivateKey::from_pem(identity.key) {
             Ok(_) => unusable("certificate", e.to_string()),
             Err(fault) => unusable("key", fault.to_string()),
@@ -251,7 +251,7 @@ mod tests {
         assert!(!Status { header: Some(of(4)), ..Status::default() }.is_of(&member));
     }
 
-    /// What a member of a cluster with an alarm answers: field 8 has the alarms of all members, and says nothing of this one.
+    /// In a status response, field 8 lists the alarms of all members, and says nothing about the responding one.
     #[test]
     fn the_alarm_of_another_member_makes_nobody_ill() {
         let alarm = b"memberID:10276657743932975437 alarm:NOSPACE ";

@@ -15,7 +15,7 @@ use tower::service_fn;
 use super::EtcdError;
 use crate::tls::distrust;
 
-/// So much of a snapshot may be on its way; the 64 KiB of HTTP/2 would be waited for again and again.
+/// The HTTP/2 flow-control window. The default of 64 KiB would stall a snapshot download again and again.
 const WINDOW: u32 = 4 << 20;
 
 /// Where a member listens.
@@ -41,8 +41,8 @@ pub(super) async fn open(
             connector.connect(address.name, stream).await.map(TokioIo::new)
         }
     });
-    // The address is dialled above: here it only becomes the `:authority` of requests, and the scheme says that
-    // nothing is left to encrypt.
+    // The connector above dials and encrypts. This URL only sets the `:authority` of requests, and `http` keeps tonic
+    // from adding TLS again.
     let transport = Endpoint::from_static("http://etcd")
         .initial_stream_window_size(WINDOW)
         .initial_connection_window_size(WINDOW);

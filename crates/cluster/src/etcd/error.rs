@@ -1,4 +1,4 @@
-//! What can go wrong between the program and etcd.
+//! The errors of the etcd client.
 
 use std::time::Duration;
 
@@ -8,43 +8,34 @@ use thiserror::Error;
 /// A call to etcd that failed.
 #[derive(Debug, Error)]
 pub enum EtcdError {
-    /// An authority, certificate or key cannot be used.
     #[error("the etcd client's {what} cannot be used: {reason}")]
     Identity {
-        /// Which of them.
+        /// The unusable item: CA, certificate or key.
         what: &'static str,
-        /// Why not.
         reason: String,
     },
-    /// The address of a member is no URL.
     #[error("the etcd endpoint {endpoint:?} is not an https URL")]
     Endpoint {
-        /// What stands there.
         endpoint: String,
     },
-    /// There is nobody to ask.
     #[error("no etcd endpoint is known")]
     NoEndpoint,
-    /// Nobody could be reached.
     #[error("{endpoint}: {reason}")]
     Unreachable {
-        /// Who was asked.
         endpoint: String,
-        /// The innermost cause, in words.
+        /// The innermost cause.
         reason: String,
     },
-    /// No answer came in time.
     #[error("context deadline exceeded")]
     Deadline {
-        /// Who was asked.
         endpoint: String,
-        /// How long was waited.
+        /// The timeout that expired.
         limit: Duration,
     },
-    /// Who was asked takes a member for down, and changes no membership meanwhile.
+    /// The responding member considers another member down, and refuses membership changes meanwhile.
     #[error("etcdserver: unhealthy cluster")]
     MembersDown,
-    /// etcd refused, in its own words.
+    /// etcd rejected the request with this message.
     #[error("{message}")]
     Refused {
         /// Such as `etcdserver: too many learner members in cluster`.

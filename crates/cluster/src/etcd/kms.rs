@@ -1,4 +1,4 @@
-//! The client of a KMS v2 plugin, which holds the keys for values in etcd. Answers to upstream `k8s.io/kms/apis/v2`.
+//! A client for KMS v2 plugins, which hold the keys for values in etcd. Corresponds to upstream `k8s.io/kms/apis/v2`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -22,7 +22,7 @@ use super::connection::innermost;
 
 const STATUS: &str = "/v2.KeyManagementService/Status";
 const DECRYPT: &str = "/v2.KeyManagementService/Decrypt";
-const LIMIT: Duration = Duration::from_secs(10);
+const KMS_CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Where a plugin listens.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub enum KmsError {
     /// The plugin does not respond.
     #[error("{0}")]
     Unreachable(String),
-    /// The plugin responds with an error, in its own words.
+    /// The plugin returned this error.
     #[error("it returns an error: {0:?}")]
     Refused(String),
     /// The plugin reports a problem.
@@ -127,8 +127,8 @@ impl Socket {
                 Err(status) => Err(KmsError::Refused(status.message().to_owned())),
             }
         };
-        let late = || KmsError::Unreachable(format!("no response within {} s", LIMIT.as_secs()));
-        timeout(LIMIT, answer).await.unwrap_or_else(|_| Err(late()))
+        let late = || KmsError::Unreachable(format!("no response within {} s", KMS_CALL_TIMEOUT.as_secs()));
+        timeout(KMS_CALL_TIMEOUT, answer).await.unwrap_or_else(|_| Err(late()))
     }
 }
 

@@ -1,4 +1,4 @@
-//! What etcd's members tell of themselves, and what keeps them in shape.
+//! etcd's maintenance calls: status, metrics, alarms, compaction, defragmentation and snapshots.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use tonic::{Request, Status as Refusal};
 use tonic_prost::ProstCodec;
 use tower::ServiceExt;
 
-use super::client::LIMIT;
+use super::client::CALL_TIMEOUT;
 use super::messages::{
     Alarm, AlarmAction, AlarmKind, AlarmRequest, Alarms, CompactionRequest, DefragmentRequest, Done,
     HashRequest, KeyHash, SnapshotRequest, SnapshotResponse, Status, StatusRequest,
@@ -26,20 +26,20 @@ const HASH: &str = "/etcdserverpb.Maintenance/HashKV";
 const SNAPSHOT: &str = "/etcdserverpb.Maintenance/Snapshot";
 const STATUS: &str = "/etcdserverpb.Maintenance/Status";
 
-/// How etcd refuses to forget what it has forgotten, in `api/v3rpc/rpctypes/error.go`.
+/// etcd's error for a revision that is already compacted, from `api/v3rpc/rpctypes/error.go`.
 const COMPACTED: &str = "etcdserver: mvcc: required revision has been compacted";
 
-/// How long a member may take to write its database anew: one of 8 GB takes minutes on a slow disk.
-const REWRITE_LIMIT: Duration = Duration::from_secs(600);
-/// How long a snapshot may stand still.
-const STALL_LIMIT: Duration = Duration::from_secs(30);
-/// So many bytes of a snapshot are handed over at once.
+/// The timeout for calls that process the whole database. With 8 GB on a slow disk, they take minutes.
+const WHOLE_DATABASE_TIMEOUT: Duration = Duration::from_secs(600);
+/// The timeout for the next chunk of a snapshot.
+const SNAPSHOT_STALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// Snapshot data is passed on in chunks of at least this size.
 const PART: usize = 1 << 20;
-/// Metrics take some 200 KB.
+/// The size limit for metrics, which are usually about 200 KB.
 const METRICS_LIMIT: usize = 16 << 20;
 
 impl Client {
-    /// What the first member that answers tells of itself.
+    /// Returns the status of the first member that responds.
     pub async fn status(&self) -> Result<Status, EtcdError> {
         self.call_any(STATUS, StatusRequest {}).await
     }
@@ -48,7 +48,7 @@ impl Client {
     pub async fn metrics(&self) -> Result<String, EtcdError> {
         let endpoint = self.endpoints.first().ok_or(EtcdError::NoEndpoint)?;
         let failed = |reason: String| EtcdError::Unreachable { endpoint: endpoint.clone(), reason };
-        let channel = connection::open(endpoint, &self.tls, LIMIT).await?;
+        let channel = connection::open(endpoint, &self.tls, CALL_TIMEOUT).await?;
         let request = http::Request::get("/metrics").body(tonic::body::Body::empty());
         let request = request.map_err(|e| failed(e.to_string()))?;
         let answer = async {
@@ -59,8 +59,8 @@ impl Client {
             let body = Limited::new(answer.into_body(), METRICS_LIMIT).collect().await;
             Ok(body.map_err(|e| failed(e.to_string()))?.to_bytes())
         };
-        let late = |_| EtcdError::Deadline { endpoint: endpoint.clone(), limit: LIMIT };
-        Ok(String::from_utf8_lossy(&timeout(LIMIT, answer).await.map_err(late)??).into_owned())
+        let late = |_| EtcdError::Deadline { endpoint: endpoint.clone(), limit: CALL_TIMEOUT };
+        Ok(String::from_utf8_lossy(&timeout(CALL_TIMEOUT, answer).await.map_err(late)??).into_owned())
     }
 
     /// The alarms of all members.
@@ -72,10 +72,10 @@ impl Client {
 
     /// The hash of what a member stores up to a revision.
     pub async fn hash(&self, revision: i64) -> Result<KeyHash, EtcdError> {
-        self.call_within(REWRITE_LIMIT, HASH, HashRequest { revision }).await
+        self.call_within(WHOLE_DATABASE_TIMEOUT, HASH, HashRequest { revision }).await
     }
 
-    /// Ends an alarm.
+    /// Clears an alarm.
     pub async fn disarm(&self, alarm: &Alarm) -> Result<(), EtcdError> {
         let _mutation = Mutation::begin("call", "etcd disarm");
         let request =
@@ -83,25 +83,25 @@ impl Client {
         self.call_any::<_, Alarms>(ALARM, request).await.map(drop)
     }
 
-    /// Forgets what was overwritten or deleted up to a revision, for the whole cluster.
+    /// Discards the cluster's history of overwritten and deleted values up to a revision.
     pub async fn compact(&self, revision: i64) -> Result<(), EtcdError> {
         let _mutation = Mutation::begin("call", "etcd compact");
         let request = CompactionRequest { revision, physical: true };
-        match self.call_within::<_, Done>(REWRITE_LIMIT, COMPACT, request).await {
-            // Somebody came that far before, and nothing was written since.
+        match self.call_within::<_, Done>(WHOLE_DATABASE_TIMEOUT, COMPACT, request).await {
+            // The revision is already compacted, and nothing has been written since.
             Err(EtcdError::Refused { message }) if message == COMPACTED => Ok(()),
             done => done.map(drop),
         }
     }
 
-    /// Lets a member write its database anew, without the space that is free in it. It answers nobody meanwhile.
+    /// Makes a member rewrite its database without the free space. The member does not respond meanwhile.
     pub async fn defragment(&self) -> Result<(), EtcdError> {
         let _mutation = Mutation::begin("call", "etcd defragment");
-        self.call_within::<_, Done>(REWRITE_LIMIT, DEFRAGMENT, DefragmentRequest {}).await.map(drop)
+        self.call_within::<_, Done>(WHOLE_DATABASE_TIMEOUT, DEFRAGMENT, DefragmentRequest {}).await.map(drop)
     }
 
-    /// Hands over everything that a member stores, part by part: a file from which `etcdutl snapshot restore` makes a
-    /// member. Needs no majority.
+    /// Streams a member's snapshot to `keep` in chunks. `etcdutl snapshot restore` can restore the result. Needs no
+    /// quorum.
     pub async fn snapshot<E: From<EtcdError>>(
         &self,
         mut keep: impl FnMut(&[u8]) -> Result<(), E>,
@@ -111,16 +111,18 @@ impl Client {
             endpoint: endpoint.clone(),
             reason: refusal.message().to_owned(),
         };
-        let late = |_| EtcdError::Deadline { endpoint: endpoint.clone(), limit: STALL_LIMIT };
-        let mut grpc = Grpc::new(connection::open(endpoint, &self.tls, LIMIT).await?);
+        let late = |_| EtcdError::Deadline { endpoint: endpoint.clone(), limit: SNAPSHOT_STALL_TIMEOUT };
+        let mut grpc = Grpc::new(connection::open(endpoint, &self.tls, CALL_TIMEOUT).await?);
         grpc.ready().await.map_err(|e| failed(Refusal::unavailable(e.to_string())))?;
         let codec = ProstCodec::<SnapshotRequest, SnapshotResponse>::default();
         let path = PathAndQuery::from_static(SNAPSHOT);
         let answer = grpc.server_streaming(Request::new(SnapshotRequest {}), path, codec);
-        let answer = timeout(STALL_LIMIT, answer).await.map_err(late)?;
+        let answer = timeout(SNAPSHOT_STALL_TIMEOUT, answer).await.map_err(late)?;
         let mut parts = answer.map_err(failed)?.into_inner();
         let mut waiting = Vec::with_capacity(2 * PART);
-        while let Some(part) = timeout(STALL_LIMIT, parts.message()).await.map_err(late)?.map_err(failed)? {
+        while let Some(part) =
+            timeout(SNAPSHOT_STALL_TIMEOUT, parts.message()).await.map_err(late)?.map_err(failed)?
+        {
             waiting.extend_from_slice(&part.blob);
             if waiting.len() >= PART {
                 keep(&waiting)?;

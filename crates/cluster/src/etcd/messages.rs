@@ -1,32 +1,31 @@
-//! The messages of etcd's interface that are needed, field numbers as in `api/etcdserverpb/rpc.proto`.
+//! The etcd API messages that Kubewright needs, with the field numbers of `api/etcdserverpb/rpc.proto`.
 //!
-//! Fields that nothing reads are left out: protocol buffers skip them.
+//! Unused fields are left out, because protobuf decoding skips them.
 
 use prost::Message;
 
 /// A member of an etcd cluster.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Member {
-    /// Its identity.
     #[prost(uint64, tag = "1")]
     pub id: u64,
-    /// Its name; empty until it was started once.
+    /// Empty until the member has started once.
     #[prost(string, tag = "2")]
     pub name: String,
-    /// Where other members reach it.
+    /// The URLs at which other members reach this one.
     #[prost(string, repeated, tag = "3")]
     pub peer_urls: Vec<String>,
-    /// Where clients reach it; empty until it was started once.
+    /// Empty until the member has started once.
     #[prost(string, repeated, tag = "4")]
     pub client_urls: Vec<String>,
-    /// It has no vote yet.
+    /// The member has no vote yet.
     #[prost(bool, tag = "5")]
     pub is_learner: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(super) struct MemberListRequest {
-    /// The answer is as new as the cluster itself.
+    /// Require an answer that is current for the whole cluster.
     #[prost(bool, tag = "1")]
     pub linearizable: bool,
 }
@@ -39,7 +38,7 @@ pub(super) struct MemberAddRequest {
     pub is_learner: bool,
 }
 
-/// Unlike other answers this one tells the new member first.
+/// Unlike in other responses, field 2 is the new member, so the list is field 3.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(super) struct MemberAddResponse {
     #[prost(message, repeated, tag = "3")]
@@ -58,7 +57,7 @@ pub(super) struct MemberRemoveRequest {
     pub id: u64,
 }
 
-/// What calls that remove, promote or list members answer.
+/// The response to removing, promoting or listing members.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(super) struct Members {
     #[prost(message, repeated, tag = "2")]
@@ -70,7 +69,7 @@ pub(super) struct SnapshotRequest {}
 
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(super) struct SnapshotResponse {
-    // Not copied out of the message.
+    // `Bytes` avoids copying the data out of the message.
     #[prost(bytes = "bytes", tag = "3")]
     pub blob: prost::bytes::Bytes,
 }
@@ -78,65 +77,63 @@ pub(super) struct SnapshotResponse {
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(super) struct StatusRequest {}
 
-/// What every answer begins with.
+/// The header of every response.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct Header {
-    /// The cluster.
     #[prost(uint64, tag = "1")]
     pub cluster_id: u64,
-    /// Who answers.
+    /// The responding member.
     #[prost(uint64, tag = "2")]
     pub member_id: u64,
-    /// The newest revision that it has.
+    /// The member's newest revision.
     #[prost(int64, tag = "3")]
     pub revision: i64,
 }
 
-/// What a member tells of itself.
+/// A member's status.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Status {
-    /// Who answers, and up to which revision.
+    /// Identifies the responding member and its revision.
     #[prost(message, optional, tag = "1")]
     pub header: Option<Header>,
-    /// Its version.
+    /// The etcd version.
     #[prost(string, tag = "2")]
     pub version: String,
-    /// The bytes that its database takes.
+    /// The size of the database in bytes.
     #[prost(int64, tag = "3")]
     pub db_size: i64,
-    /// Whom it follows; 0 if there is no leader.
+    /// The leader's ID; 0 if there is no leader.
     #[prost(uint64, tag = "4")]
     pub leader: u64,
-    /// How far its log goes.
+    /// The last index of the member's Raft log.
     #[prost(uint64, tag = "5")]
     pub raft_index: u64,
-    /// In which term.
     #[prost(uint64, tag = "6")]
     pub raft_term: u64,
-    /// How far it has applied the log.
+    /// The last log index that the member has applied.
     #[prost(uint64, tag = "7")]
     pub raft_applied_index: u64,
-    /// The bytes of its database that are in use; what is left over goes when it is defragmented.
+    /// The bytes of the database that are in use. Defragmentation frees the rest.
     #[prost(int64, tag = "9")]
     pub db_size_in_use: i64,
-    /// It has no vote yet.
+    /// The member has no vote yet.
     #[prost(bool, tag = "10")]
     pub is_learner: bool,
-    /// The version whose format its files have; from etcd 3.6 on.
+    /// The version of the storage format. Reported since etcd 3.6.
     #[prost(string, tag = "11")]
     pub storage_version: String,
-    /// The bytes that its database may take; from etcd 3.6 on.
+    /// The database quota in bytes. Reported since etcd 3.6.
     #[prost(int64, tag = "12")]
     pub db_size_quota: i64,
 }
 
 impl Status {
-    /// Whether a member tells this of itself. Where one was, another may be by now.
+    /// Whether this status comes from `member`. Another member may have taken over its address.
     pub fn is_of(&self, member: &Member) -> bool {
         self.header.is_none_or(|header| header.member_id == member.id)
     }
 
-    /// Whether its vote counts. A leader goes as soon as it has lost the majority.
+    /// Whether the member has a leader, so that its vote counts. A leader steps down as soon as it loses quorum.
     pub fn follows_a_leader(&self) -> bool {
         self.leader != 0
     }
@@ -149,7 +146,7 @@ pub(super) struct DefragmentRequest {}
 pub(super) struct CompactionRequest {
     #[prost(int64, tag = "1")]
     pub revision: i64,
-    /// The answer comes when it is done, not when it is decided.
+    /// Respond when the compaction has finished, not when it is committed.
     #[prost(bool, tag = "2")]
     pub physical: bool,
 }
@@ -160,18 +157,18 @@ pub(super) struct HashRequest {
     pub revision: i64,
 }
 
-/// What a member stores, as a number.
+/// The hash of a member's key-value store.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct KeyHash {
     /// The hash of all revisions of keys.
     #[prost(uint32, tag = "2")]
     pub hash: u32,
-    /// What was forgotten before it was made; only hashes with the same can be compared.
+    /// The revision up to which the store was compacted. Hashes are comparable only if this is equal.
     #[prost(int64, tag = "3")]
     pub compact_revision: i64,
 }
 
-/// An answer of which only the success counts.
+/// A response whose content is ignored.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(super) struct Done {}
 
@@ -194,21 +191,19 @@ pub(super) enum AlarmAction {
 /// Why a cluster refuses writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, prost::Enumeration)]
 pub enum AlarmKind {
-    /// No alarm, or, in a question, all.
+    /// No alarm. In a request, selects all alarms.
     None = 0,
-    /// The database of a member takes all the space that it may.
+    /// A member's database has reached its quota.
     NoSpace = 1,
-    /// What a member stores differs from what the others do.
+    /// A member's data differs from the others'.
     Corrupt = 2,
 }
 
 /// An alarm that a member has raised.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct Alarm {
-    /// The member.
     #[prost(uint64, tag = "1")]
     pub member: u64,
-    /// What about.
     #[prost(enumeration = "AlarmKind", tag = "2")]
     pub kind: i32,
 }

@@ -1,12 +1,11 @@
-//! What the metrics of a member say of its disk.
+//! Reads disk latency and the quota from a member's metrics.
 
 use std::time::Duration;
 
 const FSYNC: &str = "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"";
 const QUOTA: &str = "etcd_server_quota_backend_bytes ";
 
-/// How long writing the log to disk takes at most, 99 times out of 100, since the member was started. A cluster is calm
-/// below 10 ms.
+/// Returns the 99th percentile of the WAL fsync time since the member started. A stable cluster needs less than 10 ms.
 pub fn fsync_p99(metrics: &str) -> Option<Duration> {
     let buckets: Vec<(f64, f64)> = metrics
         .lines()
@@ -16,21 +15,21 @@ pub fn fsync_p99(metrics: &str) -> Option<Duration> {
     quantile(&buckets, 0.99).and_then(|seconds| Duration::try_from_secs_f64(seconds).ok())
 }
 
-/// The bytes that the database may take.
+/// Returns the database quota in bytes.
 pub fn quota(metrics: &str) -> Option<i64> {
     let value = metrics.lines().find_map(|line| line.strip_prefix(QUOTA))?;
     value.trim().parse::<f64>().ok().map(|bytes| bytes as i64)
 }
 
-/// A quantile of a histogram: upper bounds, and how many there are up to each. Values are taken to be spread evenly in a
-/// bucket, as `histogram_quantile` of Prometheus does.
+/// Returns a quantile of a histogram, given as upper bounds with cumulative counts. Like Prometheus'
+/// `histogram_quantile`, it interpolates linearly within a bucket.
 fn quantile(buckets: &[(f64, f64)], share: f64) -> Option<f64> {
     let (_, total) = *buckets.last()?;
     let rank = share * total;
     let found = buckets.iter().position(|(_, count)| *count >= rank).filter(|_| total > 0.0)?;
     let (low, below) = found.checked_sub(1).map_or((0.0, 0.0), |before| buckets[before]);
     let (high, up_to) = buckets[found];
-    // Of the last bucket only the lower bound is known.
+    // The last bucket has no upper bound.
     let is_open = !high.is_finite();
     Some(if is_open || up_to <= below { low } else { low + (high - low) * (rank - below) / (up_to - below) })
 }

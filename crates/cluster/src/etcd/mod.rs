@@ -1,8 +1,7 @@
-//! The client of etcd: its members, what they tell of themselves, and how their values are encrypted.
+//! The etcd client: membership, status, and how stored values are encrypted.
 //!
-//! Speaks etcd's own gRPC interface with the few messages it needs, because the JSON gateway can be switched off in
-//! a member's arguments. When to ask, and what follows from the answers, is decided elsewhere. Answers to upstream
-//! `cmd/kubeadm/app/util/etcd`.
+//! It uses etcd's gRPC API with only the messages that it needs, because a member's JSON gateway can be disabled.
+//! Callers decide when to ask and what to do with the results. Corresponds to upstream `cmd/kubeadm/app/util/etcd`.
 
 mod client;
 mod connection;

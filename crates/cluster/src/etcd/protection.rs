@@ -1,6 +1,6 @@
-//! How the API server has encrypted a value in etcd. The beginning of the value says so, and no key is needed to read it.
+//! Identifies how the API server encrypted a value in etcd. The value's prefix says so, and can be read without a key.
 //!
-//! Answers to upstream `k8s.io/apiserver/pkg/server/options/encryptionconfig`.
+//! Corresponds to upstream `k8s.io/apiserver/pkg/server/options/encryptionconfig`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,7 +8,7 @@ use std::fmt;
 use prost::Message;
 
 const ENCRYPTED: &[u8] = b"k8s:enc:";
-/// A longer name is not that of a key, and is not shown.
+/// A longer name cannot belong to a key, and is not shown.
 const LONGEST_NAME: usize = 1024;
 
 /// Names a key of an `EncryptionConfiguration`: `secretbox:key1`, `kms:vault`, or `identity` for no encryption.
@@ -40,7 +40,7 @@ impl fmt::Display for KeyName {
     }
 }
 
-/// What is needed to read a value.
+/// The keys needed to decrypt a value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Protection {
     /// The key in the configuration of the API server.
@@ -61,7 +61,7 @@ pub struct Envelope {
 }
 
 impl Protection {
-    /// Reads the beginning of a value.
+    /// Parses the prefix of a value.
     pub fn of(value: &[u8]) -> Self {
         Self::with_envelope(value).0
     }

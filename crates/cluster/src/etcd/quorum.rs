@@ -1,24 +1,24 @@
-//! What removing a member does to the majority of the others.
+//! Predicts whether a cluster keeps its quorum when a member is removed.
 
 use super::Member;
 
-/// Whether the members that would remain can go on.
+/// Whether the remaining members would have quorum.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Quorum {
-    /// A majority of them is healthy, or nobody would remain.
+    /// A majority of the remaining members is healthy, or none would remain.
     Kept,
-    /// Too few of them are healthy.
+    /// Too few of the remaining members are healthy.
     Lost {
-        /// How many votes there would be.
+        /// The number of remaining voting members.
         voters: usize,
-        /// How many healthy ones a majority takes.
+        /// The number of healthy members that a quorum needs.
         needed: usize,
-        /// Those that aren't healthy, by name or, before their first start, by address.
+        /// The unhealthy members, by name or, if they never started, by peer URL.
         unhealthy: Vec<String>,
     },
 }
 
-/// Judges the removal of a member; `healthy` are the identities of those that answer.
+/// Evaluates the removal of the member `leaving`. `healthy` holds the IDs of the healthy members.
 pub fn after_removal(members: &[Member], leaving: u64, healthy: &[u64]) -> Quorum {
     let remaining: Vec<&Member> =
         members.iter().filter(|member| member.id != leaving && !member.is_learner).collect();
@@ -33,7 +33,7 @@ pub fn after_removal(members: &[Member], leaving: u64, healthy: &[u64]) -> Quoru
 }
 
 impl Member {
-    /// Its name or, before its first start, its address.
+    /// Returns the member's name or, if it never started, its peer URL.
     pub fn title(&self) -> String {
         let address = self.peer_urls.first().map_or("a member without an address", String::as_str);
         if self.name.is_empty() { address.to_owned() } else { self.name.clone() }

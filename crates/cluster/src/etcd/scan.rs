@@ -1,4 +1,4 @@
-//! Reading how the values below a prefix are encrypted. The values themselves do not leave this file.
+//! Scans how the values below a prefix are encrypted. The values themselves never leave this module.
 
 use std::time::Duration;
 
@@ -6,14 +6,15 @@ use super::messages::{RangeRequest, RangeResponse};
 use super::{Client, EtcdError, Protection};
 
 const RANGE: &str = "/etcdserverpb.KV/Range";
-/// Values per request. Each can have 1.5 MB.
+/// The number of values per request. Each can be up to 1.5 MB.
 const PAGE: i64 = 200;
-const PAGE_LIMIT: Duration = Duration::from_secs(60);
+const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Client {
     /// Reports each key below a directory such as `/registry/secrets`.
     ///
-    /// Each page is read at the newest revision, so a compaction does not end the scan. A key that exists all the while is reported once.
+    /// Each page is read at the newest revision, so a compaction does not end the scan. A key that exists throughout
+    /// the scan is reported exactly once.
     pub async fn scan(
         &self,
         directory: &str,
@@ -24,7 +25,7 @@ impl Client {
             (format!("{directory}/").into_bytes(), format!("{directory}0").into_bytes());
         loop {
             let request = RangeRequest { key, range_end: range_end.clone(), limit: PAGE };
-            let page: RangeResponse = self.call_within(PAGE_LIMIT, RANGE, request).await?;
+            let page: RangeResponse = self.call_within(PAGE_TIMEOUT, RANGE, request).await?;
             for entry in &page.entries {
                 found(String::from_utf8_lossy(&entry.key).into_owned(), Protection::of(&entry.value));
             }

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::object::encoded;
 use super::{ApiError, Client, ObjectPath};
 
-/// Objects in one answer. Secrets and ConfigMaps can have a megabyte each.
+/// The number of objects per response. Secrets and ConfigMaps can be a megabyte each.
 const PAGE_SIZE: usize = 250;
 
 impl Client {

@@ -16,10 +16,10 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-/// An encrypted connection to a server that has proved nothing.
+/// A TLS connection to an unverified server.
 pub type Unproven = TlsStream<TcpStream>;
 
-/// What a server sent in a TLS handshake. Nothing of it is verified.
+/// What a server sent in a TLS handshake. None of it is verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Handshake {
     /// The server's certificate and those that follow it, as DER.
@@ -78,13 +78,13 @@ impl ResolvesClientCert for CertificateRequest {
     }
 }
 
-/// Connects to whoever answers. Nothing secret may be sent there, and no answer believed that matters.
+/// Connects without verifying the server. Never send secrets over this connection, or trust its responses.
 pub async fn connect_unproven(tls: &TlsConnector, host: &str, port: u16) -> io::Result<Unproven> {
     let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
     tls.connect(name, TcpStream::connect((host, port)).await?).await
 }
 
-/// Looks at no certificate and no key, which may be too short, since nothing is sent that would need them.
+/// Accepts any certificate and key, even a key that is too short, because nothing sensitive is sent.
 #[derive(Debug)]
 struct Anybody(Arc<CryptoProvider>);
 

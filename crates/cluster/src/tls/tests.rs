@@ -24,7 +24,7 @@ fn library(authority: &Certificate) -> Arc<WebPkiServerVerifier> {
     WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build().unwrap()
 }
 
-/// What is said of a server with this certificate where [`HERE`] is asked.
+/// Verifies a server certificate for the name [`HERE`].
 fn verdict(shown: &Certificate, authority: &Certificate) -> Result<(), (Distrust, String)> {
     let verifier = Verifier { library: library(authority), authorities: vec![authority.clone()] };
     let name = ServerName::try_from(HERE).unwrap();
@@ -33,7 +33,7 @@ fn verdict(shown: &Certificate, authority: &Certificate) -> Result<(), (Distrust
     verdict.map(drop).map_err(|e| distrust(&e).unwrap())
 }
 
-/// As `openssl req -x509` makes it: an authority, and a server of its own name.
+/// Returns a certificate as `openssl req -x509` creates it: both a CA and a server certificate.
 fn self_signed(name: &str, validity: Validity) -> Certificate {
     let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256).unwrap();
     pki::issue_ca(&key, &CaSpec { common_name: name.into(), validity }).unwrap()
@@ -87,7 +87,7 @@ fn a_server_with_a_short_key_is_refused_for_that() {
     let authority = CaSpec { common_name: "ca".into(), validity: validity(-1, 100) };
     let authority = pki::issue_ca(&authority_key, &authority).unwrap();
     let verifier = Verifier { library: library(&authority), authorities: vec![authority.clone()] };
-    // A signature with RSA-PSS and SHA-256, which is none.
+    // An invalid signature that claims RSA-PSS with SHA-256.
     let signed = DigitallySignedStruct::read(&mut Reader::init(&[8, 4, 0, 1, 0])).unwrap();
     let check = |key: &PublicKey, expected: (Distrust, &str)| {
         let identity = Identity { common_name: HERE.into(), ..Identity::default() };

@@ -1,4 +1,4 @@
-//! Which versions this program deploys and works with.
+//! The version skew policy: which versions Kubewright deploys and works with.
 
 use super::{KubernetesVersion, VersionError};
 
@@ -18,7 +18,7 @@ pub fn check_control_plane_version(version: &str, program: &KubernetesVersion) -
         .parse()
         .map_err(|source| VersionError::Resolved { version: version.to_owned(), source: Box::new(source) })?;
     let minimum = minimum_control_plane_version(program);
-    // Before a minor version is released, the stable marker still names the one before the last.
+    // Before a minor version is released, the stable marker still points to the version two minors back.
     let program_is_ahead = !program.pre_release.is_empty()
         && !KubernetesVersion { minor: wanted.minor + 1, ..wanted.clone() }.is_older_than(&minimum);
     if wanted.is_older_than(&minimum) && !program_is_ahead {

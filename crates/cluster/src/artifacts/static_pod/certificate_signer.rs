@@ -1,6 +1,6 @@
-//! A kube-controller-manager that does nothing but sign certificates.
+//! A kube-controller-manager that only signs certificates.
 //!
-//! Where the key of the cluster's CA is kept away from the control plane, somebody else has to sign what kubelets ask for.
+//! If the cluster CA's key is kept off the control plane, another component has to sign the kubelets' CSRs.
 
 use std::path::Path;
 use std::time::Duration;
@@ -16,12 +16,12 @@ use crate::artifacts::arguments::DefaultArguments;
 use crate::artifacts::images::kubernetes_image;
 use crate::artifacts::layout::CONTROLLER_MANAGER_KUBECONFIG;
 
-/// Its name, which that of the control plane's own controller manager must not be.
+/// The Pod name, which must differ from that of the regular controller manager.
 pub const CERTIFICATE_SIGNER: &str = "certificate-signer";
-/// The ordinary port may be taken by the other one.
+/// The regular controller manager may be using the default port.
 const PORT: i32 = 10260;
 
-/// The static Pod. It talks to the API server with the kubeconfig of the controller manager, which must be on the node.
+/// Returns the static Pod. It uses the controller manager's kubeconfig, which must exist on the node.
 pub fn certificate_signer(
     cluster: &ClusterConfiguration,
     certificate: &str,
@@ -30,7 +30,7 @@ pub fn certificate_signer(
 ) -> Result<StaticPod, StaticPodError> {
     let mut mounts = Mounts::default();
     mounts.file("kubeconfig", CONTROLLER_MANAGER_KUBECONFIG);
-    // The directories, so that a renewed file is seen. No path can be mounted twice.
+    // Mount the directories, so that renewed files become visible. A path cannot be mounted twice.
     let (of_certificate, of_key) = (directory_of(certificate), directory_of(key));
     mounts.directory("ca-key", &of_key, Access::ReadOnly);
     if of_certificate != of_key {
@@ -75,7 +75,7 @@ fn arguments(certificate: &str, key: &str) -> DefaultArguments {
         ("cluster-signing-key-file", key),
         ("controllers", "csrsigning"),
         ("kubeconfig", CONTROLLER_MANAGER_KUBECONFIG),
-        // The user may hold no other lease than that of the controller manager; two signers do no harm.
+        // This user may hold only the controller manager's Lease, and two active signers do no harm.
         ("leader-elect", "false"),
         ("secure-port", &PORT.to_string()),
         ("use-service-account-credentials", "true"),

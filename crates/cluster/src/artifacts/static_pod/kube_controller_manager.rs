@@ -1,4 +1,4 @@
-//! kube-controller-manager.
+//! The manifest of kube-controller-manager.
 
 use serde_json::json;
 
@@ -26,7 +26,7 @@ pub fn kube_controller_manager(input: &ControlPlaneInput<'_>) -> Result<StaticPo
     mounts.file("kubeconfig", CONTROLLER_MANAGER_KUBECONFIG);
     if cluster.release.does(Practice::MountsFlexVolumes) {
         let given = arguments::last(&component.extra_args, "flex-volume-plugin-dir");
-        // Drivers reach their storage through sockets in there.
+        // The mount is writable, because drivers reach their storage through sockets in this directory.
         let directory = given.map_or(FLEX_VOLUMES, |argument| argument.value.as_str());
         mounts.directory("flexvolume-dir", directory, Access::ReadWrite);
     }

@@ -1,4 +1,4 @@
-//! kube-scheduler.
+//! The manifest of kube-scheduler.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! What is in a snapshot: up to which revision, and which cluster it is of.
+//! Reads a snapshot's revision, members and cluster configuration.
 
 use std::collections::BTreeMap;
 
@@ -10,9 +10,9 @@ use super::database::Database;
 use crate::etcd::Member;
 use crate::etcd::messages::KeyValue;
 
-/// Where the API server keeps ConfigMaps of the cluster itself, behind its prefix.
+/// The etcd path of the `kube-system` ConfigMaps, after the API server's prefix.
 const CONFIG_MAPS: &str = "/configmaps/kube-system/";
-/// Those that are of interest, with their entries: how the cluster is configured, and the authority that all Pods trust.
+/// The ConfigMap entries to extract: the cluster's configuration, and the CA that all Pods trust.
 const ENTRIES: [(&str, &str); 4] = [
     ("kubeadm-config", "ClusterConfiguration"),
     ("kubelet-config", "kubelet"),
@@ -20,38 +20,38 @@ const ENTRIES: [(&str, &str); 4] = [
     (AUTHORITY, "ca.crt"),
 ];
 const AUTHORITY: &str = "kube-root-ca.crt";
-/// A record begins with its key, which is shorter than this if it is one of those.
+/// The number of bytes read to identify a record. It begins with its key, which is shorter than this for [`ENTRIES`].
 const BEGINNING: usize = 256;
-/// Ends the revision of a key that was deleted.
+/// The suffix of a revision that deletes its key.
 const DELETED: u8 = b't';
 
-/// What is in a snapshot.
+/// A summary of a snapshot's contents.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Contents {
     /// The newest revision.
     pub revision: u64,
-    /// How many revisions of keys there are.
+    /// The number of key revisions.
     pub records: u64,
-    /// The version of etcd whose format it has; from 3.6 on.
+    /// The version of the storage format. Present since etcd 3.6.
     pub storage_version: Option<String>,
     /// The members of the cluster, by name.
     pub members: Vec<String>,
-    /// Where clients reach them.
+    /// The members' client URLs.
     pub client_urls: Vec<String>,
-    /// Entries of ConfigMaps of the cluster itself, by ConfigMap.
+    /// The extracted [`ENTRIES`], by ConfigMap name.
     entries: BTreeMap<&'static str, Entry>,
 }
 
-/// An entry of a ConfigMap, as the newest revision has it.
+/// A ConfigMap entry at its newest revision.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Entry {
-    /// Sorts as revisions follow each other.
+    /// The encoded revision, whose bytes sort in revision order.
     revision: Vec<u8>,
-    /// `None` if it was deleted, or is encrypted.
+    /// `None` if the ConfigMap was deleted or is encrypted.
     value: Option<String>,
 }
 
-/// How the API server wraps what it stores as protocol buffers, behind [`PROTOBUF`].
+/// The API server's wrapper for protobuf objects, which follows the [`PROTOBUF`] prefix.
 #[derive(Clone, PartialEq, Eq, Message)]
 struct Stored {
     #[prost(bytes = "vec", tag = "2")]
@@ -92,7 +92,7 @@ impl Contents {
         let mut contents = Self::default();
         database.each(b"key", |revision, record| {
             contents.count(revision);
-            // Most are something else, and need not be read.
+            // Most records are not these ConfigMaps, and need not be read in full.
             if is_config_map(&record.start(BEGINNING)?) {
                 contents.add(revision, &record.whole()?);
             }
@@ -117,7 +117,7 @@ impl Contents {
         self.revision = revision.first_chunk().copied().map_or(0, u64::from_be_bytes).max(self.revision);
     }
 
-    /// Takes in a revision of a ConfigMap. They come in any order.
+    /// Processes one revision of a ConfigMap. Revisions come in any order.
     fn add(&mut self, revision: &[u8], record: &[u8]) {
         let Ok(record) = KeyValue::decode(record) else { return };
         let key = String::from_utf8_lossy(&record.key);
@@ -139,7 +139,7 @@ impl Contents {
         self.entry("kubeadm-config")
     }
 
-    /// All configuration of the cluster, as documents of one file.
+    /// Returns the cluster's whole configuration as one multi-document file.
     pub fn configuration(&self) -> Option<String> {
         self.cluster_configuration()?;
         let documents = ENTRIES.iter().filter(|(name, _)| *name != AUTHORITY);
@@ -148,7 +148,7 @@ impl Contents {
         Some(documents.join("\n---\n") + "\n")
     }
 
-    /// The cluster's authority, in PEM.
+    /// Returns the cluster CA in PEM.
     pub fn authority(&self) -> Option<&str> {
         self.entry(AUTHORITY)
     }
@@ -159,12 +159,12 @@ pub(super) fn is_deletion(revision: &[u8]) -> bool {
     revision.len() == 18 && revision.last() == Some(&DELETED)
 }
 
-/// Whether a record that begins like this is of a ConfigMap of the cluster itself.
+/// Whether a record with this beginning belongs to a `kube-system` ConfigMap.
 fn is_config_map(start: &[u8]) -> bool {
     start.windows(CONFIG_MAPS.len()).any(|part| part == CONFIG_MAPS.as_bytes())
 }
 
-/// An entry of a stored ConfigMap. One that is encrypted has none.
+/// Returns an entry of a stored ConfigMap, or `None` if the ConfigMap is encrypted.
 fn config_map_entry(value: &[u8], name: &str) -> Option<String> {
     match value.strip_prefix(PROTOBUF) {
         Some(stored) => {

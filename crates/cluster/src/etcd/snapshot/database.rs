@@ -1,7 +1,7 @@
-//! The database in a snapshot, read as far as needed: pages of a B+ tree, in buckets.
+//! A minimal reader for the database in a snapshot: buckets of B+ tree pages.
 //!
-//! Answers to `go.etcd.io/bbolt`, whose files have the byte order of the machine that wrote them; all that Kubernetes runs
-//! on today but s390x is little-endian.
+//! Corresponds to `go.etcd.io/bbolt`, whose files have the byte order of the machine that wrote them. Every platform
+//! that Kubernetes supports today is little-endian, except s390x.
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -15,15 +15,15 @@ const MAGIC: u32 = 0xED0C_DAED;
 const VERSION: u32 = 2;
 const HEADER: usize = 16;
 const ELEMENT: usize = 16;
-/// What the page with the root tells, and its checksum behind it.
+/// The size of a meta page's content, including its checksum.
 const META: usize = 64;
-/// That of nearly all processors.
+/// The page size of nearly all processors.
 const USUAL_PAGE: u64 = 4096;
 const BRANCH: u16 = 1;
 const LEAF: u16 = 2;
-/// A value that is a bucket.
+/// The flag of an element whose value is a bucket.
 const BUCKET: u32 = 1;
-/// A tree of 2^64 pages is less deep.
+/// The depth limit. Even a tree of 2^64 pages is not this deep.
 const DEEPEST: usize = 64;
 
 /// A database in a file.
@@ -32,30 +32,30 @@ pub struct Database<'a> {
     page_size: u64,
     pages: u64,
     root: u64,
-    /// How many pages may still be read in the search that goes on: each belongs to one place of one tree, so whoever comes to
-    /// more goes in circles.
+    /// The number of pages that the current search may still read. Each page occurs once in one tree, so reading more
+    /// means a cycle.
     left: Cell<u64>,
 }
 
-/// A page, or several if its content is larger. Of those only the first is read until more is wanted: what etcd stores may be
-/// large, and hardly any of it is looked at.
+/// A page with its overflow pages. Only the first is read until more is needed, because values can be large and few are
+/// inspected.
 struct Page<'d> {
     database: &'d Database<'d>,
     number: u64,
-    /// Where it begins in the file.
+    /// The offset in the file.
     offset: u64,
-    /// All bytes that it has.
+    /// The total size, including overflow pages.
     size: usize,
-    /// The first of them.
+    /// The content of the first page.
     first: Vec<u8>,
 }
 
-/// Numbers of pages, of which a snapshot has millions: a bit for each, by their multiples of 64.
+/// A set of page numbers, stored as 64-bit bitmaps because a snapshot has millions of pages.
 #[derive(Default)]
 struct Numbers(BTreeMap<u64, u64>);
 
 impl Numbers {
-    /// Adds a number; reports whether it is new.
+    /// Adds a number, and returns whether it was new.
     fn add(&mut self, number: u64) -> bool {
         let (bits, bit) = (self.0.entry(number / 64).or_default(), 1_u64 << (number % 64));
         let is_new = *bits & bit == 0;
@@ -71,39 +71,39 @@ impl Numbers {
     }
 }
 
-/// What a page says of one entry.
+/// One entry of a leaf page.
 struct Element<'p> {
     flags: u32,
     key: Cow<'p, [u8]>,
     value: Value<'p>,
 }
 
-/// What an entry holds.
+/// The value of an entry, which is read on demand.
 pub struct Value<'p> {
     page: &'p Page<'p>,
     range: Range<usize>,
 }
 
 impl Value<'_> {
-    /// Its first bytes, up to so many.
+    /// Reads at most the first `length` bytes.
     pub fn start(&self, length: usize) -> Result<Cow<'_, [u8]>, SnapshotError> {
         let end = self.range.end.min(self.range.start + length);
         self.page.part(self.range.start..end)
     }
 
-    /// All of it.
+    /// Reads the whole value.
     pub fn whole(&self) -> Result<Cow<'_, [u8]>, SnapshotError> {
         self.page.part(self.range.clone())
     }
 }
 
 impl<'a> Database<'a> {
-    /// Reads where the root of a snapshot is. Both pages that tell it have the same.
+    /// Opens a snapshot from its first meta page. In a snapshot, both meta pages have the same root.
     pub fn open(source: &'a Source<'a>) -> Result<Self, SnapshotError> {
         Ok(Self::at(source, 0)?.0)
     }
 
-    /// The same for the database of a member, which writes these pages in turn.
+    /// Opens a member's database from the newer valid meta page. A member writes the two alternately.
     pub fn open_of_member(source: &'a Source<'a>) -> Result<Self, SnapshotError> {
         let first = Self::at(source, 0);
         let page_size = first.as_ref().map_or(USUAL_PAGE, |(database, _)| database.page_size);
@@ -114,7 +114,7 @@ impl<'a> Database<'a> {
         }
     }
 
-    /// Reads a page that tells where the root is, and in which transaction it was written.
+    /// Reads the meta page at `offset`, and returns the database with the page's transaction ID.
     fn at(source: &'a Source<'a>, offset: u64) -> Result<(Self, u64), SnapshotError> {
         let path = source.path();
         let foreign = |reason| SnapshotError::Foreign { path: path.into(), reason };
@@ -137,12 +137,12 @@ impl<'a> Database<'a> {
         Ok((database, number(48)))
     }
 
-    /// The bytes that it takes.
+    /// Returns the size in bytes.
     pub fn size(&self) -> u64 {
         self.pages.saturating_mul(self.page_size)
     }
 
-    /// Hands over all entries of a bucket, in any order.
+    /// Calls `found` for each entry of a bucket, in no particular order.
     pub fn each(
         &self,
         bucket: &[u8],
@@ -159,7 +159,7 @@ impl<'a> Database<'a> {
         let Some(place) = place else { return Ok(()) };
         let mut take = |element: Element<'_>| found(&element.key, element.value);
         match u64_at(&place, 0) {
-            // A small bucket stands in its parent's page.
+            // A small bucket is stored inline in its parent's page.
             Some(0) => {
                 let first = place.get(HEADER..).unwrap_or_default().to_vec();
                 let page = Page { database: self, number: self.root, offset: 0, size: first.len(), first };
@@ -170,8 +170,8 @@ impl<'a> Database<'a> {
         }
     }
 
-    /// Hands over all entries below a page. Level by level, pages are read as they follow each other in the file: to read one of an
-    /// encrypted snapshot, everything around it is decrypted, too.
+    /// Calls `found` for each entry below a page. Each level is read in file order, because reading a page of an
+    /// encrypted snapshot decrypts the whole chunk around it.
     fn walk(
         &self,
         root: &Page<'_>,
@@ -187,7 +187,7 @@ impl<'a> Database<'a> {
         if below.0.is_empty() { Ok(()) } else { Err(self.damaged(root.number)) }
     }
 
-    /// Hands over the entries of a page, or notes the pages below it.
+    /// Calls `found` for the entries of a leaf page, or adds the children of a branch page to `below`.
     fn visit(
         &self,
         page: &Page<'_>,
@@ -198,7 +198,7 @@ impl<'a> Database<'a> {
         let damaged = || self.damaged(page.number);
         let flags = u16_at(&header, 8).ok_or_else(damaged)?;
         let count = usize::from(u16_at(&header, 10).ok_or_else(damaged)?);
-        // Entries share nothing, so that together they are no larger than their page.
+        // Entries never overlap, so their total size cannot exceed the page's.
         let mut space = page.size;
         for index in 0..count {
             let start = HEADER + index * ELEMENT;
@@ -225,7 +225,7 @@ impl<'a> Database<'a> {
         let size = usize::try_from(self.page_size).map_err(|_| damaged())?;
         let offset = number * self.page_size;
         let first = self.source.read(offset, size)?;
-        // What does not fit into a page goes on in those behind it.
+        // Content that does not fit continues in the following overflow pages.
         let more = u32_at(&first, 12).ok_or_else(damaged)?;
         if number + u64::from(more) >= self.pages {
             return Err(damaged());
@@ -254,10 +254,10 @@ impl Page<'_> {
         Err(self.database.damaged(self.number))
     }
 
-    /// The entry whose element starts there.
+    /// Parses the leaf element at offset `start`.
     fn leaf(&self, start: usize, element: &[u8]) -> Result<Element<'_>, SnapshotError> {
         let number = |offset| u32_at(element, offset).unwrap_or_default();
-        // Keys are found from where their element stands.
+        // A key's offset is relative to its element.
         let key = start + number(4) as usize;
         let value = key + number(8) as usize;
         let range = value..value + number(12) as usize;
@@ -277,7 +277,7 @@ fn u64_at(bytes: &[u8], offset: usize) -> Option<u64> {
     bytes.get(offset..)?.first_chunk().copied().map(u64::from_le_bytes)
 }
 
-/// FNV-1a of 64 bits.
+/// 64-bit FNV-1a.
 pub(super) fn fnv(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3)

@@ -1,4 +1,4 @@
-//! Why a file is no snapshot that can be used.
+//! The errors of reading a snapshot.
 
 use std::path::PathBuf;
 
@@ -7,72 +7,53 @@ use host::{Code, Explain, HostError};
 use pki::StreamError;
 use thiserror::Error;
 
-/// Why a file is no snapshot that can be used.
 #[derive(Debug, Error)]
 pub enum SnapshotError {
-    /// It cannot be read.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// It does not exist.
     #[error("there is no file {path}")]
     Missing {
-        /// The file.
         path: PathBuf,
     },
-    /// It is something else.
     #[error("{path} is not an etcd snapshot: {reason}")]
     Foreign {
-        /// The file.
         path: PathBuf,
-        /// What it lacks.
+        /// Why the file cannot be a snapshot.
         reason: &'static str,
     },
-    /// Its end is missing.
     #[error("the snapshot {path} is incomplete: it has {size} of {expected} bytes")]
     CutOff {
-        /// The file.
         path: PathBuf,
-        /// What there is.
+        /// The actual size in bytes.
         size: u64,
-        /// What there should be.
+        /// The expected size in bytes.
         expected: u64,
     },
-    /// It is the file that a member works with.
     #[error(
         "{path} is the database file of an etcd member, not a snapshot: it does not end with a SHA-256, so it cannot be verified"
     )]
     NoHash {
-        /// The file.
         path: PathBuf,
     },
-    /// It is not what etcd sent.
     #[error(
         "the snapshot {path} is damaged or was modified: its SHA-256 does not match the one stored in it"
     )]
     Altered {
-        /// The file.
         path: PathBuf,
     },
-    /// It is encrypted, and there is no key.
     #[error("the snapshot {path} is encrypted, and no key was given")]
     Encrypted {
-        /// The file.
         path: PathBuf,
     },
-    /// It cannot be decrypted.
     #[error("the encrypted snapshot {path} cannot be decrypted")]
     Sealed {
-        /// The file.
         path: PathBuf,
-        /// Why.
         source: StreamError,
     },
-    /// The hash is right, and yet it makes no sense.
+    /// The database structure is invalid, even if the hash matches.
     #[error("the database in {path} is damaged at page {page}")]
     Damaged {
-        /// The file.
         path: PathBuf,
-        /// The page.
         page: u64,
     },
 }

@@ -2,13 +2,13 @@
 
 use aws_lc_rs::digest::{Context, SHA256};
 
-/// How many bytes it has.
+/// The length of the hash in bytes.
 pub const HASH_LENGTH: u64 = 32;
 
-/// Compares what comes by with the hash that follows it. Where the end is shows only at the end.
+/// Hashes a stream and compares it with the hash at its end, without knowing the length in advance.
 pub struct TrailingHash {
     context: Context,
-    /// What may be the hash.
+    /// The last bytes seen, which may turn out to be the hash.
     last: Vec<u8>,
 }
 
@@ -19,7 +19,7 @@ impl Default for TrailingHash {
 }
 
 impl TrailingHash {
-    /// Takes in what comes next.
+    /// Processes the next chunk.
     pub fn update(&mut self, part: &[u8]) {
         let known = (self.last.len() + part.len()).saturating_sub(HASH_LENGTH as usize);
         let of_last = known.min(self.last.len());
@@ -30,7 +30,7 @@ impl TrailingHash {
         self.last.extend_from_slice(rest);
     }
 
-    /// The hash in hexadecimal digits, if it is that of what came before it.
+    /// Returns the trailing hash in hexadecimal, if it matches the data before it.
     pub fn finish(self) -> Option<String> {
         let found = self.context.finish();
         (found.as_ref() == self.last).then(|| self.last.iter().map(|byte| format!("{byte:02x}")).collect())

@@ -1,7 +1,7 @@
-//! Snapshots of etcd as files: whether one is whole, and what is in it.
+//! Verifies etcd snapshot files and reads their contents.
 //!
-//! A snapshot is the database of a member as it was at one instant, followed by its SHA-256. Answers to `etcdutl snapshot
-//! status`, which needs etcd's own code on the host.
+//! A snapshot is a member's database at one instant, followed by its SHA-256. Corresponds to `etcdutl snapshot status`,
+//! which would need etcd's own tools on the host.
 
 mod contents;
 mod database;
@@ -23,30 +23,28 @@ pub use source::Source;
 use super::Member;
 use database::Database;
 
-/// A snapshot that is what it says.
+/// A snapshot whose hash has been verified.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {
-    /// The SHA-256 that it ends with, in hexadecimal digits.
+    /// The trailing SHA-256, in hexadecimal.
     pub hash: String,
-    /// Bytes, the hash included.
+    /// The size in bytes, including the hash.
     pub size: u64,
-    /// What is in it.
     pub contents: Contents,
 }
 
-/// A snapshot that has been read, and not compared with the hash that it ends with.
+/// A snapshot that has been read, but whose hash has not been verified.
 pub struct Unverified<'a> {
     source: &'a Source<'a>,
-    /// What is in it.
     pub contents: Contents,
 }
 
-/// Compares a snapshot with the hash that it ends with, and reads it.
+/// Verifies a snapshot's trailing hash, and reads its contents.
 pub async fn verify(source: &Source<'_>) -> Result<Snapshot, SnapshotError> {
     open(source).await?.verify().await
 }
 
-/// The members that the database of a member lists which does not run.
+/// Returns the members listed in the database of a stopped member.
 pub fn members_in(host: &dyn Observe, database: &Path) -> Result<Vec<Member>, SnapshotError> {
     contents::members(&Database::open_of_member(&Source::plain(host, database)?)?)
 }
@@ -55,7 +53,7 @@ pub fn members_in(host: &dyn Observe, database: &Path) -> Result<Vec<Member>, Sn
 pub async fn open<'a>(source: &'a Source<'a>) -> Result<Unverified<'a>, SnapshotError> {
     let (path, size) = (source.path(), source.size());
     let database = Database::open(source)?;
-    // Databases grow by whole pages, perhaps beyond what is in use.
+    // A member's database has no trailing hash. It grows by whole pages, possibly beyond the size in use.
     let is_database = size >= database.size() && size % 512 == 0;
     if is_database {
         return Err(SnapshotError::NoHash { path: path.into() });
@@ -66,13 +64,13 @@ pub async fn open<'a>(source: &'a Source<'a>) -> Result<Unverified<'a>, Snapshot
     }
     match Contents::read(&database) {
         Ok(contents) => Ok(Unverified { source, contents }),
-        // That it was altered says more than where this shows first.
+        // Prefer a hash mismatch as the error, because it says more than the first damaged page.
         Err(e) => source.check().await.and(Err(e)),
     }
 }
 
 impl Unverified<'_> {
-    /// Compares it with its hash. Others get their turn while it is read.
+    /// Verifies the hash, yielding to other tasks while reading.
     pub async fn verify(self) -> Result<Snapshot, SnapshotError> {
         let hash = self.source.check().await?;
         Ok(Snapshot { hash, size: self.source.size(), contents: self.contents })

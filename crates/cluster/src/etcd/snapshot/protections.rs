@@ -31,7 +31,7 @@ impl Protections {
         Ok(found)
     }
 
-    /// Takes in a revision of a key. Revisions come in any order.
+    /// Processes one revision of a key. Revisions come in any order.
     pub fn add(&mut self, revision: &[u8], key: &str, value: &[u8]) {
         let known = self.newest.entry(key.to_owned()).or_default();
         if known.0.as_slice() <= revision {

@@ -1,4 +1,4 @@
-//! The bytes of a snapshot as etcd has sent them, whether its file has them like that or encrypted.
+//! Reads a snapshot's original bytes from a file, decrypting them if necessary.
 
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
@@ -8,14 +8,14 @@ use pki::{CertificateKey, StreamError, StreamOpener};
 
 use super::{SnapshotError, TrailingHash};
 
-/// So many bytes are read and hashed at once, while everything else that the program does waits.
+/// The chunk size for reading and hashing. All other tasks are blocked during one chunk.
 const PART: usize = 256 << 10;
 
 /// A file with a snapshot.
 pub struct Source<'a> {
     host: &'a dyn Observe,
     path: PathBuf,
-    /// The file itself, if the path is a link.
+    /// The path with symlinks resolved.
     file: PathBuf,
     size: u64,
     encrypted: Option<Encrypted>,
@@ -23,19 +23,19 @@ pub struct Source<'a> {
 
 struct Encrypted {
     opener: StreamOpener,
-    /// The part that was decrypted last: whoever reads a page mostly reads the next one, too.
+    /// The last decrypted chunk, cached because the next read is usually for the next page.
     recent: RefCell<Part>,
 }
 
 #[derive(Default)]
 struct Part {
-    /// Where it begins in the snapshot.
+    /// The chunk's offset in the snapshot.
     start: u64,
     content: Vec<u8>,
 }
 
 impl Part {
-    /// Its bytes from this one of the snapshot on.
+    /// Returns the chunk's bytes from a snapshot offset on.
     fn rest(&self, offset: u64) -> &[u8] {
         let skipped = offset.checked_sub(self.start).and_then(|skipped| usize::try_from(skipped).ok());
         skipped.and_then(|skipped| self.content.get(skipped..)).unwrap_or_default()
@@ -43,7 +43,7 @@ impl Part {
 }
 
 impl<'a> Source<'a> {
-    /// Finds a file, and looks whether it is encrypted. Only then the key is asked for.
+    /// Opens a file. `key` is called only if the file is encrypted.
     pub fn open<E: From<SnapshotError>>(
         host: &'a dyn Observe,
         path: &Path,
@@ -58,7 +58,7 @@ impl<'a> Source<'a> {
         Ok(plain.decrypted(&key, &beginning)?)
     }
 
-    /// A file that is not encrypted.
+    /// Opens a file without checking for encryption.
     pub(super) fn plain(host: &'a dyn Observe, path: &Path) -> Result<Self, SnapshotError> {
         let missing = || SnapshotError::Missing { path: path.into() };
         let file = host.canonical(path)?.ok_or_else(missing)?;
@@ -70,7 +70,7 @@ impl<'a> Source<'a> {
         let opener = StreamOpener::new(key, beginning, self.size).map_err(|e| self.sealed(e))?;
         self.size = opener.content_size();
         self.encrypted = Some(Encrypted { opener, recent: RefCell::default() });
-        // A file that lost its end is not used at all.
+        // Read the last byte now, so that a truncated file is rejected before any of it is used.
         self.read(self.size.saturating_sub(1), 1)?;
         Ok(self)
     }
@@ -79,22 +79,21 @@ impl<'a> Source<'a> {
         SnapshotError::Sealed { path: self.path.clone(), source }
     }
 
-    /// Where it is, as it was given.
+    /// Returns the path as it was given.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The bytes that etcd has sent.
+    /// Returns the size of the unencrypted snapshot in bytes.
     pub fn size(&self) -> u64 {
         self.size
     }
 
-    /// Whether the file has them encrypted.
     pub fn is_encrypted(&self) -> bool {
         self.encrypted.is_some()
     }
 
-    /// A part of them, or what there is of it.
+    /// Reads `length` bytes at `offset`, or fewer at the end of the snapshot.
     pub(super) fn read(&self, offset: u64, length: usize) -> Result<Vec<u8>, SnapshotError> {
         let Some(Encrypted { opener, recent }) = &self.encrypted else {
             return Ok(self.host.read_part(&self.file, offset, length)?);
@@ -121,8 +120,8 @@ impl<'a> Source<'a> {
         Ok(found)
     }
 
-    /// Hands over everything, part by part, and compares it with the hash that it ends with, which is returned in hexadecimal digits.
-    /// Others get their turn meanwhile.
+    /// Passes the whole snapshot to `take` in chunks, verifies the trailing hash, and returns it in hexadecimal. Yields
+    /// to other tasks between chunks.
     pub async fn each_part<E: From<SnapshotError>>(
         &self,
         mut take: impl FnMut(&[u8]) -> Result<(), E>,
@@ -142,7 +141,7 @@ impl<'a> Source<'a> {
         Ok(hash.finish().ok_or_else(|| SnapshotError::Altered { path: self.path.clone() })?)
     }
 
-    /// Compares it with the hash that it ends with.
+    /// Verifies the trailing hash, and returns it.
     pub(super) async fn check(&self) -> Result<String, SnapshotError> {
         self.each_part(|_| Ok(())).await
     }

@@ -13,7 +13,7 @@ fn check(content: &[u8]) -> Result<Snapshot, String> {
     check_with(content, None)
 }
 
-/// The same with a key that consists of this digit.
+/// Verifies a snapshot with a key made of one repeated digit.
 fn check_with(content: &[u8], key: Option<char>) -> Result<Snapshot, String> {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("snapshot.db");
@@ -30,7 +30,7 @@ fn key_of(digit: char) -> CertificateKey {
     CertificateKey::from_hex(&digit.to_string().repeat(64)).unwrap()
 }
 
-/// A file whose key consists of ones.
+/// Encrypts a snapshot with a key of all ones.
 fn encrypted(content: &[u8]) -> Vec<u8> {
     let mut sealer = StreamSealer::new(&key_of('1')).unwrap();
     let header = sealer.header().to_vec();
@@ -98,8 +98,8 @@ fn what_is_no_snapshot_is_refused() {
 
 const PAGE: usize = 4096;
 
-/// A snapshot of pages that `fill` writes, with the right checksum and the right hash: the first page after the one that tells
-/// where everything is, is the root.
+/// Builds a snapshot with a valid checksum and hash from the pages that `fill` writes. The root is page 1, after the
+/// meta page.
 fn made_of(pages: usize, fill: impl Fn(usize, &mut [u8])) -> Vec<u8> {
     let mut content = vec![0; pages * PAGE];
     for (number, page) in content.chunks_mut(PAGE).enumerate().skip(1) {
@@ -117,7 +117,7 @@ fn made_of(pages: usize, fill: impl Fn(usize, &mut [u8])) -> Vec<u8> {
     [&content, hash.as_ref()].concat()
 }
 
-/// Writes of which kind a page is, and how many entries it has.
+/// Writes a page's kind and number of entries.
 fn begin(page: &mut [u8], kind: u16, entries: u16) {
     page[8..10].copy_from_slice(&kind.to_le_bytes());
     page[10..12].copy_from_slice(&entries.to_le_bytes());
@@ -137,7 +137,7 @@ fn pages_that_name_each_other_are_not_followed_for_ever() {
 
 #[test]
 fn entries_that_share_their_content_are_refused() {
-    // Thousands of them could be a megabyte each.
+    // With overlapping entries, one page could claim thousands of values of a megabyte each.
     let shared = made_of(2, |_, page| {
         begin(page, 2, 3);
         for entry in [16, 32, 48] {
@@ -159,7 +159,7 @@ fn a_member_that_does_not_run_tells_whom_it_knows() {
     let mut database = SNAPSHOT[..SNAPSHOT.len() - 32].to_vec();
     let expected = Ok(vec![("cp1".to_owned(), 0xd891_1af8_5113_350b)]);
     assert_eq!(members(&database), expected);
-    // Power went while the first page was written.
+    // Simulate a power loss while the first meta page was written.
     database[60] ^= 1;
     assert_eq!(members(&database), expected);
     database[PAGE + 60] ^= 1;
@@ -170,7 +170,7 @@ fn a_member_that_does_not_run_tells_whom_it_knows() {
 fn an_encrypted_snapshot_is_read_with_its_key_alone() {
     let file = encrypted(SNAPSHOT);
     assert_eq!(check_with(&file, Some('1')), check(SNAPSHOT));
-    // A plain one needs no key, and minds none.
+    // An unencrypted snapshot ignores the key.
     assert_eq!(check_with(SNAPSHOT, Some('1')), check(SNAPSHOT));
     let refused = |file: &[u8], key: Option<char>, expected: &str| {
         assert_eq!(check_with(file, key).map(drop), Err(expected.to_owned()));
