@@ -1,4 +1,4 @@
-//! Snapshots of etcd, which come from backups and from other machines.
+//! Tests the reader of etcd snapshots, which come from backups and other machines, with hostile input.
 
 #![allow(clippy::disallowed_methods, reason = "the reader takes files, and this one is nobody else's")]
 

@@ -1,7 +1,8 @@
-//! Writes manifests and a record as operations do, and tells what is left of them: `cargo xtask campaign power-cuts` cuts the power.
+//! Writes manifests and a record as operations do, and reports what survives when `cargo xtask campaign power-cuts`
+//! cuts the power.
 //!
 //! `careful-writer write DIRECTORY` writes one version after another, and prints each that is complete.
-//! `careful-writer read DIRECTORY` prints what is there, as a line of JSON.
+//! `careful-writer read DIRECTORY` prints the versions on disk as a line of JSON.
 #![allow(clippy::disallowed_macros, clippy::disallowed_methods, reason = "it talks to a campaign")]
 
 use std::error::Error;
@@ -15,7 +16,7 @@ use serde_json::json;
 
 const MANIFESTS: [&str; 4] =
     ["etcd.yaml", "kube-apiserver.yaml", "kube-controller-manager.yaml", "kube-scheduler.yaml"];
-/// Written as many programs write: in place, without waiting for the disk. It shows that a cut can be seen.
+/// A control file, written in place and without fsync, which shows that a power cut does cause visible damage.
 const CARELESS: &str = "careless";
 const LINES: usize = 300;
 
@@ -50,7 +51,7 @@ fn write(directory: &Path) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Versions of files that are whole; null stands for a part of one.
+/// Prints the version of each file, or null if the file is incomplete.
 fn read(directory: &Path) -> Result<(), Box<dyn Error>> {
     let host = LocalHost::new(None);
     let version = |path: &Path| {

@@ -1,9 +1,8 @@
-//! Making certificates.
+//! Issues certificates.
 //!
-//! Owns the templates of certificate authorities, servers and clients, and filling and signing them.
-//! Answers to `NewSelfSignedCACert` and `NewSignedCert` of kubeadm's `pkiutil` together with Go's
-//! `x509.CreateCertificate`, and is byte for byte the same. When a certificate begins and ends is the
-//! caller's choice.
+//! Defines the templates for CAs, servers and clients, and fills and signs them. Corresponds byte for byte to
+//! `NewSelfSignedCACert` and `NewSignedCert` of kubeadm's `pkiutil` with Go's `x509.CreateCertificate`. The caller
+//! chooses the validity period.
 
 use der::Encode;
 use der::asn1::AnyRef;
@@ -21,69 +20,69 @@ use crate::tbs::{self, Extension, SignError, TbsCertificate, VERSION_3};
 use crate::usage::{ExtendedUsage, KeyUsage};
 use crate::validity::Validity;
 
-/// A certificate authority to be made.
+/// The parameters of a new CA certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CaSpec {
-    /// Its name, which becomes its only DNS name as well.
+    /// The common name, which also becomes the only DNS name.
     pub common_name: String,
-    /// When it is valid.
+    /// The validity period.
     pub validity: Validity,
 }
 
-/// A certificate of a server or client to be made.
+/// The parameters of a new server or client certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeafSpec {
-    /// Who it is for.
+    /// The subject and its alternative names.
     pub identity: Identity,
-    /// What its key is for; at least one purpose.
+    /// The extended key usages. At least one is required.
     pub usages: Vec<ExtendedUsage>,
-    /// When it is valid. The validity of the authority does not limit it.
+    /// The validity period, which is not limited by the CA's.
     pub validity: Validity,
 }
 
-/// No certificate can be made.
+/// Why a certificate cannot be issued.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum IssueError {
-    /// The subject has no name.
+    /// The subject has no common name.
     #[error("must specify a CommonName")]
     NoCommonName,
-    /// The key would be for nothing.
+    /// No extended key usage was given.
     #[error("must specify at least one ExtKeyUsage")]
     NoUsage,
     /// A DNS name has letters outside ASCII.
     #[error("x509: {name:?} cannot be encoded as an IA5String")]
     NotAscii {
-        /// The name.
+        /// The offending DNS name.
         name: String,
     },
-    /// The key does not belong to the certificate of the authority.
+    /// The private key does not match the CA certificate.
     #[error("x509: provided PrivateKey doesn't match parent's PublicKey")]
     KeyMismatch {
-        /// The authority.
+        /// The CA's subject.
         authority: String,
     },
     /// The issuer may not sign, so nothing would trust the result.
     #[error("the certificate {issuer:?} is not a certificate authority")]
     NotAuthority {
-        /// Its subject.
+        /// The issuer's subject.
         issuer: String,
     },
     /// The issuer has a path length of 0, so nothing would trust a CA that it signs.
     #[error("the CA {issuer:?} is not allowed to sign other CAs (pathlen:0)")]
     NoSubordinates {
-        /// Its subject.
+        /// The issuer's subject.
         issuer: String,
     },
     /// The certificate cannot be written: a name is far too long, or a date is before the year 0.
     #[error("the certificate cannot be encoded")]
     Encoding(#[source] der::Error),
-    /// The key would not sign.
+    /// Signing with the key failed.
     #[error(transparent)]
     Signing(SigningError),
-    /// There is no serial number.
+    /// No random serial number could be generated.
     #[error(transparent)]
     Randomness(#[from] RandomnessError),
-    /// What was written does not read back.
+    /// The issued certificate cannot be parsed again.
     #[error(transparent)]
     Unreadable(#[from] MalformedCertificate),
 }
@@ -103,12 +102,12 @@ impl From<SignError> for IssueError {
     }
 }
 
-/// Makes a certificate authority that signs itself.
+/// Issues a self-signed CA certificate.
 pub fn issue_ca(key: &PrivateKey, spec: &CaSpec) -> Result<Certificate, IssueError> {
     ca_with_serial(SerialNumber::random()?, key, spec)
 }
 
-/// Has the authority `ca` make a certificate for `subject_key`.
+/// Issues a certificate for `subject_key`, signed by `ca`.
 pub fn issue_leaf(
     ca: &Certificate,
     ca_key: &PrivateKey,
@@ -153,8 +152,8 @@ fn leaf_with_serial(
     check_identity(&spec.identity)?;
     check_signer(ca, ca_key)?;
     let subject = spec.identity.subject()?;
-    // The identifier is copied, since tools compute it differently. Whoever bears the name of the issuer
-    // counts as signing itself and gets none.
+    // The authority key ID is copied from the CA, because tools compute it differently. A certificate with its issuer's
+    // name counts as self-signed and gets none.
     let same_name = subject.der() == ca.subject().der();
     let extensions = NewExtensions {
         key_usage: KeyUsage::LEAF,

@@ -12,7 +12,7 @@
 //! - Joining: [`BootstrapToken`], [`jws`], [`CertificateKey`].
 //! - Encrypted files of any size: [`StreamSealer`], [`StreamOpener`].
 //!
-//! Errors print the words of the reference. Where those are vague, the cause says more.
+//! Errors use kubeadm's wording. Where that is vague, the error's cause says more.
 
 /// The contents of a file under `testdata`.
 #[cfg(test)]

@@ -1,7 +1,8 @@
-//! The same certificate from another CA.
+//! Reissues a certificate from another CA.
 //!
-//! Replacing a CA needs this twice. Certificates of servers and clients get the new CA's signature. And the old CA signs the new CA's
-//! certificate, which makes a *bridge*: a server that shows it behind its own certificate is trusted by clients that know either CA.
+//! Replacing a CA needs this twice. Server and client certificates get the new CA's signature. And the old CA signs the
+//! new CA's certificate, which creates a *bridge*: a server that sends it in its chain is trusted by clients that know
+//! either CA.
 
 use der::Decode;
 

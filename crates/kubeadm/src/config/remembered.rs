@@ -1,4 +1,5 @@
-//! What a cluster keeps of the file by which it is managed, and of its own former settings, in a ConfigMap, and where a node keeps its part.
+//! The ConfigMap in which a cluster records its last applied cluster file and its former settings, and the directory
+//! for each node's record.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -23,30 +24,32 @@ const FORMER: &str = "former";
 const FIELDS: &str = "fields";
 const API_SERVER_START_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Where a node keeps what it has got from the file. A reset empties the kubelet's directory, so no later node finds it.
+/// The directory in which a node records what it received from the cluster file. A reset empties the kubelet's
+/// directory, so a later node does not inherit the record.
 pub const NODE_MEMORY: &str = "/var/lib/kubelet/kubewright";
 
-/// Where the patches are that have made the manifests of this node, while it gets other ones.
+/// Returns the directory that holds the patches behind this node's current manifests while new patches are applied.
 pub fn former_patches_directory() -> PathBuf {
     Path::new(NODE_MEMORY).join("former-patches")
 }
 
-/// That directory, if it exists.
+/// Returns [`former_patches_directory`] if it exists.
 pub fn former_patches(host: &dyn Observe) -> Option<String> {
     let directory = former_patches_directory();
     host.info(&directory).ok().flatten().map(|_| directory.display().to_string())
 }
 
-/// What the cluster keeps.
+/// The content of the ConfigMap.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Remembered {
-    /// What the file has said last.
+    /// The kubeadm documents last applied from the cluster file.
     pub documents: Vec<Value>,
-    /// Changed settings of kube-proxy, until the running ones have been told.
+    /// Changes to kube-proxy's settings that its running Pods have not loaded yet.
     pub pending: Vec<Value>,
-    /// The `ClusterConfiguration` that made the manifests of control-plane nodes which have yet to follow, by node.
+    /// By node, the `ClusterConfiguration` behind the manifests of each control-plane node that has not applied the
+    /// current one yet.
     pub former: BTreeMap<String, String>,
-    /// What other fields of the file have said last, by their names.
+    /// The last applied values of the cluster file's other fields, by name.
     pub fields: BTreeMap<String, String>,
 }
 
@@ -59,7 +62,7 @@ impl Remembered {
         Self::open(&found.map_err(failed)?.unwrap_or_default())
     }
 
-    /// Reads the ConfigMap, which has only the entries that there is something to say in.
+    /// Parses the ConfigMap. Empty entries may be absent.
     fn open(map: &Value) -> Result<Self, StoredError> {
         fn part<T: DeserializeOwned + Default>(map: &Value, entry: &'static str) -> Result<T, StoredError> {
             let Some(text) = map["data"][entry].as_str() else { return Ok(T::default()) };
@@ -102,7 +105,8 @@ impl Remembered {
         })
     }
 
-    /// Forgets what made the former manifests of a control-plane node. Its API server may have just started.
+    /// Removes a control-plane node's former configuration. Retries, because the node's API server may have just
+    /// started.
     pub async fn forget_former(client: &Client, node: &str) -> Result<(), StoredError> {
         let forget = async || {
             let mut remembered = Self::read(client).await?;
@@ -114,7 +118,7 @@ impl Remembered {
         Poll::shared().retry(Deadline::after(API_SERVER_START_TIMEOUT), forget).await
     }
 
-    /// The configuration that made the manifests of a control-plane node; `None`: it is that of the cluster.
+    /// Returns the configuration behind a control-plane node's manifests, or `None` if it is the cluster's current one.
     pub fn former_of(
         &self,
         context: Context<'_>,

@@ -11,7 +11,7 @@ fn key(pem: &[u8]) -> PrivateKey {
     PrivateKey::from_pem(pem).unwrap()
 }
 
-/// What the server certificates were asked for, in the order and with the repetitions of the request.
+/// The identity requested for the server certificates, with the request's order and duplicates.
 fn server() -> Identity {
     Identity {
         common_name: "kube-apiserver".to_owned(),

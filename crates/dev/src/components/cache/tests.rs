@@ -43,7 +43,7 @@ fn a_key_depends_on_every_part_and_on_where_parts_end() {
 fn an_entry_s_name_tells_what_it_is_and_what_it_was_made_from() {
     let root = TestDirectory::new();
     let (path, _) = ensure(&root.0, make_tool);
-    // The key is the beginning of the SHA-256 of the part's length, in eight bytes, and the part.
+    // The cache key is a prefix of the SHA-256 over each part's length (eight bytes) and content.
     assert_eq!(path.expect("an entry"), root.0.join("programs/tool-1.0-caea9e70d4f67932"));
 }
 

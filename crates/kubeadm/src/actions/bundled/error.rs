@@ -1,4 +1,4 @@
-//! Why a machine could not be prepared.
+//! The errors of preparing a machine and of using a bundle.
 
 use std::path::{Path, PathBuf};
 
@@ -10,101 +10,83 @@ use thiserror::Error;
 
 use crate::actions::node::containerd::Unfit;
 
-/// What shows a worker without kubeadm's help, which leaves its cluster in another way.
+/// This file marks a worker that was set up without kubeadm, and that leaves its cluster with another command.
 pub const OF_HARD_WAY: &str = "/var/lib/kubelet/kubeconfig";
 
-/// Why a machine could not be prepared, or not be made what it was before.
+/// Why a machine could not be prepared or unprepared.
 #[derive(Debug, Error)]
 pub enum PrepareError {
     #[error(transparent)]
     Host(#[from] HostError),
-    /// The bundle cannot be used.
     #[error("{path} cannot be used")]
     Bundle { path: PathBuf, source: BundleError },
-    /// There is no bundle.
     #[error("there is no file {path}")]
     NoBundle { path: PathBuf },
-    /// It is a bundle, but another one.
     #[error("{path} has the digest {found}, not {wanted}")]
     OtherBundle {
         path: PathBuf,
         found: String,
-        /// The one that was asked for.
+        /// The pinned digest.
         wanted: String,
     },
-    /// Its programs cannot run here.
     #[error("{path} is for {wanted}, but this machine is {found}")]
     Architecture {
         path: PathBuf,
-        /// For which architecture it is.
+        /// The bundle's architecture.
         wanted: String,
-        /// That of the machine.
+        /// The machine's architecture.
         found: &'static str,
     },
-    /// Its programs do not fit the cluster.
     #[error("{path} contains Kubernetes {found}, but this cluster runs {wanted}")]
     OtherRelease {
         path: PathBuf,
         found: String,
-        /// That of the cluster.
+        /// The cluster's Kubernetes version.
         wanted: String,
     },
-    /// The runtime of the machine does not tell what it is.
     #[error("the container runtime does not respond")]
     Runtime(#[from] cri::Error),
-    /// The node would not find its programs.
+    /// The directory for programs is not in the search path.
     #[error("programs are not looked for in {directory}")]
     NotSearched { directory: PathBuf },
-    /// Nobody here installs packages.
     #[error("{distribution} has no package manager that this program knows")]
     NoPackageManager { distribution: String },
-    /// There are no packages of such a version.
     #[error("{version:?} is not a version of Kubernetes packages")]
     PackageVersion { version: String },
-    /// There is no key to verify packages with.
     #[error("there is no key {path}, with which packages are verified")]
     NoKey { path: PathBuf },
-    /// It could not be had.
     #[error("cannot get the key with which packages are verified")]
     Key(#[from] FetchError),
-    /// The package manager failed.
     #[error("the packages could not be installed")]
     Packages(#[source] HostError),
-    /// The file that tells of registries cannot be used.
+    /// The file given with `--registries` is invalid.
     #[error("{path} cannot be used: {reason}")]
     Registries { path: PathBuf, reason: String },
-    /// Only the new kind is there.
     #[error("this machine has no iptables-legacy")]
     NoLegacyIptables,
-    /// A route can only be to an adapter.
     #[error("this machine has no network adapter {name}")]
     NoInterface {
         name: String,
-        /// Those that it has.
+        /// The machine's adapters.
         names: Vec<String>,
     },
-    /// The range of Services is none.
     #[error("{range:?} is not a range of addresses")]
     ServiceRange { range: String },
-    /// Services could not be set up.
     #[error("this machine does not use systemd")]
     NoSystemd,
-    /// The runtime's configuration cannot be changed.
     #[error("{path} cannot be changed: {reason}")]
     RuntimeConfig { path: PathBuf, reason: Unfit },
-    /// What was noted of the machine cannot be read.
     #[error("cannot read {path}, which records the original state of this machine")]
     Earlier { path: PathBuf, source: serde_json::Error },
-    /// The machine is a node.
     #[error("this machine is a node of a cluster: {path} exists")]
     StillNode {
-        /// What shows it.
+        /// The file that shows that the machine is a node.
         path: PathBuf,
     },
     /// Programs of a node would be replaced while Pods run there.
     #[error("this machine is a node of a cluster, and is running {path}")]
     InUse {
-        /// One of them.
+        /// One of the programs that would be replaced.
         path: PathBuf,
     },
 }

@@ -1,5 +1,5 @@
-//! Where the files of a bundle go on this machine. Not every `/usr` can be written to, and families of distributions keep the kubelet's
-//! arguments in different places.
+//! Maps a bundle's files to paths on this machine. `/usr` may be read-only, and distribution families keep the
+//! kubelet's arguments in different files.
 
 use std::path::{Path, PathBuf};
 
@@ -8,29 +8,29 @@ use host::{HostError, Observe};
 
 use crate::observed::distribution::{Distribution, Family};
 
-/// Where programs go for which `/usr` has no room. Distributions that come as an image have it in their search path.
+/// The directory for programs if `/usr` cannot be used. Image-based distributions have it in their search path.
 pub const APART: &str = "/opt/bin";
 
-/// Where bundles have programs and units.
+/// The directories in which bundles have programs and units.
 const PROGRAMS: [&str; 3] = ["usr/local/bin", "usr/bin", "usr/sbin"];
 const UNITS: &str = "usr/lib/systemd/system/";
-/// Where units of the machine itself are, which count before others.
+/// The directory for local units, which override the distribution's.
 const OWN_UNITS: &str = "etc/systemd/system/";
 const KUBELET_UNIT: &str = "/etc/systemd/system/kubelet.service";
-/// What people give the kubelet besides: in Debian's family, and in others with packages.
+/// The administrator's file for extra kubelet arguments, on Debian-based and on rpm-based distributions.
 const ARGUMENTS: [&str; 2] = ["etc/default/kubelet", "etc/sysconfig/kubelet"];
 
-/// Where files go.
+/// Where a bundle's files go on this machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Layout {
-    /// The directory of all programs; `None`: each is where the bundle has it.
+    /// The directory for all programs; `None` to keep the bundle's paths.
     pub programs: Option<PathBuf>,
-    /// The kubelet's arguments are where packages of rpm have them.
+    /// The kubelet's arguments are in `/etc/sysconfig`, as with rpm packages.
     pub has_sysconfig: bool,
 }
 
 impl Layout {
-    /// That of this machine as it was prepared.
+    /// Detects the layout with which this machine was prepared.
     pub fn observe(host: &dyn Observe) -> Result<Self, HostError> {
         let unit = host.read(Path::new(KUBELET_UNIT))?.unwrap_or_default();
         let unit = String::from_utf8_lossy(&unit).into_owned();
@@ -45,7 +45,7 @@ impl Layout {
         })
     }
 
-    /// Where a file goes that the bundle has here; `None`: this machine has no place for it, and needs none.
+    /// Returns the destination of a bundle file, or `None` if this machine has no place for it and does not need it.
     pub fn place(&self, inner: &str) -> Option<PathBuf> {
         let inner = match &self.programs {
             _ if self.has_sysconfig && inner == ARGUMENTS[0] => ARGUMENTS[1].to_owned(),
@@ -61,22 +61,22 @@ impl Layout {
         Some(Path::new("/").join(inner))
     }
 
-    /// Whether a file is for people to write, who are given an empty one.
+    /// Whether the file is an empty template that administrators edit.
     pub fn is_for_people(inner: &str) -> bool {
         inner == ARGUMENTS[0]
     }
 
-    /// Whether a file is of the container runtime, which a machine may have from somebody else.
+    /// Whether the file belongs to the container runtime, which a machine may already have from another source.
     pub fn is_of_runtime(inner: &str) -> bool {
         inner.contains("containerd") || inner.ends_with("/runc") || inner.ends_with("/ctr")
     }
 
-    /// Whether a file does not say the same here as in the bundle.
+    /// Whether the file's content must be adapted for this layout.
     pub fn changes(&self, inner: &str) -> bool {
         inner.starts_with(UNITS) && *self != Self::default()
     }
 
-    /// A unit, or an addition to one, that names programs and files where they are here.
+    /// Rewrites the paths in a unit or drop-in for this layout.
     pub fn adapt(&self, inner: &str, unit: &str) -> String {
         let mut unit = unit.to_owned();
         if self.has_sysconfig {
@@ -88,7 +88,7 @@ impl Layout {
                 unit = unit.replace(&format!("/{programs}/"), &format!("{directory}/"));
             }
             if inner.ends_with(".service") {
-                // The runtime starts further programs, which it looks for.
+                // The runtime looks up the programs that it starts in `PATH`.
                 let path = format!("[Service]\nEnvironment=PATH={directory}:{DEFAULT_SEARCH_PATH}\n");
                 unit = unit.replacen("[Service]\n", &path, 1);
             }

@@ -1,4 +1,4 @@
-//! A bundle on a host, from which single files are read after all of it was found to be in order.
+//! Verifies a bundle on a host, and then reads single files from it.
 
 pub mod error;
 pub mod layout;
@@ -23,22 +23,23 @@ use crate::context::lock;
 use crate::observed::kubelet_settings::KubeletSettings;
 use crate::{Context, Event};
 
-/// Where bundles have this program, under both of its names.
+/// The paths of Kubewright in a bundle, under both of its names.
 pub const ITSELF: [&str; 2] = ["usr/bin/kubewright", "usr/bin/kubeadm"];
-/// So much is read at once.
+/// The chunk size for reading a bundle.
 const PART: usize = 1 << 20;
 
-/// Which bundle is meant. One that proves itself is undamaged; who has made it, only its digest tells.
+/// Which bundle to accept. A bundle's own checksums only show that it is undamaged, and only its digest shows where it
+/// came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Pin {
-    /// The one with this digest, in hexadecimal digits.
+    /// Only the bundle with this digest, in hexadecimal.
     Digest(String),
-    /// Whichever is there. It is told how to pin it from then on.
+    /// Any bundle. A warning explains how to pin it in future.
     Unpinned,
 }
 
 impl Pin {
-    /// Reads a digest as `bundle create` tells it. `None`: it is none, and no bundle is meant by it.
+    /// Parses a digest as `bundle create` prints it. Returns `None` for any other text, which never means "unpinned".
     pub fn parse(text: &str) -> Option<Self> {
         let digest = text.trim().to_ascii_lowercase();
         let digits = digest.strip_prefix("sha256:").unwrap_or(&digest);
@@ -47,16 +48,16 @@ impl Pin {
     }
 }
 
-/// The Kubernetes release for which a bundle is wanted.
+/// The Kubernetes release that a bundle must match.
 #[derive(Clone, Copy, Debug)]
 pub enum BundleRelease<'a> {
-    /// Any: there is no cluster yet that it has to fit, or it changes none.
+    /// Any release, because there is no cluster yet or the operation does not change one.
     Any,
-    /// The one of this version. Its patch versions fit each other.
+    /// The minor version of this version, with any patch version.
     ReleaseOf(&'a str),
 }
 
-/// What a bundle says of itself, without a look at its files.
+/// Reads a bundle's manifest without verifying its files.
 pub fn manifest(host: &dyn Observe, path: &Path) -> Result<Manifest, PrepareError> {
     if host.info(path)?.is_none() {
         return Err(PrepareError::NoBundle { path: path.to_owned() });
@@ -67,7 +68,7 @@ pub fn manifest(host: &dyn Observe, path: &Path) -> Result<Manifest, PrepareErro
     Ok(opened.manifest().clone())
 }
 
-/// Reads all of a bundle, and makes sure that it is one, and the one that is meant.
+/// Reads the whole bundle, and checks that it is intact and matches the pin.
 pub fn verify(host: &dyn Observe, path: &Path, pin: &Pin) -> Result<Verified, PrepareError> {
     let unusable = |source| PrepareError::Bundle { path: path.to_owned(), source };
     if host.info(path)?.is_none() {
@@ -84,7 +85,8 @@ pub fn verify(host: &dyn Observe, path: &Path, pin: &Pin) -> Result<Verified, Pr
     }
 }
 
-/// The content of a file of a bundle. Somebody may have changed the bundle since it was verified, so it is looked at again.
+/// Reads one file from a bundle. Its digest is checked again, because the bundle may have changed since it was
+/// verified.
 pub fn read(
     host: &dyn Observe,
     path: &Path,
@@ -100,18 +102,18 @@ pub fn read(
     if wanted.is(&content) { Ok(content) } else { Err(damaged()) }
 }
 
-/// A bundle that may be used here: it is whole, the one that is meant, and for this machine and its cluster.
+/// A bundle that is intact, matches its pin, and fits this machine and its cluster.
 #[derive(Clone, Debug)]
 pub struct Package {
     path: PathBuf,
     verified: Verified,
     layout: Layout,
-    /// Who gets its images.
+    /// The runtime that imports the images.
     runtime: &'static KnownRuntime,
 }
 
 impl Package {
-    /// Opens a bundle to use it, and tells which one it is.
+    /// Opens and verifies a bundle, and reports its version and digest.
     pub fn open(
         context: Context<'_>,
         path: &Path,
@@ -150,34 +152,34 @@ impl Package {
         Ok(package)
     }
 
-    /// The same for a machine whose files are elsewhere.
+    /// Returns the package with another layout.
     pub fn laid_out(self, layout: Layout) -> Self {
         Self { layout, ..self }
     }
 
-    /// The same for a machine where another runtime than containerd has the images.
+    /// Returns the package for a runtime other than containerd.
     pub fn with_runtime(self, runtime: &'static KnownRuntime) -> Self {
         Self { runtime, ..self }
     }
 
-    /// Where a file goes; `None`: it is an image, or this machine does without it.
+    /// Returns a file's destination, or `None` for an image or a file that this machine does not need.
     pub fn place(&self, entry: &Entry) -> Option<PathBuf> {
         self.layout.place(entry.path.strip_prefix(ROOT)?)
     }
 
-    /// Whether a file is where it belongs, and as it has to be.
+    /// Whether a file is installed with the right content.
     pub fn is_there(&self, host: &dyn Observe, entry: &Entry) -> Result<bool, PrepareError> {
         let Some(path) = self.place(entry) else { return Ok(true) };
         let Some(found) = host.read(&path)? else { return Ok(false) };
         Ok(if self.changes(entry) { self.read(host, entry)? == found } else { entry.is(&found) })
     }
 
-    /// Whether a file is of the container runtime.
+    /// Whether a file belongs to the container runtime.
     pub fn is_of_runtime(&self, entry: &Entry) -> bool {
         entry.path.strip_prefix(ROOT).is_some_and(Layout::is_of_runtime)
     }
 
-    /// Where the program of the container runtime goes.
+    /// Returns the destination of the containerd binary.
     pub fn place_of_runtime(&self) -> Option<PathBuf> {
         let mut files = self.verified.manifest.files.iter();
         self.place(files.find(|entry| entry.path.ends_with("/bin/containerd"))?)
@@ -187,17 +189,18 @@ impl Package {
         entry.path.strip_prefix(ROOT).is_some_and(|inner| self.layout.changes(inner))
     }
 
-    /// What the bundle says of itself, and its digest.
+    /// Returns the bundle's manifest and digest.
     pub fn verified(&self) -> &Verified {
         &self.verified
     }
 
-    /// The Kubernetes release.
+    /// Returns the Kubernetes version.
     pub fn version(&self) -> &str {
         &self.verified.manifest.kubernetes_version
     }
 
-    /// The content of a file as this machine needs it. Somebody may have changed the bundle since it was verified, so it is looked at again.
+    /// Reads a file, adapted to this machine's layout. Its digest is checked again, because the bundle may have changed
+    /// since it was verified.
     pub fn read(&self, host: &dyn Observe, wanted: &Entry) -> Result<Vec<u8>, PrepareError> {
         let content = read(host, &self.path, &self.verified, wanted)?;
         Ok(if self.changes(wanted) {
@@ -207,7 +210,7 @@ impl Package {
         })
     }
 
-    /// Whether a file is this program, not the kubeadm that somebody has put into a bundle of their own.
+    /// Whether a file is Kubewright, rather than an upstream kubeadm in a custom bundle.
     pub fn is_itself(&self, entry: &Entry) -> bool {
         let inner = |entry: &Entry| entry.path.strip_prefix(ROOT).map(str::to_owned);
         let is_named = inner(entry).is_some_and(|path| ITSELF.contains(&path.as_str()));
@@ -220,20 +223,20 @@ impl Package {
         self.verified.manifest.files.iter().filter(|entry| entry.path.starts_with(IMAGES))
     }
 
-    /// Those, and the ones that only tests run.
+    /// The images that nodes need, and those that only conformance tests run.
     fn all_images(&self) -> impl Iterator<Item = &Entry> {
         let is_archive = |entry: &&Entry| entry.path.starts_with(CONFORMANCE) && entry.path.ends_with(".tar");
         self.images().chain(self.verified.manifest.files.iter().filter(is_archive))
     }
 }
 
-/// The major and minor version; `None`: it is no version, and fits nothing.
+/// Returns the major and minor version, or `None` if the version is invalid and so matches nothing.
 fn release(version: &str) -> Option<(u64, u64)> {
     let version: KubernetesVersion = version.parse().ok()?;
     Some((version.major, version.minor))
 }
 
-/// A file of a bundle that is to be where it belongs.
+/// One file of a bundle that is to be installed.
 #[derive(Clone, Debug)]
 pub struct Bundled {
     pub package: Arc<Package>,
@@ -241,7 +244,7 @@ pub struct Bundled {
 }
 
 impl Bundled {
-    /// Writes a file of a node to its place, or gives the runtime an archive of images.
+    /// Writes the file to its destination, or imports it into the runtime if it is an image archive.
     pub fn perform(&self, host: &dyn Host) -> Result<(), PrepareError> {
         let Self { package, entry } = self;
         if !entry.path.starts_with(ROOT) {
@@ -254,10 +257,10 @@ impl Bundled {
     }
 }
 
-/// Gives the container runtime of this node the images of a bundle, and returns how many archives they were in.
+/// Imports a bundle's images into this node's container runtime, and returns the number of archives.
 pub async fn import_images(context: Context<'_>, package: Package) -> Result<usize, PrepareError> {
     let endpoint = KubeletSettings::observe(context.host).cri_socket(context.host);
-    // One that is not known says itself that it is not containerd.
+    // An unknown runtime is treated as containerd, and the import then reports the error.
     let runtime = KnownRuntime::on(&endpoint).await.ok().flatten().unwrap_or(&CONTAINERD);
     let package = package.with_runtime(runtime);
     let _lock = lock::host_wide(context, "bundle load")?;
@@ -280,7 +283,7 @@ pub(crate) fn import(host: &dyn Host, package: &Package, entry: &Entry) -> Resul
     Ok(done?)
 }
 
-/// A file, read part by part.
+/// Reads a file on the host in chunks.
 struct Parts<'a> {
     host: &'a dyn Observe,
     path: &'a Path,
@@ -304,8 +307,8 @@ impl Read for Parts<'_> {
     }
 }
 
-/// Writes a file, with the directories that lead to it. It belongs to whom an earlier one belonged, and nobody else can read it; but
-/// programs are root's, and run.
+/// Writes a file and creates its parent directories. A replaced file keeps its owner and does not become readable by
+/// more users. Programs always belong to root and get `mode`.
 pub fn write_file(host: &dyn Host, path: &Path, mode: u32, content: &[u8]) -> Result<(), PrepareError> {
     if let Some(directory) = path.parent() {
         host.create_directories(directory, 0o755)?;
@@ -315,7 +318,7 @@ pub fn write_file(host: &dyn Host, path: &Path, mode: u32, content: &[u8]) -> Re
     Ok(host.write_file(&if is_program { file } else { in_place_of(host, file)? })?)
 }
 
-/// What is being done.
+/// Returns the progress event for an action.
 pub fn doing(sentence: &str) -> Event {
     Notice::from(NodeNotice::Doing(sentence.to_owned())).into()
 }
@@ -328,7 +331,7 @@ mod tests {
 
     const PATH: &str = "/root/node.bundle";
 
-    /// Opens a bundle of v1.37.1 for amd64; the error if it is refused, and the warnings.
+    /// Opens a bundle of v1.37.1 for amd64. Returns the error if it is refused, and the warnings.
     fn open(
         pin: &Pin,
         architecture: &'static str,
@@ -384,7 +387,7 @@ mod tests {
         assert!(refused.unwrap().starts_with("/root/node.bundle has the digest "));
     }
 
-    /// An empty one comes from a variable that a script has not set.
+    /// An empty digest can come from an unset variable in a script.
     #[test]
     fn what_is_no_digest_does_not_mean_any_bundle() {
         for text in [

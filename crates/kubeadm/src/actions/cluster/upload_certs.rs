@@ -1,6 +1,6 @@
-//! The certificates that control-plane nodes share, encrypted in a Secret that lives for two hours.
+//! Uploads the certificates that control-plane nodes share, encrypted in a Secret that lives for two hours.
 //!
-//! Answers to upstream `cmd/kubeadm/app/phases/copycerts`.
+//! Corresponds to upstream `cmd/kubeadm/app/phases/copycerts`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -25,8 +25,8 @@ pub struct UploadCerts {
     pub key: CertificateKey,
 }
 
-/// Uploads the files, which go when the Secret of a token does. Those that do not exist become empty entries, as with the reference: the joining node is told
-/// of each what it lacks.
+/// Uploads the files in a Secret that is deleted together with the token's. As in kubeadm, missing files become empty
+/// entries, and the joining node reports each of them.
 pub(crate) async fn perform(
     client: &Client,
     host: &dyn Observe,
@@ -46,14 +46,14 @@ pub(crate) async fn perform(
     Ok(())
 }
 
-/// What a dry-run says.
+/// Returns the notices of a dry run.
 pub(crate) fn rehearse(
     host: &dyn Observe,
     upload: &UploadCerts,
     token: &Object,
 ) -> Result<Vec<Notice>, ChangeError> {
     let mut notices = rehearsal::object(token);
-    // Its UID is looked up, so that the certificates go when the token does.
+    // A real run looks up the token's UID, to make the token the owner of the certificates.
     notices.extend(rehearsal::found_nothing("Secret", "v1", token.name()));
     for object in upload_certs::objects(&sealed(host, upload)?, token.name(), "") {
         notices.extend(rehearsal::object(&object));

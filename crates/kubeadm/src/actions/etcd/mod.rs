@@ -1,4 +1,4 @@
-//! Members of etcd: joining, pausing, alarms, space and snapshots.
+//! etcd members: joining, pausing, alarms, disk space and snapshots.
 
 mod abandoned;
 pub mod alarm;

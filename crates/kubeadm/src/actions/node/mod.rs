@@ -1,4 +1,4 @@
-//! Nodes: marks, draining, Pods and the container runtime.
+//! Nodes: labels and taints, draining, Pods and the container runtime.
 
 pub mod change;
 pub mod containerd;

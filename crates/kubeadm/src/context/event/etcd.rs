@@ -1,49 +1,47 @@
-//! What is told while etcd is cared for.
+//! Notices of etcd maintenance, backup and restore.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use super::Notice;
 
-/// What is told while etcd is cared for.
 #[derive(Clone, Debug, PartialEq)]
 pub enum EtcdNotice {
-    /// What is older than this revision is forgotten.
+    /// The history before this revision is being compacted.
     Compacting(i64),
-    /// No member follows a leader, so that a snapshot may lack what others have.
+    /// No member has a leader, so the snapshot may lack data that other members have.
     SnapshotWithoutMajority,
-    /// The control plane reads what is there, which is too large to be kept beside a snapshot.
+    /// This volume of the control plane is too large to be saved with the snapshot.
     NotKept(PathBuf),
-    /// etcd gives no snapshot yet, and is asked again.
+    /// etcd cannot deliver a snapshot yet, and the request is retried.
     WaitingForSnapshot {
         reason: String,
-        /// How long that goes on.
+        /// The timeout for the retries.
         limit: Duration,
     },
-    /// A member is made from a snapshot.
+    /// A member is being restored from this snapshot.
     Restoring(PathBuf),
-    /// The former data of a member are there now.
+    /// A member's previous data was moved to this directory.
     MovedAside(PathBuf),
-    /// The cluster has alarms of the one whose snapshot it was made of, which could not be ended, and why.
+    /// Alarms inherited from the snapshot's cluster could not be cleared, for this reason.
     AlarmsStay(String),
-    /// A member that has joined gets everything from the others.
+    /// A new member is receiving the data from the others.
     CatchingUp,
-    /// A member is going to write so much anew that it may not be done before the kubelet ends it.
+    /// A member's defragmentation may take so long that the kubelet restarts it.
     LongPause {
         member: String,
-        /// The bytes that it writes.
+        /// The number of bytes to rewrite.
         size: i64,
-        /// How long the kubelet lets it be.
+        /// How long the kubelet tolerates an unresponsive member.
         limit: Duration,
     },
-    /// A member has written its database anew.
+    /// A member has been defragmented.
     Defragmented {
         member: String,
-        /// The bytes that it took.
+        /// The earlier database size in bytes.
         before: i64,
-        /// The bytes that it takes.
+        /// The new database size in bytes.
         after: i64,
-        /// How long that took.
         took: Duration,
     },
 }

@@ -1,16 +1,15 @@
-//! What has become of one of several things that an operation works on.
+//! The outcome for one of several items that an operation processes.
 
 use super::Event;
 
-/// What has become of one of several things that an operation works on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Item {
-    /// What it is, such as `certificate` or `host`.
+    /// The kind of item, such as `certificate` or `host`.
     pub kind: &'static str,
     pub name: String,
-    /// A word that programs can compare, such as `renewed`.
+    /// A stable word for machine-readable output, such as `renewed`.
     pub outcome: &'static str,
-    /// The line that people see.
+    /// The line for text output.
     pub message: String,
 }
 

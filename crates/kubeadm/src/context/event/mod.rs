@@ -1,6 +1,7 @@
-//! What happens while an operation runs: the only way in which operations tell it.
+//! Events, the only way in which an operation reports what happens.
 //!
-//! The binary shows events as text or as JSON. The sentences of the reference are there; what only this program says comes as a line.
+//! The binary renders events as text or JSON, and holds the wording of kubeadm's messages. A message that only
+//! Kubewright prints arrives as a finished line.
 
 pub mod etcd;
 mod item;
@@ -27,21 +28,20 @@ pub use upgrade::UpgradeNotice;
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
     Phase(PhaseEvent),
-    /// A line of the story the reference tells on standard output.
+    /// A progress line, which kubeadm prints on standard output.
     Notice(Notice),
-    /// One of several things is done, or cannot be done.
+    /// One of several items has succeeded or failed.
     Item(Item),
-    /// Something a person should know; the operation goes on.
+    /// A problem that does not stop the operation.
     Warning(Warning),
-    /// What a preflight check found although the operation goes on.
+    /// A preflight finding that does not stop the operation.
     Finding(Finding),
-    /// Somebody who does not answer is still waited for.
+    /// The operation is still waiting for a component that does not respond.
     Waiting(Wait),
-    /// Details, by verbosity level as the reference has them (`-v`).
+    /// A log message, with kubeadm's verbosity levels (`-v`).
     Detail {
-        /// From which verbosity on it is shown.
+        /// The lowest verbosity at which the message is shown.
         level: u8,
-        /// What happened.
         message: String,
     },
 }
@@ -66,14 +66,14 @@ pub enum PhaseEvent {
     },
 }
 
-/// The sentences of the reference's standard output, one variant each.
+/// The messages that kubeadm prints on standard output, one variant each.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Notice {
     /// `init` begins.
     KubernetesVersion(String),
     /// Preflight checks begin.
     PreflightChecks,
-    /// Preflight checks for a further control plane begin.
+    /// Preflight checks for an additional control-plane node begin.
     PreflightControlPlane,
     /// Images would be pulled.
     WouldPullImages,
@@ -81,54 +81,52 @@ pub enum Notice {
     PullingImages,
     /// Output of a failed system verification.
     SystemVerification(String),
-    /// Certificates go here.
+    /// Certificates are written to this directory.
     CertificatesDirectory(PathBuf),
-    /// External etcd: this authority is not made.
+    /// External etcd: this CA is not generated.
     ExternalEtcdAuthority(String),
-    /// External etcd: this certificate is not made.
+    /// External etcd: this certificate is not generated.
     ExternalEtcdCertificate(String),
-    /// An authority with its key is there.
+    /// An existing CA and its key are used.
     ExistingAuthority(String),
-    /// An authority without its key is there.
+    /// An existing CA without a key is used.
     ExistingKeylessAuthority(String),
-    /// A certificate is there.
+    /// An existing certificate is used.
     ExistingCertificate(String),
-    /// A certificate is there, where all are made in one phase.
+    /// An existing certificate is used, in a phase that generates all certificates.
     ExistingAmongAll(String),
-    /// An earlier dry-run has made a certificate and its key.
+    /// An earlier dry run has generated a certificate and its key.
     RehearsedCertificate(String),
-    /// A certificate and its key are made.
+    /// A certificate and its key are generated.
     GeneratingCertificate(String),
     /// Names in a serving certificate.
     ServingNames {
         /// `apiserver`, `etcd/server`, `etcd/peer`.
         name: String,
-        /// DNS names.
         dns_names: Vec<String>,
-        /// Addresses.
         addresses: Vec<IpAddr>,
     },
-    /// The service account key pair is made.
+    /// The service account key pair is generated.
     GeneratingServiceAccountKeys,
-    /// The service account key pair is there.
+    /// The existing service account key pair is used.
     ExistingServiceAccountKey,
-    /// External CA mode: the service account keys are the user's.
+    /// External CA mode: the user provides the service account keys.
     ExternalServiceAccountKeys,
-    /// Kubeconfigs go here.
+    /// Kubeconfigs are written to this directory.
     KubeconfigDirectory(PathBuf),
     /// A kubeconfig is written.
     WritingKubeconfig(String),
-    /// A kubeconfig is there.
+    /// An existing kubeconfig is used.
     ExistingKubeconfig(PathBuf),
-    /// External CA mode: the kubeconfig is the user's.
+    /// External CA mode: the user provides the kubeconfig.
     ExternalKubeconfig(String),
     /// The etcd manifest is written here.
     EtcdManifest(PathBuf),
-    /// A component would run as a user of its own.
+    /// A component would run as a non-root user.
     WouldRunRootless(&'static str),
-    /// The etcd data directory would be made.
+    /// The etcd data directory would be created.
     WouldEnsureEtcdDirectory(String),
-    /// Manifests go here.
+    /// Manifests are written to this directory.
     ManifestDirectory(PathBuf),
     /// A component's manifest is written.
     ComponentManifest(String),
@@ -150,11 +148,11 @@ pub enum Notice {
     NoKubeletServiceToStop,
     /// No kubelet service: it cannot be started.
     NoKubeletServiceToStart,
-    /// The kubelet service does not start: somebody else has to.
+    /// The kubelet service did not start, and the user has to start it.
     KubeletIsYours,
     /// The kubelet boots the control plane from here.
     WaitingForStaticPods(PathBuf),
-    /// The kubelet's health is awaited.
+    /// Waiting for the kubelet to become healthy.
     WaitingForKubelet { url: String, limit: Duration },
     /// The kubelet's health endpoint is off.
     KubeletHealthOff,
@@ -164,9 +162,9 @@ pub enum Notice {
     KubeletUnhealthy(Duration),
     /// How to find out why the kubelet does not run.
     KubeletHelp,
-    /// Components' health is awaited.
+    /// Waiting for the components to become healthy.
     WaitingForComponents(Duration),
-    /// A component's health is looked at.
+    /// A component's health is checked.
     CheckingComponent { name: String, url: String },
     /// A component is healthy.
     ComponentHealthy { name: String, after: Duration },
@@ -178,31 +176,31 @@ pub enum Notice {
     DownloadingCertificates,
     /// The certificates of other control-plane nodes are saved here.
     SavingCertificates(PathBuf),
-    /// All certificates of a further control-plane node are there.
+    /// An additional control-plane node has all its certificates.
     CertificatesComplete(PathBuf),
-    /// The kubeconfigs of a further control-plane node are made.
+    /// The kubeconfigs of an additional control-plane node are generated.
     GeneratingKubeconfigs,
-    /// External etcd: its health is not looked at.
+    /// External etcd: the health check is skipped.
     ExternalEtcdUnchecked,
     /// External etcd: there is no member to join.
     ExternalEtcdJoined,
-    /// The health of etcd is looked at before it gets a further member.
+    /// etcd's health is checked before a member is added.
     CheckingEtcd,
-    /// etcd expects a further member.
+    /// The new member has been announced to etcd.
     AnnouncedEtcdMember,
-    /// Another node's member joins first: the one at this address.
+    /// Waiting for the member at this address to finish joining.
     WaitingForOtherEtcdMember(String),
-    /// The manifest of a further member of etcd is written.
+    /// The manifest of the new etcd member is written.
     JoiningEtcdManifest,
-    /// The further member of etcd is awaited.
+    /// Waiting for the new etcd member to join.
     WaitingForEtcdMember(Duration),
-    /// Dry-run: the health of etcd would be looked at.
+    /// Dry run: etcd's health would be checked.
     WouldCheckEtcd,
-    /// Dry-run: the data directory of a further member of etcd would be made.
+    /// Dry run: the new etcd member's data directory would be created.
     WouldEnsureDirectoryOfJoiningEtcd(String),
     /// Dry-run: etcd would get a member at this URL.
     WouldAddEtcdMember(String),
-    /// Dry-run: the further member of etcd would be awaited.
+    /// Dry run: the run would wait for the new etcd member.
     WouldWaitForEtcdMember,
     /// Dry-run: the joining node would be marked.
     WouldMarkControlPlane(String),
@@ -236,32 +234,32 @@ pub enum Notice {
     AppliedAddon(String),
     /// Manifests of an addon, printed instead of applied.
     AddonManifests(String),
-    /// The kubelet's TLS bootstrap is awaited.
+    /// Waiting for the kubelet's TLS bootstrap.
     WaitingForTlsBootstrap,
-    /// The kubelet's TLS bootstrap would be awaited.
+    /// Dry run: the run would wait for the kubelet's TLS bootstrap.
     WouldWaitForTlsBootstrap,
     /// Configuration is read from the cluster.
     ReadingConfiguration {
-        /// The phase that reads it.
+        /// The phase that reads the configuration.
         phase: &'static str,
     },
-    /// How to store the configuration anew.
+    /// A hint on how to upload the configuration again.
     ReadingConfigurationHint {
-        /// The phase that reads it.
+        /// The phase that reads the configuration.
         phase: &'static str,
     },
-    /// The configuration was read from the cluster; what follows stands apart.
+    /// The configuration has been read from the cluster. Separates the output that follows.
     ConfigurationRead,
     /// The configuration cannot be read from the cluster; the default one is used.
     ConfigurationUnreadable {
         /// The phase that tried.
         phase: &'static str,
     },
-    /// A certificate was asked for; somebody has to approve that.
+    /// A CSR was created and is waiting for approval.
     WaitingForSigner {
         /// The name of the CertificateSigningRequest.
         request: String,
-        /// How long is waited.
+        /// The timeout for the approval.
         limit: Duration,
     },
     /// The kubelet is restarted to use its renewed certificate.
@@ -272,19 +270,17 @@ pub enum Notice {
         /// The names of the certificates.
         certificates: Vec<&'static str>,
     },
-    /// A component is not restarted, and goes on with its former certificates.
+    /// A component is not restarted, and keeps using its old certificates.
     ComponentNotRestarted { name: &'static str, reason: String },
     /// Dry-run: a file with its content.
     WouldWriteFile {
-        /// Where it would be.
         path: PathBuf,
-        /// What it would hold.
         content: String,
     },
     /// Dry-run: where to look at what was written.
     DryRunFiles {
         directory: PathBuf,
-        /// Manifests are among them.
+        /// The files include manifests.
         manifests: bool,
     },
     /// Dry-run: a call to the API server.
@@ -295,83 +291,75 @@ pub enum Notice {
         resource: String,
         /// API group; empty for the core group.
         group: String,
-        /// API version.
         version: String,
-        /// Object's name.
         name: String,
-        /// Object's namespace.
         namespace: String,
         /// The object as YAML.
         object: Option<String>,
     },
-    /// Dry-run: what a call asked for is not there; the verb of the call.
+    /// Dry run: the object that a call asked for does not exist. Holds the call's verb.
     RealObjectMissing(&'static str),
-    /// A dry-run goes on with an object of its own, as YAML.
+    /// Dry run: this stand-in object, as YAML, is used instead of a real one.
     StandInObject(String),
-    /// Dry-run: the kubelet's health would be awaited.
+    /// Dry run: the run would wait for the kubelet to become healthy.
     WouldWaitForKubelet(String),
     /// `reset`: the kubelet is stopped.
     StoppingKubelet,
-    /// `reset`: mounts below the kubelet's directory go.
+    /// `reset`: mounts below the kubelet's directory are unmounted.
     Unmounting(PathBuf),
-    /// `reset`: contents of these directories go.
+    /// `reset`: the contents of these directories are deleted.
     DeletingDirectories(Vec<PathBuf>),
-    /// `reset`: these files go.
+    /// `reset`: these files are deleted.
     DeletingFiles(Vec<PathBuf>),
-    /// `reset`: the etcd data is gone.
+    /// `reset`: the etcd data has been deleted.
     DeletedEtcdData(PathBuf),
-    /// `reset`: no etcd here.
+    /// `reset`: no etcd configuration was found on this node.
     NoEtcdConfiguration,
-    /// Dry-run: what would be done, as the reference words it.
+    /// Dry run: what would be done, in kubeadm's wording.
     Would(String),
     /// A question; the answer follows on the same line.
     Question(String),
-    /// `reset` leaves what neither `init` nor `join` has made.
+    /// `reset` keeps these files, which neither `init` nor `join` created.
     Kept(Vec<PathBuf>),
-    /// `reset` leaves some things.
+    /// The closing note on what `reset` does not clean up.
     ResetLeaves,
     /// A line of an operation that kubeadm does not have.
     Line(String),
-    /// What `upgrade` tells besides.
     Upgrade(UpgradeNotice),
-    /// What is told of a node that is emptied and changed.
     Node(NodeNotice),
-    /// What is told while a cluster gets its Pod network.
     Network(NetworkNotice),
-    /// What is told while etcd is cared for.
     Etcd(EtcdNotice),
 }
 
-/// Something a person should know; it goes to standard error as the reference's log lines do.
+/// A problem that does not stop the operation. It goes to standard error, like kubeadm's log lines.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Warning {
-    /// What the reference prints before the sentence.
+    /// The prefix that kubeadm prints before the message.
     pub prefix: WarningPrefix,
-    /// The sentence.
     pub message: String,
-    /// Severity letter of the reference's log line.
+    /// The severity letter of kubeadm's log line.
     pub letter: char,
-    /// The place the reference's log line names.
+    /// The source location in kubeadm's log line.
     pub source: &'static str,
 }
 
 impl Warning {
-    /// A warning that the reference does not give.
+    /// Creates a warning that kubeadm does not have.
     pub fn new(message: impl Into<String>) -> Self {
         Self { prefix: WarningPrefix::None, message: message.into(), letter: 'W', source: "kubewright:0" }
     }
 
-    /// The reference gives it as well, at a place that its log line names.
+    /// Sets the source location, for a warning that kubeadm also prints.
     pub fn at(self, source: &'static str) -> Self {
         Self { source, ..self }
     }
 
-    /// With a prefix of the reference.
+    /// Sets one of kubeadm's prefixes.
     pub fn prefixed(self, prefix: WarningPrefix) -> Self {
         Self { prefix, ..self }
     }
 
-    /// The sentence with its prefix, as the reference prints it.
+    /// Returns the message with its prefix, as kubeadm prints it.
     pub fn reference_text(&self) -> String {
         format!("{}{}", self.prefix, self.message)
     }
@@ -407,12 +395,11 @@ impl From<Notice> for Event {
 }
 
 impl Event {
-    /// A warning that the reference does not give, without a prefix.
+    /// Creates a warning that kubeadm does not have, without a prefix.
     pub fn warning(message: impl Into<String>) -> Self {
         Warning::new(message).into()
     }
 
-    /// A detail.
     pub fn detail(level: u8, message: impl Into<String>) -> Self {
         Self::Detail { level, message: message.into() }
     }

@@ -1,15 +1,14 @@
-//! What is told while a cluster gets its Pod network.
+//! Notices about installing the Pod network.
 
 use super::Notice;
 
-/// What is told while a cluster gets its Pod network.
 #[derive(Clone, Debug, PartialEq)]
 pub enum NetworkNotice {
     /// The objects of the network are applied.
     Applying {
-        /// `Flannel v0.28.11`.
+        /// The network's name and version, such as `Flannel v0.28.11`.
         title: String,
-        /// The range of the cluster's Pods.
+        /// The cluster's Pod address range.
         range: String,
     },
 }

@@ -1,4 +1,4 @@
-//! What is told of a node that is emptied of Pods, changed, and opened again.
+//! Notices about draining, changing and uncordoning a node.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -7,48 +7,46 @@ use cri::CgroupDriver;
 
 use super::Notice;
 
-/// What is told of a node that is emptied of Pods, changed, and opened again.
 #[derive(Clone, Debug, PartialEq)]
 pub enum NodeNotice {
-    /// No Pods are placed on the node any more.
+    /// The node was cordoned.
     Closed(String),
-    /// Somebody has closed the node before, so that it stays closed.
+    /// The node was already cordoned, and will stay cordoned.
     ClosedBefore(String),
-    /// A Pod is asked to go: its namespace and name.
+    /// A Pod is being evicted. Holds its namespace and name.
     Evicting(String),
-    /// A Pod can't go yet.
+    /// A Pod cannot be evicted yet.
     Blocked {
-        /// Its namespace and name.
+        /// The Pod's namespace and name.
         pod: String,
         reason: String,
     },
-    /// Pods are placed on the node again.
+    /// The node was uncordoned.
     Opened(String),
-    /// Every Pod that is left is ended.
+    /// All remaining Pods are being stopped.
     EndingPods,
-    /// The runtime starts anew.
+    /// The container runtime is being restarted.
     RestartingRuntime {
         service: String,
-        /// Who is to make cgroups from now on; `None`: it doesn't tell.
+        /// The runtime's new cgroup driver, if it is known.
         driver: Option<CgroupDriver>,
     },
     /// A file is changed.
     Writing(&'static str),
-    /// A machine is prepared, or made what it was: what is done, without a subject.
+    /// A step of preparing or unpreparing a machine, as an imperative phrase.
     Doing(String),
-    /// A bundle is going to be used, and nothing of it was yet.
+    /// A bundle has been verified and is about to be used.
     UsingBundle {
         path: PathBuf,
-        /// The Kubernetes version in it.
+        /// The bundle's Kubernetes version.
         version: String,
-        /// For which machines it is.
         architecture: &'static str,
-        /// Its digest, in hexadecimal digits.
+        /// The bundle's digest, in hexadecimal.
         digest: String,
     },
-    /// The API server does not answer; it may have been started a moment ago.
+    /// The API server is unreachable, possibly because it has just been started.
     WaitingForApiServer(Duration),
-    /// The node is awaited.
+    /// Waiting for the node to become Ready.
     WaitingForNode(String),
 }
 

@@ -1,4 +1,4 @@
-//! What `upgrade` tells besides.
+//! Notices of the `upgrade` commands.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,30 +14,30 @@ pub enum Scope {
     Node,
 }
 
-/// What `upgrade` tells on standard output.
+/// The messages that `upgrade` prints on standard output.
 #[derive(Clone, Debug, PartialEq)]
 pub enum UpgradeNotice {
     /// `plan`: checks begin.
     PlanChecks,
-    /// CoreDNS has plugins of which nobody can tell whether its next version takes them as they are.
+    /// CoreDNS has plugins that may not work unchanged with its next version.
     UnknownPlugins,
-    /// The health of the cluster is looked at.
+    /// The cluster's health is checked.
     CheckingHealth,
     /// The configuration of the cluster, as YAML.
     Configuration(String),
-    /// Versions are looked for.
+    /// The available versions are looked up.
     FetchingVersions,
     /// The cluster has no configuration, without which it cannot be upgraded.
     NoConfiguration,
-    /// What the control plane has.
+    /// The control plane's version.
     ClusterVersion(String),
-    /// What this program is.
+    /// The program's own version.
     ProgramVersion(String),
     /// The newest release, or the version that was named.
     TargetVersion(String),
     /// The newest version of a series.
     LatestVersion { what: String, version: String },
-    /// All versions are known; what follows stands apart.
+    /// All versions have been fetched. Separates the output that follows.
     VersionsFetched,
     /// Checks of a cluster or a node begin.
     Preflight(Scope),
@@ -51,33 +51,33 @@ pub enum UpgradeNotice {
     PrepullSkipped,
     /// The static Pods are upgraded.
     UpgradingControlPlane {
-        /// To which version.
+        /// The target version.
         version: String,
-        /// How long they may take to be healthy.
+        /// The timeout for the Pods to become healthy.
         limit: Duration,
     },
-    /// A component has the manifest already that it is to have.
+    /// A component's manifest is already up to date.
     ComponentUnchanged(&'static str),
-    /// The etcd that runs is newer than the one that an upgrade would bring.
+    /// The running etcd is newer than the version that the upgrade would install.
     EtcdStays {
-        /// The version that it would bring.
+        /// The version that the upgrade would install.
         desired: String,
-        /// The one that runs.
+        /// The running version.
         current: String,
     },
     /// A certificate is renewed.
     RenewingCertificate(&'static str),
-    /// A certificate can only be renewed by its owner.
+    /// A certificate has an external CA, and is not renewed.
     ExternalCertificate(&'static str),
     /// A manifest is replaced.
     ReplacingManifest {
         manifest: PathBuf,
-        /// Where the old one is kept.
+        /// The backup of the old manifest.
         backup: PathBuf,
     },
-    /// An interrupted upgrade to this version is taken back.
+    /// An interrupted upgrade to this version is rolled back.
     TakingBack(String),
-    /// The new components are awaited.
+    /// Waiting for the upgraded components.
     WaitingForComponents(Duration),
     /// A component runs in the new version.
     ComponentUpgraded(&'static str),
@@ -85,17 +85,17 @@ pub enum UpgradeNotice {
     ControlPlaneUpgraded,
     /// This node has no control plane, so the phase does nothing.
     NoControlPlane(&'static str),
-    /// The kubeconfigs of this node are as they are to be.
+    /// This node's kubeconfigs are up to date.
     KubeconfigUpgraded,
     /// The kubelet's configuration is copied here.
     BackingUpKubeletConfig(PathBuf),
     /// The kubelet's flags are copied here.
     BackingUpKubeletFlags(PathBuf),
-    /// In a dry-run: a flag that the new kubelet refuses would be taken away.
+    /// Dry run: a flag that the new kubelet rejects would be removed.
     WouldRemoveKubeletFlag(&'static str),
-    /// The kubelet's configuration is as it is to be.
+    /// The kubelet's configuration is up to date.
     KubeletConfigUpgraded,
-    /// What bootstrap tokens may do is brought up to date.
+    /// The RBAC rules for bootstrap tokens are updated.
     ConfiguringTokens,
     /// An addon is left alone.
     AddonSkipped { phase: &'static str, reason: &'static str },
