@@ -59,7 +59,7 @@ pub(super) fn check_firewalld(view: &View<'_>, ports: &[i32], ranges: &[String])
 }
 
 /// A note to the firewall commands, which cover only Flannel and Cilium.
-pub const OTHER_NETWORKS: &str = "Calico needs more: docs/guides/pod-network.md, \"Firewalls\"";
+pub const OTHER_NETWORKS: &str = "Calico needs more: docs/guides/prepare-a-host.md, \"Firewalls\"";
 
 /// The default VXLAN port of Flannel and Cilium.
 const VXLAN: &str = "8472/udp";
