@@ -3,7 +3,7 @@
 //! Code in any crate holds a [`Mutation`] while it changes external state. In the shipped program a
 //! `Mutation` does nothing. With the feature `failpoints`, which only the kill campaign builds, each mutation
 //! is numbered and written to a trace, and the process kills itself right before or right after a chosen one.
-//! See `docs/contributing/campaigns.md`.
+//! See `docs/contributing/testing.md`.
 
 #[cfg(feature = "failpoints")]
 pub mod failpoints;

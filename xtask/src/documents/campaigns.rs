@@ -1,4 +1,4 @@
-//! The table of `docs/contributing/campaigns.md`, from the table of campaigns in the code.
+//! The table of `docs/contributing/testing.md`, from the table of campaigns in the code.
 
 use std::fmt::Write as _;
 
@@ -8,7 +8,7 @@ use crate::command::Command;
 use crate::commands::campaigns::CAMPAIGNS;
 use crate::error::Error;
 
-const PAGE: &str = "docs/contributing/campaigns.md";
+const PAGE: &str = "docs/contributing/testing.md";
 
 /// The page with today's table. Everything around it is written by hand.
 pub fn generate() -> Result<Generated, Error> {

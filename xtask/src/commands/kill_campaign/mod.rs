@@ -1,6 +1,6 @@
 //! `cargo xtask campaign kill`: proves that a run that is killed at any point resumes when the command is repeated.
 //!
-//! `docs/contributing/campaigns.md` explains how the points are counted and the runs are killed.
+//! `docs/contributing/testing.md` explains how the points are counted and the runs are killed.
 
 mod arena;
 pub mod files;
