@@ -308,6 +308,14 @@ impl<'a> Fleet<'a> {
 
     /// Locks all hosts and the cluster. `holder` is the description of this run that other runs see.
     pub fn hold(&self, seen: &FleetState, holder: &str) -> Result<Hold, FleetError> {
+        // Heartbeats begin first: a locked host must not give up while the others are still being locked.
+        let (sign, end) = mpsc::channel();
+        let connections = self.connections.clone();
+        thread::spawn(move || {
+            while end.recv_timeout(HEARTBEAT_TIMEOUT / 4) == Err(RecvTimeoutError::Timeout) {
+                connections.values().for_each(Connection::beat);
+            }
+        });
         let take = |connection: &&Connection| {
             connection.take(&Question::Lock { holder: holder.into() }, &connection.name)
         };
@@ -326,13 +334,6 @@ impl<'a> Fleet<'a> {
         if let Some(member) = member(self.file, &seen.hosts).filter(|_| !seen.nodes.is_empty()) {
             self.reserve(&member.name, holder)?;
         }
-        let (sign, end) = mpsc::channel();
-        let connections = self.connections.clone();
-        thread::spawn(move || {
-            while end.recv_timeout(HEARTBEAT_TIMEOUT / 4) == Err(RecvTimeoutError::Timeout) {
-                connections.values().for_each(Connection::beat);
-            }
-        });
         Ok(Hold { _sign: sign })
     }
 

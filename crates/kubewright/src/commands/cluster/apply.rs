@@ -83,11 +83,14 @@ pub(super) fn carry_out(
     let failed = |e: FleetError| Failure::of(&e);
     if shown.steps.is_empty() {
         // An earlier run was interrupted after its last step, before it recorded the baselines.
-        if seen.hosts.values().any(|(facts, _)| facts.is_unsettled) {
+        let is_unsettled = seen.hosts.values().any(|(facts, _)| facts.is_unsettled);
+        let has_news = shown.has_news(&seen);
+        let _hold =
+            (is_unsettled || has_news).then(|| fleet.hold(&seen, &holder)).transpose().map_err(failed)?;
+        if is_unsettled {
             fleet.record_baselines(&shown.edits).map_err(failed)?;
         }
-        if shown.has_news(&seen) {
-            let _hold = fleet.hold(&seen, &holder).map_err(failed)?;
+        if has_news {
             fleet.remember(&seen, &shown).map_err(failed)?;
         }
         identify(command, path, file, &fleet, shown.member.as_ref());
