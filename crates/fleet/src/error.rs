@@ -106,12 +106,14 @@ impl FleetError {
         Self::Unreachable { faults: vec![fault], help }
     }
 
-    /// Combines the errors of several hosts into one. If there is only one error, or one of them concerns this machine,
-    /// the last error is returned unchanged.
+    /// Combines the errors of several hosts into one. A single error is returned unchanged, and so is one
+    /// that concerns this machine, because it explains the others.
     pub fn join(mut errors: Vec<Self>) -> Option<Self> {
-        if errors.len() < 2
-            || errors.iter().any(|error| matches!(error, Self::NoClient(_) | Self::Read { .. }))
-        {
+        let is_local = |error: &Self| matches!(error, Self::NoClient(_) | Self::Read { .. });
+        if errors.iter().any(is_local) {
+            return errors.into_iter().find(is_local);
+        }
+        if errors.len() < 2 {
             return errors.pop();
         }
         let help = errors.iter().find_map(Explain::help);
@@ -188,6 +190,13 @@ impl Explain for FleetError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_error_of_this_machine_explains_those_of_hosts() {
+        let errors =
+            vec![FleetError::NoClient(io::ErrorKind::NotFound.into()), FleetError::unfit("w1", "x", None)];
+        assert!(matches!(FleetError::join(errors), Some(FleetError::NoClient(_))));
+    }
 
     #[test]
     fn what_a_host_advises_is_meant_for_itself() {
