@@ -14,7 +14,7 @@ use serde_json::{Map, Value};
 
 use super::{Draft, Login, host};
 use crate::FleetError;
-use crate::file::{ClusterFile, DOCUMENTS, HostSpec, Role, Taint};
+use crate::file::{ClusterFile, DOCUMENTS, Effect, HostSpec, Role, Taint};
 
 /// The ConfigMaps that hold kubeadm documents, each with the key of its document.
 const CONFIG_MAPS: [(&str, &str); 3] = [
@@ -165,7 +165,9 @@ fn taints(node: &Value, role: Role) -> Option<Vec<Taint>> {
     });
     let lasting: Vec<Taint> = all.filter(|taint| !taint.key.starts_with(CONDITIONS)).collect();
     let is_usual = match (role, lasting.as_slice()) {
-        (Role::ControlPlane, [taint]) => taint.key == CONTROL_PLANE_LABEL,
+        (Role::ControlPlane, [taint]) => {
+            taint.key == CONTROL_PLANE_LABEL && taint.effect == Effect::NoSchedule
+        }
         (Role::Worker, []) => true,
         _ => false,
     };

@@ -192,7 +192,8 @@ fn describe(
     for name in ["kubelet_custom_flags", "kubelet_node_custom_flags"] {
         let Some(VariableValue { value, place }) = variables.take(name) else { continue };
         let flags = value.as_array().into_iter().flatten().filter_map(Value::as_str);
-        for (flag, value) in flags.filter_map(|flag| flag.split_once(['=', ' '])) {
+        // A flag without a value is a switch.
+        for (flag, value) in flags.map(|flag| flag.split_once(['=', ' ']).unwrap_or((flag, "true"))) {
             match kubelet_arguments::add(flag, value, &mut host) {
                 Outcome::Taken => {}
                 Outcome::Labels(reasons) => {

@@ -247,7 +247,7 @@ fn variables_go_where_kubeadm_has_their_settings() {
          kube_memory_reserved: 1Gi\nkube_pid_reserved: 1000\nkube_profiling: false\ntls_min_version: VersionTLS12\n\
          kube_apiserver_enable_admission_plugins: [NodeRestriction, EventRateLimit]\nkube_feature_gates: [ImageVolume=true, GoneForGood]\n\
          apiserver_extra_volumes: [{name: a, hostPath: /a, mountPath: /b, writable: true}]\nkube_image_repo: k8s.gcr.io\n\
-         kube_oidc_auth: true\nkube_oidc_url: https://id\nkube_oidc_client_id: k\netcd_quota_backend_bytes: 8589934592\nkubelet_custom_flags: [--v=2, --node-ip=10.9.0.1]\n",
+         kube_oidc_auth: true\nkube_oidc_url: https://id\nkube_oidc_client_id: k\netcd_quota_backend_bytes: 8589934592\nkubelet_custom_flags: [--v=2, --exit-on-lock-contention, --node-ip=10.9.0.1]\n",
     );
     assert_eq!(file.endpoint_address().as_deref(), Some("api.example.org:8443"));
     let cluster = document(&file, "ClusterConfiguration");
@@ -274,7 +274,7 @@ fn variables_go_where_kubeadm_has_their_settings() {
     assert_eq!(document(&file, "KubeletConfiguration"), &kubelet);
     assert_eq!(
         (file.hosts[0].internal_address, file.hosts[0].kubelet_extra_args.len()),
-        ("10.9.0.1".parse().ok(), 1)
+        ("10.9.0.1".parse().ok(), 2)
     );
     assert_eq!(
         notes.split_once('\n').unwrap_or_default().1,
