@@ -65,10 +65,7 @@ pub enum DriftDecision {
     /// Reverts exactly these changes.
     Revert(BTreeSet<Edit>),
     /// Hides these changes until a date. A date in the past cancels all earlier `Ignore` decisions.
-    Ignore {
-        shown: BTreeSet<Edit>,
-        until: Date,
-    },
+    Ignore { shown: BTreeSet<Edit>, until: Date },
 }
 
 /// A file or an object.

@@ -42,6 +42,12 @@ fn without_rotation_mark(object: &mut Value) {
     }
 }
 
+/// The part of an object that is compared with its baseline.
+fn compared(mut object: Value, part: &str) -> Value {
+    without_rotation_mark(&mut object);
+    json!({ part: object[part] })
+}
+
 /// Reads the objects. Returns none on a worker node.
 pub(super) async fn read(context: Context<'_>) -> Result<BTreeMap<String, Value>, NodeError> {
     let mut found = BTreeMap::new();
@@ -54,9 +60,8 @@ pub(super) async fn read(context: Context<'_>) -> Result<BTreeMap<String, Value>
     for (api_version, kind, namespace, name, part) in OBJECTS {
         let path =
             ObjectPath::collection(api_version, kind, namespace).map_err(ApiError::from).map_err(failed)?;
-        if let Some(mut object) = client.find(&path.named(name)).await.map_err(failed)? {
-            without_rotation_mark(&mut object);
-            found.insert(title(kind, name), json!({ part: object[part] }));
+        if let Some(object) = client.find(&path.named(name)).await.map_err(failed)? {
+            found.insert(title(kind, name), compared(object, part));
         }
     }
     Ok(found)
@@ -79,7 +84,7 @@ pub(super) async fn revert(
             ObjectPath::collection(api_version, kind, namespace).map_err(ApiError::from).map_err(failed)?;
         let Some(mut object) = client.find(&path.named(name)).await.map_err(failed)? else { continue };
         // A change made since `now` was read has no backup, so it must not be overwritten.
-        let current = json!({ part: object[part] }).to_string();
+        let current = compared(object.clone(), part).to_string();
         if now.get(&title).is_none_or(|now| now.text != current) {
             return Err(NodeError::NotShown { change: format!("{title} has changed just now") });
         }
@@ -88,4 +93,17 @@ pub(super) async fn revert(
         client.replace(&object).await.map_err(failed)?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_restart_by_a_rotation_is_no_change() {
+        let workload =
+            |metadata: Value| compared(json!({ "spec": { "template": { "metadata": metadata } } }), "spec");
+        assert_eq!(workload(json!({ "annotations": { ANNOTATION: "1" } })), workload(json!({})));
+        assert_ne!(workload(json!({ "annotations": { "other": "1" } })), workload(json!({})));
+    }
 }
