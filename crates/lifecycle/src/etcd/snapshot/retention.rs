@@ -25,7 +25,8 @@ pub(super) fn clean(host: &dyn Host, directory: &Path) -> Result<(), HostError> 
     for name in names.iter().filter(|name| is_temporary(name)) {
         let name = name.to_string_lossy();
         let finished = name.trim_start_matches('.').split_once(".kubewright-").map(|(finished, _)| finished);
-        if let Some(finished) = finished.filter(|finished| is_ours(finished)) {
+        let is_unfinished = |finished: &&str| is_ours(finished) && !host.exists(&directory.join(finished));
+        if let Some(finished) = finished.filter(is_unfinished) {
             // `remove_file` also removes the temporary files that dead writers left for that path.
             host.remove_file(&directory.join(finished))?;
         }
