@@ -86,7 +86,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let target = Target::of_this_machine().ok_or(Error::NoLibrary { triple: std::env::consts::ARCH })?;
     let files = match arguments.text(PACKAGES.name) {
         Some(directory) => packages::files_in(Path::new(directory))?,
-        None => packages::make(&[target], &progress)?,
+        None => packages::make(&[target], &[], &progress)?,
     };
     lint(&files)?;
     progress.tell("lintian and rpmlint find no errors");

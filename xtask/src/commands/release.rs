@@ -4,8 +4,11 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 
+use dev::components::{Debian, default_cache_dir, ensure_debian};
+use dev::machine::vm::Processor;
+
 use super::build::TARGETS;
-use super::packages::{self, Changes, Commit, DIGESTS, VERSION, answer};
+use super::packages::{self, Changes, Commit, DIGESTS, Tree, VERSION, answer};
 use super::test::expect;
 use crate::arguments::{Arguments, Flag};
 use crate::documents::{in_tree, read, write};
@@ -45,7 +48,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     expect("everybody can have the public key", public_key.exists(), &how)?;
 
     let progress = Progress::begin();
-    let files = packages::make(&TARGETS.iter().collect::<Vec<_>>(), &progress)?;
+    let files = packages::make(&TARGETS.iter().collect::<Vec<_>>(), &machine_trees(&progress)?, &progress)?;
     let Some(digests) = files.iter().find(|file| file.ends_with(DIGESTS)) else {
         return Ok(ExitCode::FAILURE);
     };
@@ -62,6 +65,16 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     }
     progress.tell(&format!("publish these files as {tag}, with the text of {}", text.display()));
     Ok(ExitCode::SUCCESS)
+}
+
+/// Builds the trees for `dev up` on hosts without apt. They have Debian's current packages, so they are not reproducible.
+fn machine_trees(mut progress: &Progress) -> Result<Vec<Tree>, Error> {
+    let mut trees = Vec::new();
+    for (name, processor) in [("amd64", Processor::Amd64), ("arm64", Processor::Arm64)] {
+        let debian = Debian { foreign: Some(processor), ..Debian::USUAL };
+        trees.push((name, ensure_debian(&default_cache_dir(), debian, &mut progress)?));
+    }
+    Ok(trees)
 }
 
 /// Verifies the signature as users do, with only the public key.

@@ -34,7 +34,7 @@ pub use plain::{add_plain, boot_plain};
 pub use pod_network::{CONFLIST, render_conflist};
 pub use spec::{ClusterSpec, IpFamilies, Kubeadm, Role};
 pub use template::TemplateError;
-pub use virtual_machine::{boot_virtual, ensure_saved};
+pub use virtual_machine::{add_virtual, boot_virtual, ensure_saved, without_boot_loader};
 
 use crate::components::Image;
 use crate::machine::{Claim, Lab, Machine, Oddities};

@@ -54,6 +54,16 @@ pub fn ensure_saved(
     SavedMachine(directory.clone()).hardware().map_err(read)
 }
 
+/// A machine whose kernel QEMU starts, because its disk has no boot loader.
+pub fn without_boot_loader(image: &DiskImage) -> Hardware {
+    let kernel = Kernel {
+        image: image.kernel.clone(),
+        initial_disk: image.initial_disk.clone(),
+        arguments: format!("console={} root=LABEL=root rw loglevel=4", image.processor.console()),
+    };
+    Hardware { processor: image.processor, kernel: Some(kernel), ..Hardware::for_a_node(image.disk.clone()) }
+}
+
 /// Boots virtual machines with these names. They can resolve each other and nothing else.
 pub fn boot_virtual<'lab>(
     lab: &'lab Lab,
@@ -63,6 +73,16 @@ pub fn boot_virtual<'lab>(
 ) -> Result<(Claim<'lab>, Vec<Machine>), ClusterError> {
     lab.down(cluster)?;
     let claim = lab.claim(cluster)?;
+    let machines = add_virtual(&claim, hardware, names)?;
+    Ok((claim, machines))
+}
+
+/// Like [`boot_virtual`], for a cluster that may already have machines.
+pub fn add_virtual(
+    claim: &Claim<'_>,
+    hardware: &Hardware,
+    names: &[&str],
+) -> Result<Vec<Machine>, ClusterError> {
     let mut identities = Vec::new();
     for name in names {
         identities.push(claim.announce(&name.parse()?)?);
@@ -75,7 +95,7 @@ pub fn boot_virtual<'lab>(
         machine.write_file("/etc/resolv.conf", resolver.as_bytes(), 0o644)?;
         machines.push(machine);
     }
-    Ok((claim, machines))
+    Ok(machines)
 }
 
 /// Increase this when the same disk should produce a different machine.
@@ -92,17 +112,11 @@ fn key(image: &DiskImage) -> String {
 
 fn make(claim: &Claim<'_>, image: &DiskImage, target: &Path) -> Result<(), TemplateError> {
     let identity = claim.announce(&"disk".parse()?)?;
-    let hardware = Hardware::for_a_node(image.disk.clone());
-    let kernel = Kernel {
-        image: image.kernel.clone(),
-        initial_disk: image.initial_disk.clone(),
-        arguments: format!("console={} root=LABEL=root rw loglevel=4", hardware.processor.console()),
-    };
-    let (machine, _) =
-        claim.create_virtual_machine(&identity, &Hardware { kernel: Some(kernel), ..hardware.clone() })?;
+    let hardware = without_boot_loader(image);
+    let (machine, _) = claim.create_virtual_machine(&identity, &hardware)?;
     machine.command(&["sh", "-c", FIRST_BOOT]).succeed()?;
     machine.stop()?;
-    claim.change_hardware(&machine, &hardware)?;
+    claim.change_hardware(&machine, &Hardware { kernel: None, ..hardware })?;
     claim.start(&machine)?;
     claim.save(&machine, target)?;
     Ok(())

@@ -48,7 +48,8 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    fn directory(&self) -> String {
+    /// The name of the entry's directory.
+    pub fn directory(&self) -> String {
         format!("{}-{}", self.name, self.key.0)
     }
 

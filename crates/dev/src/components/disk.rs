@@ -6,7 +6,7 @@ use std::process::Command;
 use super::cache::{Cache, Entry, Key};
 use super::rootfs::{self, Debian};
 use super::{ComponentsError, files};
-use crate::machine::vm::{SERVICE, SERVICE_NAME};
+use crate::machine::vm::{Processor, SERVICE, SERVICE_NAME};
 
 /// The packages that make Debian look like a normal installation to Kubernetes. Firewalls and SELinux are
 /// installed but off.
@@ -54,6 +54,7 @@ const REVISION: &str = "2";
 /// A disk without a boot loader, with the kernel and initrd for its first boot.
 #[derive(Clone, Debug)]
 pub struct DiskImage {
+    pub processor: Processor,
     pub disk: PathBuf,
     pub kernel: PathBuf,
     pub initial_disk: PathBuf,
@@ -62,8 +63,28 @@ pub struct DiskImage {
 /// The distributions for virtual machines, the default first.
 pub const VIRTUAL: [Debian; 2] = [of_virtual_machines("trixie"), of_virtual_machines("bookworm")];
 
+/// The distribution for virtual machines with an arm64 processor. QEMU starts its kernel, so it has no boot loader. It is
+/// the release of this host, because runc is linked with this tree's `libseccomp` and this host's C library.
+pub const VIRTUAL_ARM64: Debian = Debian {
+    further: &[
+        "initramfs-tools",
+        "libpam-systemd",
+        "libseccomp-dev",
+        "linux-image-cloud-arm64",
+        "udev",
+        "zstd",
+    ],
+    foreign: Some(Processor::Arm64),
+    ..Debian::USUAL
+};
+
 const fn of_virtual_machines(suite: &'static str) -> Debian {
     Debian { suite, further: PACKAGES, ..Debian::USUAL }
+}
+
+/// The processor that QEMU emulates for a distribution.
+pub(super) fn processor_of(debian: Debian) -> Processor {
+    debian.foreign.unwrap_or(Processor::Amd64)
 }
 
 /// Returns a disk with the tree of a distribution. `over` lists directories to lay over it, each as its path
@@ -73,7 +94,7 @@ pub(super) fn ensure(
     debian: Debian,
     over: &[(&str, PathBuf)],
 ) -> Result<DiskImage, ComponentsError> {
-    let tree = rootfs::ensure(cache, debian)?;
+    let (tree, processor) = (rootfs::ensure(cache, debian)?, processor_of(debian));
     let mut parts =
         vec![REVISION.to_owned(), cache.identity(&tree), SERVICE.to_owned(), PARTITIONS.to_owned()];
     parts.extend(FILES.iter().map(|(path, content)| format!("{path} {content}")));
@@ -105,7 +126,8 @@ pub(super) fn ensure(
         let wanted = root.join("etc/systemd/system/multi-user.target.wants").join(SERVICE_NAME);
         files::link_symbolically(&format!("../{SERVICE_NAME}"), &wanted)?;
         // The console is a file, so it needs no login prompt.
-        files::link_symbolically("/dev/null", &root.join("etc/systemd/system/serial-getty@ttyS0.service"))?;
+        let login = format!("etc/systemd/system/serial-getty@{}.service", processor.console());
+        files::link_symbolically("/dev/null", &root.join(login))?;
         for (link, name) in [("vmlinuz", "kernel"), ("initrd.img", "initial-disk")] {
             // The distribution's links point from the root of its tree into /boot.
             let target = std::fs::read_link(root.join(link)).map_err(files::at("read", &root.join(link)))?;
@@ -126,6 +148,7 @@ pub(super) fn ensure(
         Ok(())
     })?;
     Ok(DiskImage {
+        processor,
         disk: directory.join("disk.img"),
         kernel: directory.join("kernel"),
         initial_disk: directory.join("initial-disk"),

@@ -62,6 +62,10 @@ pub(super) struct Go {
     version: String,
     system: String,
     pub architecture: String,
+    /// The C compiler for the architecture.
+    pub c_compiler: &'static str,
+    /// Further directories with C libraries, as options of the linker.
+    c_libraries: Option<String>,
 }
 
 impl Go {
@@ -78,7 +82,13 @@ impl Go {
             return Err(GoError::Unknown { go: program, said }.into());
         };
         let (version, system, architecture) = (version.into(), system.into(), architecture.into());
-        Ok(Self { program, version, system, architecture })
+        Ok(Self { program, version, system, architecture, c_compiler: "gcc", c_libraries: None })
+    }
+
+    /// The same Go, compiling for arm64. `tree` is a Debian tree for arm64 with the C libraries that programs need.
+    pub fn for_arm64(self, tree: &Path) -> Self {
+        let c_libraries = Some(format!("-L{}", tree.join("usr/lib/aarch64-linux-gnu").display()));
+        Self { architecture: "arm64".into(), c_compiler: "aarch64-linux-gnu-gcc", c_libraries, ..self }
     }
 
     /// Estimates the time for those of these builds that are not cached.
@@ -162,7 +172,8 @@ impl Go {
         let go = |verb: &str| {
             let mut command = workspace.contained(&self.program);
             isolate(&mut command, workspace)
-                .env("CGO_ENABLED", cgo)
+                .envs([("CGO_ENABLED", cgo), ("GOARCH", &self.architecture), ("CC", self.c_compiler)])
+                .envs(self.c_libraries.iter().map(|options| ("CGO_LDFLAGS", options)))
                 .envs(collector::variables().iter().copied());
             command.arg(verb);
             command

@@ -1,68 +1,157 @@
-//! The Debian packages that this host needs to compile components and run machines.
+//! The packages that this host needs to run machines and to compile components.
+//!
+//! apt installs those that are missing. On other distributions, the error has the command that installs them.
 
 use std::path::Path;
 use std::process::Command;
 
 use super::workspace::{CommandError, answer};
+use crate::machine::vm::Processor;
 use crate::progress::Progress;
 
 /// A package, and a file that shows that it is installed. Checking a file is a thousand times faster than asking dpkg.
 struct Package {
+    /// The name in Debian.
     name: &'static str,
+    /// The path of a file, or the name of a program in one of the [`PROGRAM_DIRECTORIES`].
     file: &'static str,
 }
 
-const PACKAGES: &[Package] = &[
+const PROGRAM_DIRECTORIES: [&str; 4] = ["/usr/bin", "/usr/sbin", "/bin", "/sbin"];
+
+/// What machines need.
+const MACHINES: &[Package] = &[
+    Package { name: "iproute2", file: "ip" },
+    Package { name: "tar", file: "tar" },
+    Package { name: "util-linux", file: "unshare" },
+];
+
+/// What builds the tree of machines.
+const TREE_BUILDER: &[Package] = &[
     Package { name: "ca-certificates", file: "/etc/ssl/certs/ca-certificates.crt" },
-    Package { name: "debootstrap", file: "/usr/sbin/debootstrap" },
-    Package { name: "g++", file: "/usr/bin/g++" },
-    Package { name: "gcc", file: "/usr/bin/gcc" },
-    Package { name: "iproute2", file: "/sbin/ip" },
-    Package { name: "iptables", file: "/usr/sbin/iptables" },
+    Package { name: "debootstrap", file: "debootstrap" },
+];
+
+/// What compiling components and running tests need in addition.
+const COMPILERS: &[Package] = &[
+    Package { name: "g++", file: "g++" },
+    Package { name: "gcc", file: "gcc" },
+    Package { name: "iptables", file: "iptables" },
     Package { name: "libc6-dev", file: "/usr/include/stdlib.h" },
     Package { name: "libseccomp-dev", file: "/usr/include/seccomp.h" },
-    Package { name: "pkg-config", file: "/usr/bin/pkg-config" },
-    Package { name: "procps", file: "/sbin/sysctl" },
-    Package { name: "util-linux", file: "/usr/bin/unshare" },
+    Package { name: "pkg-config", file: "pkg-config" },
+    Package { name: "procps", file: "sysctl" },
 ];
 
-/// The additional packages for virtual machines.
+/// What virtual machines need in addition.
 const EMULATOR: &[Package] = &[
-    Package { name: "e2fsprogs", file: "/sbin/mke2fs" },
-    Package { name: "fdisk", file: "/sbin/sfdisk" },
-    Package { name: "openssh-client", file: "/usr/bin/ssh" },
-    Package { name: "qemu-system-x86", file: "/usr/bin/qemu-system-x86_64" },
-    Package { name: "qemu-utils", file: "/usr/bin/qemu-img" },
+    Package { name: "e2fsprogs", file: "mke2fs" },
+    Package { name: "fdisk", file: "sfdisk" },
+    Package { name: "openssh-client", file: "ssh" },
+    Package { name: "qemu-system-x86", file: "qemu-system-x86_64" },
+    Package { name: "qemu-utils", file: "qemu-img" },
 ];
 
-/// Packages that are missing and couldn't be installed.
+/// What compiles and runs programs for arm64.
+const ARM64: &[Package] = &[
+    Package { name: "binfmt-support", file: "update-binfmts" },
+    Package { name: "gcc-aarch64-linux-gnu", file: "aarch64-linux-gnu-gcc" },
+    Package { name: "libc6-dev-arm64-cross", file: "/usr/aarch64-linux-gnu/include/stdlib.h" },
+    Package { name: "qemu-system-arm", file: "qemu-system-aarch64" },
+    Package { name: "qemu-user-static", file: "qemu-aarch64-static" },
+];
+
+/// Another package manager than apt.
+struct Manager {
+    program: &'static str,
+    install: &'static str,
+    /// The packages that have another name than in Debian.
+    renamed: &'static [(&'static str, &'static str)],
+}
+
+const MANAGERS: &[Manager] = &[
+    Manager { program: "dnf", install: "dnf install", renamed: &[("iproute2", "iproute")] },
+    Manager { program: "zypper", install: "zypper install", renamed: &[] },
+    Manager { program: "pacman", install: "pacman -S", renamed: &[] },
+    Manager { program: "apk", install: "apk add", renamed: &[] },
+];
+
+/// Packages that this host lacks.
 #[derive(Debug, thiserror::Error)]
-#[error("the packages {packages} are missing on this host and can't be installed")]
-pub struct HostPackagesError {
-    pub packages: String,
-    #[source]
-    pub source: CommandError,
+pub enum HostPackagesError {
+    /// apt could not install them.
+    #[error("the packages {packages} are missing on this host and can't be installed")]
+    Apt { packages: String, source: CommandError },
+    /// The host has no apt, so the user has to install them.
+    #[error("this host lacks the packages {packages}")]
+    Missing {
+        packages: String,
+        /// The command that installs them, if the package manager is a known one.
+        command: Option<String>,
+    },
+    /// The host has no apt, and no tree for machines.
+    #[error("this host has no apt, so it cannot build the Debian tree that machines boot from")]
+    NoTree,
+    /// Compiling needs Debian's packages.
+    #[error("components can be compiled only on Debian and Ubuntu; this host has no apt")]
+    NoCompilers,
+    /// The kernel does not pass programs for another processor to the emulator.
+    #[error("programs for arm64 cannot run on this host")]
+    Emulation(#[source] CommandError),
 }
 
 /// Installs the missing packages for compiling components and running machines.
 pub fn ensure_host_packages(progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
-    install(missing(PACKAGES, Path::exists), progress)
+    if !has_apt() {
+        return Err(HostPackagesError::NoCompilers);
+    }
+    install(&[MACHINES, TREE_BUILDER, COMPILERS], progress)
 }
 
-/// Installs the missing packages for virtual machines.
-pub fn ensure_emulator(progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
-    install(missing(EMULATOR, Path::exists), progress)
+/// Installs the missing packages for running machines.
+pub(super) fn ensure_for_machines(progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
+    install(&[MACHINES], progress)
 }
 
-fn install(missing: Vec<&'static str>, progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
+/// Installs the missing packages for building the tree of machines.
+pub(super) fn ensure_tree_builder(progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
+    require_tree_builder()?;
+    install(&[TREE_BUILDER], progress)
+}
+
+/// Checks that this host can build the tree of machines.
+pub fn require_tree_builder() -> Result<(), HostPackagesError> {
+    if has_apt() { Ok(()) } else { Err(HostPackagesError::NoTree) }
+}
+
+/// Installs the missing packages for virtual machines with this processor. For arm64, it also registers QEMU with this
+/// host's kernel (`binfmt_misc`), as the package does on hosts with systemd, because debootstrap runs programs of the tree.
+pub fn ensure_emulator(processor: Processor, progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
+    install(&[EMULATOR], progress)?;
+    if processor == Processor::Arm64 {
+        install(&[ARM64], progress)?;
+        if !Path::new("/proc/sys/fs/binfmt_misc/qemu-aarch64").exists() {
+            let mut register = Command::new("update-binfmts");
+            answer(register.args(["--enable", "qemu-aarch64"])).map_err(HostPackagesError::Emulation)?;
+        }
+    }
+    Ok(())
+}
+
+fn install(lists: &[&[Package]], progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
+    let missing = missing(lists, &Path::exists);
     if missing.is_empty() {
         return Ok(());
     }
-    progress.tell(&format!("packages: installing {}", missing.join(", ")));
+    let packages = missing.join(", ");
+    if !has_apt() {
+        return Err(HostPackagesError::Missing { packages, command: advice(&missing, &Path::exists) });
+    }
+    progress.tell(&format!("packages: installing {packages}"));
     let update = ["update", "--quiet"];
     let install = ["install", "--quiet", "--yes", "--no-install-recommends"];
     let result = answer(apt_get().args(update)).and_then(|_| answer(apt_get().args(install).args(&missing)));
-    result.map(drop).map_err(|source| HostPackagesError { packages: missing.join(", "), source })
+    result.map(drop).map_err(|source| HostPackagesError::Apt { packages, source })
 }
 
 fn apt_get() -> Command {
@@ -71,8 +160,27 @@ fn apt_get() -> Command {
     command
 }
 
-fn missing(packages: &[Package], exists: impl Fn(&Path) -> bool) -> Vec<&'static str> {
-    packages.iter().filter(|package| !exists(Path::new(package.file))).map(|package| package.name).collect()
+fn has_apt() -> bool {
+    is_installed("apt-get", &Path::exists)
+}
+
+fn is_installed(file: &str, exists: &dyn Fn(&Path) -> bool) -> bool {
+    // Joining an absolute path replaces the directory.
+    PROGRAM_DIRECTORIES.iter().any(|directory| exists(&Path::new(directory).join(file)))
+}
+
+fn missing(lists: &[&[Package]], exists: &dyn Fn(&Path) -> bool) -> Vec<&'static str> {
+    let packages = lists.iter().copied().flatten();
+    packages.filter(|package| !is_installed(package.file, exists)).map(|package| package.name).collect()
+}
+
+/// The command that installs these packages with this host's package manager.
+fn advice(packages: &[&'static str], exists: &dyn Fn(&Path) -> bool) -> Option<String> {
+    let manager = MANAGERS.iter().find(|manager| is_installed(manager.program, exists))?;
+    let name = |package: &&'static str| {
+        manager.renamed.iter().find(|(debian, _)| debian == package).map_or(*package, |(_, own)| *own)
+    };
+    Some(format!("{} {}", manager.install, packages.iter().map(name).collect::<Vec<_>>().join(" ")))
 }
 
 #[cfg(test)]
@@ -81,8 +189,18 @@ mod tests {
 
     #[test]
     fn a_package_is_missing_when_its_file_is() {
-        let there = |path: &Path| path != Path::new("/usr/bin/gcc") && path != Path::new("/sbin/ip");
-        assert_eq!(missing(PACKAGES, there), ["gcc", "iproute2"]);
-        assert!(missing(PACKAGES, |_| true).is_empty());
+        let there = |path: &Path| !path.ends_with("gcc") && !path.ends_with("seccomp.h");
+        assert_eq!(missing(&[MACHINES, COMPILERS], &there), ["gcc", "libseccomp-dev"]);
+        assert_eq!(missing(&[MACHINES], &|path| path == Path::new("/sbin/ip")), ["tar", "util-linux"]);
+    }
+
+    #[test]
+    fn packages_have_the_names_of_the_distribution() {
+        let check = |program: &str, expected: Option<&str>| {
+            assert_eq!(advice(&["iproute2", "tar"], &|path| path.ends_with(program)).as_deref(), expected);
+        };
+        check("dnf", Some("dnf install iproute tar"));
+        check("pacman", Some("pacman -S iproute2 tar"));
+        check("emerge", None);
     }
 }

@@ -24,6 +24,7 @@ mod release;
 mod rootfs;
 #[cfg(test)]
 mod test_directory;
+mod tree_archive;
 mod workspace;
 
 use std::panic::resume_unwind;
@@ -31,11 +32,12 @@ use std::path::{Path, PathBuf, absolute};
 use std::{env, fs, thread};
 
 use cache::Cache;
-pub use disk::{DiskImage, VIRTUAL};
+pub use disk::{DiskImage, VIRTUAL, VIRTUAL_ARM64};
 pub use files::FileError;
 use go::Go;
 pub use go::{GoError, Unpublished, WrongVersion};
-pub use host_packages::{HostPackagesError, ensure_emulator, ensure_host_packages};
+pub use host_packages::{HostPackagesError, ensure_host_packages, require_tree_builder};
+use host_packages::{ensure_emulator, ensure_for_machines, ensure_tree_builder};
 pub use image::conformance::TestImages;
 use image::conformance::{self, Compiled};
 pub use image::{Image, OtherImages};
@@ -48,8 +50,10 @@ use programs::{FlannelPrograms, Programs};
 use release::Release;
 pub use release::UnknownRelease;
 pub use rootfs::{Debian, Init};
+pub use tree_archive::{pack_tree, tree_archive_name};
 pub use workspace::CommandError;
 
+use crate::machine::vm::Processor;
 use crate::progress::Progress;
 
 /// The components of one Kubernetes release. The files must not be changed, because other runs share them.
@@ -104,6 +108,12 @@ pub enum ComponentsError {
     /// Containerd can't be configured.
     #[error(transparent)]
     ContainerdConfig(#[from] ContainerdConfigError),
+    /// An archive has no tree, or the tree of another version or processor.
+    #[error("{} is not the machine tree for this version of Kubewright and this processor", archive.display())]
+    OtherTree {
+        /// The archive.
+        archive: PathBuf,
+    },
     /// A cache entry has been modified.
     #[error("{} has changed since it was made; delete it, and run the same command again", entry.display())]
     Changed {
@@ -122,7 +132,19 @@ pub fn ensure(
     progress: &mut dyn Progress,
 ) -> Result<ComponentSet, ComponentsError> {
     let (release, go, root) = begin(cache, version, &KUBERNETES, progress)?;
-    news::follow(progress, |reporter| make(&Cache::new(&root, reporter), &go, &release))
+    news::follow(progress, |reporter| make(&Cache::new(&root, reporter), &go, &release, Debian::USUAL))
+}
+
+/// Like [`ensure`], but for virtual machines with an arm64 processor.
+pub fn ensure_arm64(
+    cache: &Path,
+    version: &str,
+    progress: &mut dyn Progress,
+) -> Result<ComponentSet, ComponentsError> {
+    let (release, go, root) = begin(cache, version, &KUBERNETES, progress)?;
+    ensure_emulator(Processor::Arm64, progress)?;
+    let go = go.for_arm64(&ensure_debian(cache, VIRTUAL_ARM64, progress)?);
+    news::follow(progress, |reporter| make(&Cache::new(&root, reporter), &go, &release, VIRTUAL_ARM64))
 }
 
 /// Finds the release, Go and the cache, and checks that the build's source is published before any work starts.
@@ -154,7 +176,7 @@ pub fn are_there(cache: &Path, version: &str) -> bool {
     })
 }
 
-fn make(cache: &Cache, go: &Go, release: &Release) -> Result<ComponentSet, ComponentsError> {
+fn make(cache: &Cache, go: &Go, release: &Release, debian: Debian) -> Result<ComponentSet, ComponentsError> {
     cache.reporter.ahead(Programs::estimate(cache, go, release));
     // Build both in parallel: the Debian tree is bound by network and disk, and the programs by the processors.
     let (rootfs, programs) = thread::scope(|scope| {
@@ -162,7 +184,7 @@ fn make(cache: &Cache, go: &Go, release: &Release) -> Result<ComponentSet, Compo
             let failed = |_: &ComponentsError| {
                 cache.reporter.tell("rootfs: failed; the reason follows once the programs are there".into());
             };
-            rootfs::ensure(cache, Debian::USUAL).inspect_err(failed)
+            rootfs::ensure(cache, debian).inspect_err(failed)
         });
         let programs = Programs::ensure(cache, go, release);
         (rootfs.join().unwrap_or_else(|panic| resume_unwind(panic)), programs)
@@ -284,9 +306,25 @@ pub fn ensure_debian(
     debian: Debian,
     progress: &mut dyn Progress,
 ) -> Result<PathBuf, ComponentsError> {
-    ensure_host_packages(progress)?;
+    ensure_for_machines(progress)?;
+    if !has_debian(cache, debian) {
+        ensure_tree_builder(progress)?;
+        debian.foreign.map(|processor| ensure_emulator(processor, progress)).transpose()?;
+    }
     let root = absolute(cache).map_err(files::at("find", cache))?;
     news::follow(progress, |reporter| rootfs::ensure(&Cache::new(&root, reporter), debian))
+}
+
+/// Whether the cache has the tree of a release of Debian.
+pub fn has_debian(cache: &Path, debian: Debian) -> bool {
+    rootfs::entry(debian).below(cache).exists()
+}
+
+/// Puts the usual tree into the cache from the archive of a release, so that this host need not build it.
+pub fn unpack_tree(cache: &Path, archive: &Path, progress: &mut dyn Progress) -> Result<(), ComponentsError> {
+    ensure_for_machines(progress)?;
+    let root = absolute(cache).map_err(files::at("find", cache))?;
+    news::follow(progress, |reporter| tree_archive::unpack(&Cache::new(&root, reporter), archive)).map(drop)
 }
 
 /// Returns a disk for virtual machines: a Debian tree with the directories of `over` laid over it.
@@ -297,7 +335,7 @@ pub fn ensure_disk(
     progress: &mut dyn Progress,
 ) -> Result<DiskImage, ComponentsError> {
     ensure_host_packages(progress)?;
-    ensure_emulator(progress)?;
+    ensure_emulator(disk::processor_of(debian), progress)?;
     let root = absolute(cache).map_err(files::at("find", cache))?;
     news::follow(progress, |reporter| disk::ensure(&Cache::new(&root, reporter), debian, over))
 }

@@ -23,7 +23,7 @@ pub(super) fn ensure(cache: &Cache, go: &Go, release: &Release) -> Result<PathBu
         let source = workspace.scratch.join("pause.c");
         files::write(&source, SOURCE)?;
         let pause = workspace.result.join("pause");
-        let mut compiler = workspace.contained("gcc");
+        let mut compiler = workspace.contained(go.c_compiler);
         compiler.args(FLAGS).arg(format!("-DVERSION=\"{}\"", release.pause));
         workspace.run(compiler.arg("-o").arg(&pause).arg(&source))?;
         require_version(&pause, &PROBE, release)

@@ -9,6 +9,7 @@ use super::ComponentsError;
 use super::cache::{Cache, Entry, Key};
 use super::files;
 use super::workspace::answer;
+use crate::machine::vm::Processor;
 
 /// A Debian release, with additional packages.
 #[derive(Clone, Copy, Debug)]
@@ -17,6 +18,8 @@ pub struct Debian {
     pub suite: &'static str,
     pub further: &'static [&'static str],
     pub init: Init,
+    /// The processor, if it is not that of this host.
+    pub foreign: Option<Processor>,
 }
 
 /// The init system of a machine.
@@ -29,7 +32,7 @@ pub enum Init {
 
 impl Debian {
     /// The default for machines. It is the last stable release whose systemd boots on cgroup v1.
-    pub const USUAL: Debian = Debian { suite: "bookworm", further: &[], init: Init::Systemd };
+    pub const USUAL: Debian = Debian { suite: "bookworm", further: &[], init: Init::Systemd, foreign: None };
 }
 
 /// What a node has before anything of Kubernetes is installed, apart from Debian's minimal base.
@@ -79,9 +82,8 @@ const IDENTITY: &[&str] = &["etc/hostname", "etc/machine-id", "etc/resolv.conf"]
 /// Increase this when the same inputs should produce a different tree.
 const REVISION: &str = "2";
 
-/// Returns the tree, and builds it if it is not cached.
-pub(super) fn ensure(cache: &Cache, debian: Debian) -> Result<PathBuf, ComponentsError> {
-    let Debian { suite, further, init } = debian;
+/// The packages of a tree, separated by commas.
+fn packages(Debian { further, init, .. }: Debian) -> String {
     let packages = match init {
         Init::Systemd => [PACKAGES, further].concat(),
         Init::OpenRc => {
@@ -89,13 +91,38 @@ pub(super) fn ensure(cache: &Cache, debian: Debian) -> Result<PathBuf, Component
             others.chain([SYSTEM_V]).chain(further.iter().copied()).collect()
         }
     };
-    let packages = packages.join(",");
-    let architecture = answer(Command::new("dpkg").arg("--print-architecture"))?;
-    let parts = [REVISION, suite, architecture.trim(), &packages, &LEFTOVERS.join(",")];
-    let entry = Entry { kind: "rootfs", name: suite.to_owned(), key: Key::of(parts) };
-    cache.ensure(&entry, |workspace| {
+    packages.join(",")
+}
+
+/// Debian's name for the processor of a tree.
+fn architecture(debian: Debian) -> &'static str {
+    match (debian.foreign, std::env::consts::ARCH) {
+        (Some(Processor::Amd64), _) | (None, "x86_64") => "amd64",
+        (Some(Processor::Arm64), _) | (None, "aarch64") => "arm64",
+        (None, "arm") => "armhf",
+        (None, "powerpc64") => "ppc64el",
+        (None, other) => other,
+    }
+}
+
+/// The tree's entry in the cache.
+pub(super) fn entry(debian: Debian) -> Entry {
+    let parts = [REVISION, debian.suite, architecture(debian), &packages(debian), &LEFTOVERS.join(",")];
+    Entry { kind: "rootfs", name: debian.suite.to_owned(), key: Key::of(parts) }
+}
+
+/// Returns the tree, and builds it if it is not cached.
+pub(super) fn ensure(cache: &Cache, debian: Debian) -> Result<PathBuf, ComponentsError> {
+    cache.ensure(&entry(debian), |workspace| {
         let mut debootstrap = workspace.contained("debootstrap");
-        debootstrap.args(["--variant=minbase", "--include", &packages, suite]).arg(&workspace.result);
+        debootstrap.args([
+            "--variant=minbase",
+            "--arch",
+            architecture(debian),
+            "--include",
+            &packages(debian),
+        ]);
+        debootstrap.arg(debian.suite).arg(&workspace.result);
         debootstrap.args(mirror()?);
         let proxies: Vec<_> = proxy()?
             .into_iter()
@@ -106,7 +133,7 @@ pub(super) fn ensure(cache: &Cache, debian: Debian) -> Result<PathBuf, Component
             let link = format!("etc/systemd/system/multi-user.target.wants/{service}.service");
             files::remove_file(&workspace.result.join(link))?;
         }
-        if init == Init::OpenRc {
+        if debian.init == Init::OpenRc {
             let mut apt = workspace.contained("chroot");
             apt.arg(&workspace.result).args([
                 "apt-get",

@@ -1,5 +1,4 @@
-//! The flags that commands read, each with the type of its value: a name that is misspelled, or read as something else, does not
-//! compile.
+//! The names of flags, each with the type of its value. Code that misspells a name, or reads the wrong type, does not compile.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -22,7 +21,7 @@ impl<T: ?Sized> Name<T> {
         Self(name, PhantomData)
     }
 
-    /// As it is typed, without dashes.
+    /// The name without its dashes.
     pub const fn text(self) -> &'static str {
         self.0
     }
@@ -97,6 +96,7 @@ names! {
     OUTPUT: str = "output",
     PATCHES: str = "patches",
     PINS: str = "pins",
+    MACHINE_TREE: str = "machine-tree",
     PKI: str = "pki",
     PLAN: str = "plan",
     POD_NETWORK_CIDR: str = "pod-network-cidr",

@@ -14,6 +14,7 @@ use std::process::{Command, ExitCode, Stdio};
 pub use changes::Changes;
 pub use commit::Commit;
 
+use dev::components::{pack_tree, tree_archive_name};
 use rustix::fs::Mode;
 
 use super::build::{self, TARGETS, Target};
@@ -39,6 +40,9 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The file with the digests of all other files.
 pub const DIGESTS: &str = "SHA256SUMS";
 
+/// A processor, and the Debian tree from which `dev up` boots its machines.
+pub type Tree = (&'static str, PathBuf);
+
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let targets: Vec<&Target> = match arguments.text(PROCESSOR.name) {
         None => Target::of_this_machine().into_iter().collect(),
@@ -53,14 +57,14 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             value,
         });
     }
-    for file in make(&targets, &Progress::begin())? {
+    for file in make(&targets, &[], &Progress::begin())? {
         println!("{}", file.display());
     }
     Ok(ExitCode::SUCCESS)
 }
 
-/// Builds all files of a release for these targets, and returns their paths.
-pub fn make(targets: &[&Target], progress: &Progress) -> Result<Vec<PathBuf>, Error> {
+/// Builds all files of a release for these targets, with the archives of these `trees`, and returns their paths.
+pub fn make(targets: &[&Target], trees: &[Tree], progress: &Progress) -> Result<Vec<PathBuf>, Error> {
     // The modes of links in packages depend on this process's umask.
     rustix::process::umask(Mode::from_raw_mode(0o022));
     let commit = Commit::current()?;
@@ -89,6 +93,9 @@ pub fn make(targets: &[&Target], progress: &Progress) -> Result<Vec<PathBuf>, Er
     }
     let sbom = answer(Command::new(&program).args(["version", "--sbom"]))?;
     write(&results.join(format!("kubewright-v{VERSION}.cdx.json")), &sbom)?;
+    for (processor, tree) in trees {
+        pack_tree(tree, &results.join(tree_archive_name(processor)))?;
+    }
     let files = files_in(&results)?;
     let names = files.iter().filter_map(|file| file.file_name());
     let digests = answer(Command::new("sha256sum").current_dir(&results).args(names))?;

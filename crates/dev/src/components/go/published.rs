@@ -59,7 +59,14 @@ mod tests {
                       *) echo no such version >&2; exit 1;;\nesac\n";
         fs::write(&program, script).expect("a script");
         fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).expect("a mode");
-        let go = Go { program, version: "".into(), system: "".into(), architecture: "".into() };
+        let go = Go {
+            program,
+            version: "".into(),
+            system: "".into(),
+            architecture: "".into(),
+            c_compiler: "",
+            c_libraries: None,
+        };
         go.require_published("m", version).err().map(|error| error.to_string())
     }
 

@@ -15,8 +15,8 @@ pub const DEV: Command = Command::group(
 addresses, made of Linux namespaces on this host. All components are real: they are downloaded from the projects' own servers, or
 compiled from published source where these cannot be reached, which takes about 20 minutes for the first cluster of a release.
 
-Needs root and Debian, and Go to compile. Several clusters can run at the same time. Machines are named CLUSTER/MACHINE, or just MACHINE in the
-cluster "dev". They are not a security boundary: root in a machine is root on this host."#,
+Needs root. Compiling needs Go, and Debian or Ubuntu. Several clusters can run at the same time. Machines are named CLUSTER/MACHINE, or just
+MACHINE in the cluster "dev". They are not a security boundary: root in a machine is root on this host."#,
 )
 .offered(OURS);
 
@@ -29,6 +29,12 @@ const UP: Command = Command::run(
             "",
             "Source of the components: 'release' downloads what the projects publish, 'modules' compiles published source. Default: \
              components that were compiled before; otherwise 'release', or 'modules' if the download servers cannot be reached.",
+        ),
+        Flag::text(
+            "machine-tree",
+            "",
+            "File or https URL of the Debian tree that machines boot from, as each release of Kubewright publishes it. A host \
+             without apt needs it once. Default: debootstrap builds the tree.",
         ),
         Flag::int32("control-planes", 1, "Number of control-plane nodes, cp1 and so on."),
         Flag::int32("workers", 1, "Number of workers, w1 and so on."),

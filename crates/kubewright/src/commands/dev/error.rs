@@ -1,9 +1,10 @@
 //! The errors of `dev`.
 
 use dev::cluster::ClusterError;
-use dev::components::ComponentsError;
+use dev::components::{ComponentsError, HostPackagesError, tree_archive_name};
 use dev::machine::{DownError, ExecError, LabError, NameError};
 use host::diagnostic::ExitStatus;
+use host::facts::architecture;
 use host::{Code, Explain, HostError};
 
 #[derive(Debug, thiserror::Error)]
@@ -59,6 +60,20 @@ impl Explain for DevError {
             Self::Cluster(_) => Some(
                 "run the same command again to resume, or remove the cluster: kubewright dev down".into(),
             ),
+            Self::Components(
+                ComponentsError::HostPackages(HostPackagesError::NoTree) | ComponentsError::OtherTree { .. },
+            ) => Some(format!(
+                "get {} from the release of Kubewright, and run: kubewright dev up --machine-tree FILE-OR-URL",
+                tree_archive_name(architecture())
+            )),
+            Self::Components(ComponentsError::HostPackages(HostPackagesError::Missing {
+                command, ..
+            })) => {
+                Some(command.clone().unwrap_or_else(|| "install them, and run the same command again".into()))
+            }
+            Self::Components(ComponentsError::HostPackages(HostPackagesError::NoCompilers)) => {
+                Some("download them instead: add --source release, and --mirror if you have one".into())
+            }
             Self::Kubeconfig { .. } => Some(
                 "save the cluster's kubeconfig in a separate file: kubewright dev kubeconfig > dev.conf"
                     .into(),

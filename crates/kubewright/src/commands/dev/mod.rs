@@ -4,6 +4,7 @@ mod configuration;
 mod copy;
 mod error;
 mod kubeconfig;
+mod machine_tree;
 mod machines;
 mod provider;
 mod up;

@@ -13,7 +13,7 @@ use host::facts::architecture;
 use serde_json::json;
 
 use super::error::DevError;
-use super::{cluster_name, configuration, open_lab};
+use super::{cluster_name, configuration, machine_tree, open_lab};
 use crate::cli::names::{self, Name};
 use crate::commands::bundle::{MODULES, PROGRAMS, RELEASE, compiled_release, published, unreached};
 use crate::commands::{Command, Failure};
@@ -29,6 +29,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     // An existing cluster keeps its version.
     let version =
         if named.is_empty() { Cluster::version_of(&lab, &spec.name) } else { Some(named.to_owned()) };
+    machine_tree::ensure(command, &lab.dirs().cache)?;
     let parts = parts(command, &lab.dirs().cache, &version.unwrap_or_default())?;
     create(command, &lab, &parts, &spec).map_err(failed)
 }
