@@ -103,6 +103,10 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("plain Debian with an SSH server becomes a cluster by one file, and changes with it")
         .results("Clusters from one file")
         .example("--routes"),
+    Command::campaign("cluster-three-hosts", cluster_file::three_hosts::FLAGS, cluster_file::three_hosts::run)
+        .about("three addresses and a bundle become a highly available cluster; then each host loses power")
+        .time("6 min")
+        .results("Clusters from one file"),
     Command::campaign("cluster-changes", cluster_file::changes::FLAGS, cluster_file::changes::run)
         .about("every field of the file changes while its cluster runs")
         .time("15 min")
@@ -184,7 +188,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("virtual machines with their own kernel and cgroup v2 become clusters")
         .time("30 min for `node`")
         .results("Whole machines")
-        .takes("[node | life | packages | selinux]...")
+        .takes("[node | life | packages | selinux | conformance | arm64 | dev-up]...")
         .example("node --suite trixie"),
     Command::campaign("machines-check", machines_check::FLAGS, machines_check::run)
         .about("test machines do what they promise")

@@ -40,11 +40,26 @@ done | sort";
 
 /// The parts of `report.json` that are compared.
 #[derive(Deserialize)]
-struct Report {
+pub struct Report {
     seconds: u64,
     failed: Vec<Test>,
     skipped: Vec<Test>,
     passed: Vec<Test>,
+}
+
+impl Report {
+    pub fn parse(json: &[u8]) -> Result<Self, Error> {
+        let unreadable = |e: serde_json::Error| Error::Scenario {
+            fact: "report.json is read".into(),
+            found: e.to_string(),
+        };
+        serde_json::from_slice(json).map_err(unreadable)
+    }
+
+    /// Whether any test has passed.
+    pub fn has_passes(&self) -> bool {
+        !self.passed.is_empty()
+    }
 }
 
 #[derive(Deserialize)]
@@ -132,12 +147,11 @@ fn test(cluster: &Cluster<'_>, program: &Path, bundle: &Path, chosen: &[&str]) -
     let after = inventory()?;
     let left: Vec<&String> = after.difference(&before).collect();
     expect("the tests leave nothing in the cluster", left.is_empty(), &format!("{left:?}"))?;
-    serde_json::from_slice(&report)
-        .map_err(|e| Error::Scenario { fact: "report.json is read".into(), found: e.to_string() })
+    Report::parse(&report)
 }
 
 /// Returns the table, and whether the same tests pass on both clusters.
-fn compare(reports: &[(&str, Report)]) -> (String, bool) {
+pub fn compare(reports: &[(&str, Report)]) -> (String, bool) {
     let mut body = String::from("| cluster of | passed | failed | skipped | time |\n|---|---|---|---|---|\n");
     for (name, report) in reports {
         let Report { seconds, failed, skipped, passed } = report;

@@ -85,7 +85,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
 }
 
 /// Puts our builds where the publisher looks for them.
-fn publish(set: &ComponentSet, place: &Path) -> Result<(), Error> {
+pub fn publish(set: &ComponentSet, place: &Path) -> Result<(), Error> {
     let architecture = Target::of_this_machine().map_or("", |target| target.processor);
     let kubernetes = format!("files/dl.k8s.io/release/{}/bin/linux/{architecture}", set.version);
     for program in [&set.kubelet, &set.kubectl] {

@@ -29,6 +29,11 @@ pub fn for_this_machine(features: &[&str]) -> Result<PathBuf, Error> {
     optimized(target, features, &[])
 }
 
+/// Builds the optimized program for another processor.
+pub fn for_target(target: &Target) -> Result<PathBuf, Error> {
+    optimized(target, &[], &[])
+}
+
 /// Builds the program for a release, with its commit embedded.
 pub fn released(target: &Target, commit: &Commit) -> Result<PathBuf, Error> {
     optimized(target, &[], &commit.variables())

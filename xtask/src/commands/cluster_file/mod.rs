@@ -5,7 +5,8 @@ pub mod drift;
 pub mod kills;
 pub mod neighbours;
 pub mod rotation;
-mod trial;
+pub mod three_hosts;
+pub mod trial;
 pub mod upgrade;
 
 use std::process::{Command, ExitCode, Stdio};

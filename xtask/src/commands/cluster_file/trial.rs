@@ -5,11 +5,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use dev::cluster::{CONFLIST, IpFamilies, boot_plain, render_conflist};
+use dev::cluster::{CONFLIST, ClusterError, IpFamilies, add_virtual, boot_plain, render_conflist};
+use dev::machine::vm::Hardware;
 use dev::machine::{Claim, ClusterName, Lab, Machine};
 
 use crate::commands::packages::answer;
 use crate::commands::test::expect;
+use crate::documents::{read, write};
 use crate::error::Error;
 use crate::progress::Progress;
 
@@ -54,6 +56,8 @@ pub struct ClusterSpec {
     pub version: String,
     /// The bundle of the Kubernetes version `version`.
     pub bundle: PathBuf,
+    /// Bundles for other processors.
+    pub other_bundles: Vec<PathBuf>,
     /// The bundles of the intermediate versions of an upgrade.
     pub through: Vec<PathBuf>,
     /// The Pod network. Without one, the machines have routes for Pods.
@@ -99,14 +103,22 @@ impl<'a> Trial<'a> {
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let name: ClusterName = name.parse()?;
         let (claim, machines) = boot_plain(lab, rootfs, &name, &names)?;
-        for machine in machines.iter().filter(|_| wanted.network.is_none()) {
-            let pods = render_conflist(IpFamilies::Ipv4, &machine.identity().pod_ranges());
-            machine.command(&["mkdir", "--parents", "/etc/cni/net.d"]).succeed()?;
-            machine.write_file(CONFLIST, pods.as_bytes(), 0o600)?;
-        }
-        let trial = Self { program, machines, wanted, progress, place, name, lab, claim };
-        trial.let_in()?;
+        let key = place.join("key");
+        answer(Command::new("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f"]).arg(&key))?;
+        let mut trial = Self { program, machines: Vec::new(), wanted, progress, place, name, lab, claim };
+        machines.into_iter().try_for_each(|machine| trial.add(machine))?;
         Ok(trial)
+    }
+
+    /// Boots a machine again after it has lost power.
+    pub fn switch_on(&self, machine: &Machine) -> Result<(), Error> {
+        self.claim.start(machine).map_err(ClusterError::from)?;
+        Ok(())
+    }
+
+    /// Boots a virtual machine as a further host.
+    pub fn add_virtual(&mut self, name: &str, hardware: &Hardware) -> Result<(), Error> {
+        add_virtual(&self.claim, hardware, &[name])?.into_iter().try_for_each(|machine| self.add(machine))
     }
 
     /// Removes the machines and the files of the trial.
@@ -122,20 +134,23 @@ impl<'a> Trial<'a> {
         self.place.join("cluster.yaml")
     }
 
-    /// Creates an SSH key, authorizes it on every machine, and records the host keys.
-    fn let_in(&self) -> Result<(), Error> {
-        let key = self.place.join("key");
-        answer(Command::new("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f"]).arg(&key))?;
-        let public = answer(Command::new("cat").arg(key.with_extension("pub")))?;
-        let mut known = String::new();
-        for machine in &self.machines {
-            machine.command(&["mkdir", "--parents", "--mode=700", "/root/.ssh"]).succeed()?;
-            machine.write_file("/root/.ssh/authorized_keys", public.as_bytes(), 0o600)?;
-            let own = machine.read_file("/etc/ssh/ssh_host_ed25519_key.pub")?;
-            known.push_str(&format!("{} {}", machine.addresses().v4, String::from_utf8_lossy(&own)));
+    /// Authorizes the SSH key on a machine, notes its host key, and gives it routes for Pods if the file has no Pod network.
+    fn add(&mut self, machine: Machine) -> Result<(), Error> {
+        const AUTHORIZE: &str = "mkdir --parents --mode=700 /root/.ssh && cat >>/root/.ssh/authorized_keys";
+        machine.command(&["sh", "-c", AUTHORIZE]).input(read(&self.place.join("key.pub"))?).succeed()?;
+        let (known, own) =
+            (self.place.join("known"), machine.read_file("/etc/ssh/ssh_host_ed25519_key.pub")?);
+        write(
+            &known,
+            &format!("{}{} {}", read(&known)?, machine.addresses().v4, String::from_utf8_lossy(&own)),
+        )?;
+        if self.wanted.network.is_none() {
+            let pods = render_conflist(IpFamilies::Ipv4, &machine.identity().pod_ranges());
+            machine.command(&["mkdir", "--parents", "/etc/cni/net.d"]).succeed()?;
+            machine.write_file(CONFLIST, pods.as_bytes(), 0o600)?;
         }
-        let path = self.place.join("known");
-        fs::write(&path, known).map_err(|source| Error::File { path, source })
+        self.machines.push(machine);
+        Ok(())
     }
 
     /// Writes the cluster file. `listed` decides by its name how each host is listed.
@@ -143,12 +158,16 @@ impl<'a> Trial<'a> {
         let endpoint =
             self.machines.first().map(|machine| machine.addresses().v4.to_string()).unwrap_or_default();
         let place = self.place.display();
-        let ClusterSpec { version, bundle, through, network, ssh_options, further } = &self.wanted;
+        let ClusterSpec { version, bundle, other_bundles, through, network, ssh_options, further } =
+            &self.wanted;
         let network = network.map(|network| format!("network: {network}\n")).unwrap_or_default();
+        let bundles = match other_bundles.as_slice() {
+            [] => bundle.display().to_string(),
+            others => format!("{:?}", [std::slice::from_ref(bundle), others].concat()),
+        };
         let mut text = format!(
-            "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nkubernetesVersion: {version}\nbundle: {}\n\
-             upgradeThrough: {through:?}\nendpoint: {endpoint}:6443\n{network}{further}{SETTINGS}{GROUPS}hosts:\n",
-            bundle.display()
+            "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nkubernetesVersion: {version}\nbundle: {bundles}\n\
+             upgradeThrough: {through:?}\nendpoint: {endpoint}:6443\n{network}{further}{SETTINGS}{GROUPS}hosts:\n"
         );
         for (machine, zone) in self.machines.iter().zip(["a", "b", "c"].into_iter().cycle()) {
             let name = machine.name().to_string();

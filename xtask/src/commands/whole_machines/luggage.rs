@@ -6,13 +6,14 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use dev::components::{self, Debian, ensure_flannel};
+use dev::components::{self, ComponentSet, Debian, ensure_flannel, pack_tree, tree_archive_name};
 use dev::machine::{Lab, vm};
 
 use super::{DEFAULT_VERSION, EARLIER_VERSION};
 use crate::commands::families::make_packages;
-use crate::commands::packages::answer;
-use crate::documents::in_tree;
+use crate::commands::packages::{DIGESTS, answer};
+use crate::commands::{build, downloads};
+use crate::documents::{in_tree, write};
 use crate::error::Error;
 use crate::progress::Progress;
 
@@ -27,7 +28,16 @@ pub enum Item {
     Network,
     /// `packages`: a repository of Kubernetes, and one with the distribution's own container runtime.
     Packages(Debian),
+    /// `tests.bundle`: a bundle with the conformance tests.
+    Tests,
+    /// `kubeadm`: the original.
+    Reference,
+    /// `sites`: what the download servers and a release of Kubewright publish, and `publisher`, which serves it.
+    Sites,
 }
+
+/// The host and path of the release among the sites.
+pub const RELEASE: &str = "release.example/latest";
 
 /// Builds luggage disks.
 pub struct Luggage<'a> {
@@ -51,10 +61,23 @@ impl Luggage<'_> {
         fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).map_err(failed)?;
         for item in items {
             match item {
-                Item::Bundle => self.bundle(DEFAULT_VERSION, &directory.join("node.bundle"))?,
-                Item::EarlierBundle => self.bundle(EARLIER_VERSION, &directory.join("earlier.bundle"))?,
+                Item::Bundle => self.bundle(DEFAULT_VERSION, &[], &directory.join("node.bundle"))?,
+                Item::EarlierBundle => {
+                    self.bundle(EARLIER_VERSION, &[], &directory.join("earlier.bundle"))?
+                }
                 Item::Network => self.network(&directory.join("network"))?,
                 Item::Packages(debian) => self.packages(*debian, &directory.join("packages"))?,
+                Item::Tests => {
+                    self.bundle(DEFAULT_VERSION, &["--with=conformance"], &directory.join("tests.bundle"))?
+                }
+                Item::Reference => {
+                    fs::copy(self.components()?.kubeadm_reference, directory.join("kubeadm"))
+                        .map_err(failed)?;
+                }
+                Item::Sites => {
+                    fs::copy(build::tool("publisher")?, directory.join("publisher")).map_err(failed)?;
+                    self.sites(&directory.join("sites"))?;
+                }
             }
         }
         let image = self.image(name);
@@ -63,13 +86,33 @@ impl Luggage<'_> {
         Ok(image)
     }
 
-    /// Removes the disk of a scenario, if it has one.
+    /// A directory on this host for other files of a scenario.
+    pub fn scratch(&self, name: &str) -> Result<PathBuf, Error> {
+        let path = self.image(name).with_extension("files");
+        fs::create_dir_all(&path).map_err(|source| Error::File { path: path.clone(), source })?;
+        Ok(path)
+    }
+
+    /// Removes the disk and the other files of a scenario.
     pub fn unpack(&self, name: &str) -> Result<(), Error> {
         let path = self.image(name);
-        match fs::remove_file(&path) {
+        match fs::remove_dir_all(self.scratch(name)?).and_then(|()| fs::remove_file(&path)) {
             Err(source) if source.kind() != io::ErrorKind::NotFound => Err(Error::File { path, source }),
             _ => Ok(()),
         }
+    }
+
+    fn components(&self) -> Result<ComponentSet, Error> {
+        Ok(components::ensure(&self.lab.dirs().cache, DEFAULT_VERSION, &mut { self.progress })?)
+    }
+
+    fn sites(&self, target: &Path) -> Result<(), Error> {
+        let set = self.components()?;
+        downloads::publish(&set, target)?;
+        let (release, archive) = (target.join("files").join(RELEASE), tree_archive_name("amd64"));
+        fs::create_dir_all(&release).map_err(|source| Error::File { path: release.clone(), source })?;
+        pack_tree(&set.rootfs, &release.join(&archive))?;
+        write(&release.join(DIGESTS), &answer(Command::new("sha256sum").current_dir(&release).arg(archive))?)
     }
 
     fn image(&self, name: &str) -> PathBuf {
@@ -89,18 +132,18 @@ impl Luggage<'_> {
 
     fn packages(&self, debian: Debian, target: &Path) -> Result<(), Error> {
         let (cache, mut progress) = (&self.lab.dirs().cache, self.progress);
-        let set = components::ensure(cache, DEFAULT_VERSION, &mut progress)?;
         let tree = components::ensure_debian(cache, debian, &mut progress)?;
-        make_packages(&set, target)?;
+        make_packages(&self.components()?, target)?;
         let script = in_tree("xtask/src/commands/whole_machines/distribution.sh");
         let mut download = Command::new("sh");
         download.arg(script).arg(&tree).arg(debian.suite).arg(target.join("distribution"));
         answer(&mut download).map(drop)
     }
 
-    fn bundle(&self, version: &str, target: &Path) -> Result<(), Error> {
+    /// Creates a bundle of compiled components, with further flags.
+    pub fn bundle(&self, version: &str, flags: &[&str], target: &Path) -> Result<(), Error> {
         let mut create = Command::new(self.program);
         create.args(["bundle", "create", "--source", "modules", "--kubernetes-version", version, "--output"]);
-        answer(create.arg(target)).map(drop)
+        answer(create.arg(target).args(flags)).map(drop)
     }
 }

@@ -3,6 +3,10 @@
 //!
 //! Each scenario is a file; [`SCENARIOS`] lists them.
 
+mod arm64;
+mod certificates;
+mod conformance;
+mod dev_up;
 mod firewall;
 mod life;
 mod luggage;
@@ -11,6 +15,7 @@ mod objections;
 mod selinux;
 mod stage;
 mod swap;
+mod worker;
 
 use std::cell::RefCell;
 use std::process::ExitCode;
@@ -79,9 +84,28 @@ const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "selinux",
-        shows: "a machine on which SELinux enforces its policy becomes a node, and runs the proxy of an endpoint",
+        shows: "a machine on which SELinux enforces its policy becomes a node, runs the proxy of an endpoint, renews its \
+                certificates and replaces its CAs",
         suites: Suites::Newest,
         run: selinux::enforced,
+    },
+    Scenario {
+        name: "conformance",
+        shows: "the same node tests pass whether Kubewright or kubeadm has made a machine a node",
+        suites: Suites::Newest,
+        run: conformance::same_as_with_kubeadm,
+    },
+    Scenario {
+        name: "arm64",
+        shows: "an arm64 worker with Debian 12 joins an amd64 control plane, and runs Pods",
+        suites: Suites::Newest,
+        run: arm64::joins,
+    },
+    Scenario {
+        name: "dev-up",
+        shows: "`dev up` works on a host with cgroup v2 and without apt",
+        suites: Suites::Newest,
+        run: dev_up::on_another_distribution,
     },
 ];
 

@@ -1,5 +1,6 @@
 //! A machine on which SELinux enforces the distribution's policy becomes a node, and runs the proxy of a control-plane endpoint.
 
+use super::certificates;
 use super::life::{self, take_back, works};
 use super::luggage::Item;
 use super::stage::Stage;
@@ -29,11 +30,16 @@ pub fn enforced(stage: &Stage<'_>) -> Result<(), Error> {
     let before = describe(machine)?;
     life::prepare(stage, machine, &life::with_pods(machine))?;
     stage.step(machine, "endpoint proxy start", START)?;
-    stage.step(machine, "init", life::INIT)?;
+    stage.step(machine, "init", &format!("{} --control-plane-endpoint 127.0.0.1:7443", life::INIT))?;
     works(stage, &machines)?;
     stage.step(machine, "the API server answers through the proxy", ANSWERS)?;
-    stage.step(machine, "endpoint proxy stop", "kubewright endpoint proxy stop")?;
     stage.reboot(&claim, machine)?;
     works(stage, &machines)?;
+    stage.act("certificates are renewed", || certificates::renew(stage, machine));
+    stage.act("the CAs are replaced", || certificates::rotate(stage, machine));
+    works(stage, &machines)?;
+    stage.step(machine, "SELinux still enforces its policy", IS_ENFORCING)?;
+    stage.step(machine, "reset", "kubewright reset --force")?;
+    stage.step(machine, "endpoint proxy stop", "kubewright endpoint proxy stop")?;
     take_back(stage, &machines, &[before])
 }

@@ -16,7 +16,6 @@ use crate::progress::Progress;
 /// How long a step may take on an emulated processor.
 const STEP_TIMEOUT: Duration = Duration::from_secs(1800);
 
-/// Mounts the luggage disk and installs the program from it.
 const UNPACK: &str =
     "mkdir -p /luggage && mount -o ro LABEL=luggage /luggage && cp /luggage/kubewright /usr/local/bin/";
 
@@ -40,21 +39,29 @@ impl<'a> Stage<'a> {
 
     /// Boots machines with these names, each with the luggage disk mounted and the program installed.
     pub fn boot(&self, names: &[&str], luggage: &[Item]) -> Result<(Claim<'a>, Vec<Machine>), Error> {
-        let mut progress = self.progress;
-        let luggage = self.luggage.pack(luggage, self.name)?;
-        let saved = ensure_saved(self.lab, self.debian, &[], &mut progress).map_err(ClusterError::from)?;
+        let hardware = self.hardware(luggage)?;
         let begin = Instant::now();
-        let hardware = Hardware { further_disks: vec![luggage], ..saved };
         let (claim, machines) = boot_virtual(self.lab, &hardware, &self.cluster()?, names)?;
         self.progress.tell(&format!(
             "{} machines are up: {:.1} s",
             names.len(),
             begin.elapsed().as_secs_f64()
         ));
-        for machine in &machines {
-            self.step(machine, "the luggage is there", UNPACK)?;
-        }
+        machines.iter().try_for_each(|machine| self.unpack(machine))?;
         Ok((claim, machines))
+    }
+
+    /// A machine that resumes from the saved state of the distribution, with a luggage disk.
+    pub fn hardware(&self, luggage: &[Item]) -> Result<Hardware, Error> {
+        let mut progress = self.progress;
+        let luggage = self.luggage.pack(luggage, self.name)?;
+        let saved = ensure_saved(self.lab, self.debian, &[], &mut progress).map_err(ClusterError::from)?;
+        Ok(Hardware { further_disks: vec![luggage], ..saved })
+    }
+
+    /// Mounts the luggage disk, and installs the program from it.
+    pub fn unpack(&self, machine: &Machine) -> Result<(), Error> {
+        self.step(machine, "the luggage is there", UNPACK).map(drop)
     }
 
     /// Runs a script in a machine, which has to succeed, and returns what it prints.
