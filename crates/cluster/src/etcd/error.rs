@@ -15,9 +15,7 @@ pub enum EtcdError {
         reason: String,
     },
     #[error("the etcd endpoint {endpoint:?} is not an https URL")]
-    Endpoint {
-        endpoint: String,
-    },
+    Endpoint { endpoint: String },
     #[error("no etcd endpoint is known")]
     NoEndpoint,
     #[error("{endpoint}: {reason}")]

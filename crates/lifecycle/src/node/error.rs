@@ -190,7 +190,7 @@ impl Explain for NodeError {
             }
             Self::Flag { path, .. } => format!("remove the flag from {}, and run the command again", path.display()),
             Self::ClusterFirst { wanted, .. } => {
-                format!("start on a control-plane node: kubeadm node cgroup-driver migrate {wanted}")
+                format!("start on a control-plane node: kubewright node cgroup-driver migrate {wanted}")
             }
             Self::UnknownRuntime { .. } => {
                 "configure the runtime yourself, restart it, then run the command again".into()

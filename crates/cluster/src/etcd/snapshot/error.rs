@@ -12,9 +12,7 @@ pub enum SnapshotError {
     #[error(transparent)]
     Host(#[from] HostError),
     #[error("there is no file {path}")]
-    Missing {
-        path: PathBuf,
-    },
+    Missing { path: PathBuf },
     #[error("{path} is not an etcd snapshot: {reason}")]
     Foreign {
         path: PathBuf,
@@ -32,30 +30,18 @@ pub enum SnapshotError {
     #[error(
         "{path} is the database file of an etcd member, not a snapshot: it does not end with a SHA-256, so it cannot be verified"
     )]
-    NoHash {
-        path: PathBuf,
-    },
+    NoHash { path: PathBuf },
     #[error(
         "the snapshot {path} is damaged or was modified: its SHA-256 does not match the one stored in it"
     )]
-    Altered {
-        path: PathBuf,
-    },
+    Altered { path: PathBuf },
     #[error("the snapshot {path} is encrypted, and no key was given")]
-    Encrypted {
-        path: PathBuf,
-    },
+    Encrypted { path: PathBuf },
     #[error("the encrypted snapshot {path} cannot be decrypted")]
-    Sealed {
-        path: PathBuf,
-        source: StreamError,
-    },
+    Sealed { path: PathBuf, source: StreamError },
     /// The database structure is invalid, even if the hash matches.
     #[error("the database in {path} is damaged at page {page}")]
-    Damaged {
-        path: PathBuf,
-        page: u64,
-    },
+    Damaged { path: PathBuf, page: u64 },
 }
 
 impl Explain for SnapshotError {

@@ -153,7 +153,10 @@ pub enum Notice {
     /// The kubelet boots the control plane from here.
     WaitingForStaticPods(PathBuf),
     /// Waiting for the kubelet to become healthy.
-    WaitingForKubelet { url: String, limit: Duration },
+    WaitingForKubelet {
+        url: String,
+        limit: Duration,
+    },
     /// The kubelet's health endpoint is off.
     KubeletHealthOff,
     /// The kubelet is healthy.
@@ -165,13 +168,24 @@ pub enum Notice {
     /// Waiting for the components to become healthy.
     WaitingForComponents(Duration),
     /// A component's health is checked.
-    CheckingComponent { name: String, url: String },
+    CheckingComponent {
+        name: String,
+        url: String,
+    },
     /// A component is healthy.
-    ComponentHealthy { name: String, after: Duration },
+    ComponentHealthy {
+        name: String,
+        after: Duration,
+    },
     /// A component did not become healthy.
-    ComponentUnhealthy { name: String, after: Duration },
+    ComponentUnhealthy {
+        name: String,
+        after: Duration,
+    },
     /// How to find out why a component does not run.
-    ControlPlaneHelp { cri_socket: String },
+    ControlPlaneHelp {
+        cri_socket: String,
+    },
     /// The certificates of other control-plane nodes are fetched.
     DownloadingCertificates,
     /// The certificates of other control-plane nodes are saved here.
@@ -215,9 +229,15 @@ pub enum Notice {
     /// The key of the uploaded certificates.
     CertificateKey(host::Secret<String>),
     /// The node gets these labels.
-    MarkingLabels { node: String, labels: Vec<String> },
+    MarkingLabels {
+        node: String,
+        labels: Vec<String>,
+    },
     /// The node gets these taints.
-    MarkingTaints { node: String, taints: Vec<String> },
+    MarkingTaints {
+        node: String,
+        taints: Vec<String>,
+    },
     /// The tokens of this run.
     UsingTokens(Vec<host::Secret<String>>),
     /// Tokens, `cluster-info` and RBAC are set up.
@@ -271,7 +291,10 @@ pub enum Notice {
         certificates: Vec<&'static str>,
     },
     /// A component is not restarted, and keeps using its old certificates.
-    ComponentNotRestarted { name: &'static str, reason: String },
+    ComponentNotRestarted {
+        name: &'static str,
+        reason: String,
+    },
     /// Dry-run: a file with its content.
     WouldWriteFile {
         path: PathBuf,

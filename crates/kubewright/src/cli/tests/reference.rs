@@ -11,7 +11,8 @@ use super::super::{CalledAs, Edition};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/commands.md");
 /// Everything after this line of the page is generated.
-const MARK: &str = "<!-- Generated from the help; `cargo test -p kubewright reference` rewrites the rest. -->\n";
+const MARK: &str =
+    "<!-- Generated from the help; `cargo test -p kubewright reference` rewrites the rest. -->\n";
 
 fn render() -> String {
     let root = Place::root(Edition::newest(CalledAs::Kubewright));
@@ -22,7 +23,10 @@ fn render() -> String {
         let (name, summary) = (group.name(), prose(group.command().short));
         let _ = writeln!(text, "| [`{name}`](#kubewright-{name}){} | {summary} |", star(group));
     }
-    text.push_str(&format!("\nEvery command takes `--help`, and these flags:\n{}", flags(&root, &mut Vec::new())));
+    text.push_str(&format!(
+        "\nEvery command takes `--help`, and these flags:\n{}",
+        flags(&root, &mut Vec::new())
+    ));
     for group in &groups {
         let mut described = Vec::new();
         group.tree().iter().for_each(|place| text.push_str(&section(place, &mut described)));

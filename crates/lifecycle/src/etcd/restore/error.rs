@@ -94,20 +94,12 @@ pub enum RestoreError {
         cause: Option<cri::Error>,
     },
     #[error("etcd is working: a majority of its {voters} voting members is healthy")]
-    HasQuorum {
-        voters: usize,
-    },
+    HasQuorum { voters: usize },
     /// The cluster that this node's member would leave still has quorum.
     #[error("etcd is working: a majority of its {voters} voting members is healthy")]
-    OldHasQuorum {
-        voters: usize,
-    },
+    OldHasQuorum { voters: usize },
     #[error("{member} has newer data: its member is at revision {revision}, this node's at {own}")]
-    NotFreshest {
-        member: String,
-        revision: i64,
-        own: i64,
-    },
+    NotFreshest { member: String, revision: i64, own: i64 },
     #[error("etcdutl failed with exit status {status}: {said}")]
     Utility {
         status: i32,

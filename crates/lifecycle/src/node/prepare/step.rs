@@ -19,17 +19,30 @@ use super::parameters::Parameter;
 
 #[derive(Clone, Debug)]
 pub(super) enum Step {
-    Write { path: PathBuf, mode: u32, content: Content },
+    Write {
+        path: PathBuf,
+        mode: u32,
+        content: Content,
+    },
     /// Installs packages with their dependencies.
-    Install { manager: PackageManager, names: Vec<String> },
+    Install {
+        manager: PackageManager,
+        names: Vec<String>,
+    },
     /// Excludes packages from system upgrades.
-    Hold { manager: PackageManager, names: Vec<String> },
+    Hold {
+        manager: PackageManager,
+        names: Vec<String>,
+    },
     /// Adds these settings to whichever containerd configuration exists when the step runs.
     ConfigureRuntime(Needs),
     /// Makes SELinux permissive.
     Permit,
     /// Selects `program` as the alternative for `name`.
-    Choose { name: &'static str, program: PathBuf },
+    Choose {
+        name: &'static str,
+        program: PathBuf,
+    },
     LoadModule(&'static str),
     SetParameter(Parameter),
     SwapOff(PathBuf),
