@@ -118,7 +118,7 @@ impl Client {
     }
 
     /// Creates an object as a server-side dry run: validation and admission run, but nothing is stored.
-    pub async fn rehearse(&self, object: &Value) -> Result<Value, ApiError> {
+    pub async fn dry_run(&self, object: &Value) -> Result<Value, ApiError> {
         let path = format!("{}?dryRun=All", ObjectPath::of(object)?.collection_path());
         self.request(Method::POST, &path, None, Some(object)).await
     }

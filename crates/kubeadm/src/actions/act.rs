@@ -31,7 +31,7 @@ pub(crate) trait Act {
     }
 
     /// Reports what would be done. Files are written, to an overlay in memory.
-    async fn rehearse(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError>;
+    async fn dry_run(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError>;
 
     /// Makes the change. Repeating it must be harmless, because a run may have been killed right after it.
     async fn perform(&self, run: &mut Executor<'_>) -> Result<(), ChangeError>;

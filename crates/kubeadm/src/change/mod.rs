@@ -131,7 +131,7 @@ impl Interpreter for DryRun<'_> {
         of_group!(change, Change::Say(event) => {
             self.progress.context.tell(event.clone());
             Ok(())
-        }, it => it.rehearse(self).await)
+        }, it => it.dry_run(self).await)
     }
 
     fn enter(&mut self, step: &Step<Change>) {

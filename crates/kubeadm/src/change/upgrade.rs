@@ -27,7 +27,7 @@ impl Act for UpgradeChange {
         })
     }
 
-    async fn rehearse(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
+    async fn dry_run(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
         match self {
             Self::StaticPods(pods) => run.progress.tell_all(pods.would_write()),
             Self::Renew(_) => {}

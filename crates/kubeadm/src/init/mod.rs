@@ -97,7 +97,7 @@ pub async fn run(context: Context<'_>, request: &InitRequest) -> Result<InitRepo
     if request.print_manifest {
         init.print_addons()
     } else if config.dry_run {
-        let report = init.rehearse(&overlay, &plan).await?;
+        let report = init.dry_run(&overlay, &plan).await?;
         if let Some(directory) = &init.layout.dry_run_directory {
             overlay.write_out(context.host, directory)?;
         }
@@ -342,7 +342,7 @@ impl<'a> Init<'a> {
     }
 
     /// Performs a dry run on an in-memory overlay of the host.
-    async fn rehearse(&self, overlay: &Overlay<'_>, plan: &Plan<Change>) -> Result<InitReport, InitError> {
+    async fn dry_run(&self, overlay: &Overlay<'_>, plan: &Plan<Change>) -> Result<InitReport, InitError> {
         if self.selection.includes("preflight") {
             run_checks::init(self.context, self.config, &Default::default()).await?;
         }

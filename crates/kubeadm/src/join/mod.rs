@@ -102,7 +102,7 @@ pub async fn run(context: Context<'_>, request: &JoinRequest) -> Result<JoinRepo
         directories,
     };
     if config.dry_run {
-        let report = join.rehearse(&overlay).await?;
+        let report = join.dry_run(&overlay).await?;
         if let Some(directory) = &directories.dry_run {
             overlay.write_out(context.host, directory)?;
         }
@@ -334,7 +334,7 @@ impl<'a> Join<'a> {
     }
 
     /// Performs a dry run on an in-memory overlay of the host.
-    async fn rehearse(&self, overlay: &Overlay<'_>) -> Result<JoinReport, JoinError> {
+    async fn dry_run(&self, overlay: &Overlay<'_>) -> Result<JoinReport, JoinError> {
         let Prepared { plan, keys, timers, .. } = self.prepare(&Position::Fresh).await?;
         let mut dry_run = DryRun::new(self.context, overlay, keys);
         for plan in iter::once(&plan).chain(&timers) {

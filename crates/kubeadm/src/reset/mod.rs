@@ -90,7 +90,7 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
         plan.steps.iter_mut().for_each(|step| step.changes.retain(|change| !existed(change)));
     }
     if config.dry_run {
-        rehearsal::rehearse(context, &plan);
+        rehearsal::dry_run(context, &plan);
         return Ok(ResetReport {
             whole: selection.is_whole(),
             left: Vec::new(),

@@ -9,7 +9,7 @@ use crate::plan::Plan;
 use crate::{Context, Event};
 
 /// Reports what a plan would do.
-pub(super) fn rehearse(context: Context<'_>, plan: &Plan<ResetChange>) {
+pub(super) fn dry_run(context: Context<'_>, plan: &Plan<ResetChange>) {
     let events = plan.steps.iter().flat_map(|step| &step.changes).flat_map(|change| would(context, change));
     events.for_each(|event| context.tell(event));
 }

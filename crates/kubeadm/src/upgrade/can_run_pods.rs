@@ -18,7 +18,7 @@ const MAX_LEASE_AGE: SignedDuration = SignedDuration::from_secs(20);
 /// Whether the API server accepts the Job in a dry run, controller manager and scheduler are active, and a schedulable node
 /// is Ready.
 pub(super) async fn is_seen(client: &Client, job: &Value) -> bool {
-    let (accepted, leases, nodes) = tokio::join!(client.rehearse(job), leases(client), nodes(client));
+    let (accepted, leases, nodes) = tokio::join!(client.dry_run(job), leases(client), nodes(client));
     accepted.is_ok()
         && leases.is_ok_and(|leases| are_leases_held(&leases, Timestamp::now()))
         && nodes.is_ok_and(|nodes| nodes.iter().any(is_ready))

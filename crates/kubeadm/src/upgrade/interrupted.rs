@@ -151,7 +151,7 @@ pub fn latest(context: Context<'_>) -> Result<Option<(String, RunState)>, Record
 }
 
 /// Rolls back an interrupted upgrade, if that is still possible.
-pub async fn take_back(context: Context<'_>) -> Result<Settled, SettleError> {
+pub async fn roll_back(context: Context<'_>) -> Result<Settled, SettleError> {
     let _lock = guard::take_over(context, "undo")?;
     let settled = undo(context).await?;
     guard::remove(context)?;

@@ -36,7 +36,7 @@ pub use edits::Edits;
 pub use error::{ClusterError, UpgradeError};
 pub use gates::etcd::check_etcd_versions;
 pub(crate) use interrupted::OPERATION;
-pub use interrupted::{SettleError, Settled, latest, relieve, settle, take_back};
+pub use interrupted::{SettleError, Settled, latest, relieve, roll_back, settle};
 pub use plan::{ConfigState, Target, UpgradePlan, plan};
 pub use possible::{ComponentStep, PossibleUpgrade};
 pub use request::{CommonRequest, Switches, UpgradeRequest};

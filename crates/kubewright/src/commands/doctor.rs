@@ -99,7 +99,7 @@ fn run_undo(command: &Command<'_>) -> Result<(), Failure> {
     if stdin().is_terminal() {
         confirm(command)?;
     }
-    let told = fix::take_back(command.context, node).map_err(|e| Failure::of(&e))?;
+    let told = fix::roll_back(command.context, node).map_err(|e| Failure::of(&e))?;
     let text: String = told.iter().map(|line| format!("{line}\n")).collect();
     command.report(&text, json!({ "result": "done", "changed": true, "undone": told }));
     Ok(())

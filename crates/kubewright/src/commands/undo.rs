@@ -20,7 +20,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             Ok(())
         }
         Some((_, RunState::Unfinished)) => {
-            let settled = wait(kubeadm::upgrade::take_back(command.context))?.map_err(|e| Failure::of(&e))?;
+            let settled = wait(kubeadm::upgrade::roll_back(command.context))?.map_err(|e| Failure::of(&e))?;
             upgrade::tell_settled(command, &settled);
             Ok(())
         }

@@ -133,7 +133,7 @@ pub async fn apply(context: Context<'_>, fixes: &[Fix]) -> Result<(), FixError> 
     Ok(())
 }
 
-/// What [`take_back`] would do, a line each.
+/// What [`roll_back`] would do, a line each.
 pub fn to_take_back(context: Context<'_>, node: NodeState) -> Result<Vec<String>, FixError> {
     let notes = Notes::load(context)?;
     let last = notes.last().map(|index| notes.runs[index].done.iter().rev());
@@ -141,13 +141,13 @@ pub fn to_take_back(context: Context<'_>, node: NodeState) -> Result<Vec<String>
 }
 
 /// Undoes the last run's changes in reverse order, and returns a line for each.
-pub fn take_back(context: Context<'_>, node: NodeState) -> Result<Vec<String>, FixError> {
+pub fn roll_back(context: Context<'_>, node: NodeState) -> Result<Vec<String>, FixError> {
     let _lock = lock::host_wide(context, "doctor undo")?;
     let mut notes = Notes::load(context)?;
     let mut told = Vec::new();
     let Some(last) = notes.last() else { return Ok(told) };
     while let Some(done) = notes.runs[last].done.last() {
-        told.push(done.take_back(context, node)?);
+        told.push(done.roll_back(context, node)?);
         notes.runs[last].done.pop();
         notes.store(context)?;
     }
@@ -292,7 +292,7 @@ impl Done {
     }
 
     /// Undoes this change, and describes what was done.
-    fn take_back(&self, context: Context<'_>, node: NodeState) -> Result<String, FixError> {
+    fn roll_back(&self, context: Context<'_>, node: NodeState) -> Result<String, FixError> {
         let host = context.host;
         Ok(match self {
             Self::Started(service) if node == NodeState::Working => stays(service),
@@ -372,7 +372,7 @@ mod tests {
             assert_eq!(read(PARAMETERS), Some(b"net.ipv4.ip_forward = 1\n".to_vec()));
             let planned = to_take_back(context, NodeState::Broken).unwrap();
             assert_eq!(planned.last().map(String::as_str), Some(format!("restore {COPY}").as_str()));
-            take_back(context, NodeState::Broken).unwrap()
+            roll_back(context, NodeState::Broken).unwrap()
         });
         assert_eq!(told.len(), 4, "{told:?}");
         let read = |path: &str| host.read(Path::new(path)).unwrap();
@@ -395,7 +395,7 @@ mod tests {
         Testbed::new(machine).run(async |context| {
             apply(context, &[Fix::Start("kubelet")]).await.unwrap();
             apply(context, &[Fix::Start("crio"), Fix::Enable("crio")]).await.unwrap();
-            let undo = |node| take_back(context, node).unwrap();
+            let undo = |node| roll_back(context, node).unwrap();
             let last = ["disabled crio at boot", "crio keeps running, because this node works"];
             assert_eq!(undo(NodeState::Working), last);
             let other = authority();
@@ -417,7 +417,7 @@ mod tests {
             let path = context.state_directory.join(NOTES);
             let text = br#"[{"started":"containerd"},{"set":{"name":"net.ipv4.ip_forward","before":"0"}}]"#;
             context.host.write_file(&FileSpec::new(&path, 0o600, text)).unwrap();
-            take_back(context, NodeState::Broken).unwrap()
+            roll_back(context, NodeState::Broken).unwrap()
         });
         assert_eq!(told.0, ["set net.ipv4.ip_forward to 0", "stopped containerd"]);
     }
@@ -441,7 +441,7 @@ mod tests {
         Testbed::new(machine).run(async |context| {
             apply(context, &[Fix::MoveAway(COPY.into())]).await.unwrap();
             context.host.write_file(&FileSpec::new(Path::new(COPY), 0o600, b"new")).unwrap();
-            let told = take_back(context, NodeState::Broken).unwrap();
+            let told = roll_back(context, NodeState::Broken).unwrap();
             let kept = "/var/lib/kubewright/fixes/1";
             assert_eq!(told, [format!("restored {COPY}; the present one is kept in {kept}")]);
             let read = |path: &str| context.host.read(Path::new(path)).unwrap().unwrap();
@@ -457,7 +457,7 @@ mod tests {
         machine.link(OWN, "/srv/config").owned(OWN, 0, 0, 0o777);
         Testbed::new(machine).run(async |context| {
             apply(context, &[Fix::MoveAway(OWN.into())]).await.unwrap();
-            take_back(context, NodeState::Broken).unwrap();
+            roll_back(context, NodeState::Broken).unwrap();
             assert_eq!(context.host.info(Path::new(OWN)).unwrap().unwrap().mode, 0o600);
         });
     }

@@ -72,7 +72,7 @@ impl Act for CertificateChange {
         })
     }
 
-    async fn rehearse(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
+    async fn dry_run(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
         self.ensure(&mut run.progress)
     }
 

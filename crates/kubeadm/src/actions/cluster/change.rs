@@ -80,7 +80,7 @@ impl Act for ClusterChange {
         })
     }
 
-    async fn rehearse(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
+    async fn dry_run(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
         let context = run.progress.context;
         let notices: Vec<Notice> = match self {
             Self::Object { object, .. } => rehearsal::object(object),
@@ -98,7 +98,7 @@ impl Act for ClusterChange {
             }
             Self::UploadCerts(upload) => {
                 let token = bootstrap_token::secret(&new_lifetime_token()?, context.clock.now());
-                upload_certs::rehearse(context.host, upload, &token)?
+                upload_certs::dry_run(context.host, upload, &token)?
             }
             Self::DownloadCerts(wanted) => {
                 download_certs::perform(context.host, wanted, context.reporter).await?;
@@ -127,7 +127,7 @@ impl Act for ClusterChange {
                 return Ok(());
             }
             Self::FirstLeasesTaken => {
-                leave_to_others(context, first_leases::take_back(&run.api, host).await);
+                leave_to_others(context, first_leases::roll_back(&run.api, host).await);
                 return Ok(());
             }
             Self::DownloadCerts(wanted) => {

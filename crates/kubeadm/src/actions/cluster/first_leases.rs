@@ -36,7 +36,7 @@ pub(crate) async fn give(api: &ApiAccess, host: &dyn Observe, limit: Duration) -
 }
 
 /// Deletes the temporary role.
-pub(crate) async fn take_back(api: &ApiAccess, host: &dyn Observe) -> Result<(), ChangeError> {
+pub(crate) async fn roll_back(api: &ApiAccess, host: &dyn Observe) -> Result<(), ChangeError> {
     let client = api.super_administrator(host).await?;
     for object in rbac::first_leases().iter().rev() {
         let path =

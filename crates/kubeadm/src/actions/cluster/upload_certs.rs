@@ -47,7 +47,7 @@ pub(crate) async fn perform(
 }
 
 /// Returns the notices of a dry run.
-pub(crate) fn rehearse(
+pub(crate) fn dry_run(
     host: &dyn Observe,
     upload: &UploadCerts,
     token: &Object,

@@ -37,7 +37,7 @@ impl Act for ComponentChange {
         }
     }
 
-    async fn rehearse(&self, _run: &mut DryRun<'_>) -> Result<(), ChangeError> {
+    async fn dry_run(&self, _run: &mut DryRun<'_>) -> Result<(), ChangeError> {
         match self {
             // The plan of a dry run has its own notices for these changes, in kubeadm's words.
             Self::PullImages(_) | Self::Trial(_) | Self::Healthy { .. } => Ok(()),

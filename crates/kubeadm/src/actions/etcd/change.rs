@@ -27,12 +27,12 @@ impl Act for EtcdChange {
         }
     }
 
-    async fn rehearse(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
+    async fn dry_run(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
         let context = run.progress.context;
         match self {
             Self::Check(_) => context.tell(Notice::WouldCheckEtcd.into()),
             Self::Tidy(_) => {}
-            Self::Join(wanted) => join_etcd::rehearse(context.host, wanted, context.reporter)?,
+            Self::Join(wanted) => join_etcd::dry_run(context.host, wanted, context.reporter)?,
         }
         Ok(())
     }

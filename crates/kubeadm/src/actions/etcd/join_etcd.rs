@@ -210,7 +210,7 @@ async fn runtime(cri_socket: &str) -> Result<Runtime, ChangeError> {
 }
 
 /// Reports the changes of a dry run, and writes the manifest to its overlay.
-pub(crate) fn rehearse(
+pub(crate) fn dry_run(
     host: &dyn Host,
     wanted: &JoinEtcd,
     reporter: &dyn Reporter,

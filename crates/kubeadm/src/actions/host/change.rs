@@ -97,7 +97,7 @@ impl Act for HostChange {
         Ok(if is_done { Survey::Done } else { Survey::Needed })
     }
 
-    async fn rehearse(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
+    async fn dry_run(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
         match self {
             Self::Bundled(bundled) => run.would(format!("Would install {}", bundled.entry.path)),
             Self::EtcdUser(_) => run.would("Would run etcd as a dedicated user"),

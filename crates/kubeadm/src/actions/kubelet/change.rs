@@ -101,7 +101,7 @@ impl Act for KubeletChange {
         })
     }
 
-    async fn rehearse(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
+    async fn dry_run(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
         let context = run.progress.context;
         match self {
             Self::Service(ServiceAction::Stop) => context.tell(Notice::WouldStopKubelet.into()),

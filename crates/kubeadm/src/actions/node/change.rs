@@ -39,7 +39,7 @@ impl Act for NodeChange {
         })
     }
 
-    async fn rehearse(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
+    async fn dry_run(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
         run.would(match self {
             Self::Drain(drain) => format!("Would drain node {}", drain.node),
             Self::Reopen { node } => format!("Would uncordon node {node}"),

@@ -193,7 +193,7 @@ fn of_others(notes: &Notes, now: &BTreeMap<String, Content>) -> Vec<Edit> {
 pub async fn judge(context: Context<'_>, verdict: DriftDecision) -> Result<(), NodeError> {
     match verdict {
         DriftDecision::Accept(shown) => accept(context, &shown).await,
-        DriftDecision::Rehearse(shown) => revert::rehearse(context, &shown).await,
+        DriftDecision::Rehearse(shown) => revert::dry_run(context, &shown).await,
         DriftDecision::Revert(shown) => revert::revert(context, &shown).await,
         DriftDecision::Ignore { shown, until } => {
             let Some(mut notes) = Notes::load(context)? else { return Ok(()) };

@@ -26,7 +26,7 @@ use crate::node::error::NodeError;
 pub(super) const RUNTIME: [(&str, &str); 2] = [("/etc/containerd/", "containerd"), ("/etc/crio/", "crio")];
 
 /// Checks whether the changes can be reverted, without changing anything.
-pub(super) async fn rehearse(context: Context<'_>, shown: &BTreeSet<Edit>) -> Result<(), NodeError> {
+pub(super) async fn dry_run(context: Context<'_>, shown: &BTreeSet<Edit>) -> Result<(), NodeError> {
     let Some(notes) = Notes::load(context)? else { return Ok(()) };
     found(context, &notes, &look(context).await?, shown).map(drop)
 }
