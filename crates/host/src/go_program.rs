@@ -10,7 +10,7 @@ use crate::{HostError, Observe};
 const MAGIC: &[u8] = b"\xff Go buildinf:";
 /// The header flag that says that the strings follow the header directly, as they do since Go 1.18.
 const INLINE: u8 = 2;
-/// Bytes to read from the data segment: as far as Go itself searches, plus room for the longest module list.
+/// Bytes to read from the data segment. This covers the range in which Go searches for the header, and a long module list.
 const LONGEST: usize = 1 << 17;
 /// Bytes to read from the start of the file: enough for the ELF header and the program headers.
 const HEADERS: usize = 4096;
@@ -41,6 +41,7 @@ fn writable_data(headers: &[u8]) -> Option<u64> {
     number(data, 8, 8)
 }
 
+/// Reads a little-endian integer of `length` bytes at the offset `at`.
 fn number(bytes: &[u8], at: usize, length: usize) -> Option<u64> {
     let bytes = bytes.get(at..at + length)?;
     Some(bytes.iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte)))

@@ -2,8 +2,8 @@
 //! and two more control-plane nodes. It loses each of the three for a while, and finally the first one for good. A client
 //! reads and writes throughout.
 //!
-//! The scenario runs once with a proxy on every node, and once with a virtual address that haproxy and keepalived of the
-//! first release provide at first.
+//! The scenario runs once with a proxy on every node, and once with a virtual address. The second run starts with haproxy
+//! and keepalived, as Kubewright 0.1.0 set them up, and then replaces them with the current proxy.
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -47,7 +47,8 @@ const FORMER: [(&str, &str); 5] = [
     ),
     ("/var/lib/kubewright/api-servers.json", include_str!("../../../tests/stored/v1/proxy/api-servers.json")),
 ];
-/// Starts the first release's services, with a current timestamp in the list of API servers, as its timer would keep it.
+/// Starts the first release's services. The stored list of API servers first gets the current time, so that its entries
+/// count as recently seen.
 const START_FORMER: &str = "sed --in-place s/2026-11-20T12:00:00Z/$(date --utc +%FT%TZ)/ /var/lib/kubewright/api-servers.json && \
     systemctl daemon-reload && systemctl enable --now kubewright-endpoint.service kubewright-endpoint-address.service";
 
@@ -295,7 +296,7 @@ fn leave(cluster: &Cluster<'_>, endpoint: &str, kind: Endpoint, story: &mut Stor
         machine.command(&[KUBEWRIGHT, "endpoint", "forget", &address]).timeout(STEP_TIMEOUT).succeed()?;
     }
     story.tell("the first control-plane node leaves", &seconds(begin));
-    // A worker's proxy keeps a missing API server in its list for another hour.
+    // Check the worker only if it has no proxy: a proxy keeps trying a missing API server for another hour.
     let workers = [worker].into_iter().filter(|_| kind == Endpoint::Virtual);
     for machine in staying.iter().copied().chain(workers) {
         let traces = machine.command(&["sh", "-c", TRACES]).env("address", &address).succeed()?.text();
@@ -364,10 +365,12 @@ fn wait_for_members(machine: &Machine, wanted: usize) -> Result<(), Error> {
     }
 }
 
+/// Fails if an outage was longer than `OUTAGE`.
 fn within(longest: Duration) -> Result<(), Error> {
     expect("writes are acknowledged again in time", longest <= OUTAGE, &outage(longest))
 }
 
+/// Fails if any request got an HTTP status that a retry would not have fixed.
 fn check_refused(refused: &[String]) -> Result<(), Error> {
     expect("no request is refused for good", refused.is_empty(), &refused.join(" "))
 }

@@ -1,4 +1,5 @@
-//! Turns a draft into a usable configuration: resolve, validate, and only then convert.
+//! Turns a draft, a configuration as it was loaded, into a usable one: resolves the defaults that depend on the host,
+//! validates the result, and only then converts it to the internal form.
 
 use super::error::ConfigError;
 use super::finding::Finding;
@@ -51,7 +52,7 @@ impl InitDraft {
         Ok(Valid(self))
     }
 
-    /// The internal form of a draft that was resolved but not validated.
+    /// Converts a resolved draft to the internal form. The draft need not be validated, so the conversion can fail.
     pub fn into_internal(self) -> Result<internal::InitConfiguration, ConfigError> {
         let origin = self.origin.clone();
         self.try_into().map_err(|finding| invalid(&origin, finding))

@@ -13,20 +13,19 @@ use crate::release::Release;
 #[derive(Debug, PartialEq, Eq)]
 pub struct FeatureGate {
     pub name: &'static str,
-    /// The maturity of the feature.
     pub stage: Stage,
     /// The value if the gate is not set.
     pub default: bool,
 }
 
-/// The maturity of a feature.
+/// The maturity of a feature. The default of a gate is not derived from its stage: see `FeatureGate::default`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
-    /// Off by default.
+    /// Experimental.
     Alpha,
-    /// On by default, and can be switched off.
+    /// Well tested, but can still be switched off.
     Beta,
-    /// On.
+    /// Generally available.
     Stable,
     /// About to be removed.
     Deprecated,
@@ -40,7 +39,7 @@ impl FeatureGate {
 
 /// Runs the control plane as unprivileged users.
 pub const ROOTLESS_CONTROL_PLANE: &str = "RootlessControlPlane";
-/// Generates ECDSA keys, whatever the configuration says.
+/// If set, overrides `encryptionAlgorithm`: `true` selects ECDSA-P256 keys, and `false` RSA-2048 keys.
 pub const PUBLIC_KEYS_ECDSA: &str = "PublicKeysECDSA";
 /// Stores a node's CRI socket in a local file instead of an annotation.
 pub const NODE_LOCAL_CRI_SOCKET: &str = "NodeLocalCRISocket";

@@ -33,7 +33,7 @@ pub fn find_component(kind: &str) -> Result<&'static Component, UnknownComponent
     components.into_iter().find(|component| component.kind.name() == kind).ok_or(UnknownComponent)
 }
 
-/// The default configuration of `init`, followed by those of components.
+/// The default configuration of `init`, followed by the default configuration of each of `components`.
 pub fn init_defaults(release: &'static Release, components: &[&Component]) -> String {
     let mut draft = InitDraft::new(
         release,
@@ -92,7 +92,7 @@ pub fn upgrade_defaults() -> Result<String, ConfigError> {
     Ok(UpgradeDraft::new(UpgradeConfiguration::default()).complete()?.draft().render())
 }
 
-/// The facts for printing defaults, which need only the host name.
+/// Facts that contain only the host name. Printed defaults depend on nothing else of the host.
 fn facts(host_name: &str) -> ResolveFacts {
     ResolveFacts {
         host_name: host_name.to_owned(),

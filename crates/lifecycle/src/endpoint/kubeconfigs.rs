@@ -1,4 +1,4 @@
-//! Points the kubeconfigs of this node to the control-plane endpoint.
+//! Updates the server address in the kubeconfigs of this node when the control-plane endpoint changes.
 
 use std::path::Path;
 use std::time::Duration;
@@ -41,7 +41,7 @@ pub(super) async fn point_kubelet(context: Context<'_>, url: &str) -> Result<(),
     Ok(restart_kubelet(context, KUBELET_RESTART_TIMEOUT).await?)
 }
 
-/// Whether any kubeconfig of this node points to a host.
+/// Whether any kubeconfig of this node has `host` as its server, on any port.
 pub(super) fn lead_to(context: Context<'_>, host: &str) -> Result<bool, EndpointError> {
     for spec in &KUBECONFIG_FILES {
         let path = join(KUBERNETES_DIR, spec.file);

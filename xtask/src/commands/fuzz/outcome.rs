@@ -8,7 +8,7 @@ pub const HEADER: &str = "\
 /// The result of a fuzzing run.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// Whether no input failed.
+    /// Whether all inputs passed.
     pub clean: bool,
     /// The number of inputs.
     inputs: u64,
@@ -21,7 +21,7 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// Reads the statistics at the end of libFuzzer's log.
+    /// Reads the statistics at the end of libFuzzer's log, `said`. A missing figure counts as 0.
     pub fn parse(clean: bool, said: &str) -> Self {
         let after = |name: &str| {
             let (_, rest) = said.rsplit_once(name)?;

@@ -1,4 +1,4 @@
-//! Replaces obsolete values in old documents.
+//! Replaces obsolete values in kubeadm documents that are older than `v1beta4`.
 
 use yaml::{Node, Value};
 
@@ -69,7 +69,8 @@ const OUTDATED: &[Outdated] = &[
     },
 ];
 
-/// Replaces or removes obsolete values in files whose API version the release no longer reads.
+/// Replaces a Kubernetes version that is too old to deploy. If `release` no longer reads the document's API version,
+/// also replaces or removes the `OUTDATED` values, and drops unknown feature gates.
 pub(super) fn renew(document: &mut ConfigDocument, release: &Release, remarks: &mut Remarks<'_>) {
     let kind = document.gvk.kind.clone();
     let is_gone = matches!(registry::support(&document.gvk, release), Support::Old(_));

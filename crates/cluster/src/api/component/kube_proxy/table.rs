@@ -1,6 +1,6 @@
-//! `kubeproxy.config.k8s.io/v1alpha1` KubeProxyConfiguration as a table.
+//! The schema of KubeProxyConfiguration in `kubeproxy.config.k8s.io/v1alpha1`: its fields and their types.
 //!
-//! Corresponds to `k8s.io/kube-proxy/config/v1alpha1` 0.37, in its order.
+//! Corresponds to `k8s.io/kube-proxy/config/v1alpha1` 0.37. Fields are in the order of the Go structs.
 
 use crate::api::component::base::{
     BOOL, CLIENT_CONNECTION, DURATION, LOGGING, OPTIONAL_BOOL, OPTIONAL_DURATION, OPTIONAL_INT32, STRING,
