@@ -59,7 +59,7 @@ pub fn without_boot_loader(image: &DiskImage) -> Hardware {
     let kernel = Kernel {
         image: image.kernel.clone(),
         initial_disk: image.initial_disk.clone(),
-        arguments: format!("console={} root=LABEL=root rw loglevel=4", image.processor.console()),
+        arguments: format!("console={} root=LABEL=root rw loglevel=4 mitigations=off", image.processor.console()),
     };
     Hardware { processor: image.processor, kernel: Some(kernel), ..Hardware::for_a_node(image.disk.clone()) }
 }
@@ -99,7 +99,7 @@ pub fn add_virtual(
 }
 
 /// Increase this when the same disk should produce a different machine.
-const REVISION: u32 = 1;
+const REVISION: u32 = 2;
 
 /// The cache key of a saved machine: its disk, and the QEMU version that saved its memory.
 fn key(image: &DiskImage) -> String {

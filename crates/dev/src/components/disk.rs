@@ -39,10 +39,11 @@ const ROOT_BEGIN: u64 = 4096 * 512;
 /// Files that the tree lacks.
 const FILES: &[(&str, &str)] = &[
     ("etc/fstab", "LABEL=root / ext4 defaults,errors=remount-ro 0 1\n"),
+    // An emulated processor does not speculate, so mitigations would only cost time.
     (
         "etc/default/grub",
         "GRUB_DEFAULT=0\nGRUB_TIMEOUT=0\nGRUB_DISTRIBUTOR=Debian\nGRUB_TERMINAL=serial\n\
-         GRUB_CMDLINE_LINUX_DEFAULT=\"console=ttyS0 loglevel=4\"\n",
+         GRUB_CMDLINE_LINUX_DEFAULT=\"console=ttyS0 loglevel=4 mitigations=off\"\n",
     ),
     // Emulated processors are slow: pictures of the manual and of the boot menu are left out.
     ("etc/initramfs-tools/conf.d/quick", "COMPRESS=lz4\nRESUME=none\n"),

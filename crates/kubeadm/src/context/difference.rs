@@ -17,7 +17,7 @@ pub enum Difference {
     RefusesSurplusWords,
     /// - kubeadm: refuses the flag in `certs renwe all --config FILE`
     /// - kubewright: refuses the unknown command, `renwe`
-    /// - why: the flag is right
+    /// - why: the mistake is in the command, not in the flag
     FindsUnknownCommandsFirst,
     /// - kubeadm: suggests a similar command only for the first word
     /// - kubewright: suggests one for every word: `certs renew` for `renew`
@@ -111,7 +111,7 @@ pub enum Difference {
     /// - kubewright: they do not warn if the file is for `init`
     /// - why: the file may also be for `join` or `reset`
     ReadsFilesOfAllCommands,
-    /// - kubeadm: acts as its newest release, and installs the newest Kubernetes version
+    /// - kubeadm: acts as the newest supported kubeadm release, and installs the newest Kubernetes version
     /// - kubewright: takes both from the installed kubelet, unless you choose a version
     /// - why: the images of this version may be there already
     FollowsInstalledKubelet,
@@ -146,7 +146,7 @@ pub enum Difference {
     /// - why: there is one thing to repair
     ReportsCausesOnce,
     /// - kubeadm: as release 1.34, only warns if the container runtime cannot be reached
-    /// - kubewright: fails, as every release
+    /// - kubewright: fails, whichever release it acts as
     /// - why: nothing works without the runtime
     RequiresRuntime,
     /// - kubeadm: ignores unknown names in `--ignore-preflight-errors`
@@ -210,7 +210,7 @@ pub enum Difference {
     /// - why: the node would not trust its cluster
     RefusesForeignCa,
     /// - kubeadm: does not compare the host with other nodes
-    /// - kubewright: warns if both have the same machine ID or product UUID, or if images for its processor are missing
+    /// - kubewright: warns if the host and a node have the same machine ID or product UUID, or if images for its processor are missing
     /// - why: cloned machines disturb each other
     ComparesWithOtherNodes,
 
@@ -277,7 +277,7 @@ pub enum Difference {
     /// - kubewright: `upgrade plan` and `upgrade apply` first check what would stop the upgrade or break afterwards
     /// - why: nothing has changed yet
     ChecksBeforeUpgrade,
-    /// - kubeadm: does not say as which release it acts
+    /// - kubeadm: does not report which kubeadm release it acts as
     /// - kubewright: warns if the cluster goes to a version of another release
     /// - why: its defaults may not fit
     NamesRelease,
@@ -303,7 +303,7 @@ pub enum Difference {
     ReplacesManyProxies,
     /// - kubeadm: knows no proxy to the API servers
     /// - kubewright: lets the proxy of the node run this release
-    /// - why: its faults would stay when everything else is new
+    /// - why: otherwise the proxy would keep running the old program
     RenewsProxy,
 
     // Reset

@@ -65,7 +65,8 @@ impl Processor {
     /// QEMU's machine and processor options. The processor has every feature that can be emulated quickly.
     fn model(self) -> [&'static str; 4] {
         match self {
-            Self::Amd64 => ["-machine", "pc", "-cpu", "max"],
+            // A fifth level of page tables would slow down every emulated address translation.
+            Self::Amd64 => ["-machine", "pc", "-cpu", "max,la57=off"],
             // Emulating the real pointer authentication algorithm would take half of the time.
             Self::Arm64 => ["-machine", "virt", "-cpu", "max,pauth-impdef=on"],
         }
