@@ -18,6 +18,8 @@ use crate::problem::{Problem, ProblemKind, suggest};
 pub(crate) struct Walk<'pass> {
     path: RefCell<Path>,
     unknown: RefCell<Vec<Problem>>,
+    /// The nodes that failed in earlier passes. serde stops at the first error, so each pass skips these
+    /// nodes to find the next error.
     left_out: &'pass HashSet<*const Node>,
 }
 
@@ -51,8 +53,8 @@ impl<'de, 'walk> Reader<'de, 'walk> {
     }
 
     fn wrong_type(&self, expected: &str) -> Failure<'de> {
-        // Show the value where it explains the error. Other strings and would-be strings are withheld,
-        // because they may be secrets.
+        // Show the value where it explains the error. Other strings, and numbers where a string is
+        // expected, are withheld because they may be secrets.
         let value = match &self.node.value {
             Value::Bool(value) => Some(value.to_string()),
             Value::String(text) if expected == "a boolean" => Some(text.clone()),

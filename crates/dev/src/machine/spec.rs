@@ -1,4 +1,4 @@
-//! The specification of a machine, and laying out its files in the machine's directory.
+//! Describes a test machine, and creates its files in the machine's directory on the host.
 
 use std::fs;
 use std::io::{self, Write};
@@ -21,7 +21,7 @@ pub struct MachineSpec {
 /// A file that a machine has from its first boot on.
 #[derive(Clone, Debug)]
 pub struct SeedFile {
-    /// Absolute path inside the machine, through directories only.
+    /// Absolute path inside the machine. No parent in it may be a symbolic link.
     pub path: PathBuf,
     pub mode: u32,
     pub content: Content,
@@ -50,8 +50,8 @@ pub struct DataDirectory {
 #[derive(Clone, Debug)]
 pub struct Template {
     pub directory: PathBuf,
-    /// The directories whose files no machine ever changes. Machines get hard links to these files, which
-    /// takes neither time nor space, and the kernel caches them once for all machines.
+    /// The subdirectories, relative to `directory`, whose files no machine ever changes. Machines get hard
+    /// links to these files, which takes neither time nor space, and the kernel caches them only once.
     pub immutable: Vec<PathBuf>,
 }
 
@@ -79,7 +79,7 @@ pub fn work(machine: &Path) -> PathBuf {
     machine.join("work")
 }
 
-/// The host's side of the data directories, in the order of the spec.
+/// Each data directory's path on the host and its path inside the machine, in the order of the spec.
 pub fn data_directories(machine: &Path, spec: &MachineSpec) -> Vec<(PathBuf, PathBuf)> {
     let number = |(number, data): (usize, &DataDirectory)| {
         (machine.join("data").join(number.to_string()), data.target.clone())
@@ -88,7 +88,8 @@ pub fn data_directories(machine: &Path, spec: &MachineSpec) -> Vec<(PathBuf, Pat
 }
 
 /// Creates the directories and files of a stopped machine: those of its spec, and those of `base` that the
-/// spec does not override. `machine` must be empty or absent.
+/// spec does not override. `machine` must be empty or absent. `lock` is the cluster's lock file, which `cp`
+/// inherits: if this process is killed, the cluster stays locked until `cp` has ended.
 pub fn lay_out(
     lock: &fs::File,
     machine: &Path,

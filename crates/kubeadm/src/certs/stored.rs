@@ -53,6 +53,7 @@ pub enum KubeconfigFault {
 /// A certificate as it was found, with what is needed to replace it.
 pub(super) struct Stored {
     pub certificate: Certificate,
+    /// The kubeconfig that embeds the certificate, and the CA certificate that it must trust after the renewal.
     kubeconfig: Option<(Kubeconfig, Certificate)>,
 }
 
@@ -95,7 +96,8 @@ pub(super) fn is_file(host: &dyn Observe, path: &Path) -> bool {
     kind.is_some_and(|kind| kind != FileKind::Directory)
 }
 
-/// Reads a certificate. Under the name `kubewright`, a kubeconfig may refer to its CA file instead of embedding it.
+/// Reads a certificate. If the program is called as `kubewright`, a kubeconfig may refer to a CA file instead of
+/// embedding the CA certificate.
 pub(super) fn load(
     context: Context<'_>,
     directory: &Path,
@@ -186,8 +188,8 @@ pub(super) fn replace(
     }
 }
 
-/// Embeds a client certificate and its key in a kubeconfig. Also embeds the CA certificates, unless the kubeconfig refers to a
-/// CA file.
+/// Embeds a client certificate and its key in a kubeconfig. Also embeds the CA certificates, unless the kubeconfig has
+/// none embedded and refers to a CA file instead.
 pub(super) fn embed(
     kubeconfig: &mut Kubeconfig,
     trusted: &[Certificate],
@@ -207,8 +209,8 @@ pub(super) fn embed(
 }
 
 /// Replaces both files or neither: if the certificate cannot be written, the old key is restored. If a run is killed between the
-/// two writes, the next run repairs the pair, because it needs only the old certificate. If etcd has its own copies, they are
-/// updated too.
+/// two writes, the next run repairs the pair, because it needs only the old certificate. In a hardened cluster, the copies that
+/// the user `etcd` reads are updated too.
 pub(super) fn replace_pair(
     host: &dyn Host,
     paths: &PairPaths,

@@ -1,4 +1,4 @@
-//! Loads a manifest: a built-in one, a file, or a URL.
+//! Loads the manifest of a Pod network: that of a known plugin, a file, or a URL.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::Context;
 /// The timeout for downloading a manifest.
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The network that the user named.
+/// Where the manifest of the Pod network comes from, as the user has specified it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
     Known(&'static Choice),
@@ -27,7 +27,7 @@ pub(super) struct LoadedManifest {
     pub manifest: Manifest,
     /// The source, as messages name it.
     pub origin: String,
-    /// The version, if the text is exactly a manifest that the project has published.
+    /// The plugin's version, if the text is exactly a manifest that the plugin's authors have published.
     pub published: Option<&'static str>,
 }
 

@@ -1,4 +1,6 @@
 //! Checks that files and directories are absent, exist, or contain a value.
+//!
+//! A path in `view.exempt` belongs to an unfinished run that is being resumed, so it need not be free.
 
 use std::io;
 use std::path::Path;
@@ -49,7 +51,7 @@ pub(super) fn check_directory_free(view: &View<'_>, path: &str) -> Option<Proble
     }
 }
 
-/// Reports a file that is missing.
+/// Reports a missing certificate or key for connecting to an external etcd.
 pub(super) fn check_exists(view: &View<'_>, path: &str) -> Option<Problem> {
     (!leads_somewhere(view, path)).then(|| {
         Problem::error(format!("{path} doesn't exist"))
@@ -57,7 +59,7 @@ pub(super) fn check_exists(view: &View<'_>, path: &str) -> Option<Problem> {
     })
 }
 
-/// Reports a kernel setting that does not begin with the value.
+/// Reports a file in `/proc/sys` whose content does not begin with `value`.
 pub(super) fn check_setting(view: &View<'_>, path: &str, value: &str) -> Option<Problem> {
     let message = match view.host.read(Path::new(path)) {
         Ok(Some(content)) if content.starts_with(value.as_bytes()) => return None,

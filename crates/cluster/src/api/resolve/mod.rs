@@ -30,9 +30,10 @@ pub struct ResolveFacts {
     pub network: Option<NetworkFacts>,
     /// The sockets of the container runtimes that respond.
     pub cri_sockets: CriSockets,
-    /// Fresh tokens, for bootstrap tokens without one: at least [`super::InitDraft::tokens_wanted`].
+    /// Random values for the bootstrap tokens whose `token` field is empty. There must be at least
+    /// [`super::InitDraft::tokens_wanted`] of them.
     pub new_tokens: Vec<BootstrapTokenString>,
-    /// What [`super::InitDraft::version_request`] resolved to, when it was a label.
+    /// The exact version, if [`super::InitDraft::version_request`] is a label such as `stable-1`.
     pub kubernetes_version: Option<String>,
     /// Whether the file named in `discovery.file.kubeConfigPath` exists.
     pub discovery_file_exists: bool,

@@ -33,13 +33,13 @@ pub fn start(command: &Command<'_>) -> Result<(), Failure> {
     report(command, outcome, Some(&request.key))
 }
 
-/// Takes the next steps on this node.
+/// `rotate-ca continue`: takes the next steps on this node.
 pub fn resume(command: &Command<'_>) -> Result<(), Failure> {
     let key = certificate_key(command)?;
     report(command, wait(rotation::resume(command.context, key.as_ref()))?, None)
 }
 
-/// Refuses the old keys for a trial period, and then deletes them.
+/// Makes this node reject the old keys for a trial period, and then deletes them.
 pub fn finish(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let request = FinishRequest {

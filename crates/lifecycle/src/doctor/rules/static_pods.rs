@@ -80,8 +80,8 @@ fn places(urls: &str) -> impl Iterator<Item = (&str, &str)> {
     })
 }
 
-/// Whether the API server uses only a local etcd, and is unhealthy. If it is healthy, a service or proxy may provide etcd
-/// instead of a static Pod.
+/// Whether the API server is unhealthy, and all its `--etcd-servers` are on loopback. A healthy API server needs no etcd
+/// manifest: a service or proxy may provide etcd instead of a static Pod.
 fn misses_own_etcd(look: &Look<'_>) -> bool {
     let is_failing = look.component(Component::KubeApiServer).is_some_and(|view| view.complaint.is_some());
     let servers = look.argument(Component::KubeApiServer, "etcd-servers").unwrap_or_default();
@@ -107,7 +107,7 @@ fn broken(look: &Look<'_>) -> Vec<Fault> {
     broken.map(fault).collect()
 }
 
-/// The kubelet reads every file in the directory regardless of its extension, including backup copies.
+/// Reports a second manifest of a component, such as a backup copy. The kubelet reads files with any extension.
 fn twice(look: &Look<'_>) -> Vec<Fault> {
     let directory = Path::new(MANIFESTS_DIR);
     let names = look.host.list(directory).ok().flatten().unwrap_or_default();
@@ -134,7 +134,7 @@ fn twice(look: &Look<'_>) -> Vec<Fault> {
     files.filter(is_file).filter_map(fault).collect()
 }
 
-/// An empty file or a directory counts as missing: that is what gets created in order to mount a missing file.
+/// An empty file or a directory counts as missing, because mounting a missing file into a container leaves one in its place.
 fn is_missing(host: &dyn Observe, path: &Path) -> bool {
     match host.read(path) {
         Ok(content) => content.unwrap_or_default().is_empty(),
@@ -251,6 +251,7 @@ fn lost_address(look: &Look<'_>) -> Vec<Fault> {
     users.into_iter().filter_map(fault).collect()
 }
 
+/// Reports an API server that expects the local etcd on a port on which etcd does not listen.
 fn other_etcd(look: &Look<'_>) -> Vec<Fault> {
     let servers = look.argument(Component::KubeApiServer, "etcd-servers");
     let listens = look.argument(Component::Etcd, "listen-client-urls");
