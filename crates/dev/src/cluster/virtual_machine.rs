@@ -59,7 +59,10 @@ pub fn without_boot_loader(image: &DiskImage) -> Hardware {
     let kernel = Kernel {
         image: image.kernel.clone(),
         initial_disk: image.initial_disk.clone(),
-        arguments: format!("console={} root=LABEL=root rw loglevel=4 mitigations=off", image.processor.console()),
+        arguments: format!(
+            "console={} root=LABEL=root rw loglevel=4 mitigations=off",
+            image.processor.console()
+        ),
     };
     Hardware { processor: image.processor, kernel: Some(kernel), ..Hardware::for_a_node(image.disk.clone()) }
 }

@@ -5,7 +5,7 @@ use std::fmt;
 use super::flag::{Flag, Kind};
 use super::names::Name;
 use super::place::Place;
-use super::tree::shared::STORY;
+use super::tree::shared::EVENT_OUTPUT;
 use super::values::{Value, ValueError, parse_value};
 use cluster::api::schema::GoDuration;
 
@@ -41,9 +41,10 @@ impl Flags {
         self.place.flags().any(|flag| flag.name == name.text())
     }
 
-    /// Whether the command can print its progress as JSON events, that is, whether it has [`STORY`].
+    /// Whether the command can print its progress as JSON events, that is, whether it has [`EVENT_OUTPUT`].
     pub fn offer_events(&self) -> bool {
-        let is_story = |flag: &Flag| STORY.iter().any(|it| (it.name, it.kind) == (flag.name, flag.kind));
+        let is_story =
+            |flag: &Flag| EVENT_OUTPUT.iter().any(|it| (it.name, it.kind) == (flag.name, flag.kind));
         self.place.flags().any(is_story)
     }
 

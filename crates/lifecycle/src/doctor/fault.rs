@@ -68,7 +68,7 @@ impl Fault {
         Self { help: Some(help.into()), ..self }
     }
 
-    pub(super) fn mended_by(self, fix: Fix) -> Self {
+    pub(super) fn repaired_by(self, fix: Fix) -> Self {
         Self { fix: Some(fix), ..self }
     }
 

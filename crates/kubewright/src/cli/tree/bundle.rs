@@ -1,7 +1,7 @@
 //! `bundle`: everything that a node needs, in one file.
 
 use super::OURS;
-use super::shared::{BUNDLE_DIGEST, DOWNLOADS, STORY, TRUSTED_ROOT, YES};
+use super::shared::{BUNDLE_DIGEST, DOWNLOADS, EVENT_OUTPUT, TRUSTED_ROOT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 
@@ -94,6 +94,9 @@ const LIST: Command = Command::run("list file", "List the contents of a bundle",
     .takes(Positionals::AtMost(1))
     .aliases(&["ls"]);
 
-const LOAD: Command =
-    Command::run("load file", "Import the images of a bundle into containerd", &[&[BUNDLE_DIGEST], STORY])
-        .takes(Positionals::AtMost(1));
+const LOAD: Command = Command::run(
+    "load file",
+    "Import the images of a bundle into containerd",
+    &[&[BUNDLE_DIGEST], EVENT_OUTPUT],
+)
+.takes(Positionals::AtMost(1));

@@ -2,7 +2,7 @@
 
 use super::OURS;
 use super::rotate_ca::ROTATE_CA;
-use super::shared::{CERT_DIR, CONFIG, CSR, KUBECONFIG, KUBECONFIG_DIR, PRINT, STORY};
+use super::shared::{CERT_DIR, CONFIG, CSR, EVENT_OUTPUT, KUBECONFIG, KUBECONFIG_DIR, PRINT};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 use cluster::api::schema::GoDuration;
@@ -36,7 +36,7 @@ Without such a key "{program} init --upload-certs" generates one itself and prin
 const COPY: Command = Command::run(
     "copy HOST...",
     "Copy the shared certificates to future control-plane nodes",
-    &[COMMON, STORY],
+    &[COMMON, EVENT_OUTPUT],
 )
 .takes(Positionals::AtLeast(1))
 .offered(OURS)
@@ -83,7 +83,7 @@ const RENEW: Command = Command::group(
 const DUE: Command = Command::run(
     "due",
     "Renew the certificates that have less than a third of their life left",
-    &[COMMON, STORY],
+    &[COMMON, EVENT_OUTPUT],
 )
 .offered(OURS)
 .long(
@@ -100,7 +100,7 @@ CAs, and certificates that another CA has signed, are never replaced. The comman
 const SCHEDULE: Command = Command::run(
     "schedule",
     "Renew the certificates of this node automatically",
-    &[COMMON, &[Flag::duration("every", GoDuration::from_hours(12), "Time between two checks.")], STORY],
+    &[COMMON, &[Flag::duration("every", GoDuration::from_hours(12), "Time between two checks.")], EVENT_OUTPUT],
 )
 .offered(OURS)
 .long(
@@ -113,7 +113,7 @@ approves the serving certificates that kubelets request ('certs kubelet-serving 
 const UNSCHEDULE: Command = Command::run(
     "unschedule",
     "Stop renewing the certificates of this node automatically",
-    &[STORY],
+    &[EVENT_OUTPUT],
 )
 .offered(OURS)
 .long("Removes the timers. If the kubelet of this node requests its serving certificate, the timer that approves such requests stays.");
@@ -144,7 +144,7 @@ const THROUGH_API: &[Flag] = &[
 ];
 
 const fn renew(usage: &'static str, short: &'static str) -> Command {
-    Command::run(usage, short, &[COMMON, AFTERWARDS, CSR, THROUGH_API, STORY]).long(
+    Command::run(usage, short, &[COMMON, AFTERWARDS, CSR, THROUGH_API, EVENT_OUTPUT]).long(
         r#"Renews certificates with the CA in the local PKI, whether or not they are about to expire. Names and other
 attributes are copied from the existing certificates.
 
@@ -162,7 +162,7 @@ const GENERATE_CSR: Command = Command::run(
             CONFIG,
             KUBECONFIG_DIR,
         ],
-        STORY,
+        EVENT_OUTPUT,
     ],
 )
 .long(
@@ -180,7 +180,7 @@ Store signed certificates beside their keys as ".crt" files. Those for kubeconfi
 const IMPORT: Command = Command::run(
     "import [DIR]",
     "Install certificates that an external CA signed",
-    &[COMMON, AFTERWARDS, STORY],
+    &[COMMON, AFTERWARDS, EVENT_OUTPUT],
 )
 .takes(Positionals::AtMost(1))
 .long(
@@ -224,7 +224,7 @@ const KUBELET_SERVING: Command = Command::group(
         Command::run(
             "enable [HOST...]",
             "Switch a running cluster to signed serving certificates",
-            &[&[KUBECONFIG, Flag::duration("timeout", GoDuration::from_secs(120), "Timeout for the kubelets to serve again.")], STORY],
+            &[&[KUBECONFIG, Flag::duration("timeout", GoDuration::from_secs(120), "Timeout for the kubelets to serve again.")], EVENT_OUTPUT],
         )
         .takes(Positionals::Any)
         .long(
@@ -235,7 +235,7 @@ Then prints which certificate each kubelet uses. Pods keep running."#,
         )
         .example("  {program} certs kubelet-serving enable root@10.0.0.21 root@10.0.0.22"),
         Command::run("list", "List the requests", &[&[KUBECONFIG], PRINT]),
-        Command::run("approve [REQUEST...]", "Approve requests", &[&[KUBECONFIG], STORY])
+        Command::run("approve [REQUEST...]", "Approve requests", &[&[KUBECONFIG], EVENT_OUTPUT])
             .takes(Positionals::Any)
             .long(
                 r#"Approves all pending requests for a node's own name and for the addresses that the node had when it was first seen. To accept a

@@ -2,7 +2,7 @@
 
 use super::OURS;
 use super::rotate_ca::CLUSTER_ROTATE_CA;
-use super::shared::{PRINT, STORY, YES};
+use super::shared::{EVENT_OUTPUT, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 
@@ -70,7 +70,7 @@ const PLAN: Command = Command::run("plan file", "Show what would be done on whic
   {program} cluster apply cluster.yaml --plan plan.json"#,
     );
 
-const APPLY: Command = Command::run("apply file", "Make the hosts what the file says", &[&[YES, AGREED], STORY])
+const APPLY: Command = Command::run("apply file", "Make the hosts what the file says", &[&[YES, AGREED], EVENT_OUTPUT])
     .takes(Positionals::AtMost(1))
     .long(
         r#"Shows what is to be done, asks, and does it: control-plane nodes one after the other, workers at once. Only differences from the
@@ -141,7 +141,7 @@ const ALLOW_QUORUM_LOSS: Flag = Flag::switch(
 );
 
 const RESET: Command =
-    Command::run("reset file", "Delete the cluster, and clean its hosts", &[&[ALLOW_QUORUM_LOSS, YES], STORY])
+    Command::run("reset file", "Delete the cluster, and clean its hosts", &[&[ALLOW_QUORUM_LOSS, YES], EVENT_OUTPUT])
         .takes(Positionals::AtMost(1))
         .long(
             r#"Runs 'reset' on every host of the file that is a node, workers first. Everything that the cluster has stored is deleted. Programs that
@@ -192,7 +192,7 @@ const UP: Command = Command::run(
             Flag::switch("dry-run", "Only print what the provider would be asked for."),
         ],
         MACHINES,
-        STORY,
+        EVENT_OUTPUT,
     ],
 )
 .takes(Positionals::AtMost(1))
@@ -210,14 +210,14 @@ from one file'."#,
 );
 
 const SCALE: Command =
-    Command::run("scale [file]", "Change the number of workers in a zone", &[MACHINES, &[EXCEPT], STORY]).takes(Positionals::AtMost(1)).long(
+    Command::run("scale [file]", "Change the number of workers in a zone", &[MACHINES, &[EXCEPT], EVENT_OUTPUT]).takes(Positionals::AtMost(1)).long(
         r#"Creates workers that are missing, or lets the last ones leave the cluster and deletes their machines. Only for clusters of 'cluster up'."#,
     );
 
 const DOWN: Command = Command::run(
     "down [file]",
     "Delete the machines of a zone, or of the whole cluster",
-    &[&[ZONE, EXCEPT, ALLOW_QUORUM_LOSS, YES], STORY],
+    &[&[ZONE, EXCEPT, ALLOW_QUORUM_LOSS, YES], EVENT_OUTPUT],
 )
 .takes(Positionals::AtMost(1))
 .long(

@@ -2,8 +2,8 @@
 
 use super::OURS;
 use super::shared::{
-    CONFIG as CONFIG_FILE, CRI_SOCKET, FEATURE_GATES, IMAGE_REPOSITORY, KUBECONFIG_SEARCHED,
-    KUBERNETES_VERSION, PRINT, STORY,
+    CONFIG as CONFIG_FILE, CRI_SOCKET, EVENT_OUTPUT, FEATURE_GATES, IMAGE_REPOSITORY, KUBECONFIG_SEARCHED,
+    KUBERNETES_VERSION, PRINT,
 };
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
@@ -90,7 +90,7 @@ const IMAGES: Command = Command::group(
             IMAGE_REPOSITORY,
             KUBERNETES_VERSION,
         ]),
-        Command::run("pull", "Pull the images that a cluster needs", &[STORY]).persistent(&[
+        Command::run("pull", "Pull the images that a cluster needs", &[EVENT_OUTPUT]).persistent(&[
             CONFIG_FILE,
             CRI_SOCKET,
             FEATURE_GATES,

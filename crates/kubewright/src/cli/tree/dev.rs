@@ -1,7 +1,7 @@
 //! `dev`: clusters on this machine.
 
 use super::OURS;
-use super::shared::{DOWNLOADS, STORY};
+use super::shared::{DOWNLOADS, EVENT_OUTPUT};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 
@@ -64,7 +64,7 @@ const UP: Command = Command::run(
     ], DOWNLOADS],
 )
 .takes(Positionals::AtMost(1))
-.persistent(STORY)
+.persistent(EVENT_OUTPUT)
 .example(
     r#"  # One control-plane node and one worker
   {program} dev up
@@ -130,7 +130,7 @@ Do not redirect the output to that file: this would overwrite all other clusters
 const LOAD: Command = Command::run(
     "load archive...",
     "Import images into every machine of a cluster",
-    &[&[Flag::text("cluster", "dev", "The cluster.")], STORY],
+    &[&[Flag::text("cluster", "dev", "The cluster.")], EVENT_OUTPUT],
 )
 .takes(Positionals::AtLeast(1))
 .long("Imports image archives, as created by `docker save` or `skopeo copy ... oci-archive:FILE`, into every machine of a cluster.");
@@ -138,7 +138,7 @@ const LOAD: Command = Command::run(
 const DOWN: Command = Command::run(
     "down [cluster...]",
     "Remove clusters and everything that belongs to them",
-    &[&[Flag::switch("all", "Remove every cluster.")], STORY],
+    &[&[Flag::switch("all", "Remove every cluster.")], EVENT_OUTPUT],
 )
 .takes(Positionals::Any)
 .aliases(&["rm"]);

@@ -3,7 +3,7 @@
 use cluster::api::schema::GoDuration;
 
 use super::OURS;
-use super::shared::{KUBECONFIG_SEARCHED, PRINT, STORY, YES};
+use super::shared::{EVENT_OUTPUT, KUBECONFIG_SEARCHED, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 
@@ -35,7 +35,7 @@ const FIX: Flag = Flag::switch(
 const UNDO: Command = Command::run(
     "undo",
     "Take back what the last 'doctor --fix' has done on this machine",
-    &[&[KUBECONFIG_SEARCHED, YES], STORY],
+    &[&[KUBECONFIG_SEARCHED, YES], EVENT_OUTPUT],
 )
 .long(
     r#"Takes back the changes of the last run of 'doctor --fix', and shows them first. Run the command again to take back the run before it.
@@ -44,7 +44,7 @@ before this machine joined its present cluster are not taken back."#,
 );
 
 const REPORT: Command =
-    Command::run("report file", "Write an archive for a bug report, without secrets", &[&[KUBECONFIG_SEARCHED], STORY])
+    Command::run("report file", "Write an archive for a bug report, without secrets", &[&[KUBECONFIG_SEARCHED], EVENT_OUTPUT])
         .takes(Positionals::AtMost(1))
         .long(
             r#"Writes what the command finds, the manifests and settings of this node and the last lines of logs to FILE, a tar archive. Values of
@@ -55,7 +55,7 @@ environment variables, passwords, tokens and keys are left out. Look through it 
 const SCHEDULE: Command = Command::run(
     "schedule program",
     "Run a program when something breaks, and when it is well again",
-    &[&[Flag::duration("every", GoDuration::from_secs(60), "Time between two looks.")], STORY],
+    &[&[Flag::duration("every", GoDuration::from_secs(60), "Time between two looks.")], EVENT_OUTPUT],
 )
 .takes(Positionals::AtMost(1))
 .long(
@@ -65,7 +65,7 @@ command again to change the program or the interval."#,
 )
 .example("  {program} doctor schedule /usr/local/bin/alert --every 1m");
 
-const UNSCHEDULE: Command = Command::run("unschedule", "Stop looking for faults regularly", &[STORY]);
+const UNSCHEDULE: Command = Command::run("unschedule", "Stop looking for faults regularly", &[EVENT_OUTPUT]);
 
 const NOTIFY: Command = Command::run(
     "notify program",

@@ -3,7 +3,7 @@
 use cluster::api::schema::GoDuration;
 
 use super::OURS;
-use super::shared::{PRINT, STORY, YES};
+use super::shared::{EVENT_OUTPUT, PRINT, YES};
 use crate::cli::command::Command;
 use crate::cli::flag::Flag;
 
@@ -53,7 +53,7 @@ const ENABLE: Command = Command::run(
             YES,
         ],
         LIMITS,
-        STORY,
+        EVENT_OUTPUT,
     ],
 )
 .long(
@@ -69,7 +69,7 @@ With several control-plane nodes, run 'encryption continue' on the others."#,
 );
 
 const CONTINUE: Command =
-    Command::run("continue", "Do this node's part of an unfinished change", &[LIMITS, STORY])
+    Command::run("continue", "Do this node's part of an unfinished change", &[LIMITS, EVENT_OUTPUT])
         .long(
             r#"Takes the step that is due on this node. The node that takes a step last starts the next one. Either run the command on the nodes
 that the last run has named, or run it on all other control-plane nodes at the same time, with --wait."#,
@@ -82,7 +82,7 @@ that the last run has named, or run it on all other control-plane nodes at the s
   {program} encryption continue --wait 10m"#,
         );
 
-const ROTATE: Command = Command::run("rotate", "Replace the key", &[&[YES], LIMITS, STORY]).long(
+const ROTATE: Command = Command::run("rotate", "Replace the key", &[&[YES], LIMITS, EVENT_OUTPUT]).long(
     r#"Generates a new key, rewrites all stored objects with it, and drops the old key. No API server restarts. Afterwards, earlier etcd
 snapshots can be restored only if they were saved with --with-pki.
 
@@ -94,5 +94,5 @@ const STATUS: Command =
         "Counts the objects in etcd by the key that they need. Fails if an object, an API server or a KMS plugin has a problem.",
     );
 
-const DISABLE: Command = Command::run("disable", "Store everything without encryption", &[&[YES], LIMITS, STORY])
+const DISABLE: Command = Command::run("disable", "Store everything without encryption", &[&[YES], LIMITS, EVENT_OUTPUT])
     .long("Rewrites all stored objects without encryption, and drops the keys. The API servers keep a configuration file without keys.");

@@ -3,7 +3,7 @@
 use cluster::api::schema::GoDuration;
 
 use super::OURS;
-use super::shared::{PRINT, STORY};
+use super::shared::{EVENT_OUTPUT, PRINT};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 
@@ -17,7 +17,7 @@ pub const ENDPOINT: Command = Command::group(
 const SET: Command = Command::run(
     "set [HOST[:PORT]]",
     "Change the control-plane endpoint of a running cluster",
-    &[STORY],
+    &[EVENT_OUTPUT],
 )
 .takes(Positionals::AtMost(1))
 .long(
@@ -37,7 +37,7 @@ on all nodes."#,
 );
 
 const FORGET: Command =
-    Command::run("forget HOST", "Remove an old address from the certificates and the configuration", &[STORY])
+    Command::run("forget HOST", "Remove an old address from the certificates and the configuration", &[EVENT_OUTPUT])
         .takes(Positionals::AtMost(1))
         .long(
             r#"Removes an old address from the cluster configuration and from the certificate of this node's API server. Run it on each
@@ -69,7 +69,7 @@ const PROXY: Command = Command::group(
                     "How often the proxy asks each API server whether it is ready. For more than 100 nodes, a second for \
                      every 100 nodes, at most 20s.",
                 ),
-            ], STORY],
+            ], EVENT_OUTPUT],
         )
         .takes(Positionals::Any)
         .long(
@@ -95,7 +95,7 @@ the new proxy takes over: first it accepts connections as well, then haproxy end
         ),
         Command::run("status", "Show the proxy of this node, and which API servers are ready", &[PRINT])
             .long("Shows the proxy of this node, and asks each API server whether it is ready. Changes nothing."),
-        Command::run("stop", "Remove the proxy from this node", &[STORY]),
+        Command::run("stop", "Remove the proxy from this node", &[EVENT_OUTPUT]),
         Command::run("refresh", "Update the proxy's list of API servers", &[])
             .long("Updates the proxy's list of API servers from the cluster. A timer runs this command every 15 seconds."),
         Command::run("run", "Be the proxy", &[])

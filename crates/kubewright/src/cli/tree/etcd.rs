@@ -3,7 +3,7 @@
 use cluster::api::schema::GoDuration;
 
 use super::OURS;
-use super::shared::{PRINT, STORY, YES};
+use super::shared::{EVENT_OUTPUT, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 
@@ -25,7 +25,7 @@ const CREATE: Command = Command::run(
             0,
             "Separate port for health, version and metrics over HTTP. With 0, they use the client port.",
         ),
-    ], STORY],
+    ], EVENT_OUTPUT],
 )
 .takes(Positionals::AtLeast(1))
 .long(
@@ -43,7 +43,7 @@ Prints the settings that 'init' needs in its configuration. If a run is interrup
 const UPGRADE: Command = Command::run(
     "upgrade NAME=ADDRESS...",
     "Upgrade an etcd cluster on separate hosts",
-    &[&[Flag::text("config", "", "kubeadm configuration file that names the version.")], STORY],
+    &[&[Flag::text("config", "", "kubeadm configuration file that names the version.")], EVENT_OUTPUT],
 )
 .takes(Positionals::AtLeast(1))
 .long(
@@ -101,7 +101,7 @@ const SAVE: Command = Command::run(
                 "How long to retry if etcd is not ready yet, for example after a reboot.",
             ),
         ],
-        STORY,
+        EVENT_OUTPUT,
     ],
 )
 .takes(Positionals::AtMost(1))
@@ -121,7 +121,7 @@ const VERIFY: Command = Command::run(
 const DECRYPT: Command = Command::run(
     "decrypt snapshot copy",
     "Write a plain copy of an encrypted snapshot, for etcdutl and other tools",
-    &[&[DECRYPTION_KEY.required()], STORY],
+    &[&[DECRYPTION_KEY.required()], EVENT_OUTPUT],
 )
 .takes(Positionals::AtMost(2))
 .long(
@@ -144,13 +144,16 @@ const SCHEDULE: Command = Command::run(
             "",
             "File with the key for --encrypt and --with-pki; 'certs certificate-key' generates one.",
         ),
-    ], STORY],
+    ], EVENT_OUTPUT],
 )
 .long("Sets up a systemd timer that saves snapshots on this host, the first within a minute. Run it again to change the schedule.")
 .example(r#"  {program} etcd snapshot schedule --every 6h --keep 28 --directory /srv/backup"#);
 
-const UNSCHEDULE: Command =
-    Command::run("unschedule", "Stop saving snapshots regularly; existing snapshots are kept", &[STORY]);
+const UNSCHEDULE: Command = Command::run(
+    "unschedule",
+    "Stop saving snapshots regularly; existing snapshots are kept",
+    &[EVENT_OUTPUT],
+);
 
 const RESTORE: Command = Command::run(
     "restore file",
@@ -168,7 +171,7 @@ const RESTORE: Command = Command::run(
             "Restore even if etcd is working (all newer data is lost), or if the snapshot has a different CA.",
         ),
         YES,
-    ], STORY],
+    ], EVENT_OUTPUT],
 )
 .takes(Positionals::AtMost(1))
 .long(
@@ -192,7 +195,7 @@ well. Then run the 'init' command that is printed."#,
 const RECOVER: Command = Command::run(
     "recover",
     "Rebuild etcd from this node's member after quorum is lost for good",
-    &[&[YES], STORY],
+    &[&[YES], EVENT_OUTPUT],
 )
 .long(
     r#"Turns this node's member into a new etcd cluster with one member, if the majority of members is lost for good. Writes that only the
@@ -203,7 +206,7 @@ right one. Then run 'etcd rejoin' on all other control-plane nodes."#,
 const REJOIN: Command = Command::run(
     "rejoin endpoint",
     "Join this node's member to a restored or recovered etcd cluster",
-    &[&[Flag::switch("force", "Leave the old etcd cluster even if it still has quorum without this member."), YES], STORY],
+    &[&[Flag::switch("force", "Leave the old etcd cluster even if it still has quorum without this member."), YES], EVENT_OUTPUT],
 )
 .takes(Positionals::AtMost(1))
 .long(
@@ -215,7 +218,7 @@ data. 'etcd recover' and 'etcd restore' print the endpoint."#,
 const DEFRAG: Command = Command::run(
     "defrag",
     "Defragment etcd's databases to free disk space",
-    &[&[Flag::switch("compact", "First compact: delete the history of old revisions.")], STORY],
+    &[&[Flag::switch("compact", "First compact: delete the history of old revisions.")], EVENT_OUTPUT],
 )
 .long(
     r#"Defragments the databases of all members to free disk space, one member at a time, the leader last. A member does not respond while
@@ -227,6 +230,6 @@ const ALARM: Command = Command::group(
     "List and disarm alarms, which make etcd reject writes",
     &[
         Command::run("list", "List the alarms", &[PRINT]),
-        Command::run("disarm", "Disarm all alarms whose cause is fixed", &[STORY]),
+        Command::run("disarm", "Disarm all alarms whose cause is fixed", &[EVENT_OUTPUT]),
     ],
 );

@@ -3,7 +3,7 @@
 use lifecycle::hard_way::{STEPS, Step};
 
 use super::OURS;
-use super::shared::{BUNDLE_DIGEST, CONFIG, STORY};
+use super::shared::{BUNDLE_DIGEST, CONFIG, EVENT_OUTPUT};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 use cluster::api::schema::GoDuration;
@@ -37,7 +37,7 @@ The machine needs a container runtime, and a kernel that forwards packets: 'node
 )
 .offered(OURS);
 
-const ALL: Command = Command::run("all [NAME]", "Run all steps that create a worker", &[OF_WORKER, STORY])
+const ALL: Command = Command::run("all [NAME]", "Run all steps that create a worker", &[OF_WORKER, EVENT_OUTPUT])
     .takes(Positionals::AtMost(1))
     .long(
         r#"Runs all steps in order and skips what is done already. The first two steps need the key of the CA, the others run on the worker: run
@@ -56,7 +56,7 @@ the command on a control-plane node, copy the directory that it names to the wor
     );
 
 const fn step(usage: &'static str, step: &Step) -> Command {
-    Command::run(usage, step.title, &[OF_WORKER, STORY]).takes(Positionals::AtMost(1)).long(step.why)
+    Command::run(usage, step.title, &[OF_WORKER, EVENT_OUTPUT]).takes(Positionals::AtMost(1)).long(step.why)
 }
 
 const OF_WORKER: &[Flag] = &[

@@ -7,8 +7,8 @@ use super::init_flags::{
 use super::init_phases::PHASES;
 use super::network::NETWORK_OF_INIT as NETWORK;
 use super::shared::{
-    CERT_DIR, CERTIFICATE_TIMERS, CONFIG, CRI_SOCKET, DRY_RUN, FEATURE_GATES, HARDENED,
-    IGNORE_PREFLIGHT_ERRORS, IMAGE_REPOSITORY, KUBERNETES_VERSION, NODE_NAME, PATCHES, SKIP_PHASES, STORY,
+    CERT_DIR, CERTIFICATE_TIMERS, CONFIG, CRI_SOCKET, DRY_RUN, EVENT_OUTPUT, FEATURE_GATES, HARDENED,
+    IGNORE_PREFLIGHT_ERRORS, IMAGE_REPOSITORY, KUBERNETES_VERSION, NODE_NAME, PATCHES, SKIP_PHASES,
 };
 use super::token::TTL_USAGE;
 use crate::cli::command::Command;
@@ -57,5 +57,5 @@ pub const INIT: Command = Command::run(
         ],
     ],
 )
-.persistent(STORY)
+.persistent(EVENT_OUTPUT)
 .commands(&[Command::group("phase", "Run a single phase of init", PHASES)]);

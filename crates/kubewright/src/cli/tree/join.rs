@@ -4,8 +4,8 @@ use super::join_phases::{
     ADVERTISE_ADDRESS, BIND_PORT, CERTIFICATE_KEY, CONTROL_PLANE, DISCOVERY, ENDPOINT, PHASES, TOKENS,
 };
 use super::shared::{
-    CERTIFICATE_TIMERS, CONFIG, CRI_SOCKET, DRY_RUN, HARDENED, IGNORE_PREFLIGHT_ERRORS, NODE_NAME, PATCHES,
-    SKIP_PHASES, STORY,
+    CERTIFICATE_TIMERS, CONFIG, CRI_SOCKET, DRY_RUN, EVENT_OUTPUT, HARDENED, IGNORE_PREFLIGHT_ERRORS,
+    NODE_NAME, PATCHES, SKIP_PHASES,
 };
 use crate::cli::command::Command;
 
@@ -46,5 +46,5 @@ The control plane learns to trust the node by TLS bootstrap: the node authentica
 certificate. --tls-bootstrap-token sets this token. --token sets both tokens."#,
 )
 .takes(ENDPOINT)
-.persistent(STORY)
+.persistent(EVENT_OUTPUT)
 .commands(&[Command::group("phase", "Run a single phase of join", PHASES)]);

@@ -3,7 +3,7 @@
 use cluster::api::schema::GoDuration;
 
 use super::OURS;
-use super::shared::{DRY_RUN, KUBECONFIG_SEARCHED, PRINT, STORY};
+use super::shared::{DRY_RUN, EVENT_OUTPUT, KUBECONFIG_SEARCHED, PRINT};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 
@@ -29,7 +29,7 @@ const APPLY: Command = Command::run(
             KUBECONFIG_SEARCHED,
             Flag::duration("timeout", GoDuration::from_secs(300), "Timeout for the network to work."),
         ],
-        STORY,
+        EVENT_OUTPUT,
     ],
 )
 .takes(Positionals::AtMost(1))

@@ -5,7 +5,7 @@ use lifecycle::node::prepare::PUBLISHED;
 
 use super::OURS;
 use super::shared::{
-    BUNDLE_DIGEST, DOWNLOADS, DRY_RUN, IGNORE_PREFLIGHT_ERRORS, KUBECONFIG_SEARCHED, PRINT, STORY,
+    BUNDLE_DIGEST, DOWNLOADS, DRY_RUN, EVENT_OUTPUT, IGNORE_PREFLIGHT_ERRORS, KUBECONFIG_SEARCHED, PRINT,
 };
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
@@ -119,7 +119,7 @@ const PREPARE: Command = Command::run(
         Flag::choice("selinux", &["unchanged", "permissive"], "SELinux mode."),
         Flag::choice("iptables", &["unchanged", "legacy"], "Variant of iptables."),
         DRY_RUN,
-    ], DOWNLOADS, STORY],
+    ], DOWNLOADS, EVENT_OUTPUT],
 )
 .long(
     r#"Installs containerd, runc, the kubelet, kubectl and the network plugins, with their systemd units and configuration, sets up
@@ -156,14 +156,14 @@ The original state of the machine is recorded; 'node unprepare' restores it."#,
 );
 
 const UNPREPARE: Command =
-    Command::run("unprepare", "Undo 'node prepare' on this machine", &[&[DRY_RUN], STORY]).long(
+    Command::run("unprepare", "Undo 'node prepare' on this machine", &[&[DRY_RUN], EVENT_OUTPUT]).long(
         "Restores the state that this machine had before 'node prepare'. If it is a node of a cluster, run 'reset' first.",
     );
 
 const DRAINING: Command = Command::run(
     "drain node",
     "Move all Pods away from a node, before it is reset or switched off",
-    &[DRAIN, &[TEMPORARY, KUBECONFIG_SEARCHED], STORY],
+    &[DRAIN, &[TEMPORARY, KUBECONFIG_SEARCHED], EVENT_OUTPUT],
 )
 .takes(Positionals::AtMost(1))
 .long(
@@ -183,7 +183,7 @@ const REMOVE: Command = Command::run(
     &[&[
         Flag::switch("stopped", "The node has just been reset: do not wait until the cluster notices that its kubelet is gone."),
         KUBECONFIG_SEARCHED,
-    ], STORY],
+    ], EVENT_OUTPUT],
 )
 .takes(Positionals::AtMost(1))
 .long(
@@ -214,7 +214,7 @@ const CGROUP_DRIVER: Command = Command::group(
     &[Command::run(
         "migrate {systemd | cgroupfs}",
         "Switch the container runtime and the kubelet of this node to another cgroup driver",
-        &[DRAIN, &[DRY_RUN, KUBECONFIG_SEARCHED], STORY],
+        &[DRAIN, &[DRY_RUN, KUBECONFIG_SEARCHED], EVENT_OUTPUT],
     )
     .takes(Positionals::AtMost(1))
     .long(

@@ -1,7 +1,8 @@
 //! `reset`: undo what `init` or `join` did to a host.
 
 use super::shared::{
-    CERT_DIR, CONFIG, CRI_SOCKET, DRY_RUN, IGNORE_PREFLIGHT_ERRORS, KUBECONFIG, SKIP_PHASES, STORY, YES,
+    CERT_DIR, CONFIG, CRI_SOCKET, DRY_RUN, EVENT_OUTPUT, IGNORE_PREFLIGHT_ERRORS, KUBECONFIG, SKIP_PHASES,
+    YES,
 };
 use super::{OURS, THEIRS};
 use crate::cli::command::{Command, Positionals};
@@ -27,7 +28,7 @@ pub const RESET: Command = Command::run(
 )
 .takes(Positionals::Any)
 .takes_as_kubewright(Positionals::None)
-.persistent(STORY)
+.persistent(EVENT_OUTPUT)
 .commands(&[Command::group("phase", "Run a single phase of reset", PHASES)]);
 
 /// Undoes the changes that the last `init` or `join` recorded.
@@ -36,7 +37,7 @@ pub const UNDO: Command = Command::run(
     "Restore the state that this host had before the last 'init' or 'join'",
     &[&[ALLOW_QUORUM_LOSS, CRI_SOCKET, DRY_RUN, IGNORE_PREFLIGHT_ERRORS, KUBECONFIG], AGREED],
 )
-.persistent(STORY)
+.persistent(EVENT_OUTPUT)
 .long(
     r#"Restores the state that this host had before the last 'init' or 'join', also if that run was interrupted: files, directories
 and their permissions, mounts, firewall rules, cgroups, and whether the kubelet was running. Earlier files are kept, and so

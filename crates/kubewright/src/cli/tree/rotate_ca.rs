@@ -3,7 +3,7 @@
 use cluster::api::schema::GoDuration;
 
 use super::OURS;
-use super::shared::{PRINT, STORY, YES};
+use super::shared::{EVENT_OUTPUT, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 
@@ -30,7 +30,7 @@ With a cluster file, 'cluster rotate-ca' runs these commands on all hosts."#,
 )
 .offered(OURS);
 
-const START: Command = Command::run("start [ROOT...]", "Create new keys, and begin to use them on this node", &[&[YES], STORY])
+const START: Command = Command::run("start [ROOT...]", "Create new keys, and begin to use them on this node", &[&[YES], EVENT_OUTPUT])
     .takes(Positionals::Any)
     .long(
         r#"Creates new CAs and a new service account key, and lets this control-plane node accept them beside the old ones. To replace only
@@ -49,7 +49,7 @@ const CONTINUE: Command = Command::run(
             "",
             "The key that 'start' has printed, or - to read it from standard input. A control-plane node needs it once.",
         )],
-        STORY,
+        EVENT_OUTPUT,
     ],
 )
 .long(
@@ -75,7 +75,7 @@ const FINISH_FLAGS: &[Flag] = &[
     Flag::switch("accept-loss", "Go on although worker nodes, Pods or tokens may still need the old keys."),
 ];
 
-const FINISH: Command = Command::run("finish", "Refuse the old keys, and then delete them", &[FINISH_FLAGS, &[YES], STORY]).long(
+const FINISH: Command = Command::run("finish", "Refuse the old keys, and then delete them", &[FINISH_FLAGS, &[YES], EVENT_OUTPUT]).long(
     r#"Restarts CoreDNS and kube-proxy, and lets this control-plane node refuse the old keys for a trial. If its API server turns a
 client away, the command names the client, and the old keys are accepted again. When all control-plane nodes have passed the trial, the
 old keys are deleted. That cannot be undone.
@@ -83,7 +83,7 @@ old keys are deleted. That cannot be undone.
 Run it on all control-plane nodes at the same time, so that they go on or back together."#,
 );
 
-const ABORT: Command = Command::run("abort", "Go back to the old keys", &[&[YES], STORY]).long(
+const ABORT: Command = Command::run("abort", "Go back to the old keys", &[&[YES], EVENT_OUTPUT]).long(
     r#"Turns the rotation round for the whole cluster. If the new keys have signed certificates or tokens already, the way back has the same
 steps as the rotation, and ends with 'finish'."#,
 );
@@ -91,7 +91,7 @@ steps as the rotation, and ends with 'finish'."#,
 pub const CLUSTER_ROTATE_CA: Command = Command::run(
     "rotate-ca file [start [ROOT...] | status | finish | abort]",
     "Replace the CAs and the service account key on all hosts",
-    &[FINISH_FLAGS, &[YES], STORY],
+    &[FINISH_FLAGS, &[YES], EVENT_OUTPUT],
 )
 .takes(Positionals::AtLeast(1))
 .long(

@@ -3,7 +3,7 @@
 use cluster::api::schema::GoDuration;
 
 use super::OURS;
-use super::shared::{CERT_DIR, CONFIG, KUBECONFIG, PRINT, STORY, YES};
+use super::shared::{CERT_DIR, CONFIG, EVENT_OUTPUT, KUBECONFIG, PRINT, YES};
 use crate::cli::command::Command;
 use crate::cli::flag::Flag;
 
@@ -39,7 +39,7 @@ const PIVOT: Command = Command::run(
         .shorthand('s'),
         TIMEOUT,
         YES,
-    ], STORY],
+    ], EVENT_OUTPUT],
 )
 .long(
     r#"Replaces the static Pods of this node, one component after the other. First all of them are restarted once, so that another server can
@@ -57,7 +57,7 @@ const STATUS: Command =
     Command::run("status", "Show what runs the control plane on each node", &[&[KUBECONFIG], PRINT]);
 
 const RECOVER: Command =
-    Command::run("recover", "Put the static Pods of this node back until others run", &[STORY]).long(
+    Command::run("recover", "Put the static Pods of this node back until others run", &[EVENT_OUTPUT]).long(
         r#"Puts back the manifests of static Pods for which no Pod of a DaemonSet is running, so that the API server starts again. The service
 kubewright-selfhosting does this at every boot; use the command on hosts without systemd. Then pivot again, or go back with 'unpivot'."#,
     );
@@ -65,7 +65,7 @@ kubewright-selfhosting does this at every boot; use the command on hosts without
 const UNPIVOT: Command = Command::run(
     "unpivot",
     "Go back to the static Pods",
-    &[&[KUBECONFIG, TIMEOUT], STORY],
+    &[&[KUBECONFIG, TIMEOUT], EVENT_OUTPUT],
 )
 .long(
     r#"Removes the Pods of DaemonSets from this node, and puts the static Pods back with the manifests that they had before. The API server of

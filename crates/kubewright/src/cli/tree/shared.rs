@@ -126,7 +126,7 @@ pub const CERTIFICATE_TIMERS: Flag = Flag::switch_on(
 .offered(OURS);
 
 /// Selects text or JSON events for a command's progress. Only `kubewright` has this flag.
-pub const STORY: &[Flag] =
+pub const EVENT_OUTPUT: &[Flag] =
     &[Flag::choice("output", &["text", "json"], "Output format: text, or json with one event per line.")
         .shorthand('o')
         .offered(OURS)];

@@ -1,6 +1,6 @@
 //! `token`: bootstrap tokens.
 
-use super::shared::{CONFIG, DRY_RUN, KUBECONFIG_SEARCHED, PRINT, STORY};
+use super::shared::{CONFIG, DRY_RUN, EVENT_OUTPUT, KUBECONFIG_SEARCHED, PRINT};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 use cluster::api::schema::GoDuration;
@@ -18,7 +18,7 @@ pub const TOKEN: Command = Command::group(
             r#"Prints a random bootstrap token for "{program} init" or "{program} join", without adding it to a cluster."#,
         ),
         Command::run("list", "List the bootstrap tokens of the cluster", &[PRINT]),
-        Command::run("delete [token-value] ...", "Delete bootstrap tokens", &[STORY])
+        Command::run("delete [token-value] ...", "Delete bootstrap tokens", &[EVENT_OUTPUT])
             .long(r#"Deletes bootstrap tokens, given in full ("[a-z0-9]{6}.[a-z0-9]{16}") or by their ids ("[a-z0-9]{6}")."#)
             .takes(Positionals::Any)
             .usage_without_flags(),

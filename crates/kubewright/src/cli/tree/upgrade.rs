@@ -2,8 +2,8 @@
 
 use super::OURS;
 use super::shared::{
-    BUNDLE_DIGEST, CONFIG, DRY_RUN, IGNORE_PREFLIGHT_ERRORS, KUBECONFIG, KUBECONFIG_SEARCHED, PATCHES, PRINT,
-    SKIP_PHASES, STORY,
+    BUNDLE_DIGEST, CONFIG, DRY_RUN, EVENT_OUTPUT, IGNORE_PREFLIGHT_ERRORS, KUBECONFIG, KUBECONFIG_SEARCHED,
+    PATCHES, PRINT, SKIP_PHASES,
 };
 use super::upgrade_phases::{
     APPLY_PHASES, CERTIFICATE_RENEWAL, ETCD_UPGRADE, FORCE, NODE_PHASES, UNSTABLE_VERSIONS, YES,
@@ -42,7 +42,7 @@ pub const UPGRADE: Command = Command::group(
                  new control plane was not healthy yet, and finishes it otherwise. During an upgrade, a systemd \
                  service runs this command in the background.",
             )
-            .persistent(STORY)
+            .persistent(EVENT_OUTPUT)
             .offered(OURS),
     ],
 );
@@ -58,7 +58,7 @@ const APPLY: Command = Command::run(
 )
 .takes(Positionals::Any)
 .takes_as_kubewright(Positionals::AtMost(1))
-.persistent(STORY)
+.persistent(EVENT_OUTPUT)
 .usage_without_flags()
 .commands(&[Command::group("phase", "Run a single phase of apply", APPLY_PHASES)]);
 
@@ -80,7 +80,7 @@ const NODE: Command = Command::run(
         CARE,
     ],
 )
-.persistent(STORY)
+.persistent(EVENT_OUTPUT)
 .commands(&[Command::group("phase", "Run a single phase of node", NODE_PHASES)]);
 
 const MANIFEST_EDITS: Flag = Flag::choice(

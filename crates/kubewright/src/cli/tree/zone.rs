@@ -1,7 +1,7 @@
 //! `zone`: clusters over several zones.
 
 use super::OURS;
-use super::shared::{KUBECONFIG_SEARCHED, PRINT, STORY};
+use super::shared::{EVENT_OUTPUT, KUBECONFIG_SEARCHED, PRINT};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 
@@ -33,7 +33,7 @@ const LABEL: Command = Command::run(
         Flag::text("region", "", "Region. Default: the same."),
         Flag::list("volume", &[], "PersistentVolumes to label. Pods that use them then run in their zone."),
         KUBECONFIG_SEARCHED,
-    ], STORY],
+    ], EVENT_OUTPUT],
 )
 .takes(Positionals::Any)
 .long(

@@ -31,7 +31,7 @@ fn stopped(look: &Look<'_>) -> Vec<Fault> {
         return Vec::new();
     }
     let fault = Fault::cause(Part::Kubelet, Code("doctor.kubelet-stopped"), "the kubelet is stopped");
-    vec![on(look, fault).fixed_by("systemctl start kubelet").mended_by(Fix::Start(SERVICE))]
+    vec![on(look, fault).fixed_by("systemctl start kubelet").repaired_by(Fix::Start(SERVICE))]
 }
 
 /// Attributes a fault to this node.
@@ -53,7 +53,7 @@ fn at_boot(look: &Look<'_>) -> Vec<Fault> {
     let fault = on(look, fault).seen(format!("its service is {state}"));
     vec![match state {
         "masked" => fault.fixed_by("systemctl unmask kubelet && systemctl enable kubelet"),
-        _ => fault.fixed_by("systemctl enable kubelet").mended_by(Fix::Enable(SERVICE)),
+        _ => fault.fixed_by("systemctl enable kubelet").repaired_by(Fix::Enable(SERVICE)),
     }]
 }
 

@@ -92,6 +92,6 @@ fn forwarding(look: &Look<'_>) -> Vec<Fault> {
         fault
             .seen(format!("{parameter} = 0"))
             .fixed_by(format!("sysctl -w {parameter}=1, and write it to a file in /etc/sysctl.d"))
-            .mended_by(Fix::SetParameter(parameter, "1")),
+            .repaired_by(Fix::SetParameter(parameter, "1")),
     ]
 }

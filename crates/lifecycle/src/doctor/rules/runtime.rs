@@ -64,7 +64,7 @@ fn silent(look: &Look<'_>, service: &'static str, reason: &str) -> Fault {
         return Fault::cause(Part::Runtime, Code("doctor.runtime-stopped"), message)
             .seen(evidence)
             .fixed_by(format!("systemctl start {service}"))
-            .mended_by(Fix::Start(service));
+            .repaired_by(Fix::Start(service));
     }
     let journal = look.host.query(Query::Journal(service)).map(|answer| answer.stdout).unwrap_or_default();
     let lines: Vec<&str> = journal.lines().collect();

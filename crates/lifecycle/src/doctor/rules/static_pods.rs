@@ -129,7 +129,7 @@ fn twice(look: &Look<'_>) -> Vec<Fault> {
             format!("{path} also describes the Pod {name}: the kubelet runs one of the two, at random");
         let word = ShellWord::new(&path.to_string());
         let help = format!("move it out of {MANIFESTS_DIR}: mv {word} /root/");
-        Some(cause(look, component, Code("doctor.manifest-twice"), message).fixed_by(help).mended_by(fix))
+        Some(cause(look, component, Code("doctor.manifest-twice"), message).fixed_by(help).repaired_by(fix))
     };
     files.filter(is_file).filter_map(fault).collect()
 }
