@@ -134,10 +134,7 @@ async fn programs(
     let takes_images = runtime.filter(|runtime| runtime.takes_archives(host));
     let with_images = takes_images.map(|runtime| Arc::new(Package::clone(package).with_runtime(runtime)));
     // A container runtime that was not installed from a bundle is left to the administrator to upgrade.
-    let brings_runtime = match package.place_of_runtime() {
-        Some(program) if is_containerd => host.info(&program)?.is_some(),
-        _ => false,
-    };
+    let brings_runtime = is_containerd && package.has_installed_runtime(host);
     // A runtime that cannot import archives pulls its images instead.
     for (package, entry) in
         with_images.iter().flat_map(|package| package.images().map(move |it| (package, it)))

@@ -185,6 +185,15 @@ impl Package {
         self.place(files.find(|entry| entry.path.ends_with("/bin/containerd"))?)
     }
 
+    /// Whether the host's containerd came from a bundle. Its path alone does not show that, because containerd's own archive
+    /// is unpacked to the same place. Only bundles also install the file with containerd's default configuration.
+    pub fn has_installed_runtime(&self, host: &dyn Observe) -> bool {
+        let mut files = self.verified.manifest.files.iter();
+        let defaults = files.find(|entry| entry.path.ends_with("/containerd/config.default.toml"));
+        self.place_of_runtime().is_some_and(|program| host.exists(&program))
+            && defaults.and_then(|entry| self.place(entry)).is_none_or(|path| host.exists(&path))
+    }
+
     fn changes(&self, entry: &Entry) -> bool {
         entry.path.strip_prefix(ROOT).is_some_and(|inner| self.layout.changes(inner))
     }
@@ -359,6 +368,31 @@ mod tests {
         check("amd64", BundleRelease::ReleaseOf("v1.36.3"), Some(other));
         let other = "/root/node.bundle is for amd64, but this machine is arm64";
         check("arm64", BundleRelease::ReleaseOf("v1.37.0"), Some(other));
+    }
+
+    #[test]
+    fn a_containerd_that_was_installed_by_hand_is_not_of_a_bundle() {
+        const FILES: [&str; 2] = ["/usr/local/bin/containerd", "/usr/share/containerd/config.default.toml"];
+        let content = |path: &str| bundle::Content {
+            path: format!("root{path}"),
+            mode: 0o644,
+            source: bundle::Source::Text("x".into()),
+        };
+        let mut bytes = Vec::new();
+        bundle::write(&mut bytes, "v1.37.1", "amd64", &FILES.map(content)).unwrap();
+        for (installed, expected) in [(&FILES[..1], false), (&FILES[..], true)] {
+            let mut machine = FakeHost::ready();
+            machine.file(PATH, bytes.clone());
+            for path in installed {
+                machine.file(path, "older");
+            }
+            let (found, _) = Testbed::new(machine).run(async |context| {
+                let package =
+                    Package::open(context, Path::new(PATH), &Pin::Unpinned, "amd64", BundleRelease::Any);
+                package.unwrap().has_installed_runtime(context.host)
+            });
+            assert_eq!(found, expected, "{installed:?}");
+        }
     }
 
     #[test]
