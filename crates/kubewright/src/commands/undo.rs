@@ -27,7 +27,9 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         // After an upgrade or an attempt at one, the user does not mean to remove this host from its cluster.
         Some((version, _)) => Err(Failure::refused(
             Code("upgrade.no-return"),
-            format!("nothing to undo: the last operation was the upgrade to {version}, which is complete"),
+            format!(
+                "nothing to undo: the last operation was the upgrade to {version}, which has completed or was rolled back"
+            ),
             "to remove this host from its cluster: kubewright reset",
         )),
     }

@@ -11,9 +11,10 @@ use host::{Host, HostError};
 use super::{DIRECTORY, program};
 
 /// The permanent services and their commands. The upgrade guard is not listed, because it ends with its upgrade.
-const STAYING: [(&str, &str); 5] = [
+const STAYING: [(&str, &str); 6] = [
     ("kubewright-approver.service", " kubewright certs kubelet-serving approve"),
     ("kubewright-certs-renewal.service", " kubewright certs renew due"),
+    ("kubewright-doctor.service", " kubewright doctor notify"),
     ("kubewright-endpoint-refresh.service", " kubewright endpoint proxy refresh"),
     ("kubewright-proxy.service", " kubewright endpoint proxy run"),
     ("kubewright-etcd-snapshot.service", " kubewright etcd snapshot save"),
