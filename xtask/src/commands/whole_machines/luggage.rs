@@ -66,7 +66,7 @@ impl Luggage<'_> {
                     self.bundle(EARLIER_VERSION, &[], &directory.join("earlier.bundle"))?
                 }
                 Item::Network => self.network(&directory.join("network"))?,
-                Item::Packages(debian) => self.packages(*debian, &directory.join("packages"))?,
+                Item::Packages(debian) => self.packages(*debian, &directory)?,
                 Item::Tests => {
                     self.bundle(DEFAULT_VERSION, &["--with=conformance"], &directory.join("tests.bundle"))?
                 }
@@ -130,10 +130,10 @@ impl Luggage<'_> {
         Ok(())
     }
 
-    fn packages(&self, debian: Debian, target: &Path) -> Result<(), Error> {
+    fn packages(&self, debian: Debian, luggage: &Path) -> Result<(), Error> {
         let (cache, mut progress) = (&self.lab.dirs().cache, self.progress);
         let tree = components::ensure_debian(cache, debian, &mut progress)?;
-        make_packages(&self.components()?, target)?;
+        let target = make_packages(&self.components()?, luggage)?;
         let script = in_tree("xtask/src/commands/whole_machines/distribution.sh");
         let mut download = Command::new("sh");
         download.arg(script).arg(&tree).arg(debian.suite).arg(target.join("distribution"));
