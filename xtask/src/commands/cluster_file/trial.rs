@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use dev::cluster::{CONFLIST, ClusterError, IpFamilies, add_virtual, boot_plain, render_conflist};
+use dev::cluster::{CONFLIST, IpFamilies, add_virtual, boot_plain, render_conflist};
 use dev::machine::vm::Hardware;
 use dev::machine::{Claim, ClusterName, Lab, Machine};
 
@@ -110,10 +110,9 @@ impl<'a> Trial<'a> {
         Ok(trial)
     }
 
-    /// Boots a machine again after it has lost power.
-    pub fn switch_on(&self, machine: &Machine) -> Result<(), Error> {
-        self.claim.start(machine).map_err(ClusterError::from)?;
-        Ok(())
+    /// The claim on the machines, which can boot them again.
+    pub fn claim(&self) -> &Claim<'a> {
+        &self.claim
     }
 
     /// Boots a virtual machine as a further host.

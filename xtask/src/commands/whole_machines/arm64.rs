@@ -33,13 +33,7 @@ pub fn joins(stage: &Stage<'_>) -> Result<(), Error> {
     let ask = format!("kubectl get node {WORKER} --output jsonpath={{.status.nodeInfo.architecture}}");
     let architecture = trial.ask_first(&ask)?;
     expect("the worker has another processor", architecture == PROCESSOR, &architecture)?;
-    // Moving CoreDNS shows that Pods run on the worker, and that both nodes reach them through a Service.
-    let selector = format!(r#"{{"spec":{{"template":{{"spec":{{"nodeName":"{WORKER}"}}}}}}}}"#);
-    let moved = format!(
-        "kubectl --namespace kube-system patch deployment coredns --patch '{selector}' &&
-        kubectl --namespace kube-system rollout status deployment coredns --timeout=380s"
-    );
-    trial.on_first("CoreDNS runs on the worker", &moved)?;
+    worker::move_coredns(&trial)?;
     life::works(stage, &trial.machines)?;
     trial.nothing_to_do()?;
     trial.end()

@@ -17,7 +17,7 @@ const INIT_WITH_NETWORK: &str = "kubewright init --network flannel";
 const REPOSITORY: &str = "rm --force /etc/apt/sources.list.d/*
     echo 'deb [trusted=yes] file:/luggage/packages/distribution /' >/etc/apt/sources.list";
 const PACKAGES: &str = "--packages --repository file:///luggage/packages/kubernetes";
-const CHECK: &str = "/luggage/kubewright node check";
+pub const CHECK: &str = "/luggage/kubewright node check";
 const READY: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf
     kubectl wait --for=condition=Ready node --all --timeout=900s &&
     kubectl --namespace kube-system wait --for=condition=Ready pod --all --timeout=900s";

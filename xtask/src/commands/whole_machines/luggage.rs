@@ -22,6 +22,8 @@ use crate::progress::Progress;
 pub enum Item {
     /// `node.bundle`.
     Bundle,
+    /// `node.bundle`, with the images of Flannel.
+    BundleWithNetwork,
     /// `earlier.bundle`: the bundle of the previous minor version.
     EarlierBundle,
     /// `network`: archives with the images of Flannel.
@@ -62,6 +64,9 @@ impl Luggage<'_> {
         for item in items {
             match item {
                 Item::Bundle => self.bundle(DEFAULT_VERSION, &[], &directory.join("node.bundle"))?,
+                Item::BundleWithNetwork => {
+                    self.bundle(DEFAULT_VERSION, &["--network=flannel"], &directory.join("node.bundle"))?
+                }
                 Item::EarlierBundle => {
                     self.bundle(EARLIER_VERSION, &[], &directory.join("earlier.bundle"))?
                 }

@@ -8,6 +8,7 @@ mod certificates;
 mod conformance;
 mod dev_up;
 mod firewall;
+mod guarded;
 mod life;
 mod luggage;
 mod misfortunes;
@@ -88,6 +89,12 @@ const SCENARIOS: &[Scenario] = &[
                 certificates and replaces its CAs",
         suites: Suites::Newest,
         run: selinux::enforced,
+    },
+    Scenario {
+        name: "guarded",
+        shows: "a worker with firewalld, AppArmor and a swap partition, then with ufw and SELinux, runs Pods that other nodes reach",
+        suites: Suites::Newest,
+        run: guarded::joins,
     },
     Scenario {
         name: "conformance",

@@ -1,19 +1,19 @@
 //! A machine on which SELinux enforces the distribution's policy becomes a node, and runs the proxy of a control-plane endpoint.
 
-use super::certificates;
 use super::life::{self, take_back, works};
 use super::luggage::Item;
 use super::stage::Stage;
+use super::{certificates, objections};
 use crate::commands::families::describe;
 use crate::error::Error;
 
 /// Enables SELinux as a Debian administrator would. The files are labeled before the policy is enforced.
-const ENFORCE: &str = r#"set -e
+pub const ENFORCE: &str = r#"set -e
     sed --in-place 's/^SELINUX=.*/SELINUX=enforcing/' /etc/selinux/config
     sed --in-place 's/^GRUB_CMDLINE_LINUX_DEFAULT="/&security=selinux selinux=1 /' /etc/default/grub
     update-grub 2>&1
     setfiles -F -e /proc -e /sys -e /dev -e /run -e /luggage /etc/selinux/default/contexts/files/file_contexts /"#;
-const IS_ENFORCING: &str = r#"test "$(getenforce)" = Enforcing"#;
+pub const IS_ENFORCING: &str = r#"test "$(getenforce)" = Enforcing"#;
 const START: &str =
     "kubewright endpoint proxy start $(hostname --all-ip-addresses | cut --delimiter ' ' --fields 1)";
 const ANSWERS: &str = "end=$(($(date +%s) + 900))
@@ -33,6 +33,9 @@ pub fn enforced(stage: &Stage<'_>) -> Result<(), Error> {
     stage.step(machine, "init", &format!("{} --control-plane-endpoint 127.0.0.1:7443", life::INIT))?;
     works(stage, &machines)?;
     stage.step(machine, "the API server answers through the proxy", ANSWERS)?;
+    stage.act("what would stop containerd is refused before", || {
+        objections::before_anything_stops(stage, machine)
+    });
     stage.reboot(&claim, machine)?;
     works(stage, &machines)?;
     stage.act("certificates are renewed", || certificates::renew(stage, machine));

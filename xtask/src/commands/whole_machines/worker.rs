@@ -1,10 +1,10 @@
-//! A virtual machine as the worker of a control plane in namespaces, which leaves it the processors. `cluster apply` makes
-//! both of them nodes.
+//! A virtual machine as the worker of a control plane in namespaces, which leaves it the processors.
 
 use std::path::PathBuf;
 
 use dev::components;
 use dev::machine::vm::Hardware;
+use serde_json::json;
 
 use super::DEFAULT_VERSION;
 use super::stage::Stage;
@@ -22,15 +22,41 @@ pub fn join<'a>(
     hardware: &Hardware,
     other_bundles: Vec<PathBuf>,
 ) -> Result<Trial<'a>, Error> {
+    let mut trial = control_plane(stage, program, None, other_bundles)?;
+    trial.add_virtual(WORKER, hardware)?;
+    apply(&trial)?;
+    Ok(trial)
+}
+
+/// Boots the machine for the control plane, and creates its bundle.
+pub fn control_plane<'a>(
+    stage: &Stage<'a>,
+    program: PathBuf,
+    network: Option<&'static str>,
+    other_bundles: Vec<PathBuf>,
+) -> Result<Trial<'a>, Error> {
     let set = components::ensure(&stage.lab.dirs().cache, DEFAULT_VERSION, &mut { stage.progress })?;
     let bundle = stage.luggage.scratch(stage.name)?.join("node.bundle");
-    stage.luggage.bundle(DEFAULT_VERSION, &[], &bundle)?;
-    let spec = ClusterSpec { version: set.version, bundle, other_bundles, ..ClusterSpec::default() };
+    let flags: Vec<&str> = network.into_iter().flat_map(|network| ["--network", network]).collect();
+    stage.luggage.bundle(DEFAULT_VERSION, &flags, &bundle)?;
+    let spec = ClusterSpec { version: set.version, bundle, other_bundles, network, ..ClusterSpec::default() };
     let size = (&*stage.cluster()?.to_string(), 1, 0);
-    let mut trial = Trial::begin(stage.lab, &set.rootfs, stage.progress, (program, spec), size)?;
-    trial.add_virtual(WORKER, hardware)?;
+    Trial::begin(stage.lab, &set.rootfs, stage.progress, (program, spec), size)
+}
+
+/// Makes all machines nodes.
+pub fn apply(trial: &Trial<'_>) -> Result<(), Error> {
     trial.describe(|_| Listed::Present)?;
-    trial.apply("cluster apply makes both machines nodes", "install Kubernetes from the bundle")?;
-    trial.on_first("both nodes are Ready", READY)?;
-    Ok(trial)
+    trial.apply("cluster apply", "install Kubernetes from the bundle")?;
+    trial.on_first("all nodes are Ready", READY).map(drop)
+}
+
+/// Moves CoreDNS to the worker. Its Service then shows whether Pods run there, and whether other nodes reach them.
+pub fn move_coredns(trial: &Trial<'_>) -> Result<(), Error> {
+    let patch = json!({ "spec": { "template": { "spec": { "nodeSelector": { "kubernetes.io/hostname": WORKER } } } } });
+    let moved = format!(
+        "kubectl --namespace kube-system patch deployment coredns --patch '{patch}' &&
+        kubectl --namespace kube-system rollout status deployment coredns --timeout=380s"
+    );
+    trial.on_first("CoreDNS runs on the worker", &moved).map(drop)
 }
