@@ -14,11 +14,13 @@ pub const UFW: &str = "ufw allow ssh && ufw --force enable";
 /// Enables a firewall, and runs the commands that `node check` prints for it.
 pub fn raise(stage: &Stage<'_>, machine: &Machine, firewall: &str, check: &str) -> Result<(), Error> {
     stage.step(machine, "a firewall is on", firewall)?;
-    let said = stage.step(machine, "node check", &format!("{check} --output json; test $? = 9"))?;
+    // The status is 9 before the machine is prepared.
+    let said = stage.step(machine, "node check", &format!("{check} --output json || test $? = 9"))?;
     let commands = advice(&said);
     expect("node check says what the firewall has to let through", !commands.is_empty(), &said)?;
     for command in commands {
-        stage.step(machine, "what node check has printed", &command)?;
+        // A worker that has joined does not know the cluster's range, and leaves it to the user.
+        stage.step(machine, "what node check has printed", &command.replace("POD_RANGE", "10.244.0.0/16"))?;
     }
     Ok(())
 }

@@ -12,6 +12,8 @@ const CONFINED: &str =
     "grep cri-containerd.apparmor.d /proc/$(pidof coredns | cut --delimiter ' ' --fields 1)/attr/current";
 const PROXIED: &str =
     "curl --silent --insecure --fail --retry 10 --retry-all-errors https://127.0.0.1:7443/livez";
+/// Sets the label that `node check` advises. The machine lacks `semanage`, which would make it last.
+const UNCONFINE: &str = "chcon --type bin_t /usr/bin/kubelet";
 const NO_FIREWALLD: &str = "systemctl disable --quiet --now firewalld";
 /// Checks that CoreDNS has started again since the boot, so that the Service is not answered from elsewhere.
 const RESTARTED: &str = "until pidof coredns; do sleep 2; done";
@@ -42,6 +44,7 @@ pub fn joins(stage: &Stage<'_>) -> Result<(), Error> {
     stage.step(node, "firewalld is off", NO_FIREWALLD)?;
     firewall::raise(stage, node, UFW, &check)?;
     stage.step(node, "SELinux is switched on", selinux::ENFORCE)?;
+    stage.step(node, "the kubelet stays out of its domain", UNCONFINE)?;
     stage.reboot(trial.claim(), node)?;
     stage.step(node, "SELinux enforces its policy", selinux::IS_ENFORCING)?;
     stage.act("the proxy runs under SELinux", || {

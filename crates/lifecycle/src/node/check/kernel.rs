@@ -59,6 +59,10 @@ fn swap_space(look: &Look<'_>) -> Result<Fact, HostError> {
     Ok(Fact::new("swap", found).with(in_use).with(at_boot))
 }
 
+const KUBELET: &str = "/usr/bin/kubelet";
+/// The labels that Debian's SELinux policy gives to files.
+const DEBIAN_LABELS: &str = "/etc/selinux/default/contexts/files/file_contexts";
+
 /// Reports the SELinux mode. In enforcing mode, a container's access to files depends on their labels.
 fn selinux(host: &dyn Observe) -> Result<Fact, HostError> {
     let mode = match host.read(Path::new(SELINUX_ENFORCE))?.as_deref().map(<[u8]>::trim_ascii) {
@@ -71,5 +75,23 @@ fn selinux(host: &dyn Observe) -> Result<Fact, HostError> {
         Remark::new(HostReadiness::Note, message)
             .fixed_by("install the package container-selinux; or only log violations: kubewright node prepare --selinux permissive")
     });
-    Ok(Fact::new("selinux", CheckResult::Text(mode.into())).with(remark))
+    let confined = (mode == "enforcing" && confines_kubelet(host)?).then(|| {
+        let message = "this policy confines the kubelet, which then cannot reach containerd; that begins when files are relabeled";
+        Remark::new(HostReadiness::Note, message).fixed_by(format!(
+            "semanage fcontext --add --type bin_t {KUBELET} && restorecon -i {KUBELET}"
+        ))
+    });
+    Ok(Fact::new("selinux", CheckResult::Text(mode.into())).with(remark).with(confined))
+}
+
+/// Whether Debian's policy has a label for the kubelet that the administrator has not overridden. The kubelet's domain in
+/// that policy denies it the socket of a bundle's containerd. Red Hat's policy, in another directory, allows it.
+fn confines_kubelet(host: &dyn Observe) -> Result<bool, HostError> {
+    let has_label = |path: &str| -> Result<bool, HostError> {
+        let labels = host.read(Path::new(path))?.unwrap_or_default();
+        Ok(String::from_utf8_lossy(&labels)
+            .lines()
+            .any(|line| line.split_whitespace().next() == Some(KUBELET)))
+    };
+    Ok(has_label(DEBIAN_LABELS)? && !has_label(&format!("{DEBIAN_LABELS}.local"))?)
 }

@@ -36,6 +36,19 @@ fn selinux_is_noted_where_a_policy_is_applied() {
 }
 
 #[test]
+fn a_policy_that_would_confine_the_kubelet_is_named_until_its_label_is_overridden() {
+    const LABELS: &str = "/etc/selinux/default/contexts/files/file_contexts";
+    for (local, expected) in [("", true), ("/usr/bin/kubelet    system_u:object_r:bin_t:s0\n", false)] {
+        let mut host = FakeHost::ready();
+        host.file("/sys/fs/selinux/enforce", "1")
+            .file(LABELS, "/usr/bin/kubelet\t--\tsystem_u:object_r:kubelet_exec_t:s0\n")
+            .file(&format!("{LABELS}.local"), local);
+        let checked = format!("{:?}", look_at(host, &CheckRequest::default()));
+        assert_eq!(checked.contains("semanage fcontext"), expected, "{checked}");
+    }
+}
+
+#[test]
 fn the_kind_of_iptables_is_that_of_its_program() {
     let check = |program: Option<&str>, expected: &str, verdict| {
         let mut host = FakeHost::ready();
