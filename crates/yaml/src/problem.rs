@@ -17,7 +17,7 @@ pub struct Problem {
 /// The kinds of [`Problem`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum ProblemKind {
-    /// The type has no such field; fields match by case, as in kubeadm. Does not stop decoding.
+    /// The type has no such field; names are case-sensitive, as in kubeadm. Does not stop decoding.
     UnknownField {
         /// The field as written.
         name: String,
@@ -28,9 +28,9 @@ pub enum ProblemKind {
     DuplicateField {
         /// The position of the earlier key.
         first: Span,
-        /// The key as kubeadm prints it.
+        /// The key as kubeadm prints it, in Go syntax: strings are quoted.
         go_key: String,
-        /// The line that kubeadm reports: where the value starts, counted in the document.
+        /// The line that kubeadm reports: where the value starts, counted from the start of its YAML document.
         value_line: usize,
     },
     /// A field that the type requires is absent.

@@ -60,7 +60,7 @@ described! {
         #[serde(default)]
         pub kubelet_extra_args: Vec<Argument>,
         /// Directory with patches for kubeadm, beside this file. They are copied to the host.
-        #[changes(PerHost, "What the changed files patch restarts: static Pods, the kubelet, CoreDNS or kube-proxy.")]
+        #[changes(PerHost, "The components whose patches have changed restart: static Pods, the kubelet, CoreDNS or kube-proxy.")]
         #[serde(default)]
         pub patches: Option<Patches>,
     }

@@ -88,12 +88,12 @@ described! {
             not installed.")]
         #[serde(default)]
         pub network: Option<Network>,
-        /// Whether timers on control-plane nodes renew certificates before they expire, and approve those of kubelets.
+        /// Whether timers on control-plane nodes renew certificates before they expire, and approve the kubelets' requests for serving certificates.
         /// By default, true.
         #[changes(PerHost, "The timers are installed or removed.")]
         #[serde(default)]
         pub renew_certificates: Option<bool>,
-        /// Documents of kubeadm: settings for all nodes.
+        /// Configuration documents of kubeadm, with settings for all nodes.
         #[changes(Rolling, "Kubelets and static Pods restart as needed. Some settings are fixed, such as address ranges; `plan` names \
             them.")]
         #[serde(default)]

@@ -33,6 +33,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         Some("cluster") if command.invocation.flags.bool(names::CLEANUP) => run_cleanup(command),
         Some("cluster") => run_cluster(command),
         Some("node") => node::run(command),
+        // Not for users: `conformance node` starts this subcommand inside the Linux namespaces of its tests.
         Some("inside") => {
             let directory = command.invocation.positionals.first().map(PathBuf::from).unwrap_or_default();
             wait(run_inside(command.context, &directory, render::print))

@@ -59,7 +59,7 @@ pub(super) fn root(manifest: &Manifest) -> String {
 }
 
 impl Storage {
-    /// Finds the resources that these names and wildcards include.
+    /// Connects to etcd, and finds the resources that match `names`, which may contain wildcards.
     pub async fn observe(site: &Site<'_>, names: &[String]) -> Result<Self, EncryptionError> {
         let manifest = site.manifest()?;
         let root = root(&manifest);
@@ -68,7 +68,8 @@ impl Storage {
     }
 }
 
-/// Refuses resources that the API server stores in another etcd, which no scan would see.
+/// Fails if a resource that `covers` accepts is stored in a separate etcd. Only the main etcd is scanned for objects
+/// that need an old key.
 pub(super) fn refuse_elsewhere(
     manifest: &Manifest,
     covers: impl Fn(&str) -> bool,
@@ -85,8 +86,8 @@ pub(super) fn refuse_elsewhere(
     }
 }
 
-/// Finds the resources through APIService objects, which show the groups that the API server stores itself and which of
-/// them are built in.
+/// Finds the resources through APIService objects. An APIService shows whether the API server stores a group itself,
+/// and whether the group is built in.
 async fn discover(site: &Site<'_>, root: &str, names: &[String]) -> Result<Vec<Resource>, ApiError> {
     let path = ObjectPath::collection(&format!("{REGISTRATION}/v1"), "APIService", "")?;
     let services = site.client.list(&path, None).await?;

@@ -35,6 +35,7 @@ pub async fn unpivot(
     let site = Site::open(context, kubeconfig, limit).await?;
     boot::begin(context, &UNPIVOT)?;
     context.say("Removing the Pods of DaemonSets from this node");
+    // A twin is the DaemonSet Pod that takes the place of a static Pod.
     if let Err(e) = site.end_twins().await {
         context.tell(Event::detail(1, format!("[selfhosting] {}", Diagnostic::of(&e).one_line())));
         context.say("The API server does not respond; it will be updated later");
@@ -48,6 +49,7 @@ pub async fn unpivot(
         .await
         .map_err(failed)?;
     remove_unused(&site).await.map_err(failed)?;
+    // Remove the boot service and the saved manifests.
     former_control_plane::forget(context)?;
     context.say("The static Pods of this node run again, with their earlier manifests.");
     Ok(())

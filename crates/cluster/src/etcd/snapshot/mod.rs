@@ -53,7 +53,8 @@ pub fn members_in(host: &dyn Observe, database: &Path) -> Result<Vec<Member>, Sn
 pub async fn open<'a>(source: &'a Source<'a>) -> Result<Unverified<'a>, SnapshotError> {
     let (path, size) = (source.path(), source.size());
     let database = Database::open(source)?;
-    // A member's database has no trailing hash. It grows by whole pages, possibly beyond the size in use.
+    // Detect a database that was copied from a member: it has no trailing hash, so its size is a multiple of 512. Its
+    // file may be larger than the pages in use.
     let is_database = size >= database.size() && size % 512 == 0;
     if is_database {
         return Err(SnapshotError::NoHash { path: path.into() });

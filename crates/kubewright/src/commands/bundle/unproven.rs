@@ -1,5 +1,5 @@
-//! Advice for a download whose signature cannot be verified. The release team's own signatures are sometimes missing or
-//! wrong.
+//! Advice for a download whose signature cannot be verified. Even the signatures of official Kubernetes releases are
+//! sometimes missing or wrong.
 
 use cluster::api::version::KubernetesVersion;
 use cluster::release::Release;

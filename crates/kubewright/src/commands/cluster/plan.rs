@@ -21,6 +21,7 @@ pub(super) const KIND: &str = "ClusterPlan";
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let (path, file) = file(command)?;
+    // An upgrade across several minor versions has one stage for each. Only the first stage is planned in detail.
     let stages = stages(command, &file)?;
     let (_, _, mut plan) = compare(command, &path, stages.first().unwrap_or(&file))?;
     plan.then = stages.iter().skip(1).map(|stage| stage.kubernetes_version.clone()).collect();
@@ -71,7 +72,7 @@ fn document(plan: &Plan) -> Document {
     )
 }
 
-/// Converts the changes by others on a host into a document for structured output.
+/// Converts a host's drift, the changes that Kubewright did not make, into a document for structured output.
 pub(super) fn edited(edited: &Edited) -> Document {
     Document::Object(vec![
         ("host", Document::text(&edited.host)),
@@ -89,7 +90,7 @@ fn edit(edit: &Edit) -> Document {
     ])
 }
 
-/// Formats the changes by others as text, one per line.
+/// Formats the drift of hosts as text, one change per line.
 pub(super) fn edits(edited: &[Edited], width: usize) -> String {
     let lines = edited.iter().flat_map(|Edited { host, edits }| {
         edits.iter().map(move |edit| format!("  {host:width$}  {}\n", table::cell(&edit.to_string())))
