@@ -61,6 +61,17 @@ impl Layout {
         Some(Path::new("/").join(inner))
     }
 
+    /// Whether the host's containerd came from a bundle with such files. Its path alone does not show that, because
+    /// containerd's own archive is unpacked to the same place. Only bundles also install its default configuration.
+    pub fn has_runtime_of(&self, host: &dyn Observe, files: &[bundle::Entry]) -> bool {
+        let place = |end: &str| {
+            let entry = files.iter().find(|entry| entry.path.ends_with(end))?;
+            self.place(entry.path.strip_prefix(bundle::ROOT)?)
+        };
+        place("/bin/containerd").is_some_and(|path| host.exists(&path))
+            && place("/containerd/config.default.toml").is_none_or(|path| host.exists(&path))
+    }
+
     /// Whether the file is an empty template that administrators edit.
     pub fn is_for_people(inner: &str) -> bool {
         inner == ARGUMENTS[0]

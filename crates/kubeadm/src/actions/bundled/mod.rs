@@ -185,13 +185,9 @@ impl Package {
         self.place(files.find(|entry| entry.path.ends_with("/bin/containerd"))?)
     }
 
-    /// Whether the host's containerd came from a bundle. Its path alone does not show that, because containerd's own archive
-    /// is unpacked to the same place. Only bundles also install the file with containerd's default configuration.
+    /// Whether the host's containerd came from a bundle.
     pub fn has_installed_runtime(&self, host: &dyn Observe) -> bool {
-        let mut files = self.verified.manifest.files.iter();
-        let defaults = files.find(|entry| entry.path.ends_with("/containerd/config.default.toml"));
-        self.place_of_runtime().is_some_and(|program| host.exists(&program))
-            && defaults.and_then(|entry| self.place(entry)).is_none_or(|path| host.exists(&path))
+        self.layout.has_runtime_of(host, &self.verified.manifest.files)
     }
 
     fn changes(&self, entry: &Entry) -> bool {

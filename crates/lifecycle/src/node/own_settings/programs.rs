@@ -1,8 +1,6 @@
 //! Compares this node with another bundle of the same Kubernetes version, which may have a newer containerd, for
 //! example.
 
-use std::path::PathBuf;
-
 use bundle::{Entry, IMAGES, Manifest, ROOT};
 use cri::{Limits, Runtime};
 use host::Observe;
@@ -73,8 +71,7 @@ pub(super) async fn compare(
     let (layout, written) = (Layout::observe(host)?, written_files(context));
     let place = |entry: &Entry| layout.place(entry.path.strip_prefix(ROOT)?);
     // A container runtime that did not come from a bundle is not upgraded.
-    let runtime = wanted.files.iter().find(|entry| entry.path.ends_with("/bin/containerd"));
-    let has_runtime = runtime.and_then(place).is_some_and(|path: PathBuf| host.exists(&path));
+    let has_runtime = layout.has_runtime_of(host, &wanted.files);
     for entry in &new {
         let (Some(inner), Some(path)) = (entry.path.strip_prefix(ROOT), place(entry)) else { continue };
         let name = path.display().to_string();
