@@ -3,8 +3,10 @@
 //! The archive has one directory, named like the tree's entry in the cache. That name identifies the packages, so a
 //! program accepts only the tree that it would build itself.
 
+use std::fs::File;
+use std::os::fd::AsRawFd as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{self, Command};
 
 use super::cache::Cache;
 use super::rootfs::{self, Debian};
@@ -33,8 +35,12 @@ pub fn pack_tree(tree: &Path, archive: &Path) -> Result<(), ComponentsError> {
 pub(super) fn unpack(cache: &Cache, archive: &Path) -> Result<PathBuf, ComponentsError> {
     let entry = rootfs::entry(Debian::USUAL);
     cache.ensure(&entry, |workspace| {
+        // tar reads this process's descriptor. Given the path, it would take `a:b` for a file on another host, and
+        // `/dev/stdin` for its own input.
+        let file = File::open(archive).map_err(files::at("open", archive))?;
+        let opened = format!("/proc/{}/fd/{}", process::id(), file.as_raw_fd());
         let mut tar = Command::new("tar");
-        tar.args(["--extract", "--gzip", "--same-permissions"]).args(EXACT).arg("--file").arg(archive);
+        tar.args(["--extract", "--gzip", "--same-permissions"]).args(EXACT).args(["--file", &opened]);
         workspace.run(tar.arg("--directory").arg(&workspace.scratch))?;
         let tree = workspace.scratch.join(entry.directory());
         if !tree.is_dir() || tree.is_symlink() {
