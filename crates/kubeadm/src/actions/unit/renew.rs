@@ -98,6 +98,7 @@ mod tests {
         check(approver, APPROVE, COPY, installed, installed);
         check(approver, APPROVE, COPY, "/tmp/kubewright", COPY);
         check(approver, APPROVE, installed, "/tmp/kubewright", installed);
+        check("kubewright-doctor.service", "doctor notify /usr/local/bin/page", COPY, installed, installed);
         check("kubewright-etcd-snapshot.service", SAVE, "/tmp/kubewright", installed, installed);
         check(
             "kubewright-endpoint-refresh.service",

@@ -148,6 +148,16 @@ mod tests {
     }
 
     #[test]
+    fn a_snapshot_does_not_go_with_a_leftover_of_the_same_name() {
+        const SNAPSHOT: &str = "/srv/etcd-20260301T060000Z.db";
+        let mut machine = FakeHost::ready();
+        machine.file(SNAPSHOT, "whole").file("/srv/.etcd-20260301T060000Z.db.kubewright-812-0", "half");
+        let host = Overlay::over(&machine);
+        clean(&host, Path::new("/srv")).unwrap();
+        assert!(host::Observe::exists(&host, Path::new(SNAPSHOT)));
+    }
+
+    #[test]
     fn the_newest_stay_and_so_do_files_of_others() {
         let names = [
             "etcd-20261217T184500Z.db",
