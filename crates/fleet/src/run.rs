@@ -33,7 +33,7 @@ pub enum HostEvent<'a> {
     Event(&'a Value),
     /// The step is done.
     Done(Action),
-    /// The node cannot be drained for now. It is retried after the other nodes.
+    /// The node cannot be drained yet. It is retried after the other nodes.
     PassedOver(&'a FleetError),
     /// The step has failed.
     Failed(&'a FleetError),

@@ -85,7 +85,7 @@ fn selinux(host: &dyn Observe) -> Result<Fact, HostError> {
 }
 
 /// Whether Debian's policy has a label for the kubelet that the administrator has not overridden. The kubelet's domain in
-/// that policy denies it the socket of a bundle's containerd. Red Hat's policy, in another directory, allows it.
+/// that policy denies it the socket of a bundle's containerd. Other distributions keep their policies in other directories.
 fn confines_kubelet(host: &dyn Observe) -> Result<bool, HostError> {
     let has_label = |path: &str| -> Result<bool, HostError> {
         let labels = host.read(Path::new(path))?.unwrap_or_default();
