@@ -84,6 +84,12 @@ const SCENARIOS: &[Scenario] = &[
         run: life::from_packages,
     },
     Scenario {
+        name: "certificates",
+        shows: "a node renews its certificates and replaces its CAs",
+        suites: Suites::Newest,
+        run: certificates::over_time,
+    },
+    Scenario {
         name: "selinux",
         shows: "a machine on which SELinux enforces its policy becomes a node, runs the proxy of an endpoint, renews its \
                 certificates and replaces its CAs",
