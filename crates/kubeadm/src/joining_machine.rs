@@ -49,10 +49,19 @@ pub(crate) async fn warn(
 
 /// The conflicts of this machine as a node of this name, as preflight checks.
 pub async fn objections(context: Context<'_>, client: &Client, name: &str) -> Result<Vec<Check>, ApiError> {
-    let nodes = client.list(&ObjectPath::collection("v1", "Node", "")?, None).await?;
-    let mut objections = shared_values(context.host, &nodes, name);
+    let (mut namesakes, mut has_architecture) = (Vec::new(), false);
+    let own = own_values(context.host);
+    let visit = |node: Value| {
+        has_architecture |= node["status"]["nodeInfo"]["architecture"] == architecture();
+        namesakes.extend(shared_values(&own, &node, name));
+    };
+    client.scan(&ObjectPath::collection("v1", "Node", "")?, None, visit).await?;
+    let first =
+        |(value, ..): &(UniqueValue, _, _)| namesakes.iter().find(|(shared, _)| shared == value).cloned();
+    let mut objections: Vec<_> =
+        UNIQUE.iter().filter_map(first).map(|(value, node)| Objection::SharedValue { value, node }).collect();
     // If nodes of this architecture exist already, the images exist too.
-    if !nodes.iter().any(|node| node["status"]["nodeInfo"]["architecture"] == architecture()) {
+    if !has_architecture {
         let daemon_sets = client.list(&ObjectPath::collection("apps/v1", "DaemonSet", "")?, None).await?;
         let without = without_image(context, &daemon_sets, name).await;
         let architecture = architecture().to_owned();
@@ -63,22 +72,23 @@ pub async fn objections(context: Context<'_>, client: &Client, name: &str) -> Re
     Ok(objections.into_iter().map(|objection| Check::Extra(Extra::Objection(objection))).collect())
 }
 
-/// The values that other nodes have too. A Node of the same name is skipped, because it may be this machine's earlier
-/// registration.
-fn shared_values(host: &dyn Observe, nodes: &[Value], name: &str) -> Vec<Objection> {
-    let mut shared = Vec::new();
-    for (value, path, field) in UNIQUE {
-        // A machine without a BIOS has no UUID.
+/// This machine's values, in the order of [`UNIQUE`]. A machine without a BIOS has no UUID.
+fn own_values(host: &dyn Observe) -> [String; 2] {
+    UNIQUE.map(|(_, path, _)| {
         let own = host.read(Path::new(path)).ok().flatten().unwrap_or_default();
-        let own = String::from_utf8_lossy(&own).trim().to_lowercase();
-        let is_same = |node: &&Value| {
-            let found = node["status"]["nodeInfo"][field].as_str().unwrap_or_default();
-            !own.is_empty() && found.eq_ignore_ascii_case(&own) && node["metadata"]["name"] != name
-        };
-        let node = nodes.iter().find(is_same).and_then(|node| node["metadata"]["name"].as_str());
-        shared.extend(node.map(|node| Objection::SharedValue { value, node: node.to_owned() }));
-    }
-    shared
+        String::from_utf8_lossy(&own).trim().to_owned()
+    })
+}
+
+/// The values that another node has too, each with its name. A Node of the same name is skipped, because it may be this machine's
+/// earlier registration.
+fn shared_values(own: &[String; 2], node: &Value, name: &str) -> Vec<(UniqueValue, String)> {
+    let other = node["metadata"]["name"].as_str().unwrap_or_default();
+    let shared = UNIQUE.iter().zip(own).filter(|((_, _, field), own)| {
+        let found = node["status"]["nodeInfo"][field].as_str().unwrap_or_default();
+        !own.is_empty() && found.eq_ignore_ascii_case(own) && other != name
+    });
+    shared.map(|((value, ..), _)| (*value, other.to_owned())).collect()
 }
 
 /// The DaemonSets that would run on this machine but have no image for its architecture.
@@ -152,12 +162,16 @@ mod tests {
         host.file("/etc/machine-id", "0123\n").file("/sys/class/dmi/id/product_uuid", "ABCD-1\n");
         let node = |name: &str, uuid: &str, id: &str| json!({ "metadata": { "name": name }, "status": { "nodeInfo": { "systemUUID": uuid, "machineID": id } } });
         let nodes = [node("a", "abcd-2", "4567"), node("b", "abcd-1", "0123"), node("c", "", "")];
-        let shared = |value| Objection::SharedValue { value, node: "b".into() };
-        let expected = [shared(UniqueValue::ProductUuid), shared(UniqueValue::MachineId)];
-        assert_eq!(shared_values(&host, &nodes, "d"), expected);
+        let shared = |host: &FakeHost, name: &str| -> Vec<_> {
+            nodes.iter().flat_map(|node| shared_values(&own_values(host), node, name)).collect()
+        };
+        assert_eq!(
+            shared(&host, "d"),
+            [UniqueValue::ProductUuid, UniqueValue::MachineId].map(|it| (it, "b".to_owned()))
+        );
         // The Node of the same name is the machine itself.
-        assert_eq!(shared_values(&host, &nodes, "b"), []);
-        assert_eq!(shared_values(&FakeHost::ready(), &nodes, "d"), []);
+        assert_eq!(shared(&host, "b"), []);
+        assert_eq!(shared(&FakeHost::ready(), "d"), []);
     }
 
     #[test]

@@ -26,6 +26,7 @@ pub use error::{ApiError, ConnectError};
 pub use fetch::{Answer, FetchError, Proxies, Question, ask, fetch_text};
 pub use follow::Changes;
 pub use object::{ObjectPath, PathError};
+pub use pages::PAGE_SIZE;
 pub use patience::{Listener, Patience, Wait};
 pub use reader::Reader;
 pub use retry::{Deadline, Poll};

@@ -55,7 +55,7 @@ impl Objects {
     /// Reads the version, the Nodes and the kubeadm documents from the API server.
     pub async fn read(client: &Client) -> Result<Self, ApiError> {
         let version = client.get_raw("/version").await?;
-        let nodes = client.list(&ObjectPath::collection("v1", "Node", "")?, None).await?;
+        let nodes = client.summarize(&ObjectPath::collection("v1", "Node", "")?, None, Some).await?;
         let mut documents = Vec::new();
         for (name, entry) in CONFIG_MAPS {
             let path = ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM)?.named(name);

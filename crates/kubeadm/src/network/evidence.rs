@@ -31,10 +31,14 @@ pub(super) async fn add_last_words(client: &Client, pod: &mut Value) {
 /// The latest warning event of a CoreDNS Pod.
 pub(super) async fn warning_about_dns(client: &Client) -> Result<Option<String>, ApiError> {
     let events = ObjectPath::collection("v1", "Event", KUBE_SYSTEM)?;
-    let events = client.list(&events, Some("fieldSelector=type=Warning,involvedObject.kind=Pod")).await?;
-    let of_dns = |event: &&Value| {
-        event["involvedObject"]["name"].as_str().is_some_and(|name| name.starts_with("coredns-"))
+    let of_dns = |event: Value| {
+        event["involvedObject"]["name"]
+            .as_str()
+            .is_some_and(|name| name.starts_with("coredns-"))
+            .then_some(event)
     };
-    let last = events.iter().filter(of_dns).max_by_key(|event| event["lastTimestamp"].as_str());
+    let events =
+        client.summarize(&events, Some("fieldSelector=type=Warning,involvedObject.kind=Pod"), of_dns).await?;
+    let last = events.iter().max_by_key(|event| event["lastTimestamp"].as_str());
     Ok(last.and_then(|event| event["message"].as_str()).map(|message| message.trim().to_owned()))
 }

@@ -38,7 +38,8 @@ pub(crate) use placement::{Placement, placement};
 pub use ranges::choose as choose_range;
 pub use source::Source;
 pub use status::{
-    AgentPod, Dns, Kubelet, NetworkStatus, NodeStatus, Plugin, has_failed, observe, reason as trouble,
+    AgentPod, Dns, Kubelet, NetworkStatus, NodeStatus, Plugin, has_failed, observe, observe_with,
+    reason as trouble,
 };
 
 /// Returns the status of the cluster's network, and its Pod CIDR. Waits up to `patience` for the network to work.

@@ -1,5 +1,7 @@
 //! The status of a cluster's network: the plugin, each node, and DNS.
 
+use std::collections::HashMap;
+
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use serde_json::Value;
@@ -7,7 +9,10 @@ use serde_json::Value;
 use super::agent::Agent;
 use super::evidence::{add_last_words, warning_about_dns};
 use super::placement::{Placement, placement};
-use crate::observed::node_object::condition;
+use crate::observed::node_object::{condition, is_ready};
+
+/// The logs of at most this many failing Pods of the plugin are read.
+const LOGS_READ: usize = 10;
 
 /// The network of a cluster.
 #[derive(Clone, Debug, PartialEq)]
@@ -128,26 +133,46 @@ pub(super) async fn agents(client: &Client) -> Result<Vec<Value>, ApiError> {
 
 /// Reads the status of the plugin, the nodes and DNS.
 pub async fn observe(client: &Client) -> Result<NetworkStatus, ApiError> {
+    observe_with(client, &mut |_| {}).await
+}
+
+/// Reads the status, and shows each Node to `visit`, so that a caller need not read them all a second time.
+pub async fn observe_with(client: &Client, visit: &mut dyn FnMut(&Value)) -> Result<NetworkStatus, ApiError> {
     let found = agents(client).await?;
     let agent = found.first().and_then(Agent::of);
-    let nodes = client.list(&ObjectPath::collection("v1", "Node", "")?, None).await?;
-    let mut pods = match agent {
-        Some(agent) => client.list(&ObjectPath::collection("v1", "Pod", agent.namespace())?, None).await?,
-        None => Vec::new(),
-    };
+    let nodes = ObjectPath::collection("v1", "Node", "")?;
+    let nodes = client.summarize(&nodes, None, |node| {
+        visit(&node);
+        [of_node(&node, agent)]
+    });
+    let (nodes, pods) = tokio::try_join!(nodes, pods(client, agent))?;
     let dns = ObjectPath::collection("apps/v1", "Deployment", KUBE_SYSTEM)?.named("coredns");
     let mut dns = client.find(&dns).await?.as_ref().map(of_dns);
-    for pod in &mut pods {
-        add_last_words(client, pod).await;
-    }
     if let Some(dns) = dns.as_mut().filter(|dns| !dns.is_available) {
         dns.warning = warning_about_dns(client).await?;
     }
-    Ok(NetworkStatus {
-        plugin: agent.map(plugin),
-        nodes: nodes.iter().map(|node| of_node(node, agent, &pods)).collect(),
-        dns,
-    })
+    Ok(NetworkStatus { plugin: agent.map(plugin), nodes: with_pods(nodes, pods), dns })
+}
+
+/// The plugin's Pods, by the name of their node.
+async fn pods(client: &Client, agent: Option<Agent<'_>>) -> Result<HashMap<String, AgentPod>, ApiError> {
+    let (mut pods, mut failing) = (HashMap::new(), Vec::new());
+    let Some(agent) = agent else { return Ok(pods) };
+    let visit = |pod: Value| {
+        if let Some((node, state)) = of_pod(&pod, agent) {
+            if state != AgentPod::Ready && failing.len() < LOGS_READ {
+                failing.push(pod);
+            } else {
+                pods.insert(node, state);
+            }
+        }
+    };
+    client.scan(&ObjectPath::collection("v1", "Pod", agent.namespace())?, None, visit).await?;
+    for mut pod in failing {
+        add_last_words(client, &mut pod).await;
+        pods.extend(of_pod(&pod, agent));
+    }
+    Ok(pods)
 }
 
 fn plugin(agent: Agent<'_>) -> Plugin {
@@ -164,24 +189,30 @@ fn plugin(agent: Agent<'_>) -> Plugin {
     }
 }
 
-fn of_node(node: &Value, agent: Option<Agent<'_>>, pods: &[Value]) -> NodeStatus {
+/// The node and the state of a Pod, if it belongs to the plugin.
+fn of_pod(pod: &Value, agent: Agent<'_>) -> Option<(String, AgentPod)> {
+    let mut owners = pod["metadata"]["ownerReferences"].as_array().into_iter().flatten();
+    owners.find(|owner| owner["uid"] == agent.object()["metadata"]["uid"])?;
+    let state = if is_ready(pod) { AgentPod::Ready } else { AgentPod::NotReady(reason(pod)) };
+    Some((pod["spec"]["nodeName"].as_str()?.to_owned(), state))
+}
+
+fn with_pods(mut nodes: Vec<NodeStatus>, mut pods: HashMap<String, AgentPod>) -> Vec<NodeStatus> {
+    for node in &mut nodes {
+        if let Some(pod) = pods.remove(&node.name) {
+            node.agent = pod;
+        }
+    }
+    nodes
+}
+
+/// The status of a node that has no Pod of the plugin.
+fn of_node(node: &Value, agent: Option<Agent<'_>>) -> NodeStatus {
     let name = node["metadata"]["name"].as_str().unwrap_or_default();
-    let is_here = |pod: &&Value, agent: Agent<'_>| {
-        let owners = pod["metadata"]["ownerReferences"].as_array().into_iter().flatten();
-        let uid = &agent.object()["metadata"]["uid"];
-        pod["spec"]["nodeName"] == name && owners.into_iter().any(|owner| owner["uid"] == *uid)
-    };
-    let state = match agent {
-        None => AgentPod::Missing,
-        Some(agent) => match (pods.iter().find(|pod| is_here(pod, agent)), placement(agent.pod(), node)) {
-            (Some(pod), _) if condition(pod, "Ready").is_some_and(|it| it["status"] == "True") => {
-                AgentPod::Ready
-            }
-            (Some(pod), _) => AgentPod::NotReady(reason(pod)),
-            (None, Placement::Meant) => AgentPod::Missing,
-            (None, Placement::OtherArchitecture) => AgentPod::OtherArchitecture,
-            (None, Placement::NotMeant) => AgentPod::NotMeant,
-        },
+    let state = match agent.map(|agent| placement(agent.pod(), node)) {
+        None | Some(Placement::Meant) => AgentPod::Missing,
+        Some(Placement::OtherArchitecture) => AgentPod::OtherArchitecture,
+        Some(Placement::NotMeant) => AgentPod::NotMeant,
     };
     let architecture = node["status"]["nodeInfo"]["architecture"].as_str().unwrap_or_default();
     NodeStatus {

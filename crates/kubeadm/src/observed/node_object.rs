@@ -1,6 +1,7 @@
 //! What a Node object says of its machine.
 
 use cluster::artifacts::node::CONTROL_PLANE_LABEL;
+use jiff::Timestamp;
 use serde_json::Value;
 
 /// Whether the Node's `Ready` condition is true.
@@ -13,16 +14,20 @@ pub fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
     object["status"]["conditions"].as_array()?.iter().find(|condition| condition["type"] == kind)
 }
 
+/// When a Node or any other object was created.
+pub fn created(object: &Value) -> Option<Timestamp> {
+    object["metadata"]["creationTimestamp"].as_str()?.parse().ok()
+}
+
 /// Whether the Node has the control-plane label.
 pub fn is_control_plane(node: &Value) -> bool {
     node.pointer("/metadata/labels").is_some_and(|labels| labels.get(CONTROL_PLANE_LABEL).is_some())
 }
 
-/// Whether a Pod runs on a control-plane node. Any kubelet can label its own Pods as control-plane components, but none can give
-/// its Node the control-plane label.
-pub fn is_of_control_plane(pod: &Value, nodes: &[Value]) -> bool {
-    let name = &pod["spec"]["nodeName"];
-    nodes.iter().any(|node| node["metadata"]["name"] == *name && is_control_plane(node))
+/// Whether a Pod runs on one of the control-plane nodes. Any kubelet can label its own Pods as control-plane components, but none
+/// can give its Node the control-plane label.
+pub fn is_of_control_plane<'a>(pod: &Value, control_planes: impl IntoIterator<Item = &'a str>) -> bool {
+    control_planes.into_iter().any(|name| pod["spec"]["nodeName"] == name)
 }
 
 /// Whether a Pod is the mirror of a static Pod.
@@ -57,13 +62,9 @@ mod tests {
 
     #[test]
     fn no_worker_passes_for_a_control_plane() {
-        let nodes = [
-            json!({ "metadata": { "name": "cp1", "labels": { CONTROL_PLANE_LABEL: "" } } }),
-            json!({ "metadata": { "name": "w1" } }),
-        ];
         let found = ["cp1", "w1", "gone"].map(|node| {
             let pod = json!({ "metadata": { "labels": { "tier": "control-plane" } }, "spec": { "nodeName": node } });
-            is_of_control_plane(&pod, &nodes)
+            is_of_control_plane(&pod, ["cp1"])
         });
         assert_eq!(found, [true, false, false]);
     }

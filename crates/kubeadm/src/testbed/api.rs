@@ -5,6 +5,7 @@ use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
+use cluster::kube::PAGE_SIZE;
 use serde_json::{Value, json};
 
 /// A fake API server that records its requests.
@@ -62,7 +63,7 @@ fn response(status: u16, body: &Value) -> String {
     )
 }
 
-/// Returns the method with the path, and the body.
+/// Returns the method with the path, and the body. The size of a page is left out, because this server sends whole lists.
 fn read_request(stream: &mut TcpStream) -> (String, Value) {
     let mut reader = BufReader::new(stream);
     let (mut first, mut length) = (String::new(), 0);
@@ -81,6 +82,7 @@ fn read_request(stream: &mut TcpStream) -> (String, Value) {
     reader.read_exact(&mut sent).unwrap();
     let mut words = first.split(' ');
     let (method, path) = (words.next().unwrap(), words.next().unwrap());
+    let path = path.strip_suffix(&format!("limit={PAGE_SIZE}")).map_or(path, |path| &path[..path.len() - 1]);
     let request = format!("{method} {}", path.trim_start_matches("/api/v1/namespaces/kube-system/"));
     (request, serde_json::from_slice(&sent).unwrap_or_default())
 }

@@ -28,9 +28,10 @@ async fn leases(client: &Client) -> Result<Vec<Value>, ApiError> {
     client.list(&ObjectPath::collection("coordination.k8s.io/v1", "Lease", KUBE_SYSTEM)?, None).await
 }
 
+/// Some schedulable nodes. If none of them is Ready, the Job decides.
 async fn nodes(client: &Client) -> Result<Vec<Value>, ApiError> {
     client
-        .list(&ObjectPath::collection("v1", "Node", "")?, Some("fieldSelector=spec.unschedulable=false"))
+        .sample(&ObjectPath::collection("v1", "Node", "")?, Some("fieldSelector=spec.unschedulable=false"))
         .await
 }
 

@@ -34,7 +34,9 @@ impl Versions {
     pub async fn observe(client: &Client) -> Result<Self, ApiError> {
         let server = client.get_raw("/version").await?;
         let pods = pods(client).await?;
-        let nodes = client.list(&ObjectPath::collection("v1", "Node", "")?, None).await?;
+        let kubelet =
+            |node: Value| [(text(&node, "/status/nodeInfo/kubeletVersion"), text(&node, "/metadata/name"))];
+        let kubelets = client.summarize(&ObjectPath::collection("v1", "Node", "")?, None, kubelet).await?;
         let deployments = ObjectPath::collection("apps/v1", "Deployment", KUBE_SYSTEM)?;
         let deployments = client.list(&deployments, Some(&format!("labelSelector={LABEL_SELECTOR}"))).await?;
         let coredns = deployments.first().and_then(|found| found.pointer("/spec/template/spec"));
@@ -44,11 +46,7 @@ impl Versions {
             controller_managers: of_component(&pods, "kube-controller-manager"),
             schedulers: of_component(&pods, "kube-scheduler"),
             etcd: of_component(&pods, "etcd"),
-            kubelets: by_version(
-                nodes.iter().map(|node| {
-                    (text(node, "/status/nodeInfo/kubeletVersion"), text(node, "/metadata/name"))
-                }),
-            ),
+            kubelets: by_version(kubelets.into_iter()),
             coredns: coredns.map(image_version).unwrap_or_default(),
         })
     }

@@ -15,8 +15,10 @@ use lifecycle::status::StatusRequest;
 use serde_json::json;
 
 use super::format::format;
+use super::status::detail;
 use super::{Command, Failure, wait};
 use crate::cli::names;
+use crate::render::alike::{self, Detail};
 use crate::render::document::Document;
 use crate::render::own_voice::indent;
 use crate::render::{self, TextReporter};
@@ -54,7 +56,7 @@ fn show(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let found = look(command)?;
     let rendered = format.render(&[document(&found)]).map_err(|e| Failure::of(&e))?;
-    render::print(&rendered.unwrap_or_else(|| text(&found)));
+    render::print(&rendered.unwrap_or_else(|| text(&found, detail(command))));
     let found = if command.invocation.flags.bool(names::FIX) { mend(command, found)? } else { found };
     if found.is_broken() { Err(Failure::shown(Code("doctor.broken"))) } else { Ok(()) }
 }
@@ -77,7 +79,7 @@ fn mend(command: &Command<'_>, found: Diagnosis) -> Result<Diagnosis, Failure> {
     // Give the started services time to come up.
     sleep(SETTLING);
     let found = look(command)?;
-    render::print_error(&format!("\nAfterwards:\n\n{}", text(&found)));
+    render::print_error(&format!("\nAfterwards:\n\n{}", text(&found, detail(command))));
     Ok(found)
 }
 
@@ -154,8 +156,9 @@ fn run_notify(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-fn text(found: &Diagnosis) -> String {
-    let mut text: String = found.causes.iter().map(cause).collect();
+fn text(found: &Diagnosis, detail: Detail) -> String {
+    let causes = alike::faults(&found.causes, detail, |cause| &cause.fault);
+    let mut text: String = causes.into_iter().map(|(first, others)| cause(first, others, detail)).collect();
     if !found.is_broken() {
         text.push_str("Nothing is broken.\n");
     }
@@ -165,13 +168,17 @@ fn text(found: &Diagnosis) -> String {
     text
 }
 
-fn cause(Cause { fault, consequences }: &Cause) -> String {
+fn cause(Cause { fault, consequences }: &Cause, others: Option<String>, detail: Detail) -> String {
     let word = if fault.is_error() { "error" } else { "note" };
     let mut text = format!("{word}[{}]: {}\n", fault.code.0, indent(&fault.message));
     let mut line = |label: &str, content: &str| text.push_str(&format!("  {label:<6} {}\n", indent(content)));
     fault.seen.iter().for_each(|seen| line("seen:", seen));
     fault.help.iter().for_each(|help| line("help:", help));
-    consequences.iter().for_each(|consequence| line("so:", &consequence.message));
+    for (consequence, others) in alike::faults(consequences, detail, |fault| fault) {
+        line("so:", &consequence.message);
+        others.iter().for_each(|others| line("so:", others));
+    }
+    others.iter().for_each(|others| line("also:", others));
     text.push('\n');
     text
 }

@@ -15,6 +15,7 @@ use lifecycle::status::{ClusterView, Node, Status, StatusRequest};
 use super::format::format;
 use super::{Command, Failure, wait};
 use crate::cli::names;
+use crate::render::alike::{self, Detail};
 use crate::render::document::Document;
 use crate::render::{self, human_duration, size, table};
 
@@ -22,6 +23,8 @@ use crate::render::{self, human_duration, size, table};
 const SERVER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The interval between two updates of `--watch`.
 const WATCH_INTERVAL: Duration = Duration::from_secs(5);
+/// A cluster with up to this many nodes has a row for each.
+const ROWS: usize = 30;
 /// The escape sequence that clears a terminal.
 const CLEAR: &str = "\x1b[H\x1b[2J";
 
@@ -42,7 +45,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         } else {
             format.render(&[document(&found)]).map_err(|e| Failure::of(&e))?
         };
-        let text = rendered.unwrap_or_else(|| text(&found, now));
+        let text = rendered.unwrap_or_else(|| text(&found, now, detail(command)));
         Ok((found, text))
     };
     while flags.bool(names::WATCH) {
@@ -60,7 +63,12 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
 }
 
-fn text(diagnosis: &Diagnosis, now: Timestamp) -> String {
+/// The value of `--all`.
+pub(super) fn detail(command: &Command<'_>) -> Detail {
+    if command.invocation.flags.bool(names::ALL) { Detail::All } else { Detail::Folded }
+}
+
+fn text(diagnosis: &Diagnosis, now: Timestamp, detail: Detail) -> String {
     let found = &diagnosis.status;
     let mut lines = Vec::new();
     let mut nodes = String::new();
@@ -70,7 +78,7 @@ fn text(diagnosis: &Diagnosis, now: Timestamp) -> String {
             lines.push(("Cluster", format!("Kubernetes {}, API server {server}", view.version)));
             lines.push(("Control plane", control_plane(view)));
             lines.push(("Pod network", network(view)));
-            nodes = node_table(view, now);
+            nodes = node_table(&view.nodes, now, detail);
         }
         (Err(_), Some(server)) => {
             lines.push(("Cluster", format!("no response from the API server at {server}")))
@@ -93,7 +101,7 @@ fn text(diagnosis: &Diagnosis, now: Timestamp) -> String {
     let gap = if nodes.is_empty() { "" } else { "\n" };
     let unseen: String =
         diagnosis.unseen.iter().map(|what| format!("not seen: {}\n", table::cell(what))).collect();
-    format!("{}{gap}{nodes}\n{}{unseen}", table::align(&rows), attention(&diagnosis.causes))
+    format!("{}{gap}{nodes}\n{}{unseen}", table::align(&rows), attention(&diagnosis.causes, detail))
 }
 
 fn control_plane(view: &ClusterView) -> String {
@@ -113,21 +121,27 @@ fn network(view: &ClusterView) -> String {
     }
 }
 
-fn node_table(view: &ClusterView, now: Timestamp) -> String {
-    let row = |node: &Node| {
-        let state = match node.state {
-            Kubelet::Ready if node.is_cordoned => "ready, cordoned",
-            Kubelet::Ready => "ready",
-            Kubelet::NotReady(_) => "not ready",
-            Kubelet::Lost => "lost",
-        };
-        let since =
-            node.since.map_or_else(String::new, |since| human_duration::short(now.duration_since(since)));
-        let role = if node.is_control_plane { "control-plane" } else { "worker" };
-        let cells = [&node.name, role, state, &since, &node.version, &node.runtime].map(table::cell);
-        format!("{}\n", cells.join("\t"))
+/// A row for each node. In a large cluster, workers that are alike share a row.
+fn node_table(nodes: &[Node], now: Timestamp, detail: Detail) -> String {
+    let state = |node: &Node| match node.state {
+        Kubelet::Ready if node.is_cordoned => "ready, cordoned",
+        Kubelet::Ready => "ready",
+        Kubelet::NotReady(_) => "not ready",
+        Kubelet::Lost => "lost",
     };
-    let rows: String = view.nodes.iter().map(row).collect();
+    let row = |group: Vec<&Node>| {
+        let node = group.first()?;
+        let name = if group.len() == 1 { node.name.clone() } else { format!("({} nodes)", group.len()) };
+        let latest = group.iter().filter_map(|node| node.since).max();
+        let since = latest.map_or_else(String::new, |since| human_duration::short(now.duration_since(since)));
+        let role = if node.is_control_plane { "control-plane" } else { "worker" };
+        let cells = [&name, role, state(node), &since, &node.version, &node.runtime].map(table::cell);
+        Some(format!("{}\n", cells.join("\t")))
+    };
+    let groups = alike::groups(nodes, detail, |node| {
+        (nodes.len() > ROWS && !node.is_control_plane).then_some((state(node), &node.version, &node.runtime))
+    });
+    let rows: String = groups.into_iter().filter_map(row).collect();
     table::align(&format!("NODE\tROLE\tSTATE\tSINCE\tKUBELET\tRUNTIME\n{rows}"))
 }
 
@@ -151,16 +165,17 @@ fn snapshots(found: &Status, now: Timestamp) -> String {
     }
 }
 
-fn attention(all: &[Cause]) -> String {
+fn attention(all: &[Cause], detail: Detail) -> String {
     if all.is_empty() {
         return "Nothing needs attention.\n".into();
     }
-    let line = |Cause { fault, .. }: &Cause| {
+    let line = |(Cause { fault, .. }, others): (&Cause, Option<String>)| {
+        let others = others.map(|others| format!("  also: {}\n", table::cell(&others))).unwrap_or_default();
         let word = if fault.is_error() { "error" } else { "note" };
         let help = fault.help.as_ref().map(|help| format!("  help: {help}\n")).unwrap_or_default();
-        format!("{word}: {}\n{help}", table::cell(&fault.message))
+        format!("{word}: {}\n{help}{others}", table::cell(&fault.message))
     };
-    let mut text: String = all.iter().map(line).collect();
+    let mut text: String = alike::faults(all, detail, |cause| &cause.fault).into_iter().map(line).collect();
     if all.iter().any(|cause| !cause.consequences.is_empty() || !cause.fault.seen.is_empty()) {
         text.push_str("For details: kubewright doctor\n");
     }
@@ -282,4 +297,27 @@ fn document(diagnosis: &Diagnosis) -> Document {
 
 fn number(count: usize) -> Document {
     Document::Number(i64::try_from(count).unwrap_or(i64::MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn workers_of_a_large_cluster_share_rows() {
+        let node = |number: usize| Node {
+            name: format!("n{number}"),
+            is_control_plane: number == 0,
+            state: if number == 7 { Kubelet::Lost } else { Kubelet::Ready },
+            ..Node::from(&json!({}))
+        };
+        let names = |count: usize, detail: Detail| -> Vec<String> {
+            let table = node_table(&(0..count).map(node).collect::<Vec<_>>(), Timestamp::UNIX_EPOCH, detail);
+            table.lines().skip(1).filter_map(|row| row.split("  ").next().map(str::to_owned)).collect()
+        };
+        assert_eq!(names(3000, Detail::Folded), ["n0", "(2998 nodes)", "n7"]);
+        assert_eq!((names(ROWS, Detail::Folded).len(), names(100, Detail::All).len()), (ROWS, 100));
+    }
 }

@@ -1,5 +1,6 @@
 //! Renders events, reports and errors as text or JSON. Nothing else in the program prints.
 
+pub mod alike;
 pub mod document;
 pub mod errors;
 mod etcd;

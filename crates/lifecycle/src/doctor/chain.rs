@@ -1,5 +1,7 @@
 //! Reduces many faults to their few root causes.
 
+use std::collections::HashMap;
+
 use super::fault::{Fault, Weight};
 
 /// A fault that no other explains, with those that it explains.
@@ -12,8 +14,7 @@ pub struct Cause {
 /// Groups faults under their root causes, ordered by part, with notes last.
 pub(super) fn arrange(mut faults: Vec<Fault>) -> Vec<Cause> {
     faults.sort_by_key(|fault| (fault.weight == Weight::Note, fault.part, fault.weight));
-    let explained: Vec<Option<usize>> =
-        faults.iter().map(|fault| faults.iter().position(|other| other.explains(fault))).collect();
+    let explained = explanations(&faults);
     // This loop ends, because a part never depends on itself.
     let root = |mut index: usize| {
         while let Some(cause) = explained[index] {
@@ -21,15 +22,37 @@ pub(super) fn arrange(mut faults: Vec<Fault>) -> Vec<Cause> {
         }
         index
     };
-    let roots: Vec<usize> = (0..faults.len()).map(root).collect();
-    let cause = |index: usize| Cause {
-        fault: faults[index].clone(),
-        consequences: (0..faults.len())
-            .filter(|other| *other != index && roots[*other] == index)
-            .map(|other| faults[other].clone())
-            .collect(),
+    let mut consequences = vec![Vec::new(); faults.len()];
+    let mut causes = Vec::new();
+    for (index, fault) in faults.into_iter().enumerate() {
+        match root(index) {
+            root if root == index => causes.push((index, fault)),
+            root => consequences[root].push(fault),
+        }
+    }
+    let cause = |(index, fault): (usize, Fault)| Cause {
+        fault,
+        consequences: std::mem::take(&mut consequences[index]),
     };
-    (0..faults.len()).filter(|index| roots[*index] == *index).map(cause).collect()
+    causes.into_iter().map(cause).collect()
+}
+
+/// For each fault, the first one that explains it. A node's fault is compared only with those of that node and of the whole cluster,
+/// so the time grows no faster than the number of nodes.
+fn explanations(faults: &[Fault]) -> Vec<Option<usize>> {
+    let mut by_node: HashMap<Option<&str>, Vec<usize>> = HashMap::new();
+    for (index, fault) in faults.iter().enumerate() {
+        by_node.entry(fault.node.as_deref()).or_default().push(index);
+    }
+    let explanation = |fault: &Fault| {
+        let explains = |index: &usize| faults[*index].explains(fault);
+        let first_of = |node| by_node.get(&node)?.iter().copied().find(explains);
+        match fault.node.as_deref() {
+            None => (0..faults.len()).find(explains),
+            node => [first_of(None), first_of(node)].into_iter().flatten().min(),
+        }
+    };
+    faults.iter().map(explanation).collect()
 }
 
 #[cfg(test)]

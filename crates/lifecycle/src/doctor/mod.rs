@@ -12,6 +12,7 @@ mod part;
 mod pressure;
 pub mod report;
 mod rules;
+mod system_pod;
 pub mod watch;
 
 #[cfg(test)]

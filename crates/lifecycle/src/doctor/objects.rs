@@ -4,17 +4,18 @@ use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use cluster::artifacts::node_labels::ZONE;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
-use cluster::ports::KUBELET_PORT;
-use kubeadm::observed::node_object::{internal_addresses, is_ready};
+use jiff::Timestamp;
+use kubeadm::network::Kubelet;
+use kubeadm::observed::node_object::created;
 use serde_json::Value;
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::status::Status;
+use super::system_pod::SystemPod;
+use crate::status::{Node, Status};
 
 /// The timeout for a TCP connection to a kubelet or a Pod.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -23,16 +24,15 @@ const TRIED: usize = 100;
 
 /// Objects by kind. `None` means that they could not be listed, for example for lack of permission.
 pub(super) struct Objects {
-    pub nodes: Option<Vec<Value>>,
     /// The Pods in `kube-system`. DaemonSets, Deployments, Services and ConfigMaps are also from that namespace.
-    pub pods: Option<Vec<Value>>,
+    pub pods: Option<Vec<SystemPod>>,
     /// The Pods on this node, from all namespaces.
     pub own_pods: Option<Vec<Value>>,
     pub daemon_sets: Option<Vec<Value>>,
     pub deployments: Option<Vec<Value>>,
     pub services: Option<Vec<Value>>,
     pub config_maps: Option<Vec<Value>>,
-    pub requests: Option<Vec<Value>>,
+    pub requests: Option<Vec<OpenRequest>>,
     /// The APIServices, including aggregated APIs.
     pub api_services: Option<Vec<Value>>,
     /// Gathered only if the cluster has several zones.
@@ -47,6 +47,20 @@ pub(super) struct Objects {
     pub may_join: Option<bool>,
     /// Ready nodes whose kubelet is unreachable from here, each with the address that was tried.
     pub unreachable: Vec<(String, String)>,
+}
+
+/// A kubelet's request for a serving certificate that is neither approved nor denied.
+pub(super) struct OpenRequest {
+    pub node: String,
+    pub created: Option<Timestamp>,
+}
+
+impl OpenRequest {
+    pub fn of(request: &Value) -> Option<Self> {
+        let is_open = request["status"]["conditions"].as_array().is_none_or(Vec::is_empty);
+        let node = request["spec"]["username"].as_str()?.strip_prefix("system:node:")?;
+        is_open.then(|| Self { node: node.to_owned(), created: created(request) })
+    }
 }
 
 /// Claims, storage classes and workloads, from all namespaces.
@@ -73,12 +87,17 @@ impl Objects {
     pub async fn gather(client: &Client, status: &Status, node: Option<&str>) -> Self {
         let list = async |api_version, kind, namespace| {
             let path = ObjectPath::collection(api_version, kind, namespace).ok()?;
-            client.list(&path, None).await.ok()
+            client.summarize(&path, None, Some).await.ok()
         };
-        let nodes = list("v1", "Node", "").await;
+        let nodes = status.cluster.as_ref().map(|view| view.nodes.as_slice()).unwrap_or_default();
+        let (pods, requests, unreachable) = tokio::join!(
+            system_pods(client),
+            open_requests(client),
+            unreachable(if status.has_control_plane { nodes } else { &[] }),
+        );
         let is_kubeadm = status.has_control_plane;
         Self {
-            pods: list("v1", "Pod", KUBE_SYSTEM).await,
+            pods: pods.ok(),
             own_pods: match node {
                 Some(node) => own_pods(client, node).await.ok(),
                 None => None,
@@ -87,13 +106,9 @@ impl Objects {
             deployments: list("apps/v1", "Deployment", KUBE_SYSTEM).await,
             services: list("v1", "Service", KUBE_SYSTEM).await,
             config_maps: list("v1", "ConfigMap", KUBE_SYSTEM).await,
-            requests: list("certificates.k8s.io/v1", "CertificateSigningRequest", "").await,
+            requests: requests.ok(),
             api_services: list("apiregistration.k8s.io/v1", "APIService", "").await,
-            storage: if has_zones(nodes.as_deref().unwrap_or_default()) {
-                storage(client).await.ok()
-            } else {
-                None
-            },
+            storage: if has_zones(nodes) { storage(client).await.ok() } else { None },
             load_balancers: load_balancers(client).await.ok(),
             refusing: match node {
                 Some(node) => refusing(client, node).await.unwrap_or_default(),
@@ -101,14 +116,21 @@ impl Objects {
             },
             dead_webhooks: dead_webhooks(client).await.unwrap_or_default(),
             may_join: if is_kubeadm { may_join(client).await.ok() } else { None },
-            unreachable: if status.has_control_plane {
-                unreachable(nodes.as_deref().unwrap_or_default()).await
-            } else {
-                Vec::new()
-            },
-            nodes,
+            unreachable,
         }
     }
+}
+
+async fn system_pods(client: &Client) -> Result<Vec<SystemPod>, ApiError> {
+    client
+        .summarize(&ObjectPath::collection("v1", "Pod", KUBE_SYSTEM)?, None, |pod| [SystemPod::from(&pod)])
+        .await
+}
+
+async fn open_requests(client: &Client) -> Result<Vec<OpenRequest>, ApiError> {
+    let requests = ObjectPath::collection("certificates.k8s.io/v1", "CertificateSigningRequest", "")?;
+    let selector = "fieldSelector=spec.signerName=kubernetes.io/kubelet-serving";
+    client.summarize(&requests, Some(selector), |request| OpenRequest::of(&request)).await
 }
 
 async fn own_pods(client: &Client, node: &str) -> Result<Vec<Value>, ApiError> {
@@ -117,14 +139,15 @@ async fn own_pods(client: &Client, node: &str) -> Result<Vec<Value>, ApiError> {
 }
 
 /// Whether nodes are in several zones.
-fn has_zones(nodes: &[Value]) -> bool {
-    let mut zones = nodes.iter().filter_map(|node| node["metadata"]["labels"][ZONE].as_str());
+fn has_zones(nodes: &[Node]) -> bool {
+    let mut zones = nodes.iter().filter_map(|node| node.zone.as_deref());
     zones.next().is_some_and(|first| zones.any(|zone| zone != first))
 }
 
 async fn storage(client: &Client) -> Result<Storage, ApiError> {
-    let list =
-        async |api_version, kind| client.list(&ObjectPath::collection(api_version, kind, "")?, None).await;
+    let list = async |api_version, kind| {
+        client.summarize(&ObjectPath::collection(api_version, kind, "")?, None, Some).await
+    };
     let workloads = [list("apps/v1", "Deployment").await?, list("apps/v1", "StatefulSet").await?];
     Ok(Storage {
         claims: list("v1", "PersistentVolumeClaim").await?,
@@ -141,10 +164,11 @@ async fn load_balancers(client: &Client) -> Result<Vec<Value>, ApiError> {
 
 /// Probes the Service endpoints on this node, as the kubelet would. Those on other nodes may be unreachable from here.
 async fn refusing(client: &Client, node: &str) -> Result<Vec<(String, String)>, ApiError> {
-    let slices =
-        client.list(&ObjectPath::collection("discovery.k8s.io/v1", "EndpointSlice", "")?, None).await?;
+    let slices = ObjectPath::collection("discovery.k8s.io/v1", "EndpointSlice", "")?;
     let mut attempts = JoinSet::new();
-    for (service, target) in slices.iter().flat_map(|slice| targets(slice, node)).take(TRIED) {
+    for (service, target) in
+        client.summarize(&slices, None, |slice| targets(&slice, node)).await?.into_iter().take(TRIED)
+    {
         attempts.spawn(async move {
             let attempt = timeout(CONNECT_TIMEOUT, TcpStream::connect(&target)).await;
             let is_refused = matches!(attempt, Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused);
@@ -234,13 +258,11 @@ async fn may_join(client: &Client) -> Result<bool, ApiError> {
     Ok(true)
 }
 
-async fn unreachable(nodes: &[Value]) -> Vec<(String, String)> {
+async fn unreachable(nodes: &[Node]) -> Vec<(String, String)> {
     let mut attempts = JoinSet::new();
-    for node in nodes.iter().filter(|node| is_ready(node)).take(TRIED) {
-        let name = node["metadata"]["name"].as_str().unwrap_or_default().to_owned();
-        let port = node["status"]["daemonEndpoints"]["kubeletEndpoint"]["Port"].as_u64();
-        let port = port.and_then(|port| u16::try_from(port).ok()).unwrap_or(KUBELET_PORT);
-        let Some(address) = internal_addresses(node).into_iter().next() else { continue };
+    for node in nodes.iter().filter(|node| node.state == Kubelet::Ready).take(TRIED) {
+        let (name, port) = (node.name.clone(), node.kubelet_port);
+        let Some(address) = node.addresses.first().cloned() else { continue };
         attempts.spawn(async move {
             let attempt = timeout(CONNECT_TIMEOUT, TcpStream::connect((address.as_str(), port))).await;
             (!matches!(attempt, Ok(Ok(_)))).then_some((name, address))

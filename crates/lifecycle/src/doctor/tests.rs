@@ -16,7 +16,8 @@ use serde_json::{Value, json};
 
 use super::fault::Fault;
 use super::look::{ComponentView, KubeletView, Look, RuntimeView};
-use super::objects::{Objects, Storage, Webhook};
+use super::objects::{Objects, OpenRequest, Storage, Webhook};
+use super::system_pod::SystemPod;
 use super::{chain, rules};
 use crate::etcd::snapshot::schedule::Backups;
 use crate::status::{Certificates, ClusterView, Component, Node, Status};
@@ -40,13 +41,11 @@ struct Case {
 fn node(name: &str) -> Node {
     Node {
         name: name.into(),
-        is_control_plane: false,
         state: Kubelet::Ready,
         since: Some(now() - jiff::SignedDuration::from_hours(50)),
         version: "v1.37.0".into(),
         runtime: "containerd://2.4.2".into(),
-        is_cordoned: false,
-        pressures: Vec::new(),
+        ..Node::from(&json!({}))
     }
 }
 
@@ -92,7 +91,6 @@ fn healthy() -> Case {
         restore_shortage: None,
         kubeconfig: None,
         objects: Objects {
-            nodes: Some(Vec::new()),
             pods: Some(Vec::new()),
             own_pods: Some(Vec::new()),
             daemon_sets: Some(Vec::new()),
@@ -251,9 +249,14 @@ fn nodes() {
     check(|case| view(case).components = vec![starting(2)], &["component-failing"]);
     let of_cloud = json!({"metadata": {"name": "b"}, "spec": {"taints": [
         {"key": "node.cloudprovider.kubernetes.io/uninitialized", "value": "true", "effect": "NoSchedule"}]}});
-    check(|case| case.objects.nodes = Some(vec![of_cloud]), &["node-uninitialized"]);
-    let at = |name: &str| json!({"metadata": {"name": name}, "status": {"addresses": [{"type": "InternalIP", "address": "10.0.2.15"}]}});
-    check(|case| case.objects.nodes = Some(vec![at("a"), at("b")]), &["address-shared"]);
+    check(
+        |case| view(case).nodes[1].is_uninitialized = Node::from(&of_cloud).is_uninitialized,
+        &["node-uninitialized"],
+    );
+    check(
+        |case| view(case).nodes.iter_mut().for_each(|node| node.addresses = vec!["10.0.2.15".into()]),
+        &["address-shared"],
+    );
     // The stopped kubelet explains why its own node is lost, but not the other node.
     check(
         |case| {
@@ -268,19 +271,16 @@ fn nodes() {
 #[test]
 fn requests_count_when_nobody_answers_them() {
     let request = |created: &str, conditions: Value| {
-        json!({
+        let request = json!({
             "metadata": {"creationTimestamp": created},
-            "spec": {"signerName": "kubernetes.io/kubelet-serving", "username": "system:node:b"},
+            "spec": {"username": "system:node:b"},
             "status": {"conditions": conditions},
-        })
+        });
+        move |case: &mut Case| case.objects.requests = Some(OpenRequest::of(&request).into_iter().collect())
     };
-    check(
-        |case| case.objects.requests = Some(vec![request("2026-11-20T11:00:00Z", json!([]))]),
-        &["-requests"],
-    );
-    check(|case| case.objects.requests = Some(vec![request("2026-11-20T11:59:00Z", json!([]))]), &[]);
-    let approved = json!([{"type": "Approved"}]);
-    check(|case| case.objects.requests = Some(vec![request("2026-11-20T11:00:00Z", approved)]), &[]);
+    check(request("2026-11-20T11:00:00Z", json!([])), &["-requests"]);
+    check(request("2026-11-20T11:59:00Z", json!([])), &[]);
+    check(request("2026-11-20T11:00:00Z", json!([{"type": "Approved"}])), &[]);
 }
 
 #[test]
@@ -299,7 +299,7 @@ fn a_lost_node_does_not_make_the_proxy_a_cause() {
         move |case: &mut Case| {
             case.status.cluster.as_mut().unwrap().nodes.push(Node { state, ..node("c") });
             case.objects.daemon_sets = Some(vec![proxy]);
-            case.objects.pods = Some(pods);
+            case.objects.pods = Some(pods.iter().map(SystemPod::from).collect());
         }
     };
     check(look(Kubelet::Lost, "running"), &["node-lost"]);
@@ -313,7 +313,7 @@ fn pods_that_nobody_waits_for_are_no_fault() {
     let pod = |phase: &str, metadata: Value| {
         let mut pod = json!({ "metadata": metadata, "status": { "phase": phase } });
         pod["metadata"]["creationTimestamp"] = json!("2026-01-01T00:00:00Z");
-        move |case: &mut Case| case.objects.pods = Some(vec![pod])
+        move |case: &mut Case| case.objects.pods = Some(vec![SystemPod::from(&pod)])
     };
     let owned = || json!({ "name": "p", "ownerReferences": [{ "kind": "ReplicaSet", "controller": true }] });
     check(pod("Failed", owned()), &[]);

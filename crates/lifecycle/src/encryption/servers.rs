@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 
 use cluster::api::endpoint::local_url;
 use cluster::api::ip::parse_ip;
-use cluster::artifacts::node::CONTROL_PLANE_LABEL;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use kubeadm::observed::control_plane_nodes;
+use kubeadm::observed::node_object::is_control_plane;
 use serde_json::Value;
 
 use super::EncryptionError;
@@ -66,10 +66,11 @@ pub(super) async fn survey(site: &Site<'_>) -> Result<Vec<Server>, EncryptionErr
 /// Returns the URL of each API server. Several lists are combined, because a mirror Pod is missing during a restart,
 /// and an endpoint address while the server is down.
 async fn locate(client: &Client) -> Result<BTreeMap<String, Option<String>>, ApiError> {
-    let nodes = client.list(&ObjectPath::collection("v1", "Node", "")?, None).await?;
-    let name = |node: &Value| node["metadata"]["name"].as_str().unwrap_or_default().to_owned();
-    let labelled = nodes.iter().filter(|node| node["metadata"]["labels"].get(CONTROL_PLANE_LABEL).is_some());
-    let mut urls: BTreeMap<String, Option<String>> = labelled.map(|node| (name(node), None)).collect();
+    let summary =
+        |node: Value| Some((node["metadata"]["name"].as_str()?.to_owned(), is_control_plane(&node)));
+    let nodes = client.summarize(&ObjectPath::collection("v1", "Node", "")?, None, summary).await?;
+    let labelled = nodes.iter().filter(|(_, is_control_plane)| *is_control_plane);
+    let mut urls: BTreeMap<String, Option<String>> = labelled.map(|(name, _)| (name.clone(), None)).collect();
     let mut addresses: Vec<SocketAddr> = match api_servers(client).await {
         // With `--endpoint-reconciler-type=none`, API servers publish no addresses.
         Err(e) if e.is_not_found() => Vec::new(),
@@ -77,7 +78,7 @@ async fn locate(client: &Client) -> Result<BTreeMap<String, Option<String>>, Api
     };
     for pod in control_plane_nodes::list(client).await? {
         // Pods of a node that was removed stay for a while.
-        if nodes.iter().any(|node| name(node) == pod.name) {
+        if nodes.iter().any(|(name, _)| *name == pod.name) {
             addresses.retain(|address| Some(address.ip()) != parse_ip(&pod.server.advertise_address));
             urls.insert(pod.name, Some(local_url(&pod.server)));
         }
@@ -122,6 +123,7 @@ fn label<'a>(labels: &'a str, name: &str) -> Option<&'a str> {
 
 #[cfg(test)]
 mod tests {
+    use cluster::artifacts::node::CONTROL_PLANE_LABEL;
     use kubeadm::testbed::api::Api;
     use serde_json::json;
 

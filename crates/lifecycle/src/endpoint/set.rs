@@ -122,9 +122,8 @@ fn edited(text: &str, address: &str, former: Option<&str>) -> Option<String> {
 }
 
 async fn node_names(client: &Client) -> Result<Vec<String>, ApiError> {
-    let nodes = client.list(&ObjectPath::collection("v1", "Node", "")?, None).await?;
-    let name = |node: &Value| node.pointer("/metadata/name").and_then(Value::as_str).map(str::to_owned);
-    Ok(nodes.iter().filter_map(name).collect())
+    let name = |node: Value| node["metadata"]["name"].as_str().map(str::to_owned);
+    client.summarize(&ObjectPath::collection("v1", "Node", "")?, None, name).await
 }
 
 /// Points the kubelet of a worker node to the endpoint. With an explicit address, the current one does not

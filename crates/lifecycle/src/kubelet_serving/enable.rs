@@ -189,8 +189,9 @@ fn script() -> String {
 async fn survey(client: &Client) -> Result<Vec<NodeServing>, ServingError> {
     let path = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from)?;
     let mut found = Vec::new();
-    for node in client.list(&path, None).await? {
-        let node = node["metadata"]["name"].as_str().unwrap_or_default().to_owned();
+    for node in
+        client.summarize(&path, None, |node| node["metadata"]["name"].as_str().map(str::to_owned)).await?
+    {
         let serving = serving(client, &node).await;
         found.push(NodeServing { node, serving });
     }

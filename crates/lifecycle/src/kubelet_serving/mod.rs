@@ -199,17 +199,19 @@ async fn read(
     client: &Client,
 ) -> Result<(Vec<(ServingRequest, Value)>, Nodes), ServingError> {
     let path = |version, kind| ObjectPath::collection(version, kind, "").map_err(ApiError::from);
-    let requests = client.list(&path("certificates.k8s.io/v1", "CertificateSigningRequest")?, None).await?;
+    let of_kubelets = |request: Value| (request["spec"]["signerName"] == SIGNER).then_some(request);
+    let requests = client
+        .summarize(&path("certificates.k8s.io/v1", "CertificateSigningRequest")?, None, of_kubelets)
+        .await?;
     let (mut warnings, limit) = (Vec::new(), Timeouts::default().kubernetes_api_call);
     let stored = StoredMaps::read(client, limit, &context.reporter, &mut warnings).await?.configuration()?;
     let config = load::stored(context, &stored, &mut warnings)?;
     let reserved = Reserved::of(&config.cluster, &api_servers(client).await?)?;
     // Read the Nodes before the notes, so that an address that changed after it was recorded is never taken for the first one.
-    let nodes = client.list(&path("v1", "Node")?, None).await?;
+    let nodes = client.summarize(&path("v1", "Node")?, None, |node| [nodes::claims(&node)]).await?;
     let nodes = Nodes::observe(&nodes, notes::read(client).await?, reserved);
-    let of_kubelets = requests.into_iter().filter(|object| object["spec"]["signerName"] == SIGNER);
     let mut found: Vec<(ServingRequest, Value)> =
-        of_kubelets.map(|object| (verdict::request(&object, &nodes), with_kind(object))).collect();
+        requests.into_iter().map(|object| (verdict::request(&object, &nodes), with_kind(object))).collect();
     found.sort_by(|(_, a), (_, b)| created(a).cmp(created(b)));
     Ok((found, nodes))
 }

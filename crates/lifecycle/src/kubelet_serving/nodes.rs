@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use cluster::api::ip::parse_ip;
-use cluster::artifacts::node::UNINITIALIZED_TAINT;
+use cluster::artifacts::node::{CONTROL_PLANE_LABEL, UNINITIALIZED_TAINT};
 use kubeadm::observed::node_object::is_control_plane;
-use serde_json::Value;
+use serde_json::{Map, Value, json};
 
 use super::notes::{Note, Notes};
 use super::reserved::{Reserved, canonical};
@@ -45,6 +45,18 @@ struct Known {
     uid: String,
     is_control_plane: bool,
     addresses: Option<Vec<String>>,
+}
+
+/// The part of a Node object that [`Nodes::observe`] reads.
+pub(super) fn claims(node: &Value) -> Value {
+    let metadata = &node["metadata"];
+    let role: Map<_, _> =
+        is_control_plane(node).then(|| (CONTROL_PLANE_LABEL.to_owned(), json!(""))).into_iter().collect();
+    json!({
+        "metadata": { "name": metadata["name"], "uid": metadata["uid"], "labels": role },
+        "spec": { "taints": node["spec"]["taints"] },
+        "status": { "addresses": node["status"]["addresses"] },
+    })
 }
 
 impl Nodes {

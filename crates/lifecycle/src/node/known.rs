@@ -69,7 +69,7 @@ pub async fn known_nodes(context: Context<'_>) -> Result<Vec<KnownNode>, NodeErr
     let failed = |source| NodeError::Api { context: "cannot list the nodes of the cluster".into(), source };
     let client = administrator(context, None).await?;
     let nodes = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from).map_err(failed)?;
-    Ok(client.list(&nodes, None).await.map_err(failed)?.iter().map(KnownNode::from).collect())
+    client.summarize(&nodes, None, |node| [KnownNode::from(&node)]).await.map_err(failed)
 }
 
 #[cfg(test)]

@@ -1,10 +1,13 @@
 //! Nodes and control-plane components, as the API server sees them.
 
+use cluster::artifacts::node::UNINITIALIZED_TAINT;
+use cluster::artifacts::node_labels::ZONE;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
+use cluster::ports::KUBELET_PORT;
 use jiff::Timestamp;
 use kubeadm::network::Kubelet;
-use kubeadm::observed::node_object::{condition, is_control_plane, is_of_control_plane};
+use kubeadm::observed::node_object::{condition, internal_addresses, is_control_plane, is_of_control_plane};
 use serde_json::Value;
 
 /// Node conditions that should be false, each with its message.
@@ -15,6 +18,7 @@ const PRESSURES: [(&str, &str); 4] = [
     ("NetworkUnavailable", "its network is not set up"),
 ];
 
+/// The summary of a Node object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
     pub name: String,
@@ -29,6 +33,12 @@ pub struct Node {
     pub is_cordoned: bool,
     /// The messages of the pressure conditions that are true.
     pub pressures: Vec<&'static str>,
+    pub zone: Option<String>,
+    /// The `InternalIP` addresses.
+    pub addresses: Vec<String>,
+    pub kubelet_port: u16,
+    /// The node waits for a cloud controller manager.
+    pub is_uninitialized: bool,
 }
 
 /// A control-plane component.
@@ -42,36 +52,40 @@ pub struct Component {
     pub restarts: u64,
 }
 
-pub(super) async fn observe(client: &Client) -> Result<(Vec<Node>, Vec<Component>), ApiError> {
-    let nodes = ObjectPath::collection("v1", "Node", "")?;
+pub(super) async fn components(client: &Client, nodes: &[Node]) -> Result<Vec<Component>, ApiError> {
+    let control_planes = || nodes.iter().filter(|node| node.is_control_plane).map(|node| node.name.as_str());
+    let summary = |pod: Value| is_of_control_plane(&pod, control_planes()).then(|| component(&pod));
     let pods = ObjectPath::collection("v1", "Pod", KUBE_SYSTEM)?;
-    let (nodes, pods) =
-        tokio::join!(client.list(&nodes, None), client.list(&pods, Some("labelSelector=tier=control-plane")));
-    let nodes = nodes?;
-    let pods = pods?.into_iter().filter(|pod| is_of_control_plane(pod, &nodes));
-    let components = pods.map(|pod| component(&pod)).collect();
-    Ok((nodes.iter().map(node).collect(), components))
+    client.summarize(&pods, Some("labelSelector=tier=control-plane"), summary).await
 }
 
 fn changed(condition: &Value) -> Option<Timestamp> {
     condition["lastTransitionTime"].as_str()?.parse().ok()
 }
 
-fn node(object: &Value) -> Node {
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let ready = condition(object, "Ready");
-    let is_short =
-        |(kind, _): &&(&str, &str)| condition(object, kind).is_some_and(|it| it["status"] == "True");
-    let info = &object["status"]["nodeInfo"];
-    Node {
-        name: text(&object["metadata"]["name"]),
-        is_control_plane: is_control_plane(object),
-        state: Kubelet::of(object),
-        since: ready.and_then(changed),
-        version: text(&info["kubeletVersion"]),
-        runtime: text(&info["containerRuntimeVersion"]),
-        is_cordoned: object["spec"]["unschedulable"] == true,
-        pressures: PRESSURES.iter().filter(is_short).map(|(_, sentence)| *sentence).collect(),
+impl From<&Value> for Node {
+    fn from(object: &Value) -> Self {
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let ready = condition(object, "Ready");
+        let is_short =
+            |(kind, _): &&(&str, &str)| condition(object, kind).is_some_and(|it| it["status"] == "True");
+        let info = &object["status"]["nodeInfo"];
+        let port = object["status"]["daemonEndpoints"]["kubeletEndpoint"]["Port"].as_u64();
+        let mut taints = object["spec"]["taints"].as_array().into_iter().flatten();
+        Self {
+            name: text(&object["metadata"]["name"]),
+            is_control_plane: is_control_plane(object),
+            state: Kubelet::of(object),
+            since: ready.and_then(changed),
+            version: text(&info["kubeletVersion"]),
+            runtime: text(&info["containerRuntimeVersion"]),
+            is_cordoned: object["spec"]["unschedulable"] == true,
+            pressures: PRESSURES.iter().filter(is_short).map(|(_, sentence)| *sentence).collect(),
+            zone: object["metadata"]["labels"][ZONE].as_str().map(str::to_owned),
+            addresses: internal_addresses(object),
+            kubelet_port: port.and_then(|port| u16::try_from(port).ok()).unwrap_or(KUBELET_PORT),
+            is_uninitialized: taints.any(|taint| taint["key"] == UNINITIALIZED_TAINT),
+        }
     }
 }
 
@@ -106,20 +120,15 @@ mod tests {
     fn components_are_on_control_plane_nodes_alone() {
         let pod = |node: &str| json!({ "metadata": { "labels": { "component": "etcd" } }, "spec": { "nodeName": node } });
         let api = Api::start(move |request| match request {
-            "GET /api/v1/nodes" => {
-                let labels = json!({ CONTROL_PLANE_LABEL: "" });
-                let first = json!({ "metadata": { "name": "cp1", "labels": labels } });
-                (200, json!({ "items": [first, { "metadata": { "name": "w1" } }] }))
-            }
             "GET pods?labelSelector=tier=control-plane" => (200, json!({ "items": [pod("cp1"), pod("w1")] })),
             _ => status(404, "NotFound"),
         });
-        let (found, _) = Testbed::new(FakeHost::ready()).run(async |_| {
+        let first = json!({ "metadata": { "name": "cp1", "labels": { CONTROL_PLANE_LABEL: "" } } });
+        let nodes = [first, json!({ "metadata": { "name": "w1" } })].each_ref().map(Node::from);
+        let (components, _) = Testbed::new(FakeHost::ready()).run(async |_| {
             let client = Client::from_kubeconfig(&api.kubeconfig(""), &Connection::default()).await.unwrap();
-            observe(&client).await.unwrap()
+            components(&client, &nodes).await.unwrap()
         });
-        let (nodes, components) = found;
-        assert_eq!(nodes.len(), 2);
         let components: Vec<_> = components.iter().map(|it| (it.name.as_str(), it.node.as_str())).collect();
         assert_eq!(components, [("etcd", "cp1")]);
     }
@@ -127,7 +136,7 @@ mod tests {
     #[test]
     fn a_node_is_what_its_conditions_say() {
         let check = |conditions: Value, state: Kubelet, pressures: &[&str]| {
-            let found = node(&json!({
+            let found = Node::from(&json!({
                 "metadata": { "name": "a" },
                 "spec": { "unschedulable": true },
                 "status": { "conditions": conditions, "nodeInfo": { "kubeletVersion": "v1.37.0" } },

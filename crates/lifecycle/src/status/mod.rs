@@ -14,6 +14,7 @@ use kubeadm::context::lock;
 use kubeadm::network::{self, NetworkStatus};
 use kubeadm::observed::etcd;
 use kubeadm::observed::etcd::status::ClusterStatus;
+use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::etcd::snapshot::schedule::Backups;
@@ -134,15 +135,17 @@ async fn etcd_status(
 }
 
 async fn view(client: &Client) -> Result<ClusterView, String> {
-    let (version, network, members) =
-        tokio::join!(client.get_raw("/version"), network::observe(client), members::observe(client));
+    let mut nodes = Vec::new();
+    let mut visit = |object: &Value| nodes.push(Node::from(object));
+    let (version, network) =
+        tokio::join!(client.get_raw("/version"), network::observe_with(client, &mut visit));
     let failed = |e: cluster::kube::ApiError| Diagnostic::of(&e).one_line();
-    let version = version.map_err(failed)?;
-    let (nodes, components) = members.map_err(failed)?;
+    let (version, network) = (version.map_err(failed)?, network.map_err(failed)?);
+    let components = members::components(client, &nodes).await.map_err(failed)?;
     Ok(ClusterView {
         version: version["gitVersion"].as_str().unwrap_or_default().to_owned(),
         nodes,
         components,
-        network: network.map_err(failed)?,
+        network,
     })
 }

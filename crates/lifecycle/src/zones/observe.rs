@@ -28,17 +28,23 @@ pub(super) async fn zones(context: Context<'_>, client: &Client) -> Result<Zones
     let objects = ObjectPath::collection("v1", "Node", "")?;
     let services = ObjectPath::collection("v1", "Service", "")?;
     let config = ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM)?.named("kubeadm-config");
-    let (objects, control_plane, dns, services, config, members) = tokio::join!(
-        client.list(&objects, None),
+    let near = |service: Value| {
+        let text = |name: &str| service["metadata"][name].as_str().unwrap_or_default();
+        service["spec"]["trafficDistribution"]
+            .is_string()
+            .then(|| format!("{}/{}", text("namespace"), text("name")))
+    };
+    let (nodes, control_plane, dns, near, config, members) = tokio::join!(
+        client.summarize(&objects, None, |object| [node(&object)]),
         client.list(&pods, Some("labelSelector=tier=control-plane")),
         client.list(&pods, Some("labelSelector=k8s-app=kube-dns")),
-        client.list(&services, None),
+        client.summarize(&services, None, near),
         client.find(&config),
         timeout(ETCD_STATUS_TIMEOUT, status(context)),
     );
-    let (mut control_plane, config, objects) = (control_plane?, config?, objects?);
-    control_plane.retain(|pod| is_of_control_plane(pod, &objects));
-    let nodes: Vec<Node> = objects.iter().map(node).collect();
+    let (mut control_plane, config, nodes) = (control_plane?, config?, nodes?);
+    let control_planes = || nodes.iter().filter(|node| node.is_control_plane).map(|node| node.name.as_str());
+    control_plane.retain(|pod| is_of_control_plane(pod, control_planes()));
     let component = |name: &str| {
         let is_it = |pod: &&Value| pod["metadata"]["labels"]["component"] == name;
         control_plane.iter().filter(is_it).map(|pod| part(pod, &nodes)).collect::<Vec<_>>()
@@ -52,15 +58,10 @@ pub(super) async fn zones(context: Context<'_>, client: &Client) -> Result<Zones
     let config = config.as_ref().and_then(|map| map["data"]["ClusterConfiguration"].as_str());
     let config = config.and_then(|text| yaml::parse(text).ok()).map(|document| document.root.to_json());
     let address = config.as_ref().and_then(|it| it["controlPlaneEndpoint"].as_str()).unwrap_or_default();
-    let is_near = |service: &&Value| service["spec"]["trafficDistribution"].is_string();
-    let title = |service: &Value| {
-        let text = |name: &str| service["metadata"][name].as_str().unwrap_or_default().to_owned();
-        format!("{}/{}", text("namespace"), text("name"))
-    };
     Ok(Zones {
         endpoint: Endpoint::find(context.host, address, &nodes, &api_servers),
         dns: dns?.iter().filter(|pod| !is_mirror(pod)).map(|pod| part(pod, &nodes)).collect(),
-        near: services?.iter().filter(is_near).map(title).collect(),
+        near: near?,
         nodes,
         api_servers,
         etcd,

@@ -39,9 +39,10 @@ fn pod(node: &str, ready: &str, containers: Value) -> Value {
 fn cluster(nodes: &[Value], pods: &[Value]) -> NetworkStatus {
     let daemon_set = daemon_set();
     let agent = Agent::of(&daemon_set);
+    let pods = pods.iter().filter_map(|pod| of_pod(pod, agent?)).collect();
     NetworkStatus {
         plugin: agent.map(plugin),
-        nodes: nodes.iter().map(|node| of_node(node, agent, pods)).collect(),
+        nodes: with_pods(nodes.iter().map(|node| of_node(node, agent)).collect(), pods),
         dns: Some(Dns { is_available: true, ready: 2, wanted: 2, warning: None }),
     }
 }

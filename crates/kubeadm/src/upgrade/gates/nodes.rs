@@ -5,12 +5,28 @@ use cluster::kube::ObjectPath;
 use serde_json::Value;
 
 use super::{GateResult, Scene, UpgradeCheck, error, warning};
-use crate::context::finding::Finding;
+use crate::context::finding::{Finding, Severity};
 use crate::observed::node_object::{is_control_plane, is_ready};
 
+/// At most this many nodes get a finding of their own, for each severity.
+const NAMED: usize = 10;
+
 pub(super) async fn check(scene: &Scene<'_>) -> GateResult {
-    let nodes = scene.client.list(&ObjectPath::collection("v1", "Node", "")?, None).await?;
-    Ok(nodes.iter().flat_map(|node| check_node(node, &scene.to)).collect())
+    let nodes = ObjectPath::collection("v1", "Node", "")?;
+    Ok(shortened(scene.client.summarize(&nodes, None, |node| check_node(&node, &scene.to)).await?))
+}
+
+fn shortened(findings: Vec<Finding>) -> Vec<Finding> {
+    let (mut newer, mut absent): (Vec<_>, Vec<_>) =
+        findings.into_iter().partition(|it| it.severity == Severity::Error);
+    for (findings, state) in [(&mut newer, "have a newer kubelet"), (&mut absent, "are not Ready")] {
+        if findings.len() > NAMED + 1 {
+            findings[NAMED].message = format!("{} more nodes {state}", findings.len() - NAMED);
+            findings[NAMED].remedy = Some("list them: kubectl get nodes".into());
+            findings.truncate(NAMED + 1);
+        }
+    }
+    [newer, absent].concat()
 }
 
 fn check_node(node: &Value, to: &KubernetesVersion) -> Vec<Finding> {
@@ -43,7 +59,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::context::finding::Severity;
 
     #[track_caller]
     fn check(kubelet: &str, ready: &str, labels: Value, expected: &[Severity]) {
@@ -54,6 +69,16 @@ mod tests {
         let found: Vec<_> =
             check_node(&node, &"v1.37.0".parse().unwrap()).iter().map(|finding| finding.severity).collect();
         assert_eq!(found, expected);
+    }
+
+    #[test]
+    fn many_absent_workers_are_counted_and_hide_no_error() {
+        let node = |kubelet: &str| json!({ "status": { "nodeInfo": { "kubeletVersion": kubelet } } });
+        let nodes = [vec![node("v1.37.0"); 2999], vec![node("v1.38.0")]].concat();
+        let found =
+            shortened(nodes.iter().flat_map(|node| check_node(node, &"v1.37.0".parse().unwrap())).collect());
+        assert_eq!((found.len(), found[0].severity), (12, Severity::Error));
+        assert_eq!(found[11].message, "2990 more nodes are not Ready");
     }
 
     #[test]

@@ -3,12 +3,12 @@
 use cluster::api::schema::GoDuration;
 
 use super::OURS;
-use super::shared::{EVENT_OUTPUT, KUBECONFIG_SEARCHED, PRINT, YES};
+use super::shared::{ALL_NODES, EVENT_OUTPUT, KUBECONFIG_SEARCHED, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 
 pub const DOCTOR: Command =
-    Command::run("doctor", "Find out why a node or a cluster does not work", &[&[KUBECONFIG_SEARCHED, FIX, YES], PRINT])
+    Command::run("doctor", "Find out why a node or a cluster does not work", &[&[KUBECONFIG_SEARCHED, ALL_NODES, FIX, YES], PRINT])
         .long(
             r#"Looks at this machine, its container runtime, kubelet, control plane, certificates and etcd, and at the cluster, all at once. Shows
 what is wrong, with what shows it and what to do, and what else does not work because of it. Changes nothing, unless --fix is given.

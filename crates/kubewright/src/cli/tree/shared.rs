@@ -166,3 +166,6 @@ pub const DOWNLOADS: &[Flag] = &[
          ARCHITECTURE SHA256\" per line.",
     ),
 ];
+
+pub const ALL_NODES: Flag =
+    Flag::switch("all", "Name every node. Otherwise, what many nodes have in common is shown once.");

@@ -1,7 +1,7 @@
 //! `status`: an overview of a cluster.
 
 use super::OURS;
-use super::shared::{KUBECONFIG_SEARCHED, PRINT};
+use super::shared::{ALL_NODES, KUBECONFIG_SEARCHED, PRINT};
 use crate::cli::command::Command;
 use crate::cli::flag::Flag;
 
@@ -11,6 +11,7 @@ pub const STATUS: Command = Command::run(
     &[
         &[
             KUBECONFIG_SEARCHED,
+            ALL_NODES,
             Flag::switch("watch", "Look again every 5 seconds.").shorthand('w'),
             Flag::switch(
                 "metrics",

@@ -2,7 +2,6 @@
 
 use host::Code;
 use jiff::{SignedDuration, Timestamp};
-use kubeadm::network::{has_failed, trouble};
 use kubeadm::observed::node_object::condition;
 use serde_json::Value;
 
@@ -11,6 +10,7 @@ use crate::doctor::fault::{Fault, Weight};
 use crate::doctor::look::Look;
 use crate::doctor::objects::Webhook;
 use crate::doctor::part::Part;
+use crate::doctor::system_pod::SystemPod;
 
 pub(super) const RULES: &[Rule] = &[endpoint, webhooks, api_services, join_rights, requests, pods];
 
@@ -21,8 +21,8 @@ impl Fault {
     /// Downgrades the fault to a note while the Pods with this `k8s-app` label are new and have not failed.
     pub(super) fn unless_beginning(self, look: &Look<'_>, app: &str) -> Self {
         let pods = look.objects.iter().flat_map(|objects| objects.pods.iter().flatten());
-        let mut pods = pods.filter(|pod| pod["metadata"]["labels"]["k8s-app"] == app);
-        if pods.all(|pod| age(pod, look.now) < PENDING_GRACE_PERIOD && !has_failed(pod)) {
+        let mut pods = pods.filter(|pod| pod.app == app);
+        if pods.all(|pod| age(pod.created, look.now) < PENDING_GRACE_PERIOD && !pod.has_failed) {
             Self { weight: Weight::Note, ..self }
         } else {
             self
@@ -117,30 +117,24 @@ fn join_rights(look: &Look<'_>) -> Vec<Fault> {
     ]
 }
 
-fn age(object: &Value, now: Timestamp) -> SignedDuration {
-    let created = object["metadata"]["creationTimestamp"].as_str().and_then(|time| time.parse().ok());
+fn age(created: Option<Timestamp>, now: Timestamp) -> SignedDuration {
     created.map_or(SignedDuration::ZERO, |created| now.duration_since(created))
 }
 
 fn requests(look: &Look<'_>) -> Vec<Fault> {
+    const NAMED: usize = 10;
     let all = look.objects.iter().flat_map(|objects| objects.requests.iter().flatten());
-    let waiting = all.filter(|request| {
-        let is_open = request["status"]["conditions"].as_array().is_none_or(Vec::is_empty);
-        let signer = request["spec"]["signerName"].as_str();
-        is_open
-            && signer == Some("kubernetes.io/kubelet-serving")
-            && age(request, look.now) > PENDING_GRACE_PERIOD
-    });
-    let mut nodes: Vec<&str> = waiting
-        .filter_map(|request| request["spec"]["username"].as_str()?.strip_prefix("system:node:"))
-        .collect();
+    let waiting = all.filter(|request| age(request.created, look.now) > PENDING_GRACE_PERIOD);
+    let mut nodes: Vec<&str> = waiting.map(|request| request.node.as_str()).collect();
     nodes.sort_unstable();
     nodes.dedup();
     if nodes.is_empty() {
         return Vec::new();
     }
+    let more = if nodes.len() > NAMED { format!(" and {} more", nodes.len() - NAMED) } else { String::new() };
+    nodes.truncate(NAMED);
     let message = format!(
-        "kubelets wait for serving certificates, so `kubectl logs` may fail there: {}",
+        "kubelets wait for serving certificates, so `kubectl logs` may fail there: {}{more}",
         nodes.join(", ")
     );
     vec![
@@ -149,36 +143,19 @@ fn requests(look: &Look<'_>) -> Vec<Fault> {
     ]
 }
 
-/// Whether a Pod is no longer expected to run: it has succeeded, is being deleted, or has failed and has a controller that
-/// replaces it.
-fn is_over(pod: &Value) -> bool {
-    let owners = pod["metadata"]["ownerReferences"].as_array();
-    let has_controller = owners.into_iter().flatten().any(|owner| owner["controller"] == true);
-    pod["metadata"]["deletionTimestamp"].is_string()
-        || pod["status"]["phase"] == "Succeeded"
-        || (pod["status"]["phase"] == "Failed" && has_controller)
-}
-
 /// Pods in `kube-system` that should run and do not. DNS, kube-proxy and the control plane have their own rules.
 fn pods(look: &Look<'_>) -> Vec<Fault> {
     const OTHERS: [&str; 2] = ["kube-dns", "kube-proxy"];
     let all = look.objects.iter().flat_map(|objects| objects.pods.iter().flatten());
     let failing = all.filter(|pod| {
-        let labels = &pod["metadata"]["labels"];
-        let is_other =
-            OTHERS.iter().any(|name| labels["k8s-app"] == *name) || labels["tier"] == "control-plane";
-        let is_ready = condition(pod, "Ready").is_some_and(|it| it["status"] == "True");
-        !is_other && !is_over(pod) && !is_ready && age(pod, look.now) > PENDING_GRACE_PERIOD
+        let is_other = OTHERS.contains(&pod.app.as_str()) || pod.is_of_control_plane;
+        !is_other && !pod.is_over && age(pod.created, look.now) > PENDING_GRACE_PERIOD
     });
-    let fault = |pod: &Value| {
-        let name = pod["metadata"]["name"].as_str().unwrap_or_default();
+    let fault = |SystemPod { name, node, trouble, .. }: &SystemPod| {
         let message = format!("Pod {name} in kube-system does not run");
-        let fault = Fault::effect(Part::Pods, Code("doctor.pod-failing"), message).seen(trouble(pod));
+        let fault = Fault::effect(Part::Pods, Code("doctor.pod-failing"), message).seen(trouble.as_ref()?);
         let fault = fault.fixed_by(format!("kubectl --namespace kube-system describe pod {name}"));
-        match pod["spec"]["nodeName"].as_str() {
-            Some(node) => fault.on(node),
-            None => fault,
-        }
+        Some(Fault { node: node.clone(), ..fault })
     };
-    failing.map(fault).collect()
+    failing.filter_map(fault).collect()
 }

@@ -1,17 +1,17 @@
 //! Rules for the Pod network: its configuration on this machine, its plugin, and kube-proxy.
 
+use std::collections::HashMap;
 use std::path::Path;
 
 use host::{Code, ShellWord};
 use kubeadm::network::{self, AgentPod, Kubelet, NetworkStatus};
-use kubeadm::observed::node_object::is_ready;
 use serde_json::Value;
 
 use super::Rule;
 use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
-use crate::status::Node;
+use crate::doctor::system_pod::SystemPod;
 
 pub(super) const RULES: &[Rule] = &[configuration, plugin, proxy];
 
@@ -112,20 +112,16 @@ fn plugin(look: &Look<'_>) -> Vec<Fault> {
 /// How many Pods with this value of `k8s-app` are not ready only because their node is not.
 fn down_with_node(look: &Look<'_>, app: &str) -> u64 {
     let nodes = look.status.cluster.as_ref().map(|view| view.nodes.as_slice()).unwrap_or_default();
-    let is_down = |pod: &&Value| match nodes.iter().find(|node| pod["spec"]["nodeName"] == *node.name) {
-        Some(Node { state: Kubelet::Lost, .. }) => true,
+    let states: HashMap<&str, &Kubelet> =
+        nodes.iter().map(|node| (node.name.as_str(), &node.state)).collect();
+    let is_down = |pod: &&SystemPod| match pod.node.as_deref().and_then(|node| states.get(node)) {
+        Some(Kubelet::Lost) => true,
         // A crashing Pod may be the reason why the node is not ready.
-        Some(Node { state: Kubelet::NotReady(_), .. }) => has_running_containers(pod),
+        Some(Kubelet::NotReady(_)) => pod.is_running,
         _ => false,
     };
     let pods = look.objects.iter().flat_map(|objects| objects.pods.iter().flatten());
-    let own = pods.filter(|pod| pod["metadata"]["labels"]["k8s-app"] == app && !is_ready(pod));
-    own.filter(is_down).count() as u64
-}
-
-fn has_running_containers(pod: &Value) -> bool {
-    let containers = pod["status"]["containerStatuses"].as_array();
-    containers.is_some_and(|all| all.iter().all(|container| container["state"]["running"].is_object()))
+    pods.filter(|pod| pod.app == app && pod.trouble.is_some()).filter(is_down).count() as u64
 }
 
 /// Some network plugins replace kube-proxy. Its ConfigMap is then absent too.

@@ -3,12 +3,9 @@
 use std::collections::BTreeMap;
 
 use cluster::api::version::KubernetesVersion;
-use cluster::artifacts::node::UNINITIALIZED_TAINT;
 use host::Code;
 use jiff::{SignedDuration, Timestamp};
 use kubeadm::network::Kubelet;
-use kubeadm::observed::node_object::internal_addresses;
-use serde_json::Value;
 
 use super::Rule;
 use crate::doctor::fault::Fault;
@@ -127,21 +124,14 @@ fn versions(look: &Look<'_>) -> Vec<Fault> {
     view.nodes.iter().filter_map(fault).collect()
 }
 
-fn objects<'a>(look: &'a Look<'_>) -> impl Iterator<Item = (&'a str, &'a Value)> {
-    let nodes = look.objects.as_ref().and_then(|objects| objects.nodes.as_deref()).unwrap_or_default();
-    nodes.iter().map(|node| (node["metadata"]["name"].as_str().unwrap_or_default(), node))
-}
-
 /// Nodes with the same address. This happens with virtual machines whose first network adapter is the same everywhere.
 fn shared_addresses(look: &Look<'_>) -> Vec<Fault> {
-    let mut holders: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-    for (name, node) in objects(look) {
-        internal_addresses(node)
-            .into_iter()
-            .for_each(|address| holders.entry(address).or_default().push(name));
+    let mut holders: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for node in nodes(look) {
+        node.addresses.iter().for_each(|address| holders.entry(address).or_default().push(&node.name));
     }
     let shared = holders.into_iter().filter(|(_, names)| names.len() > 1);
-    let fault = |(address, names): (String, Vec<&str>)| {
+    let fault = |(address, names): (&str, Vec<&str>)| {
         let message = format!("nodes {} have the same address {address}", names.join(", "));
         Fault::cause(Part::PodNetwork, Code("doctor.address-shared"), message).fixed_by(
             "on each of them, name an address that the others reach: add --node-ip=ADDRESS to KUBELET_EXTRA_ARGS in \
@@ -167,15 +157,11 @@ fn unreachable(look: &Look<'_>) -> Vec<Fault> {
 }
 
 fn uninitialized(look: &Look<'_>) -> Vec<Fault> {
-    let is_waiting = |node: &Value| {
-        let taints = node.pointer("/spec/taints").and_then(Value::as_array);
-        taints.into_iter().flatten().any(|taint| taint["key"] == UNINITIALIZED_TAINT)
-    };
-    let fault = |(name, _): (&str, &Value)| {
+    let fault = |Node { name, .. }: &Node| {
         let message = format!("node {name} waits for a cloud controller manager");
         Fault::cause(Part::Node, Code("doctor.node-uninitialized"), message).on(name).fixed_by(
             "install the cloud controller manager of your provider, or remove --cloud-provider=external from the kubelet",
         )
     };
-    objects(look).filter(|(_, node)| is_waiting(node)).map(fault).collect()
+    nodes(look).iter().filter(|node| node.is_uninitialized).map(fault).collect()
 }

@@ -149,7 +149,7 @@ pub async fn announce_settings(
         StoredMaps::read(&client, limit, &context.reporter, &mut Vec::new()).await?.configuration()?;
     let mut memory = Remembered::read(&client).await?;
     let mut concerned = Vec::new();
-    for node in client.list(&path, None).await.map_err(failed)? {
+    let visit = |node: Value| {
         let name = node["metadata"]["name"].as_str().unwrap_or_default().to_owned();
         if is_control_plane(&node) && edits.iter().any(|edit| edit.place == CLUSTER) {
             if !has_old_settings(&node) {
@@ -161,7 +161,8 @@ pub async fn announce_settings(
         if is_concerned(edits, is_control_plane(&node)) {
             concerned.push(name);
         }
-    }
+    };
+    client.scan(&path, None, visit).await.map_err(failed)?;
     // Record the additions now, so that after an interruption they are not mistaken for changes by others.
     for document in wanted {
         match memory.documents.iter_mut().find(|known| known["kind"] == document["kind"]) {
