@@ -102,7 +102,7 @@ pub fn add_virtual(
 }
 
 /// Increase this when the same disk should produce a different machine.
-const REVISION: u32 = 2;
+const REVISION: u32 = 3;
 
 /// The cache key of a saved machine: its disk, and the QEMU version that saved its memory.
 fn key(image: &DiskImage) -> String {
