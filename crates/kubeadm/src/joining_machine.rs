@@ -4,8 +4,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use cluster::artifacts::kubeconfig::Kubeconfig;
-use cluster::kube::{ApiError, Client, Connection, ObjectPath};
+use cluster::kube::{ApiError, Client, ObjectPath};
 use downloads::{Mirrors, Patience, Source, processors};
 use host::facts::architecture;
 use host::{Diagnostic, Observe};
@@ -30,14 +29,11 @@ const UNIQUE: [(UniqueValue, &str, &str); 2] = [
 /// may not.
 pub(crate) async fn warn(
     context: Context<'_>,
-    kubeconfig: &Kubeconfig,
+    client: &Client,
     name: &str,
     ignored: &[String],
 ) -> Result<(), PreflightError> {
-    let Ok(client) = Client::from_kubeconfig(&kubeconfig.render(), &Connection::default()).await else {
-        return Ok(());
-    };
-    match objections(context, &client, name).await {
+    match objections(context, client, name).await {
         Ok(objections) => run_checks::tell_objections(context, ignored, &objections),
         Err(e) => {
             let reason = Diagnostic::of(&e).one_line();

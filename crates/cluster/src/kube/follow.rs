@@ -1,4 +1,4 @@
-//! Watches a single object for changes.
+//! Watches objects for changes.
 
 use http::{HeaderValue, Method, StatusCode, header};
 use http_body_util::{BodyExt, Limited};
@@ -9,7 +9,7 @@ use super::{ApiError, Client, ObjectPath};
 /// The size limit of a watch event. It exceeds any object.
 const EVENT_SIZE: usize = 8 << 20;
 
-/// A watch on one object, starting with its current state.
+/// A watch on objects, starting with their current state.
 pub struct Changes {
     body: kube::client::Body,
     /// Received bytes that have not been parsed yet.
@@ -20,8 +20,23 @@ pub struct Changes {
 impl Client {
     /// Starts watching an object, which need not exist yet.
     pub async fn follow(&self, path: &ObjectPath) -> Result<Changes, ApiError> {
-        let name = path.name().unwrap_or_default();
-        let query = format!("{}?watch=true&fieldSelector=metadata.name%3D{name}", path.collection_path());
+        self.follow_field(path, "metadata.name", path.name().unwrap_or_default()).await
+    }
+
+    /// Starts watching the objects of a collection in which a field has this value.
+    ///
+    /// The server is asked to end the watch before its silence would count as a failure, so the connection can be used again.
+    pub async fn follow_field(
+        &self,
+        path: &ObjectPath,
+        field: &str,
+        value: &str,
+    ) -> Result<Changes, ApiError> {
+        let seconds = (self.request_timeout.as_secs() * 4 / 5).max(1);
+        let query = format!(
+            "{}?watch=true&fieldSelector={field}%3D{value}&timeoutSeconds={seconds}",
+            path.collection_path()
+        );
         let mut request = self.build(Method::GET, &query, None, None)?;
         // Since 1.37 the server may compress each event separately, which our decoder cannot handle.
         request.headers_mut().insert(header::ACCEPT_ENCODING, HeaderValue::from_static("identity"));
@@ -37,7 +52,7 @@ impl Client {
 }
 
 impl Changes {
-    /// The current state of the object on the first call, then its state after each change. `None` when the
+    /// The current state of each object first, then its state after each change. `None` when the
     /// server closes the watch, which it does periodically.
     pub async fn next(&mut self) -> Result<Option<Value>, ApiError> {
         loop {
@@ -113,7 +128,12 @@ mod tests {
             Ok(learned)
         });
         let head = serving.join().unwrap();
-        assert!(head.starts_with("GET /api/v1/nodes?watch=true&fieldSelector=metadata.name%3Dx "), "{head}");
+        assert!(
+            head.starts_with(
+                "GET /api/v1/nodes?watch=true&fieldSelector=metadata.name%3Dx&timeoutSeconds=8 "
+            ),
+            "{head}"
+        );
         learned
     }
 

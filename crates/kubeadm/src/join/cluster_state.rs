@@ -4,7 +4,7 @@
 
 use cluster::api::internal::{InitConfiguration, JoinConfiguration};
 use cluster::artifacts::kubeconfig::Kubeconfig;
-use cluster::kube::{ApiError, Client, ConnectError, Connection, ObjectPath};
+use cluster::kube::{ApiError, Client, ConnectError, Connection, Deadline, ObjectPath, Poll};
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain};
 use thiserror::Error;
@@ -79,12 +79,13 @@ impl Explain for ClusterStateError {
     }
 }
 
-/// Reads the cluster's configuration, with this node's part filled in.
+/// Reads the cluster's configuration, with this node's part filled in. Also returns the client, because each further connection
+/// would cost the API server a TLS handshake.
 pub async fn fetch(
     context: Context<'_>,
     bootstrap: &Kubeconfig,
     join: &JoinConfiguration,
-) -> Result<InitConfiguration, ClusterStateError> {
+) -> Result<(InitConfiguration, Client), ClusterStateError> {
     context.tell(Notice::ReadingConfiguration { phase: "preflight" }.into());
     context.tell(Notice::ReadingConfigurationHint { phase: "preflight" }.into());
     let client = Client::from_kubeconfig(&bootstrap.render(), &Connection::default()).await?;
@@ -106,14 +107,21 @@ pub async fn fetch(
         config.local_api_endpoint = node.local_api_endpoint.clone();
     }
     config.patches_directory.clone_from(&join.patches_directory);
-    Ok(config)
+    Ok((config, client))
 }
 
 /// Fails if a Ready node has the name: two kubelets with one name would fight over its Pods.
-pub async fn check_name(bootstrap: &Kubeconfig, name: &str) -> Result<(), ClusterStateError> {
-    let client = Client::from_kubeconfig(&bootstrap.render(), &Connection::default()).await?;
+pub async fn check_name(
+    client: &Client,
+    name: &str,
+    deadline: Deadline<'_>,
+) -> Result<(), ClusterStateError> {
     let failed = |source| ClusterStateError::Node { name: name.to_owned(), source };
     let path = ObjectPath::collection("v1", "Node", "").map_err(|e| failed(e.into()))?.named(name);
-    let Some(node) = client.find(&path).await.map_err(failed)? else { return Ok(()) };
+    // A server that is busy with many joins may not respond at first.
+    let settles = |e: &ApiError| e.is_final() || e.is_unauthorized();
+    let found =
+        client.persist(deadline, Poll::shared(), settles, async |client| client.find(&path).await).await;
+    let Some(node) = found.map_err(failed)? else { return Ok(()) };
     if is_ready(&node) { Err(ClusterStateError::NameTaken { name: name.to_owned() }) } else { Ok(()) }
 }

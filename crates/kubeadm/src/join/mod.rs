@@ -24,6 +24,7 @@ use cluster::api::v1beta4::types::FileDiscovery;
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::kubelet::TaintedBy;
 use cluster::artifacts::layout::{ADMIN_KUBECONFIG, KUBELET_DIR, KUBELET_KUBECONFIG};
+use cluster::kube::{Client, Deadline};
 use pki::{Certificate, KeyAlgorithm};
 
 pub use error::JoinError;
@@ -182,6 +183,8 @@ struct Discovered<'a> {
     /// The context of the run, acting as the kubeadm release of the cluster unless the user chose another one.
     context: Context<'a>,
     bootstrap: Kubeconfig,
+    /// A client with the credentials of `bootstrap`.
+    client: Client,
     cluster: InitConfiguration,
     host_name: String,
     node_name: String,
@@ -219,7 +222,7 @@ impl<'a> Join<'a> {
         let bootstrap = discovery::discover(context, config)
             .await
             .map_err(|source| JoinError::Discovery { phase, source })?;
-        let mut cluster = cluster_state::fetch(context, &bootstrap, config)
+        let (mut cluster, client) = cluster_state::fetch(context, &bootstrap, config)
             .await
             .map_err(|source| JoinError::ClusterState { phase, source })?;
         let host_name = context.host.facts()?.host_name;
@@ -229,25 +232,34 @@ impl<'a> Join<'a> {
             cluster.node_registration.name.clone_from(&node_name);
         }
         let release = cluster.cluster.release;
-        Ok(Discovered { context: Context { release, ..context }, bootstrap, cluster, host_name, node_name })
+        Ok(Discovered {
+            context: Context { release, ..context },
+            bootstrap,
+            client,
+            cluster,
+            host_name,
+            node_name,
+        })
     }
 
     /// Checks that the node's name is free, and compares the machine with the other nodes.
     async fn check_new_node(&self, discovered: &Discovered<'_>) -> Result<(), JoinError> {
-        let Discovered { context, bootstrap, node_name, .. } = discovered;
+        let Discovered { context, client, node_name, .. } = discovered;
         if self.selection.includes("kubelet-start") {
             if self.config.dry_run {
                 for notice in rehearsal::found_no_node(node_name, context.release) {
                     context.tell(notice.into());
                 }
             }
-            cluster_state::check_name(bootstrap, node_name)
+            let deadline =
+                Deadline::after(self.config.timeouts.kubernetes_api_call).told_to(&context.reporter);
+            cluster_state::check_name(client, node_name, deadline)
                 .await
                 .map_err(|source| JoinError::ClusterState { phase: "kubelet-start", source })?;
         }
         if self.selection.includes("preflight") && context.does(Difference::ComparesWithOtherNodes) {
             let ignored = &self.config.node_registration.ignore_preflight_errors;
-            joining_machine::warn(*context, bootstrap, node_name, ignored).await?;
+            joining_machine::warn(*context, client, node_name, ignored).await?;
         }
         Ok(())
     }

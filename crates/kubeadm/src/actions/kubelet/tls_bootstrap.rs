@@ -25,8 +25,12 @@ use crate::actions::certificates::pki_files;
 use crate::actions::certificates::signing_request::{self, SigningRequest};
 use crate::actions::error::ChangeError;
 
-const SIGNER: &str = "kubernetes.io/kube-apiserver-client-kubelet";
-const USAGES: [&str; 2] = ["digital signature", "client auth"];
+/// The signer of kubelets' client certificates.
+pub const SIGNER: &str = "kubernetes.io/kube-apiserver-client-kubelet";
+pub const USAGES: [&str; 2] = ["digital signature", "client auth"];
+/// How long the API server may be silent. When a thousand nodes join at once, a CSR waits for minutes, and a short timeout would
+/// make each of them start its watch again and again.
+pub const SILENCE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Where the kubelet keeps a key whose certificate it is still waiting for.
 const PENDING_KEY: &str = "kubelet-client.key.tmp";
 
@@ -67,7 +71,8 @@ pub(crate) async fn perform(
     reporter: &dyn Reporter,
 ) -> Result<(), ChangeError> {
     let context = "failed while waiting for TLS bootstrap";
-    let client = Client::from_kubeconfig(&wanted.bootstrap.render(), &Connection::default())
+    let connection = Connection { request_timeout: SILENCE_TIMEOUT, ..Connection::default() };
+    let client = Client::from_kubeconfig(&wanted.bootstrap.render(), &connection)
         .await
         .map_err(|source| ChangeError::Connect { kubeconfig: wanted.kubeconfig.clone(), source })?;
     let pending = wanted.directory.join(PENDING_KEY);
@@ -86,11 +91,7 @@ pub(crate) async fn perform(
             key
         }
     };
-    let identity = Identity {
-        common_name: format!("system:node:{}", wanted.node),
-        organizations: vec!["system:nodes".into()],
-        ..Identity::default()
-    };
+    let identity = identity(&wanted.node);
     let request = CertificateRequest::new(&key, &identity).map_err(ChangeError::pki(context))?;
     let asked = SigningRequest {
         name: request_name(&key, &identity),
@@ -114,6 +115,15 @@ pub(crate) async fn perform(
     store(host, wanted, &key, &certificate)?;
     host.remove_file(&pending)?;
     Ok(())
+}
+
+/// The subject of a kubelet's client certificate.
+pub fn identity(node: &str) -> Identity {
+    Identity {
+        common_name: format!("system:node:{node}"),
+        organizations: vec!["system:nodes".into()],
+        ..Identity::default()
+    }
 }
 
 /// Waits until the kubelet has its kubeconfig. After [`perform`] that is immediate. But a bootstrap credential that another tool
