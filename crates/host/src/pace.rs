@@ -1,6 +1,7 @@
 //! Detects very slow processors, such as emulated ones.
 
 use std::hint::black_box;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
@@ -13,7 +14,8 @@ const LONGEST: Duration = Duration::from_millis(15);
 /// Whether this machine is many times slower than usual. It measures CPU time, so load does not affect the result.
 pub fn is_slow() -> bool {
     // In an unoptimized build the benchmark is slow on any processor.
-    !cfg!(debug_assertions) && time_of_steps() > LONGEST
+    static IS_SLOW: LazyLock<bool> = LazyLock::new(|| !cfg!(debug_assertions) && time_of_steps() > LONGEST);
+    *IS_SLOW
 }
 
 fn time_of_steps() -> Duration {

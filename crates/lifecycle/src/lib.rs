@@ -15,5 +15,6 @@ pub mod node;
 pub mod renewal;
 pub mod rotation;
 pub mod selfhosting;
+pub mod simulated_nodes;
 pub mod status;
 pub mod zones;

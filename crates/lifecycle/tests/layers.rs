@@ -54,6 +54,7 @@ const LIFECYCLE: &[&str] = &[
     "renewal",
     "zones",
     "doctor",
+    "simulated_nodes",
     "lib",
 ];
 const CRATES: [(&str, &[&str]); 2] = [("kubeadm", KUBEADM), ("lifecycle", LIFECYCLE)];

@@ -148,7 +148,17 @@ impl Client {
 
     /// Deletes an object; reports whether it existed.
     pub async fn delete(&self, path: &ObjectPath) -> Result<bool, ApiError> {
-        match self.request(Method::DELETE, &path.path(), None, None).await {
+        self.delete_with(path, None).await
+    }
+
+    /// Like [`Client::delete`], but a Pod gets no time to stop.
+    pub async fn delete_at_once(&self, path: &ObjectPath) -> Result<bool, ApiError> {
+        let options = json!({ "apiVersion": "v1", "kind": "DeleteOptions", "gracePeriodSeconds": 0 });
+        self.delete_with(path, Some(&options)).await
+    }
+
+    async fn delete_with(&self, path: &ObjectPath, options: Option<&Value>) -> Result<bool, ApiError> {
+        match self.request(Method::DELETE, &path.path(), None, options).await {
             Ok(_) => Ok(true),
             Err(e) if e.is_not_found() => Ok(false),
             Err(e) => Err(e),

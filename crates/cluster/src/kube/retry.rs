@@ -72,6 +72,11 @@ impl Poll {
         Self { next: Duration::from_millis(250), longest: Duration::from_secs(2) }
     }
 
+    /// A fixed interval.
+    pub fn every(interval: Duration) -> Self {
+        Self { next: interval, longest: interval }
+    }
+
     /// Retries until an attempt succeeds. Returns the last error when the deadline passes.
     pub async fn retry<T, E>(
         self,

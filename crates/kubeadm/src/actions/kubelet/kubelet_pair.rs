@@ -8,7 +8,8 @@ use host::files::FileSpec;
 use host::{Host, HostError};
 use pki::{Certificate, PrivateKey};
 
-const CURRENT: &str = "kubelet-client-current.pem";
+/// The link to the pair that is in use.
+pub const CURRENT: &str = "kubelet-client-current.pem";
 
 /// Writes certificate and key into one dated file, links to it, and returns the link. `chain` is the issued PEM, with the
 /// certificate first.

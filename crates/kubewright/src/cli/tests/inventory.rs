@@ -92,6 +92,7 @@ fn of_our_own_voice_contains_that_of_each_reference() {
                 "kubewright dev kubeconfig",
                 "kubewright dev load",
                 "kubewright dev down",
+                "kubewright dev nodes",
                 "kubewright doctor",
                 "kubewright doctor undo",
                 "kubewright doctor report",

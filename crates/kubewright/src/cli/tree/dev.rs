@@ -1,14 +1,16 @@
 //! `dev`: clusters on this machine.
 
+use cluster::api::schema::GoDuration;
+
 use super::OURS;
-use super::shared::{DOWNLOADS, EVENT_OUTPUT};
+use super::shared::{DOWNLOADS, EVENT_OUTPUT, KUBECONFIG_SEARCHED, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 
 pub const DEV: Command = Command::group(
     "dev",
     "Create and use development clusters on this machine",
-    &[UP, LS, EXEC, CP, LOGS, KUBECONFIG, LOAD, DOWN, PROVIDER],
+    &[UP, LS, EXEC, CP, LOGS, KUBECONFIG, LOAD, DOWN, NODES, PROVIDER],
 )
 .long(
     r#"Creates clusters for development and tests. Every node is a separate machine with its own systemd, container runtime, kubelet and
@@ -142,6 +144,42 @@ const DOWN: Command = Command::run(
 )
 .takes(Positionals::Any)
 .aliases(&["rm"]);
+
+const NODES: Command = Command::run(
+    "nodes count",
+    "Let simulated nodes join a cluster, to try its control plane",
+    &[
+        &[
+            KUBECONFIG_SEARCHED,
+            Flag::duration("hold", GoDuration::from_secs(0), "How long the nodes stay after the last one has joined. Ctrl-C ends it early."),
+            Flag::duration("heartbeat", GoDuration::from_secs(10), "How often each node renews its Lease; the default is the kubelet's."),
+            Flag::choice(
+                "sequence",
+                &["kubewright", "kubeadm"],
+                "Whose requests the nodes send: those of this program's join, or those of kubeadm and the kubelet, with their waiting times.",
+            ),
+            YES,
+        ],
+        EVENT_OUTPUT,
+    ],
+)
+.takes(Positionals::AtMost(1))
+.long(
+    r#"Lets nodes that do not exist join a real cluster at once, reports how long that took, and removes them again. Use it to try a
+control plane before you buy machines, on a cluster that may be overloaded. It needs an administrator's kubeconfig, and no root.
+
+Each node runs the code of "join" in memory, gets a real certificate, registers its Node, renews its Lease and watches its Pods. A real
+node has about ten more watches, so it costs API servers more memory. Simulated nodes claim no address. A taint keeps ordinary Pods
+away; Pods of DaemonSets that tolerate it are reported as running.
+
+A count of 0 only removes the nodes that a killed run has left. Every run does that first."#,
+)
+.example(
+    r#"  {program} dev nodes 1000 --kubeconfig staging.conf
+
+  # Keep them for ten minutes, to look at the control plane
+  {program} dev nodes 1000 --hold 10m"#,
+);
 
 const PROVIDER: Command = Command::run(
     "provider list|create|delete",

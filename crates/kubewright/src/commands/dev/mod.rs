@@ -6,6 +6,7 @@ mod error;
 mod kubeconfig;
 mod machine_tree;
 mod machines;
+mod nodes;
 mod provider;
 mod up;
 
@@ -23,6 +24,7 @@ const DEFAULT_CLUSTER: &str = "dev";
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let done = match command.invocation.command.as_slice() {
         ["dev", "up"] => return up::run(command),
+        ["dev", "nodes"] => return nodes::run(command),
         ["dev", "ls"] => machines::list(),
         ["dev", "exec"] => machines::execute(command),
         ["dev", "logs"] => machines::show_logs(command),
