@@ -58,6 +58,12 @@ pub const CAMPAIGNS: &[Command] = &[
         .results("Certificates")
         .takes("[rotation | aborts | kills]...")
         .example("kills --control-planes 1"),
+    Command::campaign("storm", storm::FLAGS, storm::run)
+        .about("1000 simulated nodes join at once, beside kubeadm's sequence; `join`, `status` and others with up to 3000 nodes")
+        .time("50 min")
+        .results("Large clusters")
+        .takes("[defaults | tuned | sizes]...")
+        .example("tuned --nodes 300 --rounds 1"),
     Command::campaign("external-etcd", external_etcd::FLAGS, external_etcd::run)
         .about("etcd on three separate machines, and a control plane that uses it")
         .time("10 min")

@@ -41,6 +41,7 @@ mod release;
 mod rotate_ca;
 mod runtimes;
 mod selfhosting;
+mod storm;
 pub mod table;
 mod test;
 mod thin_hosts;

@@ -7,7 +7,6 @@ mod circumstances;
 mod document;
 mod error;
 mod local;
-mod memory;
 mod nodes;
 pub mod pairs;
 mod phases;

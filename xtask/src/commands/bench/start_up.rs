@@ -9,8 +9,9 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::time::Instant;
 
 use super::pairs::{Arm, Pair, Sample, measure};
-use super::{BenchError, Programs, memory};
+use super::{BenchError, Programs};
 use crate::error::Error;
+use crate::memory;
 
 /// The number of starts in one sample. A single start is so short that scheduling noise dominates it.
 const STARTS: u32 = 10;

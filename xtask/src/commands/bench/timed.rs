@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 use dev::machine::Machine;
 
 use super::BenchError;
-use super::memory;
 use super::pairs::{Arm, Sample};
 use super::phases;
 use crate::error::Error;
+use crate::memory;
 
 /// The shell in the machine measures wall time and processor time, so entering the machine is not counted.
 const SCRIPT: &str =
