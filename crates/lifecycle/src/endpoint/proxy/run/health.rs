@@ -11,7 +11,11 @@ use tokio::time::{sleep, timeout};
 use super::relay::{Backend, State, Target};
 
 /// API servers allow this request anonymously, unless they are configured not to.
-const QUESTION: &[u8] = b"GET /readyz HTTP/1.1\r\nHost: kubernetes\r\nUser-Agent: kubewright\r\n\r\n";
+///
+/// The exclusions keep a server ready that has lost only a separate etcd for events. A server without such an etcd
+/// ignores them, and logs that only from verbosity 6 on.
+const QUESTION: &[u8] = b"GET /readyz?exclude=etcd-override-0&exclude=etcd-override-readiness-0 HTTP/1.1\r\n\
+                          Host: kubernetes\r\nUser-Agent: kubewright\r\n\r\n";
 /// Longer responses are not read to their end.
 const MAX_RESPONSE_SIZE: usize = 16 * 1024;
 
@@ -116,15 +120,19 @@ fn parse(answer: &[u8]) -> Option<(bool, bool)> {
     let end = answer.windows(4).position(|window| window == b"\r\n\r\n");
     let Some(end) = end else { return (answer.len() > MAX_RESPONSE_SIZE).then_some((false, false)) };
     let head = String::from_utf8_lossy(&answer[..end]);
-    let mut lines = head.lines();
-    let status = lines.next().and_then(|line| line.split(' ').nth(1));
+    let status = head.lines().next().and_then(|line| line.split(' ').nth(1));
     let is_ready = matches!(status, Some("200" | "401"));
-    let length = lines.find_map(|line| {
-        let (name, value) = line.split_once(':')?;
-        name.eq_ignore_ascii_case("content-length").then(|| value.trim().parse::<usize>().ok())?
-    });
+    let header = |wanted: &str| {
+        let mut headers = head.lines().filter_map(|line| line.split_once(':'));
+        headers.find(|(name, _)| name.eq_ignore_ascii_case(wanted)).map(|(_, value)| value.trim())
+    };
+    let length = header("content-length").and_then(|value| value.parse::<usize>().ok());
     match length.filter(|length| *length <= MAX_RESPONSE_SIZE) {
         Some(length) => (answer.len() - end - 4 >= length).then_some((is_ready, true)),
+        // A server that is not ready lists all its checks, and sends more than 2 KiB in chunks.
+        None if header("transfer-encoding") == Some("chunked") && answer.len() <= MAX_RESPONSE_SIZE => {
+            answer.ends_with(b"\r\n0\r\n\r\n").then_some((is_ready, true))
+        }
         None => Some((is_ready, false)),
     }
 }

@@ -145,8 +145,19 @@ fn an_answer_is_read_to_its_end() {
     check("HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n", Some((false, true)));
     check("HTTP/1.1 401 Unauthorized\r\nContent-Length: 0\r\n\r\n", Some((true, true)));
     check("HTTP/1.1 500 Internal Server Error\r\nContent-Length: 0\r\n\r\n", Some((false, true)));
-    check("HTTP/1.1 500 Internal Server Error\r\nTransfer-Encoding: chunked\r\n\r\n", Some((false, false)));
+    let chunked = "HTTP/1.1 500 Internal Server Error\r\nTransfer-Encoding: chunked\r\n\r\n";
+    check(chunked, None);
+    check(&format!("{chunked}2\r\nno\r\n"), None);
+    check(&format!("{chunked}2\r\nno\r\n0\r\n\r\n"), Some((false, true)));
+    check(&format!("{chunked}{}", "x".repeat(MAX_RESPONSE_SIZE)), Some((false, false)));
     check("HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n", Some((true, false)));
     check("\r\n\r\n", Some((false, false)));
     check(&"x".repeat(MAX_RESPONSE_SIZE + 1), Some((false, false)));
+}
+
+#[test]
+fn the_etcd_for_events_is_left_out_of_the_check() {
+    let lines: Vec<&str> = std::str::from_utf8(QUESTION).unwrap().split("\r\n").collect();
+    let request = "GET /readyz?exclude=etcd-override-0&exclude=etcd-override-readiness-0 HTTP/1.1";
+    assert_eq!(lines, [request, "Host: kubernetes", "User-Agent: kubewright", "", ""]);
 }
