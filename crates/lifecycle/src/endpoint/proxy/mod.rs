@@ -8,6 +8,7 @@
 
 mod former;
 mod handover;
+mod jitter;
 mod known;
 mod refresh;
 mod run;

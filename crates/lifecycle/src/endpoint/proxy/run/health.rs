@@ -1,5 +1,7 @@
 //! Checks the readiness of an API server periodically, over a persistent connection.
 
+use std::cell::Cell;
+use std::future::pending;
 use std::io::{self, ErrorKind};
 use std::rc::Rc;
 use std::time::Duration;
@@ -8,7 +10,9 @@ use cluster::kube::{TlsConnector, Unproven, connect_unproven};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 
-use super::relay::{Backend, State, Target};
+use super::relay::{Backend, State};
+use crate::endpoint::proxy::jitter::random_part;
+use crate::endpoint::proxy::server::Server;
 
 /// API servers allow this request anonymously, unless they are configured not to.
 ///
@@ -18,6 +22,8 @@ const QUESTION: &[u8] = b"GET /readyz?exclude=etcd-override-0&exclude=etcd-overr
                           Host: kubernetes\r\nUser-Agent: kubewright\r\n\r\n";
 /// Longer responses are not read to their end.
 const MAX_RESPONSE_SIZE: usize = 16 * 1024;
+/// The shortest time before an early check, however many clients fail.
+const EARLY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The interval of the checks, and the timeout of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,13 +43,14 @@ enum Outcome {
     Silent,
 }
 
-/// Tracks the state of an API server for as long as it is in the list or has connections.
-pub(super) async fn follow(backend: Rc<Backend>, tls: TlsConnector, say: fn(&str)) {
-    let Target { server, pace, .. } = &backend.target;
-    let mut kept = None;
+/// Tracks the state of an API server for as long as it is in the list or has connections. `pace` may change meanwhile.
+pub(super) async fn follow(backend: Rc<Backend>, pace: Rc<Cell<Pace>>, tls: TlsConnector, say: fn(&str)) {
+    let server = &backend.target.server;
+    let (mut kept, mut former) = (None, None);
     let mut silences = 0;
     while Rc::strong_count(&backend) > 1 {
-        let outcome = ask(&backend.target, &tls, &mut kept).await;
+        let Pace { every, patience } = pace.get();
+        let outcome = ask(server, patience, &tls, &mut kept).await;
         silences = if outcome == Outcome::Silent { silences + 1 } else { 0 };
         let state = match outcome {
             Outcome::Closed => continue,
@@ -51,31 +58,60 @@ pub(super) async fn follow(backend: Rc<Backend>, tls: TlsConnector, say: fn(&str
             Outcome::Silent if silences > 1 => State::Silent,
             Outcome::NotReady | Outcome::Silent => State::NotReady,
         };
-        if backend.note(state) {
+        backend.note(state);
+        let is_news = former.replace(state) != Some(state);
+        if is_news {
             say(&format!("{server}: {state}\n"));
         }
         // After the first timeout, check again immediately.
         if silences != 1 {
-            sleep(pace.every).await;
+            // Many nodes start, or see a server change, at the same moment. Each then chooses its own time.
+            pause(if is_news { random_part(every) } else { every }, &backend, &mut kept).await;
         }
     }
 }
 
+/// Waits for the next check. It is due early if the relay asks for it, or if the server closes the connection: a
+/// server that restarts between two checks would otherwise get clients before it is ready.
+async fn pause(length: Duration, backend: &Backend, kept: &mut Option<Unproven>) {
+    let least = length.min(EARLY_CHECK_INTERVAL);
+    sleep(least).await;
+    let closed = async {
+        match kept.as_mut() {
+            // A server sends nothing unasked, so whatever arrives ends the connection.
+            Some(connection) => drop(connection.read_u8().await),
+            None => pending().await,
+        }
+    };
+    let is_closed = tokio::select! {
+        () = closed => true,
+        () = backend.check_wanted.notified() => false,
+        () = sleep(length - least) => false,
+    };
+    if is_closed {
+        *kept = None;
+    }
+}
+
 /// Checks once, over a new connection.
-pub(super) async fn look(target: &Target, tls: &TlsConnector) -> State {
-    match ask(target, tls, &mut None).await {
+pub(super) async fn look(server: &Server, patience: Duration, tls: &TlsConnector) -> State {
+    match ask(server, patience, tls, &mut None).await {
         Outcome::Ready => State::Ready,
         Outcome::NotReady => State::NotReady,
         Outcome::Closed | Outcome::Silent => State::Silent,
     }
 }
 
-async fn ask(target: &Target, tls: &TlsConnector, kept: &mut Option<Unproven>) -> Outcome {
-    let patience = target.pace.patience;
+async fn ask(
+    server: &Server,
+    patience: Duration,
+    tls: &TlsConnector,
+    kept: &mut Option<Unproven>,
+) -> Outcome {
     let (mut connection, is_new) = match kept.take() {
         Some(connection) => (connection, false),
         None => {
-            let (host, port) = target.server.parts();
+            let (host, port) = server.parts();
             match timeout(patience, connect_unproven(tls, &host, port)).await {
                 Ok(Ok(connection)) => (connection, true),
                 // The machine is up, and has already closed the connections of the server that is gone.

@@ -6,6 +6,7 @@ mod election;
 mod health;
 mod relay;
 
+use std::cell::Cell;
 use std::io;
 use std::os::fd::AsFd;
 use std::rc::Rc;
@@ -59,20 +60,22 @@ fn listener() -> io::Result<TcpListener> {
 
 /// Checks the readiness of an API server once.
 pub(super) async fn look(server: &Server, tls: &TlsConnector) -> State {
-    let pace = Pace { every: SETTINGS_RELOAD_INTERVAL, patience: READINESS_TIMEOUT };
-    health::look(&Target { server: server.clone(), is_far: false, pace }, tls).await
+    health::look(server, READINESS_TIMEOUT, tls).await
 }
 
 async fn serve(host: &dyn Observe, listener: TcpListener, say: fn(&str)) -> Result<(), EndpointError> {
     let tls = unproven().map_err(EndpointError::NoSocket)?;
     let relay = Relay::new();
+    // All backends share the pace, so that a new interval also reaches those that only keep old connections.
+    let pace = Rc::new(Cell::new(Pace { every: SETTINGS_RELOAD_INTERVAL, patience: READINESS_TIMEOUT }));
     let mut current = None;
     let mut seat: Option<JoinHandle<()>> = None;
     let mut waiting = Some(listener);
     loop {
         match Settings::read(host) {
             Ok(Some(settings)) if current.as_ref() != Some(&settings) => {
-                relay.lead_to(backends(&relay, &settings, &tls, say));
+                pace.set(Pace { every: settings.every(), ..pace.get() });
+                relay.lead_to(backends(&relay, &settings, &pace, &tls, say));
                 if let Some(listener) = waiting.take() {
                     relay.know_one().await;
                     spawn_local(Rc::clone(&relay).serve(listener));
@@ -95,12 +98,18 @@ async fn serve(host: &dyn Observe, listener: TcpListener, say: fn(&str)) -> Resu
 }
 
 /// The backends for the API servers in the settings. Existing backends are reused with their state.
-fn backends(relay: &Relay, settings: &Settings, tls: &TlsConnector, say: fn(&str)) -> Vec<Rc<Backend>> {
+fn backends(
+    relay: &Relay,
+    settings: &Settings,
+    pace: &Rc<Cell<Pace>>,
+    tls: &TlsConnector,
+    say: fn(&str),
+) -> Vec<Rc<Backend>> {
     let former = relay.backends();
     let backend = |target: Target| {
         former.iter().find(|known| known.target == target).cloned().unwrap_or_else(|| {
             let backend = Backend::new(target);
-            spawn_local(health::follow(Rc::clone(&backend), tls.clone(), say));
+            spawn_local(health::follow(Rc::clone(&backend), Rc::clone(pace), tls.clone(), say));
             backend
         })
     };
@@ -111,7 +120,6 @@ fn targets(settings: &Settings) -> impl Iterator<Item = Target> {
     settings.servers.iter().map(move |server| Target {
         server: server.address.clone(),
         is_far: server.zone.is_some() && settings.zone.is_some() && server.zone != settings.zone,
-        pace: Pace { every: settings.every(), patience: READINESS_TIMEOUT },
     })
 }
 

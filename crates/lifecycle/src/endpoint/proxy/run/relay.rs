@@ -8,11 +8,10 @@ use std::time::Duration;
 
 use rustix::net::{Shutdown, shutdown, sockopt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::task::{coop, spawn_local};
 use tokio::time::{sleep, timeout};
 
-use super::health::Pace;
 use crate::endpoint::proxy::server::Server;
 
 /// The size of the copy buffer.
@@ -52,12 +51,13 @@ pub(super) struct Target {
     pub server: Server,
     /// Whether the server is in another zone. It is then used only if none is ready in this zone.
     pub is_far: bool,
-    pub pace: Pace,
 }
 
-/// An API server and its state. Each connection holds an `Rc` of it, so kubeadm count gives the number of connections.
+/// An API server and its state. Each connection holds an `Rc` of it, so the reference count gives the number of connections.
 pub(super) struct Backend {
     pub target: Target,
+    /// Asks for a check before the interval is over.
+    pub check_wanted: Notify,
     /// `None` until the first check.
     state: watch::Sender<Option<State>>,
 }
@@ -65,16 +65,16 @@ pub(super) struct Backend {
 impl Backend {
     /// A backend that has not been checked yet.
     pub fn new(target: Target) -> Rc<Self> {
-        Rc::new(Self { target, state: watch::Sender::new(None) })
+        Rc::new(Self { target, check_wanted: Notify::new(), state: watch::Sender::new(None) })
     }
 
     pub fn state(&self) -> State {
         self.state.borrow().unwrap_or(State::NotReady)
     }
 
-    /// Records the state, and returns whether it changed.
-    pub fn note(&self, state: State) -> bool {
-        self.state.send_if_modified(|former| former.replace(state) != Some(state))
+    /// Records the state.
+    pub fn note(&self, state: State) {
+        self.state.send_if_modified(|former| former.replace(state) != Some(state));
     }
 }
 
@@ -137,15 +137,24 @@ impl Relay {
         }
     }
 
-    /// Connects to the best API server that accepts.
+    /// Connects to the best API server that accepts. A server that does not accept is no longer ready, so only one
+    /// client waits for it, however far away its next check is.
     async fn connect(&self) -> Option<(TcpStream, Rc<Backend>)> {
         let mut candidates = self.backends();
         candidates.sort_by_key(|it| (it.state(), it.target.is_far, Rc::strong_count(it)));
         for backend in candidates {
+            if backend.state() != State::Ready {
+                // No ready server is left, but one may have become ready since its last check.
+                self.backends().iter().for_each(|it| it.check_wanted.notify_one());
+            }
             if let Ok(Ok(server)) =
                 timeout(BACKEND_CONNECT_TIMEOUT, TcpStream::connect(backend.target.server.parts())).await
             {
                 return Some((server, backend));
+            }
+            if backend.state() == State::Ready {
+                backend.note(State::NotReady);
+                backend.check_wanted.notify_one();
             }
         }
         None

@@ -1,19 +1,22 @@
 //! Tests against a fake API server whose responses the test controls.
 
-use std::cell::Cell;
 use std::sync::Arc;
 
 use cluster::kube::unproven;
 use rustls::ServerConfig;
 use rustls::pki_types::PrivateKeyDer;
 use tokio::net::TcpListener;
+use tokio::sync::Notify;
 use tokio::task::spawn_local;
 use tokio_rustls::TlsAcceptor;
 
+use super::super::relay::Target;
 use super::super::tests::{eventually, on_one_thread};
 use super::*;
 
 const PACE: Pace = Pace { every: Duration::from_millis(50), patience: Duration::from_millis(400) };
+/// No check is due while a test runs.
+const RARELY: Pace = Pace { every: Duration::from_secs(1_000_000), patience: Duration::from_secs(10) };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mood {
@@ -28,10 +31,12 @@ struct ApiServer {
     mood: Cell<Mood>,
     /// The number of connections so far.
     connections: Cell<u32>,
+    /// Closes an idle connection.
+    restart: Notify,
 }
 
 impl ApiServer {
-    async fn start() -> (Rc<Self>, Rc<Backend>) {
+    async fn start(pace: Pace) -> (Rc<Self>, Rc<Backend>) {
         let own = rcgen::generate_simple_self_signed(["kubernetes".to_owned()]).unwrap();
         let key = PrivateKeyDer::try_from(own.signing_key.serialize_der()).unwrap();
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
@@ -44,7 +49,11 @@ impl ApiServer {
         let acceptor = TlsAcceptor::from(Arc::new(config));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server = listener.local_addr().unwrap().into();
-        let api = Rc::new(Self { mood: Cell::new(Mood::Says("200 OK")), connections: Cell::new(0) });
+        let api = Rc::new(Self {
+            mood: Cell::new(Mood::Says("200 OK")),
+            connections: Cell::new(0),
+            restart: Notify::new(),
+        });
         let own = Rc::clone(&api);
         spawn_local(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -56,7 +65,11 @@ impl ApiServer {
                     }
                     let Ok(mut stream) = acceptor.accept(stream).await else { return };
                     let mut question = [0; QUESTION.len()];
-                    while stream.read_exact(&mut question).await.is_ok() {
+                    loop {
+                        tokio::select! {
+                            read = stream.read_exact(&mut question) => if read.is_err() { return },
+                            () = own.restart.notified() => return,
+                        }
                         assert_eq!(question, QUESTION);
                         let status = loop {
                             match own.mood.get() {
@@ -72,8 +85,8 @@ impl ApiServer {
                 });
             }
         });
-        let backend = Backend::new(Target { server, is_far: false, pace: PACE });
-        spawn_local(follow(Rc::clone(&backend), unproven().unwrap(), |_| ()));
+        let backend = Backend::new(Target { server, is_far: false });
+        spawn_local(follow(Rc::clone(&backend), Rc::new(Cell::new(pace)), unproven().unwrap(), |_| ()));
         (api, backend)
     }
 }
@@ -85,7 +98,7 @@ async fn becomes(backend: &Backend, state: State) {
 #[test]
 fn a_server_says_whether_it_is_ready_over_one_connection() {
     on_one_thread(async {
-        let (api, backend) = ApiServer::start().await;
+        let (api, backend) = ApiServer::start(PACE).await;
         for (status, state) in [
             ("200 OK", State::Ready),
             ("500 Internal Server Error", State::NotReady),
@@ -103,7 +116,7 @@ fn a_server_says_whether_it_is_ready_over_one_connection() {
 #[test]
 fn one_that_is_silent_twice_is_gone_and_one_that_greets_is_not() {
     on_one_thread(async {
-        let (api, backend) = ApiServer::start().await;
+        let (api, backend) = ApiServer::start(PACE).await;
         becomes(&backend, State::Ready).await;
         // This is how an API server behaves without etcd.
         api.mood.set(Mood::Hangs);
@@ -120,14 +133,39 @@ fn one_that_is_silent_twice_is_gone_and_one_that_greets_is_not() {
     });
 }
 
+#[test]
+fn the_relay_gets_a_check_before_the_interval_is_over() {
+    on_one_thread(async {
+        let (api, backend) = ApiServer::start(RARELY).await;
+        becomes(&backend, State::Ready).await;
+        // A connection has failed, although the server is well.
+        backend.note(State::NotReady);
+        backend.check_wanted.notify_one();
+        becomes(&backend, State::Ready).await;
+        assert_eq!(api.connections.get(), 1);
+    });
+}
+
+#[test]
+fn a_restart_between_two_checks_is_noticed() {
+    on_one_thread(async {
+        let (api, backend) = ApiServer::start(RARELY).await;
+        becomes(&backend, State::Ready).await;
+        api.mood.set(Mood::Says("403 Forbidden"));
+        api.restart.notify_one();
+        becomes(&backend, State::NotReady).await;
+        eventually("the check has a new connection", || api.connections.get() == 2).await;
+    });
+}
+
 /// A process that exits closes its connections itself, after it has finished their requests.
 #[test]
 fn where_nobody_listens_connections_stay() {
     on_one_thread(async {
         let server = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap().into();
-        let backend = Backend::new(Target { server, is_far: false, pace: PACE });
+        let backend = Backend::new(Target { server, is_far: false });
         backend.note(State::Ready);
-        spawn_local(follow(Rc::clone(&backend), unproven().unwrap(), |_| ()));
+        spawn_local(follow(Rc::clone(&backend), Rc::new(Cell::new(PACE)), unproven().unwrap(), |_| ()));
         becomes(&backend, State::NotReady).await;
         sleep(PACE.every * 4).await;
         assert_eq!(backend.state(), State::NotReady);

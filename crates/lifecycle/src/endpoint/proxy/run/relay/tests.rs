@@ -2,13 +2,13 @@
 
 use std::net::SocketAddr;
 
+use futures_util::FutureExt;
+
 use super::super::tests::{ask, named_server, on_one_thread};
 use super::*;
 
-const PACE: Pace = Pace { every: Duration::from_secs(1), patience: Duration::from_secs(1) };
-
 async fn backend(name: u8, state: State) -> Rc<Backend> {
-    let backend = Backend::new(Target { server: named_server(name).await, is_far: false, pace: PACE });
+    let backend = Backend::new(Target { server: named_server(name).await, is_far: false });
     backend.note(state);
     backend
 }
@@ -27,6 +27,10 @@ async fn connect(proxy: SocketAddr) -> (TcpStream, Option<u8>) {
     let mut client = TcpStream::connect(proxy).await.unwrap();
     let found = ask(&mut client).await;
     (client, found)
+}
+
+fn is_check_wanted(backend: &Backend) -> bool {
+    backend.check_wanted.notified().now_or_never().is_some()
 }
 
 #[test]
@@ -69,11 +73,28 @@ fn a_refused_connection_goes_to_the_next_server() {
     on_one_thread(async {
         // Nothing listens on this port any more.
         let gone = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
-        let gone = Backend::new(Target { server: gone.into(), is_far: false, pace: PACE });
+        let gone = Backend::new(Target { server: gone.into(), is_far: false });
         gone.note(State::Ready);
-        let other = backend(b'b', State::Ready).await;
-        let proxy = proxy(&[gone, other]).await;
+        // The other server is in another zone, so it is tried second.
+        let other = Backend::new(Target { server: named_server(b'b').await, is_far: true });
+        other.note(State::Ready);
+        let proxy = proxy(&[gone.clone(), other.clone()]).await;
         assert_eq!(connect(proxy).await.1, Some(b'b'));
+        assert_eq!(gone.state(), State::NotReady);
+        assert_eq!([is_check_wanted(&gone), is_check_wanted(&other)], [true, false]);
+    });
+}
+
+#[test]
+fn a_client_that_finds_no_ready_server_has_all_checked() {
+    on_one_thread(async {
+        let [a, b] = [backend(b'a', State::Ready).await, backend(b'b', State::Silent).await];
+        let proxy = proxy(&[a.clone(), b.clone()]).await;
+        assert_eq!(connect(proxy).await.1, Some(b'a'));
+        assert_eq!([is_check_wanted(&a), is_check_wanted(&b)], [false, false]);
+        a.note(State::NotReady);
+        assert_eq!(connect(proxy).await.1, Some(b'a'));
+        assert_eq!([is_check_wanted(&a), is_check_wanted(&b)], [true, true]);
     });
 }
 
@@ -92,7 +113,7 @@ fn if_none_is_ready_all_are_tried() {
 fn servers_of_other_zones_come_last() {
     on_one_thread(async {
         let near = backend(b'a', State::Ready).await;
-        let far = Backend::new(Target { server: named_server(b'b').await, is_far: true, pace: PACE });
+        let far = Backend::new(Target { server: named_server(b'b').await, is_far: true });
         far.note(State::Ready);
         let proxy = proxy(&[far, near.clone()]).await;
         let connections = [connect(proxy).await, connect(proxy).await, connect(proxy).await];
@@ -122,7 +143,7 @@ fn everything_arrives_and_each_side_may_finish_first() {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     on_one_thread(async {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let server = Target { server: listener.local_addr().unwrap().into(), is_far: false, pace: PACE };
+        let server = Target { server: listener.local_addr().unwrap().into(), is_far: false };
         let proxy = proxy(&[Backend::new(server)]).await;
         // More than all buffers hold, so that the server has to wait for the client.
         let sent: Vec<u8> = (0..20_000_000_u32).map(|number| (number % 251) as u8).collect();
@@ -147,8 +168,7 @@ fn everything_arrives_and_each_side_may_finish_first() {
 #[test]
 fn nobody_is_led_anywhere_before_a_server_is_known_to_be_ready() {
     on_one_thread(async {
-        let unknown =
-            async |name| Backend::new(Target { server: named_server(name).await, is_far: false, pace: PACE });
+        let unknown = async |name| Backend::new(Target { server: named_server(name).await, is_far: false });
         let [starting, ready] = [unknown(b'a').await, unknown(b'b').await];
         let relay = Relay::new();
         relay.lead_to(vec![starting.clone(), ready.clone()]);
