@@ -1,9 +1,11 @@
 //! Keeps the proxy's list of API servers up to date.
 
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use cluster::kube::{Client, Connection};
+use host::Observe;
 use kubeadm::Context;
 
 use super::server::{ApiServer, Server};
@@ -37,12 +39,26 @@ pub async fn refresh(context: Context<'_>) -> Result<(), EndpointError> {
             return Err(EndpointError::Api { context, source });
         }
     };
-    let present: Vec<ApiServer> = found.into_iter().map(|it| Server::from(it).into()).collect();
-    if present.is_empty() {
+    if found.is_empty() {
         return Ok(());
     }
-    known::note(context, &present)?;
+    known::note(context, &with_zones(context.host, &found, &proxy.servers))?;
     tell_proxy(context)
+}
+
+/// The cluster lists its API servers by address. An address without a zone gets that of a name that resolves to it.
+fn with_zones(host: &dyn Observe, found: &[SocketAddr], known: &[ApiServer]) -> Vec<ApiServer> {
+    let zoned = || known.iter().filter(|server| server.zone.is_some());
+    let with_zone = |found: &SocketAddr| {
+        let address = Server::from(*found);
+        let resolves = |server: &&ApiServer| {
+            let (name, _) = server.address.parts();
+            name.parse::<IpAddr>().is_err() && host.resolve(&name).is_ok_and(|all| all.contains(&found.ip()))
+        };
+        let same = zoned().find(|server| server.address == address).or_else(|| zoned().find(resolves));
+        ApiServer { zone: same.and_then(|server| server.zone.clone()), address }
+    };
+    found.iter().map(with_zone).collect()
 }
 
 /// Forgets an API server that is gone for good.
@@ -69,4 +85,22 @@ fn tell_proxy(context: Context<'_>) -> Result<(), EndpointError> {
         Some(_) => {}
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use kubeadm::testbed::fake_host::FakeHost;
+
+    use super::*;
+
+    #[test]
+    fn zones_stay_also_if_servers_were_given_by_name() {
+        let parse = |texts: &[&str]| texts.iter().map(|it| ApiServer::parse(it).unwrap()).collect::<Vec<_>>();
+        let mut machine = FakeHost::ready();
+        machine.lookup = Ok(vec!["10.0.0.12".parse().unwrap()]);
+        let found = ["10.0.0.11:6443", "10.0.0.12:6443", "10.0.0.13:6443"]
+            .map(|it| it.parse::<SocketAddr>().unwrap());
+        let listed = with_zones(&machine, &found, &parse(&["10.0.0.11=a", "cp2=b"]));
+        assert_eq!(listed, parse(&["10.0.0.11=a", "10.0.0.12=b", "10.0.0.13"]));
+    }
 }

@@ -23,12 +23,6 @@ impl ApiServer {
     }
 }
 
-impl From<Server> for ApiServer {
-    fn from(address: Server) -> Self {
-        Self { address, zone: None }
-    }
-}
-
 /// The validated `host:port` of an API server. It is safe to write into the proxy's configuration, wherever
 /// it came from.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

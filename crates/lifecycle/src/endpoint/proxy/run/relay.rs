@@ -100,14 +100,21 @@ impl Relay {
         self.backends.borrow().clone()
     }
 
-    /// Waits until an API server is ready or all have been checked. A starting server refuses every client,
-    /// so none must be sent there by chance.
+    /// Waits until no unchecked API server could be a better choice. No client must be sent by chance to a starting
+    /// server, which refuses it, or to another zone, where a kubelet's connection would stay.
     pub async fn know_one(&self) {
-        let is_known = |backend: &Rc<Backend>| backend.state.borrow().is_some();
-        let is_ready = |backend: &Rc<Backend>| backend.state() == State::Ready;
-        while !self.backends().iter().any(is_ready) && !self.backends().iter().all(is_known) {
+        while !self.knows_best() {
             sleep(Duration::from_millis(10)).await;
         }
+    }
+
+    fn knows_best(&self) -> bool {
+        let rank = |backend: &Rc<Backend>| {
+            let state = *backend.state.borrow();
+            // An unchecked server may be ready, and comes after one that is known to be.
+            (state.unwrap_or(State::Ready), backend.target.is_far, state.is_none())
+        };
+        self.backends().iter().map(rank).min().is_none_or(|(_, _, is_unchecked)| !is_unchecked)
     }
 
     /// Accepts connections for ever.

@@ -59,14 +59,14 @@ fn a_list_of_servers_changes_without_a_restart() {
         let machine = FakeHost::ready();
         let host = Overlay::over(&machine);
         let [a, b] = [named_server(b'a').await, named_server(b'b').await];
-        settings(&[a.into()]).write(&host).unwrap();
+        settings(&[ApiServer { address: a, zone: None }]).write(&host).unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let client = async {
             sleep(Duration::from_millis(50)).await;
             let mut former = TcpStream::connect(address).await.unwrap();
             assert_eq!(ask(&mut former).await, Some(b'a'));
-            settings(&[b.into()]).write(&host).unwrap();
+            settings(&[ApiServer { address: b, zone: None }]).write(&host).unwrap();
             sleep(SETTINGS_RELOAD_INTERVAL + Duration::from_millis(200)).await;
             let mut new = TcpStream::connect(address).await.unwrap();
             assert_eq!(ask(&mut new).await, Some(b'b'));

@@ -120,6 +120,8 @@ fn servers_of_other_zones_come_last() {
         assert!(connections.iter().all(|(_, name)| *name == Some(b'a')));
         near.note(State::NotReady);
         assert_eq!(connect(proxy).await.1, Some(b'b'));
+        near.note(State::Ready);
+        assert_eq!(connect(proxy).await.1, Some(b'a'));
     });
 }
 
@@ -179,4 +181,26 @@ fn nobody_is_led_anywhere_before_a_server_is_known_to_be_ready() {
         ready.note(State::Ready);
         known.await.unwrap();
     });
+}
+
+#[test]
+fn the_first_clients_wait_for_the_check_of_the_own_zone() {
+    let check = |near: Option<State>, far: Option<State>, expected: bool| {
+        let backend = |(state, is_far): (Option<State>, bool)| {
+            let backend = Backend::new(Target { server: Server::parse("127.0.0.1").unwrap(), is_far });
+            if let Some(state) = state {
+                backend.note(state);
+            }
+            backend
+        };
+        let relay = Relay::new();
+        relay.lead_to([(near, false), (far, true)].map(backend).into());
+        assert_eq!(relay.knows_best(), expected, "{near:?} {far:?}");
+    };
+    check(None, None, false);
+    check(None, Some(State::Ready), false);
+    check(Some(State::Ready), None, true);
+    check(Some(State::NotReady), None, false);
+    check(Some(State::NotReady), Some(State::Ready), true);
+    check(Some(State::Silent), Some(State::NotReady), true);
 }
