@@ -1,5 +1,6 @@
 //! `endpoint`: the control-plane endpoint, through which all API servers of a cluster are reached.
 
+use cluster::api::schema::GoDuration;
 use host::Code;
 use lifecycle::endpoint::proxy::{self, ProxyRequest, ProxyStatus, State, VirtualAddress};
 use lifecycle::endpoint::{Settled, forget, set};
@@ -25,6 +26,10 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         ["endpoint", "proxy", "status"] => return show_proxy(command),
         ["endpoint", "proxy", "run"] => {
             wait(proxy::run(command.context, render::print_error))?.map_err(|e| Failure::of(&e))?;
+            return Ok(());
+        }
+        ["endpoint", "proxy", "refresh"] if command.invocation.flags.bool(names::IF_DUE) => {
+            wait(proxy::refresh_if_due(command.context))?.map_err(|e| Failure::of(&e))?;
             return Ok(());
         }
         ["endpoint", "proxy", "refresh"] => {
@@ -101,9 +106,10 @@ fn start_proxy(command: &Command<'_>) -> Result<(String, Value), Failure> {
             Some(parsed.map_err(|e| invalid(&e.to_string()))?)
         }
     };
-    let every = flags.duration(names::CHECK_EVERY).or_zero().as_secs();
-    let every = u16::try_from(every).ok().filter(|every| (1..=60).contains(every));
-    let every = every.ok_or_else(|| invalid("--check-every must be from 1s to 60s"))?;
+    let every = check_seconds(flags.duration(names::CHECK_EVERY));
+    let every = every.ok_or_else(|| {
+        invalid("--check-every must be from 1s to 60s, or 0s to follow the number of nodes")
+    })?;
     let zone = flags.string(names::ZONE);
     let request = ProxyRequest {
         servers: command.invocation.positionals.clone(),
@@ -119,6 +125,12 @@ fn start_proxy(command: &Command<'_>) -> Result<(String, Value), Failure> {
          kubewright endpoint set {address}                  # an existing cluster, once all nodes run the proxy\n"
     );
     Ok((text, json!({ "endpoint": address })))
+}
+
+/// The whole seconds of `--check-every`; `None` if they are out of range.
+fn check_seconds(every: GoDuration) -> Option<u16> {
+    let seconds = u16::try_from(every.or_zero().as_secs()).ok()?;
+    (every.as_nanos() == 0 || (1..=60).contains(&seconds)).then_some(seconds)
 }
 
 fn show_proxy(command: &Command<'_>) -> Result<(), Failure> {
@@ -175,4 +187,23 @@ fn document(found: Option<&ProxyStatus>) -> Document {
         ("servers", Document::List(found.servers.iter().map(server).collect())),
     ];
     Document::own_kind("ProxyStatus", fields)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_zero_itself_lets_the_interval_follow_the_cluster() {
+        for (text, expected) in [
+            ("0s", Some(0)),
+            ("1s", Some(1)),
+            ("1m", Some(60)),
+            ("61s", None),
+            ("500ms", None),
+            ("-5s", None),
+        ] {
+            assert_eq!(check_seconds(text.parse().unwrap()), expected, "{text}");
+        }
+    }
 }

@@ -19,12 +19,20 @@ pub(super) fn host_port(server: &ApiEndpoint) -> String {
 
 /// The API servers in the Endpoints `kubernetes`, where each renews its entry every ten seconds.
 pub(crate) async fn list(client: &Client) -> Result<Vec<SocketAddr>, ApiError> {
-    let endpoints = ObjectPath::collection("v1", "Endpoints", "default")?.named("kubernetes");
-    Ok(parse(&client.get(&endpoints).await?))
+    Ok(parse(&endpoints(client).await?))
+}
+
+/// The Endpoints `kubernetes`, which every kubelet may read.
+pub(super) async fn endpoints(client: &Client) -> Result<Value, ApiError> {
+    client.get(&endpoints_path()?).await
+}
+
+pub(super) fn endpoints_path() -> Result<ObjectPath, ApiError> {
+    Ok(ObjectPath::collection("v1", "Endpoints", "default")?.named("kubernetes"))
 }
 
 /// Reads the addresses from an Endpoints object, skipping invalid ones.
-fn parse(endpoints: &Value) -> Vec<SocketAddr> {
+pub(super) fn parse(endpoints: &Value) -> Vec<SocketAddr> {
     let items = |value: &Value, field: &str| value[field].as_array().cloned().unwrap_or_default();
     let mut servers = Vec::new();
     for subset in items(endpoints, "subsets") {

@@ -46,6 +46,11 @@ first run 'endpoint set' on all of them."#,
         )
         .example("  {program} endpoint forget old.example.org");
 
+const IF_DUE: Flag = Flag::switch(
+    "if-due",
+    "Do nothing if the list is younger than five intervals of the checks. Otherwise wait for a random time of up to five more.",
+);
+
 const PROXY: Command = Command::group(
     "proxy",
     "Run a proxy as the control-plane endpoint, if there is no load balancer",
@@ -65,9 +70,9 @@ const PROXY: Command = Command::group(
                 Flag::text("zone", "", "Zone of this node. API servers of other zones are used if none is ready in this one."),
                 Flag::duration(
                     "check-every",
-                    GoDuration::from_secs(1),
-                    "How often the proxy asks each API server whether it is ready. For more than 100 nodes, a second for \
-                     every 100 nodes, at most 20s.",
+                    GoDuration::from_secs(0),
+                    "How often the proxy checks whether each API server is ready, from 1s to 60s. With 0s, as for a new \
+                     proxy, the interval follows the cluster: a second for every 100 nodes, at most 20s.",
                 ),
             ], EVENT_OUTPUT],
         )
@@ -96,8 +101,10 @@ the new proxy takes over: first it accepts connections as well, then haproxy end
         Command::run("status", "Show the proxy of this node, and which API servers are ready", &[PRINT])
             .long("Shows the proxy of this node, and asks each API server whether it is ready. Changes nothing."),
         Command::run("stop", "Remove the proxy from this node", &[EVENT_OUTPUT]),
-        Command::run("refresh", "Update the proxy's list of API servers", &[])
-            .long("Updates the proxy's list of API servers from the cluster. A timer runs this command every 15 seconds."),
+        Command::run("refresh", "Update the proxy's list of API servers", &[&[IF_DUE]]).long(
+            r#"Updates the proxy's list of API servers, and the interval of their checks, from the cluster. A control-plane node also counts the
+nodes, and publishes the interval that fits. A timer runs this command with --if-due every 15 seconds."#,
+        ),
         Command::run("run", "Be the proxy", &[])
             .long("Accepts connections and passes them on to API servers. The service kubewright-proxy runs this command."),
     ],

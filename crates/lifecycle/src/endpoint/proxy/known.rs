@@ -43,6 +43,11 @@ pub(super) fn addresses(context: Context<'_>) -> Result<Vec<ApiServer>, HostErro
     Ok(likely(read(context)?, context.clock.now()))
 }
 
+/// When an API server was last seen, which is when the list was last given or fetched.
+pub(super) fn last_seen(context: Context<'_>) -> Result<Option<Timestamp>, HostError> {
+    Ok(read(context)?.iter().map(|known| known.seen).max())
+}
+
 fn likely(known: Vec<Known>, now: Timestamp) -> Vec<ApiServer> {
     let answered = known.iter().any(|known| now.duration_since(known.seen) < TRY_ALL_AFTER);
     let is_likely = |known: &Known| !answered || now.duration_since(known.seen) < STOP_TRYING_AFTER;

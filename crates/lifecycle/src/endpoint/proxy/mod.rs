@@ -8,6 +8,7 @@
 
 mod former;
 mod handover;
+mod interval;
 mod jitter;
 mod known;
 mod refresh;
@@ -29,7 +30,7 @@ use kubeadm::context::lock;
 
 pub(super) use handover::port_here;
 pub(super) use refresh::forget_server;
-pub use refresh::refresh;
+pub use refresh::{refresh, refresh_if_due};
 pub use run::{State, run};
 pub use status::{ProxyStatus, ServerStatus, status};
 pub use virtual_address::VirtualAddress;
@@ -51,7 +52,8 @@ pub struct ProxyRequest {
     pub port: Option<u16>,
     /// An address that moves to another node when this one fails. Without one only this node uses the proxy.
     pub virtual_address: Option<VirtualAddress>,
-    /// The interval of the readiness checks of each API server, in seconds.
+    /// The interval of the readiness checks of each API server, in seconds. With 0, it follows the size of the
+    /// cluster, as that of a new proxy does.
     pub check_every: Option<u16>,
     /// The zone of this node. API servers in other zones are used only if none is ready in this one.
     pub zone: Option<String>,
@@ -108,12 +110,11 @@ pub async fn start(context: Context<'_>, request: &ProxyRequest) -> Result<Strin
     if servers.is_empty() {
         return Err(EndpointError::NoServers);
     }
-    let settings = Settings {
-        listener,
-        virtual_address,
-        check_every: request.check_every.unwrap_or(former.check_every),
-        zone: request.zone.clone().or(former.zone),
-        servers,
+    let zone = request.zone.clone().or(former.zone);
+    let settings = Settings { listener, virtual_address, zone, servers, ..former };
+    let settings = match request.check_every {
+        Some(seconds) => settings.with_interval(seconds.max(1), seconds == 0),
+        None => settings.adapted_to(former.check_every),
     };
     units::install(context.host, &settings)?;
     Ok(self::address(context.host).unwrap_or_default())
@@ -219,6 +220,29 @@ mod tests {
         assert_eq!(found, (["127.0.0.1:8443", "127.0.0.1:8443"].map(str::to_owned), Some(settings)));
         let socket = String::from_utf8(host.read(SOCKET.as_ref()).unwrap().unwrap()).unwrap();
         assert!(socket.contains("\nListenStream=127.0.0.1:8443\n"), "{socket}");
+    }
+
+    #[test]
+    fn a_chosen_interval_stays_until_zero_is_chosen() {
+        let testbed = Testbed::new(machine());
+        let (found, host) = testbed.run(async |context| {
+            let mut found = Vec::new();
+            for check_every in [None, Some(1), None, Some(20), Some(0)] {
+                let request = ProxyRequest {
+                    servers: vec!["10.0.0.11".into()],
+                    check_every,
+                    ..ProxyRequest::default()
+                };
+                start(context, &request).await.unwrap();
+                let settings = Settings::read(context.host).unwrap().unwrap();
+                found.push((settings.check_every, settings.is_adaptive()));
+            }
+            found
+        });
+        assert_eq!(found, [(1, true), (1, false), (1, false), (20, false), (1, true)]);
+        let service =
+            host.read("/etc/systemd/system/kubewright-endpoint-refresh.service".as_ref()).unwrap().unwrap();
+        assert!(service.ends_with(b" endpoint proxy refresh --if-due\n"));
     }
 
     #[test]

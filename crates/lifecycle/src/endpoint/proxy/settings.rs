@@ -24,6 +24,10 @@ pub(super) struct Settings {
     pub virtual_address: Option<VirtualAddress>,
     /// The interval of the readiness checks of each API server, in seconds.
     pub check_every: u16,
+    /// Whether the interval follows the size of the cluster. If this is not stored, an interval of one second does,
+    /// and a longer one was chosen by a user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub adaptive: Option<bool>,
     /// The zone of this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
@@ -58,11 +62,40 @@ impl Listener {
 impl Settings {
     /// Default settings, without any API servers.
     pub fn new(listener: Listener) -> Self {
-        Self { listener, virtual_address: None, check_every: 1, zone: None, servers: Vec::new() }
+        Self {
+            listener,
+            virtual_address: None,
+            check_every: 1,
+            adaptive: None,
+            zone: None,
+            servers: Vec::new(),
+        }
     }
 
     pub fn every(&self) -> Duration {
         Duration::from_secs(self.check_every.max(1).into())
+    }
+
+    pub fn is_adaptive(&self) -> bool {
+        self.adaptive.unwrap_or(self.check_every == 1)
+    }
+
+    pub fn with_interval(self, seconds: u16, is_adaptive: bool) -> Self {
+        Self {
+            check_every: seconds,
+            adaptive: (is_adaptive != (seconds == 1)).then_some(is_adaptive),
+            ..self
+        }
+    }
+
+    /// The settings with the interval that fits the size of the cluster, unless a user has chosen one. The proxies of a
+    /// virtual address stay at one second: they are few, and all nodes depend on them.
+    pub fn adapted_to(self, seconds: u16) -> Self {
+        if !self.is_adaptive() {
+            return self;
+        }
+        let seconds = if self.virtual_address.is_some() { 1 } else { seconds };
+        self.with_interval(seconds, true)
     }
 
     /// Reads the stored settings; `None` if there are none.
@@ -103,5 +136,21 @@ mod tests {
         assert_eq!(found, expected);
         found.write(&host).unwrap();
         assert_eq!(host.read(Path::new(SETTINGS)).unwrap(), Some(stored("proxy/proxy.json")));
+    }
+
+    #[test]
+    fn only_an_interval_that_nobody_chose_follows_the_cluster() {
+        let new = || Settings::new(Listener::Loopback(7443));
+        let check = |settings: Settings, expected: &str| {
+            let text = serde_json::to_string(&settings).unwrap();
+            assert_eq!(text, format!(r#"{{"listener":{{"loopback":7443}},{expected},"servers":[]}}"#));
+        };
+        check(new(), r#""checkEvery":1"#);
+        check(new().adapted_to(10), r#""checkEvery":10,"adaptive":true"#);
+        check(new().adapted_to(10).adapted_to(1), r#""checkEvery":1"#);
+        check(new().with_interval(3, false).adapted_to(10), r#""checkEvery":3"#);
+        check(new().with_interval(1, false).adapted_to(10), r#""checkEvery":1,"adaptive":false"#);
+        let virtual_address = Some(VirtualAddress::parse("10.0.0.100", "eth0").unwrap());
+        assert_eq!(Settings { virtual_address, ..new().adapted_to(10) }.adapted_to(10).check_every, 1);
     }
 }

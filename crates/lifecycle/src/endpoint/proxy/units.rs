@@ -17,7 +17,8 @@ const SOCKET: &str = "kubewright-proxy.socket";
 pub(super) const SERVICE: &str = "kubewright-proxy.service";
 const REFRESH: &str = "kubewright-endpoint-refresh";
 
-/// The shortest interval at which the list of API servers is refreshed.
+/// The interval at which the timer asks whether the list of API servers is due. It never changes, so a cluster that grows
+/// does not make all its nodes reload systemd.
 const REFRESH_EVERY: Duration = Duration::from_secs(15);
 
 /// The settings of the installed proxy, whichever release installed it.
@@ -54,13 +55,12 @@ pub(super) fn install(host: &dyn Host, settings: &Settings) -> Result<(), HostEr
     started?;
     // Remove the proxy of an earlier release only now. It has accepted connections until this point.
     former::remove(host)?;
-    let every = REFRESH_EVERY.max(10 * settings.every());
     let timer = Timer {
         name: REFRESH,
         description: "Updates the proxy's list of API servers",
-        words: ["endpoint", "proxy", "refresh"].map(Into::into).into(),
-        first: every,
-        every,
+        words: ["endpoint", "proxy", "refresh", "--if-due"].map(Into::into).into(),
+        first: REFRESH_EVERY,
+        every: REFRESH_EVERY,
         directory: None,
         needs: None,
     };
