@@ -153,6 +153,13 @@ fn text(found: &ProxyStatus) -> String {
         let place = if is_here { "on this node" } else { "not on this node" };
         text += &format!("Virtual address: {address}, {place}\n");
     }
+    if let Some(zone) = &found.zone {
+        text += &format!("Zone: {}\n", table::cell(zone));
+    }
+    if let Some((seconds, is_adaptive)) = found.check_every {
+        let rule = if is_adaptive { ", following the number of nodes" } else { "" };
+        text += &format!("Checks: every {seconds}s{rule}\n");
+    }
     let mut rows = String::from("API SERVER\tZONE\tSTATE\n");
     for server in &found.servers {
         let zone = server.zone.as_deref().unwrap_or("-");
@@ -177,6 +184,11 @@ fn document(found: Option<&ProxyStatus>) -> Document {
         let fields = [("address", Document::text(address.to_string())), ("here", Document::Bool(is_here))];
         Document::Object(fields.into())
     });
+    let checks = found.check_every.map_or(Document::Null, |(seconds, is_adaptive)| {
+        let fields =
+            [("everySeconds", Document::Number(seconds.into())), ("adaptive", Document::Bool(is_adaptive))];
+        Document::Object(fields.into())
+    });
     let fields = [
         ("installed", Document::Bool(true)),
         ("running", Document::Bool(found.is_running)),
@@ -184,6 +196,8 @@ fn document(found: Option<&ProxyStatus>) -> Document {
         ("port", Document::Number(found.port.into())),
         ("shared", Document::Bool(found.is_shared)),
         ("virtualAddress", address),
+        ("zone", found.zone.as_deref().map_or(Document::Null, Document::text)),
+        ("checks", checks),
         ("servers", Document::List(found.servers.iter().map(server).collect())),
     ];
     Document::own_kind("ProxyStatus", fields)
@@ -192,6 +206,31 @@ fn document(found: Option<&ProxyStatus>) -> Document {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_status_has_the_zones_and_the_interval() {
+        let server = proxy::ServerStatus {
+            address: "10.0.0.12:6443".into(),
+            zone: Some("b".into()),
+            state: State::Ready,
+        };
+        let found = ProxyStatus {
+            port: 7443,
+            is_shared: false,
+            is_running: true,
+            is_haproxy: false,
+            virtual_address: None,
+            zone: Some("a".into()),
+            check_every: Some((10, true)),
+            servers: vec![server],
+        };
+        let shown = text(&found);
+        assert!(shown.contains("\nZone: a\nChecks: every 10s, following the number of nodes\n\n"), "{shown}");
+        let printed: Value = serde_json::from_str(&document(Some(&found)).to_json(2)).unwrap();
+        assert_eq!(printed["zone"], "a");
+        assert_eq!(printed["checks"], json!({ "everySeconds": 10, "adaptive": true }));
+        assert_eq!(printed["servers"][0]["zone"], "b");
+    }
 
     #[test]
     fn only_zero_itself_lets_the_interval_follow_the_cluster() {

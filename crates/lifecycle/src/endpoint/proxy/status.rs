@@ -21,6 +21,10 @@ pub struct ProxyStatus {
     pub is_haproxy: bool,
     /// The virtual address, and whether this node holds it.
     pub virtual_address: Option<(IpAddr, bool)>,
+    /// The zone of this node.
+    pub zone: Option<String>,
+    /// The interval of the checks in seconds, and whether it follows the size of the cluster. `None` for haproxy.
+    pub check_every: Option<(u16, bool)>,
     pub servers: Vec<ServerStatus>,
 }
 
@@ -37,6 +41,7 @@ pub async fn status(context: Context<'_>) -> Result<Option<ProxyStatus>, Endpoin
     let host = context.host;
     let Some(settings) = units::installed(host)? else { return Ok(None) };
     let is_haproxy = Settings::read(host)?.is_none();
+    let is_adaptive = settings.is_adaptive() && settings.virtual_address.is_none();
     let tls = unproven().map_err(EndpointError::NoSocket)?;
     let known = if is_haproxy { super::known::addresses(context)? } else { settings.servers };
     let mut servers = Vec::new();
@@ -52,6 +57,8 @@ pub async fn status(context: Context<'_>) -> Result<Option<ProxyStatus>, Endpoin
         is_running: is_active(host, unit)?,
         is_haproxy,
         virtual_address: settings.virtual_address.map(|it| (it.address, it.is_here(&network))),
+        zone: settings.zone,
+        check_every: (!is_haproxy).then_some((settings.check_every, is_adaptive)),
         servers,
     }))
 }
