@@ -42,6 +42,10 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("one control-plane node becomes three while a client writes; then each loses power, or hangs; with both kinds of endpoint")
         .time("30 min")
         .results("High availability"),
+    Command::campaign("proxy-zones", proxy_zones::FLAGS, proxy_zones::run)
+        .about("the proxy prefers its zone and leaves a failed API server; what the checks of 1000 proxies cost")
+        .time("4 min")
+        .results("High availability"),
     Command::campaign("faults", faults::FLAGS, faults::run)
         .about("network, tokens, certificates and etcd members fail while nodes join")
         .time("15 min")

@@ -37,6 +37,7 @@ mod packages;
 mod pod_network;
 mod power_cuts;
 mod proxied;
+mod proxy_zones;
 mod release;
 mod rotate_ca;
 mod runtimes;

@@ -156,6 +156,7 @@ names! {
     FOLLOW: bool = "follow",
     FORCE: bool = "force",
     HARDENED: bool = "hardened",
+    IF_DUE: bool = "if-due",
     CERTIFICATE_TIMERS: bool = "certificate-timers",
     IPV6: bool = "ipv6",
     MERGE: bool = "merge",

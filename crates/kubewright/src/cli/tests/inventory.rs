@@ -109,6 +109,7 @@ fn of_our_own_voice_contains_that_of_each_reference() {
                 "kubewright endpoint proxy start",
                 "kubewright endpoint proxy status",
                 "kubewright endpoint proxy stop",
+                "kubewright endpoint proxy refresh",
                 "kubewright etcd create",
                 "kubewright etcd status",
                 "kubewright etcd snapshot save",
