@@ -8,7 +8,8 @@
 //!   [`kubelet`], and [`pki_plan`], which lists all certificates, keys and kubeconfigs.
 //! - In the cluster: [`object`], [`upload`], [`upload_certs`], [`bootstrap_token`], [`cluster_info`],
 //!   [`rbac`], [`node`], [`addons`].
-//! - Shared by these: [`images`], [`arguments`], [`environment`], [`service_addresses`], [`patches`], [`api_types`].
+//! - Shared by these: [`images`], [`arguments`], [`environment`], [`service_addresses`], [`patches`], [`api_types`],
+//!   [`etcd_overrides`].
 
 pub mod addons;
 pub mod api_types;
@@ -20,6 +21,7 @@ pub mod cluster_info;
 pub mod controllers;
 mod conversion_error;
 pub mod environment;
+pub mod etcd_overrides;
 pub mod images;
 pub mod kubeconfig;
 pub mod kubeconfig_files;

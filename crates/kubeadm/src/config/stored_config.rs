@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use cluster::api::{StoredComponent, StoredConfiguration, Warning, WarningCode};
+use cluster::artifacts::etcd_overrides::READYZ;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::upload;
 use cluster::kube::{ApiError, Client, Deadline, Listener, ObjectPath, Poll};
@@ -146,7 +147,7 @@ async fn first_config_map(
 }
 
 async fn is_ready(client: &Client) -> bool {
-    matches!(client.health("/readyz").await, Ok((status, _)) if status.is_success())
+    matches!(client.health(READYZ).await, Ok((status, _)) if status.is_success())
 }
 
 async fn config_map(

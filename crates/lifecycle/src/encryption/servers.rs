@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 
 use cluster::api::endpoint::local_url;
 use cluster::api::ip::parse_ip;
+use cluster::artifacts::etcd_overrides::READYZ;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use kubeadm::observed::control_plane_nodes;
 use kubeadm::observed::node_object::is_control_plane;
@@ -90,7 +91,7 @@ async fn locate(client: &Client) -> Result<BTreeMap<String, Option<String>>, Api
 /// Asks one API server.
 pub(super) async fn report(client: &Client) -> Result<Report, ApiError> {
     let report = parse(&client.text("/metrics").await?);
-    Ok(Report { is_ready: client.health("/readyz").await?.0.is_success(), ..report })
+    Ok(Report { is_ready: client.health(READYZ).await?.0.is_success(), ..report })
 }
 
 fn parse(metrics: &str) -> Report {

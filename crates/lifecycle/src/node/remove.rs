@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster::api::endpoint::local_url;
+use cluster::artifacts::etcd_overrides::LIVEZ;
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::etcd::{self, Member, Quorum};
 use cluster::kube::{ApiError, Client, Connection, Deadline, ObjectPath};
@@ -114,7 +115,7 @@ pub(super) async fn administrator(context: Context<'_>, named: Option<&Path>) ->
         let server = local_url(&own);
         let connection = Connection { server: Some(&server), ..Connection::default() };
         let client = Client::from_kubeconfig(&kubeconfig, &connection).await?;
-        if client.health("/livez").await.is_ok_and(|(status, _)| status.is_success()) {
+        if client.health(LIVEZ).await.is_ok_and(|(status, _)| status.is_success()) {
             return Ok(client);
         }
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cluster::artifacts::etcd_overrides::READYZ;
 use cluster::kube::{Deadline, Handshake, Poll, handshake};
 use host::Diagnostic;
 use pki::Certificate;
@@ -20,7 +21,7 @@ const REJOIN_DELAY: Duration = Duration::from_secs(3);
 /// Waits until the restarted API server is ready for clients.
 pub(super) async fn wait_until_serving(node: &ControlPlaneNode<'_>) -> Result<(), RotationError> {
     let client = node.client().await?;
-    let is_ready = async || client.text("/readyz").await;
+    let is_ready = async || client.text(READYZ).await;
     Poll::shared().retry(Deadline::after(RESTART_TIMEOUT), is_ready).await?;
     tokio::time::sleep(REJOIN_DELAY).await;
     Ok(())

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cluster::artifacts::etcd_overrides::READYZ;
 use cluster::artifacts::layout::{KUBELET_KUBECONFIG, MANIFESTS_DIR};
 use cluster::artifacts::object::{KUBE_SYSTEM, Object};
 use cluster::artifacts::static_pod::Component;
@@ -409,7 +410,7 @@ async fn works(site: &Site<'_>, component: Component, limit: Duration) -> Result
     if component == Component::KubeApiServer {
         let server =
             site.api.client_of(site.context.host, &site.server()).await.map_err(|e| e.to_string())?;
-        let answers = async || match server.health("/readyz").await {
+        let answers = async || match server.health(READYZ).await {
             Ok((status, _)) if status.is_success() => Ok(()),
             Ok((status, _)) => Err(format!("the API server answers with status {}", status.as_u16())),
             Err(e) => Err(e.cause()),

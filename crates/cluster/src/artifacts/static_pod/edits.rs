@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
+use super::kube_apiserver::PROBE_PATHS;
+
 /// The arguments with which an etcd member joins. etcd reads them again only if it starts without data, and
 /// the code that writes the manifest takes care of that case.
 const JOINING: [&str; 2] = ["--initial-cluster", "--initial-cluster-state"];
@@ -55,11 +57,17 @@ fn merge(place: &str, versions: [Option<&Value>; 3], edits: &mut Vec<Edit>) -> O
     let name = place.rsplit('.').next().unwrap_or_default();
     let is_of_a_run =
         JOINING.contains(&name) || place.ends_with(STARTUP_FAILURE_THRESHOLD) || is_proxy(place, found);
-    if is_of_a_run || (name == IMAGE && new.is_some()) {
+    if is_of_a_run || is_probe_of_kubeadm(made, found) || (name == IMAGE && new.is_some()) {
         return new.cloned();
     }
     edits.push(Edit { place: place.to_owned(), found: text(found), new: new.map(text) });
     Some(found.clone())
+}
+
+/// Whether a value is the path that kubeadm gives a probe, in the place of one that leaves out the etcd for events.
+fn is_probe_of_kubeadm(made: Option<&Value>, found: &Value) -> bool {
+    let paths = (found.as_str(), made.and_then(Value::as_str));
+    PROBE_PATHS.iter().any(|(_, usual, without_events)| paths == (Some(*usual), Some(*without_events)))
 }
 
 /// Whether a value sets only proxy variables. These come from the environment of the run that wrote the manifest.

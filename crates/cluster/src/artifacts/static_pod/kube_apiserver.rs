@@ -1,6 +1,6 @@
 //! kube-apiserver.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use thiserror::Error;
 
 use super::authorization::{self, AuthorizationWarning};
@@ -14,11 +14,19 @@ use crate::api::go_text::quote;
 use crate::api::internal::{Arg, ArgMergeMethod, Etcd};
 use crate::artifacts::arguments::{self, DefaultArguments};
 use crate::artifacts::environment::merge_variables;
+use crate::artifacts::etcd_overrides::{EtcdOverrides, LIVEZ, READYZ};
 use crate::artifacts::images::kubernetes_image;
 use crate::artifacts::layout::join;
 
 /// The annotation of an API server's Pod that holds its endpoint.
 pub const API_SERVER_ENDPOINT: &str = "kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint";
+
+/// Each probe, with kubeadm's path and the path that leaves out the etcd for events.
+pub(super) const PROBE_PATHS: [(&str, &str, &str); 3] = [
+    ("livenessProbe", "/livez", LIVEZ),
+    ("readinessProbe", "/readyz", READYZ),
+    ("startupProbe", "/livez", LIVEZ),
+];
 
 /// A warning about the arguments. kubeadm prints it once for each component that it generates.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -77,6 +85,30 @@ pub fn kube_apiserver(
         )),
     });
     Ok((StaticPod::new(Component::KubeApiServer, &pod)?, warnings))
+}
+
+impl StaticPod {
+    /// Lets an API server's probes pass while the etcd for events is lost. Other Pods, API servers without such an etcd, and paths
+    /// that a patch has changed stay as they are.
+    pub fn surviving_loss_of_events(mut self) -> Self {
+        let containers = self.document.pointer_mut("/spec/containers").and_then(Value::as_array_mut);
+        for container in containers.into_iter().flatten() {
+            let words = container["command"].as_array().into_iter().flatten().filter_map(Value::as_str);
+            let arguments: Vec<(&str, &str)> =
+                words.filter_map(|word| word.strip_prefix("--")?.split_once('=')).collect();
+            if !EtcdOverrides::parse(&arguments).move_only_events() {
+                continue;
+            }
+            for (probe, usual, without_events) in PROBE_PATHS {
+                if let Some(path) = container.pointer_mut(&format!("/{probe}/httpGet/path"))
+                    && path.as_str() == Some(usual)
+                {
+                    *path = without_events.into();
+                }
+            }
+        }
+        self
+    }
 }
 
 fn arguments(input: &ControlPlaneInput<'_>) -> (Vec<String>, Vec<KubeApiServerWarning>) {

@@ -238,3 +238,43 @@ fn a_patch_makes_no_other_kind_of_it() {
     check("kind: pod", false);
     check("apiVersion: apps/v1\nkind: Deployment", false);
 }
+
+/// An API server with this value of `--etcd-servers-overrides`, as kubeadm renders it.
+fn with_overrides(value: Option<&str>) -> StaticPod {
+    let mut cluster = cluster();
+    let argument =
+        |value: &str| Arg { name: "etcd-servers-overrides".into(), value: value.into(), merge_method: None };
+    cluster.api_server.component.extra_args = value.map(argument).into_iter().collect();
+    let host = HostFacts { ca_directories: Vec::new(), proxy_environment: Vec::new(), ca_key: CaKey::Local };
+    let input =
+        ControlPlaneInput { cluster: &cluster, local: &local(), host: &host, health_check_timeout: TIMEOUT };
+    kube_apiserver(&input).unwrap().0
+}
+
+#[test]
+fn probes_leave_out_only_an_etcd_for_events() {
+    for value in [None, Some("/pods#https://a:1"), Some("/events#https://a:1,/pods#https://a:1")] {
+        assert_eq!(with_overrides(value).surviving_loss_of_events(), with_overrides(value));
+    }
+    let mut pod = with_overrides(Some("/events#https://a:1;https://b:1"));
+    pod.document["spec"]["containers"][0]["startupProbe"]["httpGet"]["path"] = "/healthz".into();
+    let rendered = yaml::parse(&pod.surviving_loss_of_events().render()).unwrap().root.to_json();
+    let path = |probe: &str| &rendered["spec"]["containers"][0][probe]["httpGet"]["path"];
+    assert_eq!(path("livenessProbe"), "/livez?exclude=etcd-override-0");
+    assert_eq!(path("readinessProbe"), "/readyz?exclude=etcd-override-0&exclude=etcd-override-readiness-0");
+    assert_eq!(path("startupProbe"), "/healthz");
+}
+
+#[test]
+fn the_probes_of_kubeadm_are_no_manual_edit() {
+    let mut found = with_overrides(Some("/events#https://a:1"));
+    let made = found.clone().surviving_loss_of_events().document;
+    assert_eq!(
+        keep_edits(&made, &found.document, &made),
+        Merged { document: made.clone(), edits: Vec::new() }
+    );
+    found.document["spec"]["containers"][0]["livenessProbe"]["httpGet"]["path"] =
+        "/livez?exclude=etcd".into();
+    let edits = keep_edits(&made, &found.document, &made).edits;
+    assert_eq!(edits.iter().map(|edit| edit.found.as_str()).collect::<Vec<_>>(), ["/livez?exclude=etcd"]);
+}

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use cluster::artifacts::etcd_overrides::LIVEZ;
 use cluster::artifacts::static_pod::Component;
 use cluster::kube::{ApiError, Client, Connection, Deadline, Patience, Poll, Trust};
 use cluster::ports::{API_SERVER_PORT, CONTROLLER_MANAGER_PORT, SCHEDULER_PORT};
@@ -107,7 +108,11 @@ fn by_arguments(endpoint: &Endpoint, pod: &Value, api_server_address: &str) -> O
     let value = |name: &str| manifest::argument(&command, name);
     let address = value(endpoint.address_argument).or(endpoint.default_address).unwrap_or(api_server_address);
     let port = value("secure-port").map_or_else(|| endpoint.default_port.to_string(), str::to_owned);
-    Some(HealthTarget { name, server: url("https", address, &port), path: endpoint.path.to_owned() })
+    // A lost etcd for events does not count if the kubelet ignores it too.
+    let mut containers = pod.pointer("/spec/containers")?.as_array()?.iter();
+    let ignores_events = containers.any(|container| container["livenessProbe"]["httpGet"]["path"] == LIVEZ);
+    let path = if ignores_events { LIVEZ } else { endpoint.path };
+    Some(HealthTarget { name, server: url("https", address, &port), path: path.to_owned() })
 }
 
 /// The health endpoint from the startup probe. etcd has a separate port for health checks, which only its probes name.
@@ -338,6 +343,18 @@ mod tests {
         );
         check(1, &["kube-controller-manager"], "https://127.0.0.1:10257");
         check(2, &["kube-scheduler", "--bind-address=0.0.0.0", "--bind-address=::1"], "https://[::1]:10259");
+    }
+
+    #[test]
+    fn the_etcd_for_events_counts_if_it_counts_for_the_kubelet() {
+        let path = |probed: &str| {
+            let container =
+                json!({"command": ["kube-apiserver"], "livenessProbe": {"httpGet": {"path": probed}}});
+            by_arguments(&ENDPOINTS[0], &json!({"spec": {"containers": [container]}}), "::1").unwrap().path
+        };
+        assert_eq!(path("/livez"), "/livez");
+        assert_eq!(path("/healthz"), "/livez");
+        assert_eq!(path(LIVEZ), "/livez?exclude=etcd-override-0");
     }
 
     #[test]

@@ -253,12 +253,16 @@ impl Renderer<'_> {
         (phase, component, stage): PodPhase,
         pod: StaticPod,
     ) -> Result<String, Unrendered> {
-        let (pod, log) = self
+        let (mut pod, log) = self
             .run_as
             .apply_to(pod)
             .patched(&self.patches(phase))
             .map_err(|source| patch_error(component, stage)(source.into()))
             .map_err(in_phase(phase))?;
+        // This follows the patches, because a patch may add the etcd for events.
+        if self.context.does(Difference::SurvivesLossOfEvents) {
+            pod = pod.surviving_loss_of_events();
+        }
         if self.context.does(Difference::ChecksPatches) {
             pod.check().map_err(in_phase(phase))?;
         }
