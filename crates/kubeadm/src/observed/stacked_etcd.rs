@@ -21,6 +21,10 @@ pub enum EtcdAccessError {
     Host(#[from] HostError),
     #[error("cannot find etcd: this host runs neither an API server nor etcd as a static Pod")]
     NotHere,
+    #[error(
+        "cannot find an etcd for events: no API server on this host has --etcd-servers-overrides for /events"
+    )]
+    NoEventsEtcd,
     /// The client certificate, its key or the CA certificate is missing.
     #[error("open {path}: no such file or directory")]
     Missing { path: PathBuf },
@@ -62,7 +66,9 @@ impl Explain for EtcdAccessError {
     fn code(&self) -> Code {
         match self {
             Self::Missing { .. } => Code("etcd.identity"),
-            Self::NotHere | Self::Anonymous { .. } | Self::NoEndpoints => Code("etcd.endpoint"),
+            Self::NotHere | Self::NoEventsEtcd | Self::Anonymous { .. } | Self::NoEndpoints => {
+                Code("etcd.endpoint")
+            }
             Self::Host(_) | Self::Endpoints(_) | Self::Etcd(_) => self.inner_code(),
         }
     }
@@ -73,6 +79,10 @@ impl Explain for EtcdAccessError {
                 Some("recreate it: kubeadm init phase certs etcd-healthcheck-client".into())
             }
             Self::NotHere => Some("run the command on a control-plane node".into()),
+            Self::NoEventsEtcd => Some(
+                "run the command on a control-plane node, or without --events; to create such an etcd: kubewright etcd create --help"
+                    .into(),
+            ),
             _ => self.inner()?.help(),
         }
     }

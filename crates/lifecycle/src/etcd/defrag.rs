@@ -12,8 +12,9 @@ use kubeadm::actions::etcd::pause::take_turn;
 use kubeadm::context::event::Notice;
 use kubeadm::context::event::etcd::EtcdNotice;
 use kubeadm::context::lock;
+use kubeadm::observed::etcd::access::{self, EtcdPurpose};
+use kubeadm::observed::etcd::members;
 use kubeadm::observed::etcd::status::{ClusterStatus, Role};
-use kubeadm::observed::etcd::{access, members};
 
 /// Whether old revisions are compacted first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,9 +32,13 @@ const LARGE: i64 = 1 << 30;
 
 /// Defragments one member at a time, the leader last. A member does not respond meanwhile. So all members must be healthy right
 /// before each turn, and no other operation may add, replace or defragment one.
-pub async fn defragment(context: Context<'_>, history: History) -> Result<(), CareError> {
+pub async fn defragment(
+    context: Context<'_>,
+    purpose: EtcdPurpose,
+    history: History,
+) -> Result<(), CareError> {
     let _lock = lock::host_wide(context, "etcd defrag")?;
-    let client = access::connect(context).await?;
+    let client = access::connect_to(context, purpose).await?;
     let limit = Timeouts::default().kubernetes_api_call;
     let turn = take_turn(context, &mut ApiAccess::new(ADMIN_KUBECONFIG.into(), None, limit)).await?;
     let done = defragment_all(context, &client, history).await;

@@ -148,6 +148,11 @@ impl Contents {
         Some(documents.join("\n---\n") + "\n")
     }
 
+    /// Whether the snapshot has any of the ConfigMaps that every cluster has, encrypted or not. A snapshot of events has none.
+    pub fn has_cluster(&self) -> bool {
+        !self.entries.is_empty()
+    }
+
     /// Returns the cluster CA in PEM.
     pub fn authority(&self) -> Option<&str> {
         self.entry(AUTHORITY)

@@ -55,6 +55,7 @@ fn a_whole_snapshot_tells_what_is_in_it() {
     assert_eq!(contents.client_urls, ["https://127.0.0.1:23790"]);
     assert_eq!((contents.revision, contents.records), (5, 4));
     assert_eq!(contents.storage_version.as_deref(), Some("3.7.0"));
+    assert!(contents.has_cluster());
     assert!(contents.authority().unwrap().starts_with("-----BEGIN CERTIFICATE-----"));
     let configuration = contents.configuration().unwrap();
     let kinds: Vec<&str> = configuration.lines().filter_map(|line| line.strip_prefix("kind: ")).collect();

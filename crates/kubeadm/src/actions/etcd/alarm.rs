@@ -13,7 +13,7 @@ use super::error::CareError;
 use crate::Context;
 use crate::context::event::Notice;
 use crate::context::event::etcd::EtcdNotice;
-use crate::observed::etcd::access;
+use crate::observed::etcd::access::{self, EtcdPurpose};
 pub use crate::observed::etcd::status::Raised;
 use crate::observed::etcd::status::{Answer, ClusterStatus, raised, survey};
 
@@ -21,16 +21,16 @@ use crate::observed::etcd::status::{Answer, ClusterStatus, raised, survey};
 const RESTORED_MEMBER_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Lists the raised alarms.
-pub async fn list(context: Context<'_>) -> Result<Vec<Raised>, CareError> {
-    let client = access::connect(context).await?;
+pub async fn list(context: Context<'_>, purpose: EtcdPurpose) -> Result<Vec<Raised>, CareError> {
+    let client = access::connect_to(context, purpose).await?;
     // A cluster without a quorum cannot list its alarms. That is an error, not an empty list.
     let alarms = client.alarms().await?;
     Ok(raised(&alarms, &client.known_members().await?))
 }
 
 /// Disarms all alarms, provided that their causes are fixed.
-pub async fn disarm(context: Context<'_>) -> Result<Vec<Raised>, CareError> {
-    let client = access::connect(context).await?;
+pub async fn disarm(context: Context<'_>, purpose: EtcdPurpose) -> Result<Vec<Raised>, CareError> {
+    let client = access::connect_to(context, purpose).await?;
     let alarms = client.alarms().await?;
     end(&client, &alarms).await?;
     Ok(raised(&alarms, &client.known_members().await?))

@@ -5,11 +5,12 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cluster::artifacts::etcd_overrides::EtcdOverrides;
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::artifacts::static_pod::Component;
 use cluster::etcd::{Client, Identity};
 use cluster::kube::{self, Connection};
-use host::{Observe, Secret};
+use host::{HostError, Observe, Secret};
 
 use crate::Context;
 use crate::observed::manifest::Manifest;
@@ -17,6 +18,15 @@ use crate::observed::stacked_etcd::{self, EtcdAccessError};
 
 /// The timeout for looking up other members through the API server.
 const API_LIMIT: Duration = Duration::from_secs(3);
+
+/// Which of a cluster's etcds is meant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EtcdPurpose {
+    /// The etcd of `--etcd-servers`, stacked or external.
+    Main,
+    /// The etcd in which `--etcd-servers-overrides` stores events.
+    Events,
+}
 
 /// The names of a component's arguments that hold the etcd endpoints and client credentials.
 struct Source {
@@ -53,6 +63,27 @@ pub async fn connect(context: Context<'_>) -> Result<Client, EtcdAccessError> {
         Some(endpoints) => Ok(client.at(&endpoints)),
         None => Err(silent.into()),
     }
+}
+
+/// Like [`connect`], for either etcd. An API server uses the same credentials for both.
+pub async fn connect_to(context: Context<'_>, purpose: EtcdPurpose) -> Result<Client, EtcdAccessError> {
+    if purpose == EtcdPurpose::Main {
+        return connect(context).await;
+    }
+    let overrides = overrides(context.host)?;
+    let servers = overrides.events().ok_or(EtcdAccessError::NoEventsEtcd)?;
+    Ok(client(context.host)?.at(servers))
+}
+
+/// The resources that this node's API server stores in other etcds.
+pub fn overrides(host: &dyn Observe) -> Result<EtcdOverrides, HostError> {
+    let manifest = Manifest::read(host, Component::KubeApiServer)?;
+    Ok(manifest.map(|manifest| EtcdOverrides::parse(&manifest.arguments())).unwrap_or_default())
+}
+
+/// Whether all these client URLs use TLS, without which a client cannot connect.
+pub fn use_tls(servers: &[String]) -> bool {
+    servers.iter().all(|url| url.starts_with("https://"))
 }
 
 /// A client for the endpoints in this node's manifests.

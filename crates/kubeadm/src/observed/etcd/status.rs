@@ -7,7 +7,7 @@ use cluster::etcd::{Alarm, AlarmKind, Client, EtcdError, Member, Status, metrics
 use cluster::kube::{Deadline, Poll};
 use tokio::task::JoinSet;
 
-use super::access;
+use super::access::{self, EtcdPurpose};
 use crate::Context;
 use crate::observed::stacked_etcd::EtcdAccessError;
 
@@ -61,7 +61,12 @@ pub enum Role {
 
 /// Asks every member of the etcd that this node uses.
 pub async fn status(context: Context<'_>) -> Result<ClusterStatus, EtcdAccessError> {
-    Ok(survey(&access::connect(context).await?).await?)
+    status_of(context, EtcdPurpose::Main).await
+}
+
+/// Like [`status`], for either etcd.
+pub async fn status_of(context: Context<'_>, purpose: EtcdPurpose) -> Result<ClusterStatus, EtcdAccessError> {
+    Ok(survey(&access::connect_to(context, purpose).await?).await?)
 }
 
 /// Queries all members concurrently, because each unreachable one costs a timeout.

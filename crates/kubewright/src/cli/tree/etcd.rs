@@ -15,6 +15,9 @@ use the same etcd as its API server, stacked or external, and work even if all A
         )
         .offered(OURS);
 
+const EVENTS: Flag =
+    Flag::switch("events", "Use the etcd in which the API server stores events, instead of the main one.");
+
 const CREATE: Command = Command::run(
     "create NAME=ADDRESS...",
     "Create an etcd cluster on separate hosts",
@@ -54,7 +57,7 @@ Run it on the host where you have run 'etcd create', and write the hosts in the 
 )
 .example("  {program} etcd upgrade etcd1=10.0.0.21 etcd2=10.0.0.22 etcd3=10.0.0.23");
 
-const STATUS: Command = Command::run("status", "Show the state of all etcd members", &[PRINT]).long(
+const STATUS: Command = Command::run("status", "Show the state of all etcd members", &[&[EVENTS], PRINT]).long(
     r#"Shows for every member its role, its lag, the size of its database and the latency of its disk. Fails if a member is down or has an
 alarm, or if members disagree on the member list."#,
 );
@@ -92,6 +95,7 @@ const SAVE: Command = Command::run(
                 "Directory in which to save a file named after the current time, instead of a file argument.",
             ),
             KEEP,
+            EVENTS,
             ENCRYPT,
             WITH_PKI,
             KEY_FILE,
@@ -218,7 +222,7 @@ data. 'etcd recover' and 'etcd restore' print the endpoint."#,
 const DEFRAG: Command = Command::run(
     "defrag",
     "Defragment etcd's databases to free disk space",
-    &[&[Flag::switch("compact", "First compact: delete the history of old revisions.")], EVENT_OUTPUT],
+    &[&[Flag::switch("compact", "First compact: delete the history of old revisions."), EVENTS], EVENT_OUTPUT],
 )
 .long(
     r#"Defragments the databases of all members to free disk space, one member at a time, the leader last. A member does not respond while
@@ -229,7 +233,7 @@ const ALARM: Command = Command::group(
     "alarm",
     "List and disarm alarms, which make etcd reject writes",
     &[
-        Command::run("list", "List the alarms", &[PRINT]),
-        Command::run("disarm", "Disarm all alarms whose cause is fixed", &[EVENT_OUTPUT]),
+        Command::run("list", "List the alarms", &[&[EVENTS], PRINT]),
+        Command::run("disarm", "Disarm all alarms whose cause is fixed", &[&[EVENTS], EVENT_OUTPUT]),
     ],
 );

@@ -4,6 +4,7 @@ use kubeadm::actions::etcd::alarm::{disarm, list};
 use kubeadm::observed::etcd::status::{Raised, alarm_name};
 use serde_json::{Value, json};
 
+use super::{failure, purpose};
 use crate::commands::format::format;
 use crate::commands::{Command, Failure, wait};
 use crate::render;
@@ -14,7 +15,7 @@ const NONE: &str = "There are no alarms.\n";
 
 pub fn run_list(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
-    let alarms = wait(list(command.context))?.map_err(|e| Failure::of(&e))?;
+    let alarms = wait(list(command.context, purpose(command)))?.map_err(|e| failure(command, &e))?;
     let documents: Vec<Document> = alarms.iter().map(document).collect();
     let rendered = format.render(&documents).map_err(|e| Failure::of(&e))?;
     render::print(&rendered.unwrap_or_else(|| text(&alarms)));
@@ -22,7 +23,7 @@ pub fn run_list(command: &Command<'_>) -> Result<(), Failure> {
 }
 
 pub fn run_disarm(command: &Command<'_>) -> Result<(), Failure> {
-    let ended = wait(disarm(command.context))?.map_err(|e| Failure::of(&e))?;
+    let ended = wait(disarm(command.context, purpose(command)))?.map_err(|e| failure(command, &e))?;
     let line = |alarm: &Raised| format!("{} of {} disarmed\n", alarm_name(alarm.kind), alarm.member());
     let text = if ended.is_empty() { NONE.to_owned() } else { ended.iter().map(line).collect() };
     let disarmed: Vec<Value> = ended

@@ -6,6 +6,8 @@ mod restore;
 mod snapshot;
 mod status;
 
+use host::{Code, Explain};
+use kubeadm::observed::etcd::access::EtcdPurpose;
 use lifecycle::etcd::defrag::{History, defragment};
 use serde_json::json;
 
@@ -32,7 +34,24 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
 fn run_defrag(command: &Command<'_>) -> Result<(), Failure> {
     let compact = command.invocation.flags.bool(names::COMPACT);
     let history = if compact { History::Compacted } else { History::Kept };
-    wait(defragment(command.context, history))?.map_err(|e| Failure::of(&e))?;
+    wait(defragment(command.context, purpose(command), history))?.map_err(|e| failure(command, &e))?;
     command.report("", json!({ "result": "done" }));
     Ok(())
+}
+
+/// The etcd that a command with the flag `--events` works on.
+fn purpose(command: &Command<'_>) -> EtcdPurpose {
+    if command.invocation.flags.bool(names::EVENTS) { EtcdPurpose::Events } else { EtcdPurpose::Main }
+}
+
+/// The failure of a command with the flag `--events`. The help of etcd's errors is written for the main etcd.
+fn failure(command: &Command<'_>, error: &dyn Explain) -> Failure {
+    let mut failure = Failure::of(error);
+    if let Some(help) = &mut failure.diagnostic.help
+        && purpose(command) == EtcdPurpose::Events
+        && failure.diagnostic.code != Code("etcd.endpoint")
+    {
+        help.push_str("\nThis is the etcd for events: its members run on separate hosts, and `kubewright etcd` needs --events");
+    }
+    failure
 }

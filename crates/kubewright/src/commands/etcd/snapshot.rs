@@ -3,12 +3,14 @@
 use std::path::{Path, PathBuf, absolute};
 
 use host::Code;
+use kubeadm::observed::etcd::access::EtcdPurpose;
 use lifecycle::etcd::snapshot::schedule::{self, Schedule};
 use lifecycle::etcd::snapshot::{
     Encrypted, KeySource, Place, SaveRequest, Saved, Verified, decrypt, save, verify,
 };
 use serde_json::{Value, json};
 
+use super::{failure, purpose};
 use crate::cli::names;
 use crate::commands::format::format;
 use crate::commands::{Command, Failure, wait};
@@ -44,8 +46,14 @@ fn run_save(command: &Command<'_>) -> Result<(), Failure> {
         (Some(encrypted), "") => Some((encrypted, KeySource::New)),
         (Some(encrypted), path) => Some((encrypted, KeySource::File(full(path)?))),
     };
-    let request = SaveRequest { place, encryption, patience: flags.duration(names::WAIT).or_zero() };
-    let saved = wait(save(command.context, &request))?.map_err(|e| Failure::of(&e))?;
+    let etcd = purpose(command);
+    if etcd == EtcdPurpose::Events && matches!(place, Place::Directory { .. }) {
+        return Err(usage(
+            "--events requires a file: in --directory, snapshots of events would displace those of the cluster",
+        ));
+    }
+    let request = SaveRequest { etcd, place, encryption, patience: flags.duration(names::WAIT).or_zero() };
+    let saved = wait(save(command.context, &request))?.map_err(|e| failure(command, &e))?;
     command.report(&text_of_saved(&saved), report_of_saved(&saved));
     Ok(())
 }

@@ -6,9 +6,9 @@ use cluster::etcd::AlarmKind;
 use host::Code;
 use kubeadm::observed::etcd::members::agreement;
 use kubeadm::observed::etcd::status::alarm_name;
-use kubeadm::observed::etcd::status::{Answer, ClusterStatus, MemberStatus, Role, status};
+use kubeadm::observed::etcd::status::{Answer, ClusterStatus, MemberStatus, Role, status_of};
 
-use super::alarm;
+use super::{alarm, failure, purpose};
 use crate::commands::format::format;
 use crate::commands::{Command, Failure, wait};
 use crate::render;
@@ -19,7 +19,7 @@ const HEADER: &str = "MEMBER\tID\tENDPOINT\tROLE\tVERSION\tSTORAGE\tREVISION\tIN
 
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
-    let found = wait(status(command.context))?.map_err(|e| Failure::of(&e))?;
+    let found = wait(status_of(command.context, purpose(command)))?.map_err(|e| failure(command, &e))?;
     let rendered = format.render(&[document(&found)]).map_err(|e| Failure::of(&e))?;
     render::print(&rendered.unwrap_or_else(|| text(&found)));
     let faults = faults(&found);

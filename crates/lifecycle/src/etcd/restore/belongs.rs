@@ -19,8 +19,12 @@ pub(super) fn readable(storage_version: Option<&str>, image: &str) -> Result<(),
     }
 }
 
-/// Checks by the CA that the snapshot is from this cluster. A snapshot whose CA is missing or encrypted is accepted.
+/// Checks by the CA that the snapshot is from this cluster. A snapshot of a cluster whose CA is missing or encrypted is
+/// accepted.
 pub(super) fn same_cluster(contents: &Contents, path: &Path, authority: &[u8]) -> Result<(), RestoreError> {
+    if !contents.has_cluster() {
+        return Err(RestoreError::NoCluster);
+    }
     let authority = String::from_utf8_lossy(authority);
     // During a CA rotation, either side may have two CAs, and one match is enough.
     let shares = |known: &str| {
@@ -42,6 +46,12 @@ fn series(version: &str) -> Option<(u64, u64)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_snapshot_of_events_does_not_replace_a_cluster() {
+        let refused = same_cluster(&Contents::default(), Path::new("ca.crt"), b"");
+        assert!(matches!(refused, Err(RestoreError::NoCluster)), "{refused:?}");
+    }
 
     #[test]
     fn an_older_etcd_does_not_read_a_newer_snapshot() {

@@ -69,6 +69,10 @@ pub enum RestoreError {
     /// A file from another cluster is at the path of a saved file.
     #[error("{path} already exists, and differs from the copy saved with the snapshot")]
     OtherFile { path: PathBuf },
+    #[error(
+        "the snapshot holds no cluster: it lacks the ConfigMaps of kube-system, as a snapshot of events does"
+    )]
+    NoCluster,
     #[error("the snapshot is from another cluster: its CA is not the one in {authority}")]
     OtherCluster {
         /// The path of this node's CA certificate.
@@ -136,7 +140,7 @@ impl Explain for RestoreError {
             Self::NoData { .. } => "etcd.no-data",
             Self::Silent => "etcd.member-down",
             Self::NoKeys | Self::NoConfiguration => "etcd.keys-missing",
-            Self::OtherFile { .. } | Self::OtherCluster { .. } | Self::Newer { .. } => {
+            Self::OtherFile { .. } | Self::NoCluster | Self::OtherCluster { .. } | Self::Newer { .. } => {
                 "etcd.snapshot-foreign"
             }
             Self::NoImage { .. } => "etcd.no-image",
@@ -178,6 +182,7 @@ impl Explain for RestoreError {
             Self::NoConfiguration => "it may be encrypted, or the cluster was not made by kubeadm; restore the \
                                       snapshot on an existing control-plane node instead".into(),
             Self::OtherFile { .. } => "if nothing on this machine is needed any more, clean it up first: kubewright reset".into(),
+            Self::NoCluster => "choose a snapshot that was saved without --events; restore events on the hosts of their etcd".into(),
             Self::OtherCluster { .. } => "if the CA was replaced after the snapshot was taken, add --force".into(),
             Self::Newer { .. } => "upgrade this node first, or use a snapshot from its etcd version".into(),
             Self::NoImage { .. } => "pull it: kubewright config images pull".into(),
@@ -215,6 +220,7 @@ impl Explain for RestoreError {
             | Self::OldHasQuorum { .. }
             | Self::NotFreshest { .. }
             | Self::OtherFile { .. }
+            | Self::NoCluster
             | Self::OtherCluster { .. } => ExitStatus::Unsafe,
             Self::NoMember
             | Self::NoData { .. }

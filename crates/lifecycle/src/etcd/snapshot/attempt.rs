@@ -10,26 +10,27 @@ use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 use kubeadm::actions::etcd::take::{TakeError, Taken, take};
 use kubeadm::context::event::Notice;
 use kubeadm::context::event::etcd::EtcdNotice;
-use kubeadm::observed::etcd::access;
+use kubeadm::observed::etcd::access::{self, EtcdPurpose};
 use kubeadm::observed::stacked_etcd::EtcdAccessError;
 use pki::CertificateKey;
 use tokio::time::{Instant, sleep};
 
-use super::SaveError;
+use super::{SaveError, SaveRequest};
 
 const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Takes a snapshot, retrying etcd errors for up to `limit`.
+/// Takes a snapshot, retrying etcd errors for as long as the request allows.
 pub(super) async fn take_within(
     context: Context<'_>,
-    limit: Duration,
+    request: &SaveRequest,
     file: &Path,
     key: Option<&CertificateKey>,
 ) -> Result<Taken, SaveError> {
+    let limit = request.patience;
     let deadline = Instant::now() + limit;
     let mut is_told = false;
     loop {
-        let failure = match attempt(context, file, key).await {
+        let failure = match attempt(context, request.etcd, file, key).await {
             Err(failure) if is_of_etcd(&failure) && Instant::now() < deadline => failure,
             outcome => return outcome,
         };
@@ -44,10 +45,11 @@ pub(super) async fn take_within(
 
 async fn attempt(
     context: Context<'_>,
+    purpose: EtcdPurpose,
     file: &Path,
     key: Option<&CertificateKey>,
 ) -> Result<Taken, SaveError> {
-    let client = source(context, &access::connect(context).await?).await?;
+    let client = source(context, &access::connect_to(context, purpose).await?).await?;
     let site = EtcdMemberHost::observe(context.host)?;
     Ok(take(context.host, &client, file, key, site.as_ref().map(|site| site.directory.as_path())).await?)
 }

@@ -19,6 +19,7 @@ use kubeadm::actions::etcd::space::SpaceError;
 use kubeadm::actions::etcd::take::TakeError;
 use kubeadm::context::event::etcd::EtcdNotice;
 use kubeadm::context::event::{Notice, Warning};
+use kubeadm::observed::etcd::access::EtcdPurpose;
 use pki::CertificateKey;
 
 use crate::etcd::utility;
@@ -30,6 +31,7 @@ pub use sealed::{SealError, sealed_path};
 /// The options of `etcd snapshot save`.
 #[derive(Clone, Debug)]
 pub struct SaveRequest {
+    pub etcd: EtcdPurpose,
     pub place: Place,
     /// What to encrypt, and the key. With `None`, the snapshot is unencrypted and nothing is saved next to it.
     pub encryption: Option<(Encrypted, KeySource)>,
@@ -124,14 +126,14 @@ pub async fn save(context: Context<'_>, request: &SaveRequest) -> Result<Saved, 
     for path in keys.iter().flat_map(|keys| &keys.left) {
         context.tell(Notice::from(EtcdNotice::NotKept(path.clone())).into());
     }
-    let mut taken = attempt::take_within(context, request.patience, &file, snapshot_key).await;
+    let mut taken = attempt::take_within(context, request, &file, snapshot_key).await;
     let mut removed = Vec::new();
     if let Place::Directory { path, keep } = &request.place
         && let Err(SaveError::Take(TakeError::Space(SpaceError::Full { free, needed, .. }))) = &taken
     {
         removed = retention::make_room(host, path, *keep, &file, needed - free)?;
         if !removed.is_empty() {
-            taken = attempt::take_within(context, request.patience, &file, snapshot_key).await;
+            taken = attempt::take_within(context, request, &file, snapshot_key).await;
         }
     }
     let taken = taken?;
