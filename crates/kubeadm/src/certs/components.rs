@@ -33,6 +33,7 @@ use crate::actions::etcd::membership_lock::MembershipLock;
 use crate::actions::etcd::pause::{require_spare, take_turn};
 use crate::actions::kubelet::service;
 use crate::context::event::Notice;
+use crate::observed::etcd::events;
 use crate::observed::etcd::members::GateError;
 use crate::observed::kubelet_settings::KubeletSettings;
 use crate::observed::this_node::ThisNode;
@@ -180,6 +181,12 @@ async fn restart(
     let mut waiting = Vec::new();
     for stale in here {
         let component = stale.component;
+        if component == Component::KubeApiServer
+            && let Err(lost) = events::require(context.host).await
+        {
+            leave(context, stale, &format!("it reads new certificates by itself, and {lost}"));
+            continue;
+        }
         let pause =
             if component == Component::Etcd { pause_etcd(context, config).await? } else { Pause::Free };
         let lock = match pause {

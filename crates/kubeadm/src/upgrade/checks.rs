@@ -26,12 +26,15 @@ impl Upgrade<'_> {
         self.tell(UpgradeNotice::Preflight(request.scope));
         run_checks::upgrade(*context, config).await?;
         if request.scope == Scope::Node {
-            let edited = if self.loses(request.edits) {
+            let mut findings = if self.loses(request.edits) {
                 edits::findings(*context, config, self.former.as_ref())?
             } else {
                 Vec::new()
             };
-            return health::report_findings(*context, edited, &settings.ignored).map_err(Into::into);
+            if context.does(Difference::ChecksBeforeUpgrade) && self.selection.includes("control-plane") {
+                findings.extend(gates::etcd::check_events(*context, &config.cluster).await);
+            }
+            return health::report_findings(*context, findings, &settings.ignored).map_err(Into::into);
         }
         corefile::check(*context, client, &settings.ignored).await?;
         if context.does(Difference::ChecksBeforeUpgrade) {

@@ -12,6 +12,7 @@ use kubeadm::config::load::LoadError;
 use kubeadm::config::stored_config::StoredError;
 use kubeadm::context::question::Unconfirmed;
 use kubeadm::observed::certificates::files::FileFault;
+use kubeadm::observed::etcd::events::EventsEtcdLost;
 use kubeadm::observed::etcd::members::GateError;
 use kubeadm::observed::self_hosted::SelfHosted;
 use pki::{IssueError, SealError};
@@ -31,6 +32,8 @@ pub enum RotationError {
     Change(#[from] ChangeError),
     #[error(transparent)]
     Quorum(#[from] GateError),
+    #[error(transparent)]
+    EventsLost(#[from] EventsEtcdLost),
     #[error(transparent)]
     SelfHosted(#[from] SelfHosted),
     #[error(transparent)]
@@ -111,6 +114,7 @@ impl Explain for RotationError {
             Self::Connect(e) => e,
             Self::Change(e) => e,
             Self::Quorum(e) => e,
+            Self::EventsLost(e) => e,
             Self::SelfHosted(e) => e,
             Self::Stored(e) => e,
             Self::Load(e) => e,
@@ -125,6 +129,7 @@ impl Explain for RotationError {
             | Self::Connect(_)
             | Self::Change(_)
             | Self::Quorum(_)
+            | Self::EventsLost(_)
             | Self::SelfHosted(_)
             | Self::Stored(_)
             | Self::Load(_) => return self.inner_code(),

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use host::Diagnostic;
 use kubeadm::actions::etcd::pause::require_spare;
 use kubeadm::context::question::{Question, confirm};
+use kubeadm::observed::etcd::events;
 use kubeadm::{Context, Event};
 use tokio::time::sleep;
 
@@ -83,6 +84,7 @@ async fn clear_the_way(
     let mut dependents = Dependents::observe(client, record, &members, context.clock.now()).await?;
     let restarted = dependents.take_workloads(request.restarts_workloads);
     check(dependents.blocking())?;
+    events::require(context.host).await?;
     if record.cas.contains_key(&Root::Etcd) {
         node.check_etcd_members(&record.roots, &members).await?;
         require_spare(context).await?;

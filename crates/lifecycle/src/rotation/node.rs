@@ -20,7 +20,7 @@ use kubeadm::actions::kubelet::service::restart_kubelet;
 use kubeadm::certs::copies;
 use kubeadm::context::WithoutProgress;
 use kubeadm::context::event::Item;
-use kubeadm::observed::etcd::access;
+use kubeadm::observed::etcd::{access, events};
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::this_node;
 use kubeadm::{Context, Event};
@@ -192,6 +192,9 @@ impl<'a> ControlPlaneNode<'a> {
             return Ok(());
         }
         let context = self.context;
+        if state.restarts.contains(&Process::ApiServer) {
+            events::require(context.host).await?;
+        }
         let turn = self.take_turn().await?;
         if state.restarts.contains(&Process::Etcd) {
             require_spare(context).await?;

@@ -9,6 +9,7 @@ use kubeadm::Context;
 use kubeadm::config::load;
 use kubeadm::config::stored_config::StoredMaps;
 use kubeadm::context::question::{Question, confirm};
+use kubeadm::observed::etcd::events;
 use pki::CertificateKey;
 
 use super::keys::Keys;
@@ -44,6 +45,7 @@ pub async fn start(
     if is_new && Record::read(&client).await?.is_none() {
         let state = prepare(&node, &client, &request.roots).await?;
         let members = Members::observe(&client, &Record::of(&state, &node.name)).await?;
+        events::require(context.host).await?;
         node.check_etcd_members(&state.keys.roots(), &members).await?;
         context.say(announcement(&state.keys.roots(), &members));
         confirm(context, &Question::new("Start the rotation?"), request.is_agreed, answers)?;

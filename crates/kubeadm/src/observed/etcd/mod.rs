@@ -1,5 +1,6 @@
 //! etcd as its members describe it.
 
 pub mod access;
+pub mod events;
 pub mod members;
 pub mod status;

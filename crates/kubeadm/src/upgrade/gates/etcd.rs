@@ -1,8 +1,9 @@
 //! Checks etcd for unreachable members, alarms, and unsafe version steps.
 
 use cluster::api::image_reference;
-use cluster::api::internal::Etcd;
+use cluster::api::internal::{ClusterConfiguration, Etcd};
 use cluster::api::version::KubernetesVersion;
+use cluster::artifacts::etcd_overrides::EtcdOverrides;
 use cluster::artifacts::images::{MIN_EXTERNAL_ETCD_VERSION, etcd_image};
 use cluster::etcd::AlarmKind;
 use host::Diagnostic;
@@ -10,6 +11,7 @@ use host::Diagnostic;
 use super::{Scene, UpgradeCheck, error, warning};
 use crate::Context;
 use crate::context::finding::{Finding, Severity};
+use crate::observed::etcd::events;
 use crate::observed::etcd::members::agreement;
 use crate::observed::etcd::status::{ClusterStatus, status};
 use crate::preflight::PreflightError;
@@ -33,6 +35,17 @@ pub(super) async fn check(scene: &Scene<'_>) -> Vec<Finding> {
         findings.extend(check_versions(versions, wanted, members));
     }
     findings
+}
+
+/// Checks that the new API server finds its etcd for events. Otherwise it would not start, and neither would the old one after a
+/// rollback.
+pub(crate) async fn check_events(context: Context<'_>, cluster: &ClusterConfiguration) -> Option<Finding> {
+    let extra_args = cluster.api_server.component.extra_args.iter();
+    let arguments: Vec<(&str, &str)> =
+        extra_args.map(|arg| (arg.name.as_str(), arg.value.as_str())).collect();
+    let lost = events::require_for(context.host, &EtcdOverrides::parse(&arguments)).await.err()?;
+    let remedy = "start its members, or remove etcd-servers-overrides from the cluster's configuration";
+    Some(error(UpgradeCheck::EtcdMembers, lost.to_string(), remedy))
 }
 
 fn check_members(status: &ClusterStatus) -> Vec<Finding> {

@@ -69,6 +69,7 @@ pub(super) async fn look(scene: &Scene<'_>) -> Result<Vec<Finding>, UpgradeError
     findings.extend(features::check(scene));
     findings.extend(arguments::check(scene));
     findings.extend(etcd);
+    findings.extend(etcd::check_events(scene.context, &scene.config.cluster).await);
     for (check, found) in asked {
         findings.extend(found.unwrap_or_else(|e| {
             let reason = Diagnostic::of(&e).one_line();
