@@ -13,6 +13,8 @@ use tonic::transport::{Channel, Endpoint};
 use tower::service_fn;
 
 use super::EtcdError;
+use super::client::CALL_TIMEOUT;
+use crate::kube::{self, Handshake};
 use crate::tls::distrust;
 
 /// The HTTP/2 flow-control window. The default of 64 KiB would stall a snapshot download again and again.
@@ -53,6 +55,13 @@ pub(super) async fn open(
             Err(EtcdError::Unreachable { endpoint: endpoint.into(), reason: innermost(&error) })
         }
     }
+}
+
+/// The certificates that a member serves, and the CAs that it has loaded. None of it is verified.
+pub async fn handshake(endpoint: &str) -> Result<Handshake, EtcdError> {
+    let address = parse_address(endpoint).ok_or_else(|| EtcdError::Endpoint { endpoint: endpoint.into() })?;
+    let shown = kube::handshake(&address.host, address.port, CALL_TIMEOUT).await;
+    shown.map_err(|error| EtcdError::Unreachable { endpoint: endpoint.into(), reason: innermost(&error) })
 }
 
 /// Whether something accepts connections at the address of a member.

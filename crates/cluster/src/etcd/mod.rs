@@ -16,6 +16,7 @@ mod scan;
 pub mod snapshot;
 
 pub use client::{Client, Identity};
+pub use connection::handshake;
 pub use error::EtcdError;
 pub use messages::{Alarm, AlarmKind, Header, KeyHash, Member, Status};
 pub use protection::{Envelope, KeyName, Protection};

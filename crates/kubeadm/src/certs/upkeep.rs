@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cluster::api::internal::InitConfiguration;
+use cluster::api::internal::{Etcd, InitConfiguration, LocalEtcd};
 use cluster::artifacts::static_pod::Component;
 use host::{Diagnostic, mutation};
 use jiff::{SignedDuration, Timestamp};
@@ -69,6 +69,8 @@ impl<'a> Upkeep<'a> {
             let period = &mut config.cluster.certificate_validity_period;
             *period = lifetime.min(*period);
         }
+        // `etcd create` puts the CA and the client certificate of an external etcd where a local etcd has them. Missing files are skipped.
+        config.cluster.etcd = Etcd::Local(LocalEtcd::default());
         Ok(Self { context, config })
     }
 

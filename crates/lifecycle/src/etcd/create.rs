@@ -1,4 +1,4 @@
-//! `etcd create`: sets up an external etcd cluster on separate hosts.
+//! `etcd create`: sets up an etcd cluster on separate hosts, as the external etcd of a control plane or for its events.
 //!
 //! Corresponds to "Set up a High Availability etcd Cluster with kubeadm", which takes about thirty manual steps. All
 //! certificates are issued on this host, the CA key stays here, and on each etcd host a standalone kubelet runs the member.
@@ -25,11 +25,17 @@ use kubeadm::certs::issue_elsewhere;
 use kubeadm::config::settings::{Flags, Labels, Runtimes, load_or_default};
 use kubeadm::context::event::Item;
 use kubeadm::context::lock;
+use kubeadm::control_plane::certificate_timers;
 use kubeadm::control_plane::plan::on_host::issue;
+use kubeadm::observed::certificates::files::load_certificates;
+use kubeadm::observed::certificates::rotation::bridge;
+use kubeadm::observed::etcd::access::EtcdPurpose;
 use kubeadm::plan::{Plan, Step, run as carry_out};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::create_error::CreateError;
+use super::{events, hosts};
 
 /// The certificates of each member.
 const OF_MEMBERS: [&str; 3] = ["etcd-server", "etcd-peer", "etcd-healthcheck-client"];
@@ -51,7 +57,7 @@ const START: &str = "systemctl daemon-reload\nsystemctl enable --quiet kubelet\n
 const MEMBERS_HEALTHY_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// The host of an etcd member.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberHost {
     /// The name of the member.
     pub name: String,
@@ -61,9 +67,17 @@ pub struct MemberHost {
     pub address: String,
 }
 
+impl MemberHost {
+    /// The destination argument of `ssh`.
+    pub(super) fn destination(&self) -> String {
+        format!("{}@{}", self.user, self.address)
+    }
+}
+
 /// The options of `etcd create`.
 #[derive(Clone, Debug)]
 pub struct CreateRequest {
+    pub purpose: EtcdPurpose,
     pub hosts: Vec<MemberHost>,
     /// A configuration file for images, certificates and kubelet settings.
     pub config: Option<PathBuf>,
@@ -80,6 +94,8 @@ pub struct Created {
     pub http_endpoints: Vec<String>,
     /// The paths of the CA certificate, the client certificate and its key.
     pub files: [String; 3],
+    /// Whether this host has the timer that renews the members' certificates.
+    pub is_renewed: bool,
 }
 
 /// Creates a member on each host, and waits until all are healthy. A second run resumes. It leaves healthy members alone,
@@ -104,10 +120,20 @@ pub async fn create(context: Context<'_>, request: &CreateRequest) -> Result<Cre
         return Err(CreateError::HttpPort);
     }
     let _lock = lock::host_wide(context, "etcd create")?;
+    if request.purpose == EtcdPurpose::Events {
+        events::check_authority(context.host, Path::new(&config.cluster.certificates_dir))?;
+        events::check_hosts(context.host, &request.hosts).await?;
+    }
     make_authority(context, &config).await?;
     let (endpoints, files) = (endpoints_of(&request.hosts), files_of_client(&config.cluster));
     let client = connect(context, &endpoints, &files)?;
     let serving = serving(&client).await;
+    let [authority, ..] = &files;
+    if request.hosts.iter().any(|host| !serving.contains(&peer_url_of(host)))
+        && bridge(&load_certificates(context.host, Path::new(authority))?).is_some()
+    {
+        return Err(CreateError::Rotating);
+    }
     let tell = |host: &MemberHost, outcome| {
         let message = format!("{}: certificates and manifest installed", host.name);
         context.tell(Item::new("host", &host.name, outcome, message).into());
@@ -128,16 +154,18 @@ pub async fn create(context: Context<'_>, request: &CreateRequest) -> Result<Cre
             Some(_) => START.to_owned(),
             None => tell_runtime(KUBELET_CONFIG, &endpoint::KNOWN) + START,
         };
-        remote::put(context.host, &format!("{}@{}", host.user, host.address), &files, &before, &after)?;
+        remote::put(context.host, &host.destination(), &files, &before, &after)?;
         tell(host, "installed");
     }
     wait_until_all_vote(&client).await?;
+    hosts::note(context, &config.cluster, request.purpose, &request.hosts).await?;
     let http_endpoints: Vec<String> = request.hosts.iter().filter_map(http_url).collect();
     for url in &http_endpoints {
         let answer = client.at(std::slice::from_ref(url)).metrics().await;
         answer.map_err(|source| CreateError::NoHttp { url: url.clone(), source })?;
     }
-    Ok(Created { endpoints, http_endpoints, files })
+    let is_renewed = certificate_timers::is_renewing(context.host)?;
+    Ok(Created { endpoints, http_endpoints, files, is_renewed })
 }
 
 /// The members' client URLs.
@@ -204,11 +232,11 @@ fn spec_of(name: &str) -> Option<&'static CertificateSpec> {
     CERTIFICATES.iter().find(|spec| spec.name == name)
 }
 
-pub(super) fn peer_url_of(host: &MemberHost) -> String {
+pub(crate) fn peer_url_of(host: &MemberHost) -> String {
     peer_url(&address_of(host))
 }
 
-fn address_of(host: &MemberHost) -> ApiEndpoint {
+pub(super) fn address_of(host: &MemberHost) -> ApiEndpoint {
     ApiEndpoint { advertise_address: host.address.clone(), ..ApiEndpoint::default() }
 }
 
@@ -302,7 +330,7 @@ fn kubelet(cluster: &ClusterConfiguration) -> serde_json::Value {
 }
 
 /// Waits until as many members are healthy as the client has endpoints.
-pub(super) async fn wait_until_all_vote(client: &Client) -> Result<(), CreateError> {
+pub(crate) async fn wait_until_all_vote(client: &Client) -> Result<(), CreateError> {
     let wanted = client.endpoints().len();
     let deadline = Deadline::after(MEMBERS_HEALTHY_TIMEOUT);
     let mut poll = Poll::shared();

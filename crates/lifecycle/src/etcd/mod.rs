@@ -5,6 +5,8 @@
 pub mod create;
 mod create_error;
 pub mod defrag;
+mod events;
+pub(crate) mod hosts;
 pub mod recover;
 pub mod rejoin;
 pub mod restore;

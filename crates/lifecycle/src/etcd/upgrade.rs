@@ -61,7 +61,7 @@ pub async fn upgrade(context: Context<'_>, request: &UpgradeRequest) -> Result<S
     let ignored = &config.node_registration.ignore_preflight_errors;
     check_etcd_versions(context, &versions, wanted, members, ignored)?;
     for host in silent.iter().chain(&others) {
-        let target = format!("{}@{}", host.user, host.address);
+        let target = host.destination();
         remote::put(context.host, &target, &[], "", &replace(&image, is_silent(host)))?;
         if let Err(error) = wait_until_all_vote(&client).await {
             // Roll back only if this member is the one that is down: a healthy one must not restart while another is down.
@@ -80,7 +80,7 @@ pub async fn upgrade(context: Context<'_>, request: &UpgradeRequest) -> Result<S
 /// The backup of a manifest, kept until the new one is known to work.
 const KEPT: &str = "/etc/kubernetes/etcd.yaml.before";
 
-/// The timeout, in seconds, for the kubelet to stop the old member.
+/// The timeout, in seconds, for a member to stop.
 const END_LIMIT: u32 = 90;
 
 /// A shell pattern for the running processes.
@@ -99,15 +99,33 @@ fn replace(image: &str, is_silent: bool) -> String {
          [ -e {KEPT} ] || cp -p {manifest} {KEPT}\n\
          cp -p {manifest} {KEPT}.new\n\
          sed \"s|\\(image: \\).*|\\1$image|\" {manifest} >{KEPT}.new\n\
-         name=$(grep -o -e '--name=.*' {manifest} | head -n 1)\n\
+         {}\
+         mv {KEPT}.new {manifest}\n\
+         {}",
+        find_member(),
+        wait_for_member_to_end(&format!(
+            "mv {KEPT} {manifest}\nrefuse 'the kubelet of that host does not end the member; is it running?'"
+        )),
+    )
+}
+
+/// Shell commands that set `member` to the file `comm` of the member's process, or to nothing if the member does not run.
+pub(super) fn find_member() -> String {
+    let manifest = Component::Etcd.manifest();
+    format!(
+        "name=$(grep -o -e '--name=.*' {manifest} | head -n 1)\n\
          member=\n\
          for found in $(grep -lx etcd {PROCESSES}/comm 2>/dev/null); do\n\
-         if tr '\\0' '\\n' <\"${{found%comm}}cmdline\" | grep -qxF -e \"$name\"; then member=$found; fi\ndone\n\
-         mv {KEPT}.new {manifest}\n\
-         seconds=0\n\
+         if tr '\\0' '\\n' <\"${{found%comm}}cmdline\" | grep -qxF -e \"$name\"; then member=$found; fi\ndone\n"
+    )
+}
+
+/// Shell commands that wait until the process of [`find_member`] has ended. After the timeout they run `give_up`, which must exit.
+pub(super) fn wait_for_member_to_end(give_up: &str) -> String {
+    format!(
+        "seconds=0\n\
          while [ -n \"$member\" ] && [ -e \"$member\" ]; do\n\
-         if [ $seconds -ge {END_LIMIT} ]; then\n\
-         mv {KEPT} {manifest}\nrefuse 'the kubelet of that host does not end the member; is it running?'\nfi\n\
+         if [ $seconds -ge {END_LIMIT} ]; then\n{give_up}\nfi\n\
          sleep 1\nseconds=$((seconds + 1))\ndone\n"
     )
 }

@@ -5,7 +5,7 @@
 
 mod error;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster::kube::{Deadline, Poll};
@@ -16,6 +16,7 @@ use kubeadm::context::lock;
 use kubeadm::control_plane::certificate_timers;
 use kubeadm::observed::this_node::has_control_plane;
 
+use crate::etcd::{CreateError, hosts};
 use crate::node::host_lock::{Reservation, Turn, reserve_cluster};
 use crate::node::unfinished::unfinished;
 
@@ -37,12 +38,28 @@ pub struct Upkept {
     pub waiting: Vec<&'static str>,
     /// Which certificates were not renewed, or components not restarted, and why.
     pub failures: Vec<(&'static str, CertsError)>,
+    /// The separate etcd hosts whose certificates were renewed.
+    pub etcd_hosts: Vec<String>,
+    /// Why the certificates of separate etcd hosts were not renewed.
+    pub etcd_failures: Vec<CreateError>,
 }
 
-/// Renews this node's certificates that have less than a third of their lifetime left.
+/// Renews the certificates that have less than a third of their lifetime left: this node's, and those of the etcd hosts that were
+/// set up from here.
 pub async fn renew_due(context: Context<'_>, request: &CertsRequest) -> Result<Upkept, RenewalError> {
     let upkeep = Upkeep::open(context, request).await?;
     upkeep.warn();
+    let mut upkept = renew_own(context, &upkeep).await?;
+    for result in hosts::renew_due(context, Path::new(upkeep.certificates_dir())) {
+        match result {
+            Ok(name) => upkept.etcd_hosts.push(name),
+            Err(e) => upkept.etcd_failures.push(e),
+        }
+    }
+    Ok(upkept)
+}
+
+async fn renew_own(context: Context<'_>, upkeep: &Upkeep<'_>) -> Result<Upkept, RenewalError> {
     if !upkeep.is_due() && upkeep.outdated().await.is_empty() {
         return Ok(Upkept::default());
     }
@@ -61,7 +78,7 @@ pub async fn renew_due(context: Context<'_>, request: &CertsRequest) -> Result<U
         turn = take_turn(context).await?;
     }
     if let Some(turn) = turn {
-        restart(&upkeep, &mut upkept).await;
+        restart(upkeep, &mut upkept).await;
         turn.release().await;
     }
     Ok(upkept)
@@ -73,10 +90,12 @@ pub async fn schedule(
     request: &CertsRequest,
     every: Duration,
 ) -> Result<bool, RenewalError> {
-    if !has_control_plane(context.host) {
+    let upkeep = Upkeep::open(context, request).await?;
+    if !has_control_plane(context.host)
+        && !hosts::has_notes(context.host, Path::new(upkeep.certificates_dir()))
+    {
         return Err(RenewalError::NoControlPlane);
     }
-    let upkeep = Upkeep::open(context, request).await?;
     Ok(certificate_timers::begin(context.host, every, upkeep.certificates_dir())?)
 }
 

@@ -60,6 +60,17 @@ fn only_what_has_less_than_a_third_of_its_life_left_is_renewed() {
 }
 
 #[test]
+fn the_client_certificate_for_an_external_etcd_is_renewed_where_its_ca_is() {
+    let mut machine = machine();
+    machine.file(
+        "/config.yaml",
+        format!("{CONFIG}etcd: {{external: {{endpoints: ['https://10.0.0.21:2379']}}}}\n"),
+    );
+    with_hours_left(&mut machine, "apiserver-etcd-client", "etcd/ca", 1);
+    assert_eq!(upkeep(&testbed(machine), &request()).0.certificates, ["apiserver-etcd-client"]);
+}
+
+#[test]
 fn what_others_have_signed_is_told_of_and_stays() {
     let mut machine = machine();
     with_hours_left(&mut machine, "apiserver", "front-proxy-ca", 1);

@@ -94,6 +94,8 @@ No API server and no etcd member restarts, because both read renewed certificate
 scheduler restart if their kubeconfig files were renewed, on one node at a time. Exact copies of a renewed kubeconfig file in
 ~/.kube/config are replaced. This also works if the API server does not respond.
 
+On the host where 'etcd create' has run, the certificates of the etcd hosts are renewed too, over ssh.
+
 CAs, and certificates that another CA has signed, are never replaced. The command warns when they expire soon."#,
 );
 

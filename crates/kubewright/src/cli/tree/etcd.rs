@@ -23,6 +23,7 @@ const CREATE: Command = Command::run(
     "Create an etcd cluster on separate hosts",
     &[&[
         Flag::text("config", "", "kubeadm configuration file with settings for images, certificates and kubelets."),
+        Flag::switch("events", "Create a second etcd for the events of a cluster, with the existing etcd CA."),
         Flag::int(
             "http-port",
             0,
@@ -39,9 +40,18 @@ from this host without a password: as root, or as a user who may use sudo withou
 By default 'init' and 'join --control-plane' run an etcd member on each control-plane node. This needs fewer hosts, but losing a node
 also means losing a member. Separate hosts are three more machines, but etcd does not depend on the control-plane nodes.
 
-Prints the settings that 'init' needs in its configuration. If a run is interrupted, run the same command again to resume it."#,
+Prints the settings that 'init' needs in its configuration. If a run is interrupted, run the same command again to resume it.
+
+With --events, the new etcd stores only the events of a cluster, which takes load off the main etcd. Run the command on a host with
+the key of the etcd CA, such as a control-plane node. It prints the argument that the API servers need.
+
+This host notes the hosts. From then on, its 'certs renew due' renews their certificates, and its 'certs rotate-ca' replaces their CA,
+both over ssh. To let it do so for existing members, run their 'etcd create' command again; healthy members are not changed."#,
 )
-.example("  {program} etcd create etcd1=10.0.0.21 etcd2=10.0.0.22 etcd3=10.0.0.23");
+.example(
+    r#"  {program} etcd create etcd1=10.0.0.21 etcd2=10.0.0.22 etcd3=10.0.0.23
+  {program} etcd create --events ev1=10.0.0.31 ev2=10.0.0.32 ev3=10.0.0.33"#,
+);
 
 const UPGRADE: Command = Command::run(
     "upgrade NAME=ADDRESS...",
@@ -53,7 +63,8 @@ const UPGRADE: Command = Command::run(
     r#"Gives each etcd host the version of etcd that belongs to the Kubernetes version, or the one that the configuration names
 (etcd.local.imageTag). One host follows the other when all members vote again. A member that does not start gets its former version back.
 
-Run it on the host where you have run 'etcd create', and write the hosts in the same way. 'upgrade apply' leaves such hosts alone."#,
+Run it on the host where you have run 'etcd create', and write the hosts in the same way, also those of an etcd for events.
+'upgrade apply' leaves such hosts alone."#,
 )
 .example("  {program} etcd upgrade etcd1=10.0.0.21 etcd2=10.0.0.22 etcd3=10.0.0.23");
 

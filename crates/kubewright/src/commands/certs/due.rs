@@ -14,15 +14,21 @@ use crate::render;
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let upkept = wait(renewal::renew_due(command.context, &of_cluster(command)))?;
     let upkept = upkept.map_err(|e| Failure::of(&e))?;
-    let Some((name, error)) = upkept.failures.first() else {
-        command.report(&text(&upkept), document(&upkept));
-        return Ok(());
+    let mut failure = match (upkept.failures.first(), upkept.etcd_failures.first()) {
+        (Some((name, error)), _) => {
+            let mut failure = Failure::of(error);
+            failure.diagnostic.message = format!("{name}: {}", failure.diagnostic.message);
+            failure
+        }
+        (None, Some(error)) => Failure::of(error),
+        (None, None) => {
+            command.report(&text(&upkept), document(&upkept));
+            return Ok(());
+        }
     };
     if command.output == Output::Text {
         render::print(&text(&upkept));
     }
-    let mut failure = Failure::of(error);
-    failure.diagnostic.message = format!("{name}: {}", failure.diagnostic.message);
     failure.came_to = document(&upkept);
     failure.came_to.as_object_mut().map(|fields| fields.remove("result"));
     Err(failure)
@@ -70,8 +76,10 @@ fn of_cluster(command: &Command<'_>) -> CertsRequest {
 fn text(upkept: &Upkept) -> String {
     let copies = copies(upkept);
     let copies: Vec<&str> = copies.iter().map(String::as_str).collect();
+    let etcd_hosts: Vec<&str> = upkept.etcd_hosts.iter().map(String::as_str).collect();
     let lines = [
         ("Renewed", &upkept.renewed),
+        ("Renewed on etcd hosts", &etcd_hosts),
         ("Replaced copies of renewed kubeconfig files", &copies),
         ("Restarted, to use renewed kubeconfig files", &upkept.restarted),
         (
@@ -81,7 +89,7 @@ fn text(upkept: &Upkept) -> String {
     ];
     let lines = lines.iter().filter(|(_, names)| !names.is_empty());
     let text: String = lines.map(|(what, names)| format!("{what}: {}\n", names.join(", "))).collect();
-    if text.is_empty() && upkept.failures.is_empty() {
+    if text.is_empty() && upkept.failures.is_empty() && upkept.etcd_failures.is_empty() {
         return "There is nothing to renew on this node.\n".into();
     }
     text
@@ -92,12 +100,13 @@ fn copies(upkept: &Upkept) -> Vec<String> {
 }
 
 fn document(upkept: &Upkept) -> Value {
-    let Upkept { renewed, restarted, waiting, failures, .. } = upkept;
+    let Upkept { renewed, restarted, waiting, failures, etcd_hosts, .. } = upkept;
     let failed: Vec<&str> = failures.iter().map(|(name, _)| *name).collect();
     json!({
         "result": "done",
-        "changed": !(renewed.is_empty() && restarted.is_empty()),
+        "changed": !(renewed.is_empty() && restarted.is_empty() && etcd_hosts.is_empty()),
         "renewed": renewed,
+        "etcdHosts": etcd_hosts,
         "copies": copies(upkept),
         "restarted": restarted,
         "waiting": waiting,
@@ -123,6 +132,9 @@ mod tests {
             "Renewed: apiserver, scheduler.conf\n\
              To be restarted by the next run, because no API server responds or others work on the cluster: kube-scheduler\n",
         );
+        assert_eq!(document(&upkept)["changed"], true);
+        let upkept = Upkept { etcd_hosts: vec!["ev1".into(), "ev2".into()], ..Upkept::default() };
+        check(&upkept, "Renewed on etcd hosts: ev1, ev2\n");
         assert_eq!(document(&upkept)["changed"], true);
     }
 }
