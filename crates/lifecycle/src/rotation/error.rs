@@ -58,6 +58,8 @@ pub enum RotationError {
     NoControlPlane,
     #[error("the {} cannot be replaced: {reason}", root.title())]
     Unsupported { root: Root, reason: String },
+    #[error("an etcd on separate hosts does not follow the rotation: {reason}")]
+    EtcdHosts { reason: String, help: String },
     #[error("the CA {path} expired at {end}")]
     Expired { path: PathBuf, end: Timestamp },
     #[error("`{operation}`, begun {began}, is not finished on this node")]
@@ -141,6 +143,7 @@ impl Explain for RotationError {
             Self::NoNode => "node.none",
             Self::NoControlPlane => "certs.no-control-plane",
             Self::Unsupported { .. } => "rotation.unsupported",
+            Self::EtcdHosts { .. } => "rotation.etcd-hosts",
             Self::Expired { .. } => "certs.expired-authority",
             Self::Unfinished { .. } => "certs.unfinished-operation",
             Self::NotUnderWay => "rotation.none",
@@ -165,6 +168,7 @@ impl Explain for RotationError {
                     Root::ALL.into_iter().filter(|it| it != root).map(Root::name).collect();
                 format!("to replace only the others: kubewright certs rotate-ca start {}", others.join(" "))
             }
+            Self::EtcdHosts { help, .. } => help.clone(),
             Self::Expired { .. } => "see: kubewright explain certs.expired-authority".into(),
             Self::Unfinished { .. } => "run that command again to finish it".into(),
             Self::NotUnderWay => "to start one: kubewright certs rotate-ca start".into(),
@@ -207,6 +211,7 @@ impl Explain for RotationError {
             Self::NotInForce { .. } => ExitStatus::Deadline,
             Self::Unfinished { .. }
             | Self::Other { .. }
+            | Self::EtcdHosts { .. }
             | Self::NotSigning { .. }
             | Self::StillNeeded { .. }
             | Self::TurnedAway { .. }

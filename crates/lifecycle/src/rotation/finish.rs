@@ -17,7 +17,7 @@ use super::node::{ControlPlaneNode, RESTART_TIMEOUT};
 use super::record::Record;
 use super::run::{Run, begin};
 use super::trial::{Baseline, Watch};
-use super::{Phase, Root, RotationError, RotationOutcome, turned_away, workloads};
+use super::{Phase, Root, RotationError, RotationOutcome, etcd_hosts, turned_away, workloads};
 
 /// The interval between two reads of the API server's counters.
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
@@ -87,6 +87,7 @@ async fn clear_the_way(
     events::require(context.host).await?;
     if record.cas.contains_key(&Root::Etcd) {
         node.check_etcd_members(&record.roots, &members).await?;
+        etcd_hosts::check_followed(node, record).await?;
         require_spare(context).await?;
     }
     for line in dependents.blocking().into_iter().chain(dependents.possible()) {

@@ -11,6 +11,7 @@ mod credential;
 mod dependents;
 mod drift;
 mod error;
+mod etcd_hosts;
 mod files;
 mod finish;
 mod keys;

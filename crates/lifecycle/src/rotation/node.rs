@@ -69,13 +69,10 @@ impl<'a> ControlPlaneNode<'a> {
     /// Checks that the components of this node read the files that a rotation changes.
     pub fn check_arguments(&self, roots: &[Root]) -> Result<(), RotationError> {
         for &root in roots {
-            if root == Root::Etcd && !self.has_etcd() {
-                return Err(RotationError::Unsupported {
-                    root,
-                    reason: "etcd does not run on this node".into(),
-                });
-            }
             for (component, argument, file) in root.readers() {
+                if *component == Component::Etcd && !self.has_etcd() {
+                    continue;
+                }
                 let (manifest, path) =
                     (Manifest::read(self.context.host, *component)?, self.directory.join(file));
                 let arguments = manifest.as_ref().map(Manifest::arguments).unwrap_or_default();
@@ -98,7 +95,8 @@ impl<'a> ControlPlaneNode<'a> {
 
     /// Checks that no etcd member runs on a machine that takes no part in the rotation. It would be cut off at the end.
     pub async fn check_etcd_members(&self, roots: &[Root], members: &Members) -> Result<(), RotationError> {
-        if !roots.contains(&Root::Etcd) {
+        // `etcd_hosts.rs` checks the members of an external etcd.
+        if !roots.contains(&Root::Etcd) || !self.has_etcd() {
             return Ok(());
         }
         let refuse = |reason| RotationError::Unsupported { root: Root::Etcd, reason };
@@ -150,7 +148,9 @@ impl<'a> ControlPlaneNode<'a> {
         mutation::enter(&format!("rotate/{phase}"));
         let edits_of_others = drift::begin(self.context).await;
         state.phase = phase;
-        state.restarts.extend(restarts);
+        state
+            .restarts
+            .extend(restarts.into_iter().filter(|process| *process != Process::Etcd || self.has_etcd()));
         self.save(state)?;
         self.write(&files)?;
         self.restart(state).await?;

@@ -16,7 +16,10 @@ use super::members::Members;
 use super::node::ControlPlaneNode;
 use super::record::Record;
 use super::state::NodeState;
-use super::{Phase, Progress, Root, RotationError, RotationOutcome, old_copies, published, transfer, worker};
+use super::{
+    Phase, Progress, Root, RotationError, RotationOutcome, etcd_hosts, old_copies, published, transfer,
+    worker,
+};
 use crate::node::unfinished::unfinished;
 
 /// Advances this node as far as possible without `finish`. A control-plane node needs the certificate key the first
@@ -175,6 +178,10 @@ impl<'a> Run<'a> {
         let mut members = Members::observe(&self.client, &self.record).await?;
         loop {
             let phase = self.next_phase(&members);
+            // The hosts go first, because this node forgets the rotation when it is done.
+            if phase == Phase::Done {
+                etcd_hosts::follow(self, phase).await?;
+            }
             self.move_to(phase).await?;
             if phase == Phase::Done {
                 return self.end().await;
@@ -182,6 +189,9 @@ impl<'a> Run<'a> {
             members = self.note_what_all_have_reached().await?;
             if self.next_phase(&members) == phase {
                 self.warn_of_other_files()?;
+                if phase == Phase::Sign {
+                    etcd_hosts::follow(self, phase).await?;
+                }
                 return Ok(RotationOutcome::UnderWay(Progress::of(&self.record, &members)));
             }
         }
@@ -236,11 +246,12 @@ impl<'a> Run<'a> {
 
     /// The last node to be done removes the replaced keys from the objects of the cluster.
     async fn end(&mut self) -> Result<RotationOutcome, RotationError> {
-        let Self { record, client, .. } = self;
+        let Self { node, record, client, .. } = self;
         let members = Members::observe(client, record).await?;
         if !members.before(Phase::Done, record).is_empty() {
             return Ok(RotationOutcome::UnderWay(Progress::of(record, &members)));
         }
+        etcd_hosts::warn_of_rest(node, record).await;
         published::remove_replaced(client, record).await?;
         Record::delete(client).await?;
         Ok(RotationOutcome::Ended { is_aborted: record.is_aborted })

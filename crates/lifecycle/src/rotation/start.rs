@@ -9,6 +9,7 @@ use kubeadm::Context;
 use kubeadm::config::load;
 use kubeadm::config::stored_config::StoredMaps;
 use kubeadm::context::question::{Question, confirm};
+use kubeadm::observed::etcd::access::EtcdPurpose;
 use kubeadm::observed::etcd::events;
 use pki::CertificateKey;
 
@@ -18,8 +19,9 @@ use super::node::ControlPlaneNode;
 use super::record::Record;
 use super::run::{Run, begin};
 use super::state::NodeState;
-use super::{Phase, Root, RotationError, RotationOutcome, published, transfer};
+use super::{Phase, Root, RotationError, RotationOutcome, etcd_hosts, published, transfer};
 use crate::encryption;
+use crate::etcd::hosts::notes_path;
 
 /// The options of `start`.
 pub struct StartRequest {
@@ -47,7 +49,8 @@ pub async fn start(
         let members = Members::observe(&client, &Record::of(&state, &node.name)).await?;
         events::require(context.host).await?;
         node.check_etcd_members(&state.keys.roots(), &members).await?;
-        context.say(announcement(&state.keys.roots(), &members));
+        let separate = etcd_hosts::check_start(&node, &state.keys).await?;
+        context.say(announcement(&state.keys.roots(), &members, &separate));
         confirm(context, &Question::new("Start the rotation?"), request.is_agreed, answers)?;
         published::remove_uploaded_certificates(&client).await?;
         node.save(&state)?;
@@ -74,8 +77,9 @@ async fn prepare(
     client: &Client,
     named: &[Root],
 ) -> Result<NodeState, RotationError> {
+    let has_external_etcd = node.context.host.exists(&notes_path(&node.directory, EtcdPurpose::Main));
     let is_wanted = |root: &Root| match named {
-        [] => *root != Root::Etcd || node.has_etcd(),
+        [] => *root != Root::Etcd || node.has_etcd() || has_external_etcd,
         _ => named.contains(root),
     };
     let roots: Vec<Root> = Root::ALL.into_iter().filter(is_wanted).collect();
@@ -103,7 +107,7 @@ async fn configuration(context: Context<'_>, client: &Client) -> Result<ClusterC
 }
 
 /// Describes what the rotation will do to this cluster.
-fn announcement(roots: &[Root], members: &Members) -> String {
+fn announcement(roots: &[Root], members: &Members, etcd_hosts: &[String]) -> String {
     let titles: Vec<&str> = roots.iter().map(|root| root.title()).collect();
     let has = |root| roots.contains(&root);
     let control_planes = members.control_planes.len();
@@ -119,6 +123,12 @@ fn announcement(roots: &[Root], members: &Members) -> String {
         Some(format!("Control-plane nodes: {control_planes}. Worker nodes to visit: {}.", members.workers_behind.len())),
         api_restarts.map(str::to_owned),
         api_restarts.filter(|_| control_planes == 1).map(|_| "Requests fail while the only API server restarts.".into()),
+        (!etcd_hosts.is_empty()).then(|| {
+            format!(
+                "The etcd members on {} restart twice, one at a time. In the end they refuse other clients with certificates of the old CA.",
+                etcd_hosts.join(", ")
+            )
+        }),
         has(Root::ServiceAccounts).then(|| "Programs outside the cluster that verify tokens need the new key at once.".into()),
         has(Root::Cluster).then(|| {
             "Until the rotation has ended, no control-plane node can join, and only Kubewright may upgrade nodes or renew \

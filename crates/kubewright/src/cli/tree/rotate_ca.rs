@@ -36,6 +36,8 @@ const START: Command = Command::run("start [ROOT...]", "Create new keys, and beg
         r#"Creates new CAs and a new service account key, and lets this control-plane node accept them beside the old ones. To replace only
 some, name them: cluster, front-proxy, etcd, service-accounts.
 
+If the cluster has an etcd on separate hosts, run the command on the node where you ran 'etcd create'. That node takes them along, over ssh.
+
 If there are other control-plane nodes, the new keys are stored in the cluster, encrypted with a certificate key that is printed. Run the
 command again to get another certificate key."#,
     );

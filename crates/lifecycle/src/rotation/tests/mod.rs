@@ -3,6 +3,7 @@
 mod phases;
 mod record;
 mod refusals;
+mod separate_etcd;
 
 use std::path::Path;
 
