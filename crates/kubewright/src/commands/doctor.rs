@@ -95,6 +95,7 @@ fn run_undo(command: &Command<'_>) -> Result<(), Failure> {
         command.report("There is nothing to take back.\n", report);
         return Ok(());
     }
+    wait(fix::check_roll_back(command.context))?.map_err(|e| Failure::of(&e))?;
     let plan: String = planned.iter().map(|line| format!("  - {line}\n")).collect();
     render::print_error(&format!("The last run of `doctor --fix` can be taken back:\n{plan}"));
     // Ask only on a terminal: scripts that are older than this prompt do not answer it.

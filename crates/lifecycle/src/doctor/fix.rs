@@ -2,17 +2,26 @@
 
 use std::path::{Path, PathBuf};
 
-use cluster::artifacts::layout::{ADMIN_KUBECONFIG, CERTIFICATES_DIR};
+use cluster::api::internal::Timeouts;
+use cluster::artifacts::layout::{ADMIN_KUBECONFIG, CERTIFICATES_DIR, KUBERNETES_DIR};
+use cluster::artifacts::static_pod::Component;
 use host::action::Action;
-use host::files::FileSpec;
+use host::files::{FileSpec, Staging};
 use host::service::ServiceAction;
 use host::{Code, Explain, HostError, ShellWord};
 use kubeadm::Context;
+use kubeadm::actions::cluster::api::ApiAccess;
+use kubeadm::actions::components::static_pod_host::StaticPodHost;
+use kubeadm::actions::error::ChangeError;
+use kubeadm::actions::host::replacement::in_place_of;
 use kubeadm::certs::{self, CertsError, CertsRequest, Components, Issuer, RenewRequest, Selection};
 use kubeadm::context::lock;
 use kubeadm::observed::certificates::rotation::cluster_pins;
+use kubeadm::observed::etcd::events::{self, EventsEtcdLost};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
+
+use super::events_override;
 
 /// The undo log, relative to the state directory. Files that were moved away are kept beside it.
 const NOTES: &str = "fixes/notes.json";
@@ -33,6 +42,8 @@ pub enum Fix {
     SetParameter(&'static str, &'static str),
     /// Renews all certificates of this node, and restarts the components that use them.
     RenewCertificates,
+    /// Takes the lost etcd for events out of the API server's manifest, and restarts the API server.
+    TakeOutEventsEtcd,
 }
 
 /// What one run has done.
@@ -61,6 +72,7 @@ enum Done {
     Moved { from: PathBuf, to: PathBuf },
     Wrote(PathBuf),
     Set { name: String, before: String },
+    TookOutEventsEtcd,
 }
 
 /// Why a fix failed.
@@ -70,6 +82,11 @@ pub enum FixError {
     Host(#[from] HostError),
     #[error(transparent)]
     Certificates(#[from] CertsError),
+    /// The API server did not come back.
+    #[error(transparent)]
+    Restart(#[from] ChangeError),
+    #[error(transparent)]
+    EventsLost(#[from] EventsEtcdLost),
     #[error("the notes on earlier fixes in {path} cannot be read")]
     Notes { path: PathBuf, source: serde_json::Error },
 }
@@ -79,6 +96,8 @@ impl Explain for FixError {
         match self {
             Self::Host(e) => e.code(),
             Self::Certificates(e) => e.code(),
+            Self::Restart(e) => e.code(),
+            Self::EventsLost(e) => e.code(),
             Self::Notes { .. } => Code("doctor.notes"),
         }
     }
@@ -87,6 +106,8 @@ impl Explain for FixError {
         match self {
             Self::Host(e) => e.help(),
             Self::Certificates(e) => e.help(),
+            Self::Restart(e) => e.help(),
+            Self::EventsLost(_) => Some("start its members, and run the command again".into()),
             Self::Notes { path, .. } => Some(format!("move it away: mv {} /root/", ShellWord::of(path))),
         }
     }
@@ -103,6 +124,9 @@ impl Fix {
             Self::SetParameter(name, value) => format!("set {name} to {value}"),
             Self::RenewCertificates => {
                 "renew the certificates of this node, and restart its control plane".into()
+            }
+            Self::TakeOutEventsEtcd => {
+                "take --etcd-servers-overrides out of the manifest of kube-apiserver, so that it stores events in the main etcd".into()
             }
         }
     }
@@ -129,6 +153,12 @@ pub async fn apply(context: Context<'_>, fixes: &[Fix]) -> Result<(), FixError> 
             };
             certs::renew(context, &request).await?;
         }
+        if *fix == Fix::TakeOutEventsEtcd {
+            let limits = Timeouts::default();
+            let api = ApiAccess::new(ADMIN_KUBECONFIG.into(), None, limits.kubernetes_api_call);
+            let pods = StaticPodHost::observe(context.host, limits.upgrade_manifests);
+            pods.restart_pods(context, &api, &[Component::KubeApiServer.name()]).await?;
+        }
     }
     Ok(())
 }
@@ -138,6 +168,17 @@ pub fn to_take_back(context: Context<'_>, node: NodeState) -> Result<Vec<String>
     let notes = Notes::load(context)?;
     let last = notes.last().map(|index| notes.runs[index].done.iter().rev());
     Ok(last.into_iter().flatten().map(|done| done.way_back(node)).collect())
+}
+
+/// Fails if [`roll_back`] would give the API server an etcd for events that is still lost.
+pub async fn check_roll_back(context: Context<'_>) -> Result<(), FixError> {
+    let notes = Notes::load(context)?;
+    if notes.last().is_some_and(|index| notes.runs[index].done.contains(&Done::TookOutEventsEtcd))
+        && let Some(text) = events_override::put_back(&load_manifest(context)?)
+    {
+        events::require_for(context.host, &events_override::overrides(&text)).await?;
+    }
+    Ok(())
 }
 
 /// Undoes the last run's changes in reverse order, and returns a line for each.
@@ -248,6 +289,11 @@ impl Notes {
                 let file = FileSpec::new(Path::new(PARAMETERS), 0o644, line.as_bytes());
                 self.make(context, Done::Wrote(PARAMETERS.into()), || host.write_file(&file))?;
             }
+            Fix::TakeOutEventsEtcd => {
+                if let Some(text) = events_override::take_out(&load_manifest(context)?) {
+                    self.make(context, Done::TookOutEventsEtcd, || save_manifest(context, &text))?;
+                }
+            }
             // A renewal is not recorded: undoing it would only restore expired certificates.
             Fix::RenewCertificates => {}
         }
@@ -260,6 +306,20 @@ impl Notes {
         let Some(to) = keep(context, directory, path)? else { return Ok(()) };
         self.make(context, Done::Moved { from: path.into(), to }, || context.host.remove_file(path))
     }
+}
+
+/// The text of the API server's manifest; empty if there is none.
+fn load_manifest(context: Context<'_>) -> Result<String, HostError> {
+    let content = context.host.read(Path::new(&Component::KubeApiServer.manifest()))?;
+    Ok(String::from_utf8_lossy(&content.unwrap_or_default()).into_owned())
+}
+
+fn save_manifest(context: Context<'_>, text: &str) -> Result<(), HostError> {
+    let path = PathBuf::from(Component::KubeApiServer.manifest());
+    // The kubelet reads every file in the manifest directory, also a temporary one.
+    let staging = Staging::In(Path::new(KUBERNETES_DIR));
+    let file = FileSpec { staging, ..FileSpec::new(&path, 0o600, text.as_bytes()) };
+    context.host.write_file(&in_place_of(context.host, file)?)
 }
 
 /// Copies a file, and returns where the copy is. `None`: there is no such file.
@@ -288,6 +348,9 @@ impl Done {
             Self::Moved { from, .. } => format!("restore {}", from.display()),
             Self::Wrote(path) => format!("remove {}", path.display()),
             Self::Set { name, before } => format!("set {name} to {before}"),
+            Self::TookOutEventsEtcd => {
+                "put --etcd-servers-overrides back, which restarts kube-apiserver".into()
+            }
         }
     }
 
@@ -329,6 +392,13 @@ impl Done {
                 host.act(Action::SetParameter { name, value: before })?;
                 format!("set {name} to {before}")
             }
+            Self::TookOutEventsEtcd => match events_override::put_back(&load_manifest(context)?) {
+                Some(text) => {
+                    save_manifest(context, &text)?;
+                    "put --etcd-servers-overrides back; the kubelet now restarts kube-apiserver".into()
+                }
+                None => "the manifest of kube-apiserver stays, because it has been rewritten since".into(),
+            },
         })
     }
 }
@@ -420,6 +490,24 @@ mod tests {
             roll_back(context, NodeState::Broken).unwrap()
         });
         assert_eq!(told.0, ["set net.ipv4.ip_forward to 0", "stopped containerd"]);
+    }
+
+    #[test]
+    fn the_etcd_for_events_is_taken_out_and_put_back() {
+        let manifest = "spec:\n  containers:\n  - command:\n    - kube-apiserver\n    - --etcd-servers-overrides=/events#https://a:1\n";
+        let mut machine = FakeHost::ready();
+        machine.file(&Component::KubeApiServer.manifest(), manifest);
+        Testbed::new(machine).run(async |context| {
+            let mut notes = Notes::load(context).unwrap();
+            notes.runs.push(Run { cluster: None, done: vec![Done::Started("kubelet".into())] });
+            notes.perform(context, &Fix::TakeOutEventsEtcd).unwrap();
+            assert_eq!(events_override::overrides(&load_manifest(context).unwrap()).events(), None);
+            let stored = context.host.read(&context.state_directory.join(NOTES)).unwrap().unwrap();
+            let expected = r#"[{"cluster":null,"done":[{"started":"kubelet"},"took-out-events-etcd"]}]"#;
+            assert_eq!(String::from_utf8(stored).unwrap(), expected);
+            assert_eq!(roll_back(context, NodeState::Working).unwrap().len(), 2);
+            assert_eq!(load_manifest(context).unwrap(), manifest);
+        });
     }
 
     #[test]

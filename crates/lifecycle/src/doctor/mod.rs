@@ -4,6 +4,7 @@
 //! dependencies between parts then reduce them to the few faults that no other explains ([`chain`]).
 
 mod chain;
+mod events_override;
 mod fault;
 pub mod fix;
 mod look;

@@ -17,6 +17,8 @@ pub enum Part {
     Dns,
     Node,
     Pods,
+    /// The etcd for events. No running part depends on it.
+    Events,
     /// Administrators' files and unfinished commands. No other part depends on these.
     Administration,
 }
@@ -61,6 +63,7 @@ impl Part {
             Self::Dns => "dns",
             Self::Node => "node",
             Self::Pods => "pods",
+            Self::Events => "events",
             Self::Administration => "administration",
         }
     }

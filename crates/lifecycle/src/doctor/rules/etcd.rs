@@ -4,14 +4,18 @@ use cluster::artifacts::static_pod::Component;
 use cluster::etcd::AlarmKind;
 use host::Code;
 use kubeadm::observed::etcd::members::agreement;
-use kubeadm::observed::etcd::status::{ClusterStatus, Raised};
+use kubeadm::observed::etcd::status::{ClusterStatus, Raised, alarm_name};
 
 use super::Rule;
+use super::static_pods::on;
+use crate::doctor::events_override::{put_back, take_out};
 use crate::doctor::fault::Fault;
+use crate::doctor::fix::Fix;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
 
-pub(super) const RULES: &[Rule] = &[silent, members, alarms, disagreement, even, alone, restore];
+pub(super) const RULES: &[Rule] =
+    &[silent, members, alarms, disagreement, even, alone, restore, events, events_unused];
 
 const HELP: &str = "kubewright etcd status";
 
@@ -115,4 +119,57 @@ fn restore(look: &Look<'_>) -> Vec<Fault> {
     let message = "this machine cannot restore etcd snapshots without a network";
     let fault = |shortage| Fault::note(Part::Etcd, Code("doctor.etcdutl"), message).fixed_by(shortage);
     look.restore_shortage.iter().map(fault).collect()
+}
+
+fn events(look: &Look<'_>) -> Vec<Fault> {
+    let Some(health) = &look.events_etcd else { return Vec::new() };
+    if health.serving == 0 {
+        return vec![Fault { seen: health.failures.clone(), ..events_lost(look) }];
+    }
+    let fault = |message: String| Fault::cause(Part::Events, Code("doctor.etcd-for-events-failing"), message);
+    let down = health.failures.iter().map(|failure| {
+        fault("a member of the etcd for events does not work".into())
+            .seen(failure)
+            .fixed_by(format!("{HELP} --events"))
+    });
+    let alarms = health.alarms.iter().map(|kind| {
+        fault(format!("the etcd for events has the alarm {}, so it stores no new events", alarm_name(*kind)))
+            .fixed_by(
+                "kubewright etcd defrag --events --compact, then: kubewright etcd alarm disarm --events",
+            )
+    });
+    down.chain(alarms).collect()
+}
+
+fn events_lost(look: &Look<'_>) -> Fault {
+    let code = Code("doctor.etcd-for-events-lost");
+    let is_failing = look.component(Component::KubeApiServer).is_some_and(|view| view.complaint.is_some());
+    // Both etcds are asked with the same credentials. If the main one fails too, the cause is probably another.
+    if !is_failing || !etcd(look).is_some_and(ClusterStatus::has_quorum) {
+        let message = "the etcd for events is lost: no events are stored, and an API server that stops cannot start again";
+        return Fault::cause(Part::Events, code, message)
+            .fixed_by("start its members, and restart no API server until then");
+    }
+    let path = Component::KubeApiServer.manifest();
+    let fault = on(
+        look,
+        Fault::cause(Part::ApiServer, code, "kube-apiserver fails, because the etcd for events is lost"),
+    )
+    .fixed_by(format!(
+        "start its members, or take /events out of --etcd-servers-overrides in {path} until they are back"
+    ));
+    match look.text(&path).and_then(|text| take_out(&text)) {
+        Some(_) => fault.repaired_by(Fix::TakeOutEventsEtcd),
+        None => fault,
+    }
+}
+
+/// Reminds of an override that `doctor --fix` has taken out.
+fn events_unused(look: &Look<'_>) -> Vec<Fault> {
+    if look.text(Component::KubeApiServer.manifest()).and_then(|text| put_back(&text)).is_none() {
+        return Vec::new();
+    }
+    let message = "since `doctor --fix`, the API server of this node stores events in the main etcd";
+    let fault = Fault::note(Part::Events, Code("doctor.etcd-for-events-unused"), message);
+    vec![on(look, fault).fixed_by("when the etcd for events is back: kubewright doctor undo")]
 }
