@@ -72,6 +72,10 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("etcd on three separate machines, and a control plane that uses it")
         .time("10 min")
         .results("High availability"),
+    Command::campaign("events-etcd", events_etcd::FLAGS, events_etcd::run)
+        .about("an etcd for events is lost and comes back; its certificates are renewed, and its CA is replaced")
+        .results("High availability")
+        .example("--minutes 2"),
     Command::campaign("kill", kill_campaign::FLAGS, kill_campaign::run)
         .about("a killed command resumes, or is undone")
         .time("`init` 60 min, `join` 5 min")

@@ -16,6 +16,7 @@ mod emulated;
 mod encryption;
 mod endpoints;
 mod etcd;
+mod events_etcd;
 mod examples;
 mod external_etcd;
 mod failures;

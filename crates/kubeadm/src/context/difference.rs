@@ -195,6 +195,10 @@ pub enum Difference {
     /// - kubewright: adds `--hardened` to them if the cluster is hardened
     /// - why: `kubeadm join` has no such flag
     JoinsHardened,
+    /// - kubeadm: the API server's probes fail if the etcd for events is lost
+    /// - kubewright: they leave out that etcd, if `--etcd-servers-overrides` moves only events
+    /// - why: the kubelet would restart all API servers, and they cannot start without that etcd
+    SurvivesLossOfEvents,
 
     // Trust in a cluster that a node joins
     /// - kubeadm: trusts all CAs of the cluster if one of them is pinned

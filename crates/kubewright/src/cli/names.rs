@@ -67,6 +67,7 @@ names! {
     DISCOVERY_FILE: str = "discovery-file",
     DISCOVERY_TOKEN: str = "discovery-token",
     ENCRYPT: bool = "encrypt",
+    EVENTS: bool = "events",
     ENDPOINT: str = "endpoint",
     FROM_HOST: str = "from-host",
     FROM_K0SCTL: str = "from-k0sctl",

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use cluster::artifacts::etcd_overrides::LIVEZ;
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::layout::{KUBELET_CONFIG, KUBELET_KUBECONFIG, MANIFESTS_DIR};
 use cluster::artifacts::object::KUBE_SYSTEM;
@@ -14,6 +15,7 @@ use host::{Diagnostic, Observe};
 use jiff::Timestamp;
 use kubeadm::Context;
 use kubeadm::actions::components::health::{self, HealthTarget};
+use kubeadm::observed::etcd::events::{self, EventsEtcdHealth};
 use kubeadm::observed::evidence::{self, LastWords};
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::observed::manifest::Manifest;
@@ -46,6 +48,8 @@ pub(super) struct Look<'a> {
     pub components: Vec<ComponentView>,
     /// What this node lacks to restore a snapshot of etcd without a network, and how to get it.
     pub restore_shortage: Option<String>,
+    /// `None` if this node's API server has no etcd for events, or if that etcd cannot be asked.
+    pub events_etcd: Option<EventsEtcdHealth>,
     /// The kubelet's API server URL and the error, if that server does not respond.
     pub endpoint_complaint: Option<(String, String)>,
     /// `None` if the API server does not respond in time.
@@ -153,6 +157,7 @@ impl<'a> Look<'a> {
             runtime,
             components,
             restore_shortage,
+            events_etcd: events::observe(host).await,
             endpoint_complaint,
             objects,
         }
@@ -203,7 +208,7 @@ async fn endpoint_complaint(host: &dyn Observe) -> Option<(String, String)> {
     let text = host.read(KUBELET_KUBECONFIG.as_ref()).ok()??;
     let kubeconfig = Kubeconfig::parse(&String::from_utf8_lossy(&text)).ok()?;
     let server = kubeconfig.current_cluster()?.1.server().to_owned();
-    let target = HealthTarget { name: Component::KubeApiServer.name(), server, path: "/livez".into() };
+    let target = HealthTarget { name: Component::KubeApiServer.name(), server, path: LIVEZ.into() };
     let complaint = health::complaint(&target).await?;
     Some((target.server, complaint))
 }

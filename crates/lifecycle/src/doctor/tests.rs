@@ -1,6 +1,7 @@
 //! Tests of the rules on simulated machines and clusters, including states that cannot be set up for real.
 
 mod dns;
+mod events_etcd;
 mod this_node;
 
 use std::path::PathBuf;
@@ -9,6 +10,7 @@ use cluster::etcd::{self, AlarmKind, Member};
 use host::Observe;
 use host::service::ServiceManager;
 use kubeadm::network::{Dns, Kubelet, NetworkStatus};
+use kubeadm::observed::etcd::events::EventsEtcdHealth;
 use kubeadm::observed::etcd::status::{Answer, ClusterStatus, MemberStatus, Raised};
 use kubeadm::testbed::fake_host::{FakeHost, output};
 use kubeadm::testbed::now;
@@ -33,6 +35,7 @@ struct Case {
     unreachable: Option<cri::Error>,
     components: Vec<ComponentView>,
     restore_shortage: Option<String>,
+    events_etcd: Option<EventsEtcdHealth>,
     /// The user's own kubeconfig.
     kubeconfig: Option<PathBuf>,
     objects: Objects,
@@ -89,6 +92,7 @@ fn healthy() -> Case {
         unreachable: None,
         components: Vec::new(),
         restore_shortage: None,
+        events_etcd: None,
         kubeconfig: None,
         objects: Objects {
             pods: Some(Vec::new()),
@@ -126,6 +130,7 @@ fn faults(case: Case) -> Vec<Fault> {
         },
         components: case.components,
         restore_shortage: case.restore_shortage,
+        events_etcd: case.events_etcd,
         endpoint_complaint: None,
         objects: Some(case.objects),
     };
