@@ -18,8 +18,8 @@ use lifecycle::node::facts::HostFacts;
 use lifecycle::node::host_lock::{Reservation, Turn, lock_host, reserve_cluster};
 use lifecycle::node::labels_and_taints::{MarkRequest, mark_node};
 use lifecycle::node::own_settings::{
-    Arguments, OwnSettings, Received, compare_own_settings, follow_labels, remember_own_settings,
-    set_arguments, show_former_patches,
+    Arguments, BundleContents, OwnSettings, Received, compare_own_settings, compare_prepared, follow_labels,
+    remember_own_settings, set_arguments, show_former_patches,
 };
 use lifecycle::node::reach::{Listeners, Port, Target, reach};
 use lifecycle::node::shared_settings::{
@@ -136,6 +136,9 @@ pub enum Question {
     /// Compares the host with its own settings in the cluster file. The answer is
     /// [`lifecycle::node::own_settings::OwnChanges`].
     OwnSettings(OwnSettings),
+    /// Compares a bundle with a host that is not a node yet. The answer is
+    /// [`lifecycle::node::own_settings::BundleChanges`].
+    Bundle(BundleContents),
     /// Records which of its own settings the host has received.
     Received(Received),
     /// Restarts the kubelet with these arguments.
@@ -197,6 +200,7 @@ impl fmt::Display for Question {
             | Self::RememberFields { .. }
             | Self::Followed { .. } => "changing the settings of its cluster",
             Self::OwnSettings(_) => "comparing the node with the file",
+            Self::Bundle(_) => "comparing the host with the bundle",
             Self::Received(_) | Self::FormerPatches => "noting what the node has got",
             Self::Arguments(_) | Self::Labels(_) => "changing the arguments of the kubelet",
             Self::Listen { .. } => "listening for other hosts",
@@ -345,6 +349,9 @@ async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Re
         }
         Question::OwnSettings(settings) => {
             serde_json::to_value(compare_own_settings(context, &settings).await.map_err(|e| refuse(&e))?)
+        }
+        Question::Bundle(bundle) => {
+            serde_json::to_value(compare_prepared(context, &bundle).await.map_err(|e| refuse(&e))?)
         }
         Question::Received(received) => {
             serde_json::to_value(remember_own_settings(context, received).await.map_err(|e| refuse(&e))?)

@@ -42,11 +42,17 @@ impl Fleet<'_> {
         all(done).map(drop)
     }
 
-    /// Records on a new node the settings that it was created with. `is_prepared` means that this run installed the
-    /// bundle.
-    pub(crate) fn remember_new_node(&self, site: Site<'_>, is_prepared: bool) -> Result<(), FleetError> {
-        let bundle = self.file.bundle_contents(site.connection.processor).filter(|_| is_prepared);
-        receive(site.connection, Received::All(OwnSettings { bundle, ..self.file.own_settings(site.host) }))
+    /// Records on a new node the settings that it was created with. `is_supplied` means that this run brought the
+    /// bundle to the host.
+    pub(crate) fn remember_new_node(&self, site: Site<'_>, is_supplied: bool) -> Result<(), FleetError> {
+        let bundle = self.file.bundle_contents(site.connection.processor);
+        let settings = OwnSettings { bundle, ..self.file.own_settings(site.host) };
+        if is_supplied || settings.bundle.is_none() {
+            return receive(site.connection, Received::All(settings));
+        }
+        // The node records the bundle only if it finds the bundle's programs and images.
+        receive(site.connection, Received::All(OwnSettings { bundle: None, ..settings.clone() }))?;
+        receive(site.connection, Received::Unchanged(settings))
     }
 
     /// Records in the cluster that its nodes are moving to a new endpoint, so that a later run moves the remaining
@@ -57,10 +63,16 @@ impl Fleet<'_> {
         member.query(&Question::RememberFields { fields })
     }
 
-    /// Loads the images of a different bundle of the same Kubernetes version on the node.
-    pub(crate) fn add_images(&self, site: Site<'_>, bundle: &Supply) -> Result<(), FleetError> {
+    /// Loads the images of a different bundle of the same Kubernetes version on the host. A host that is not a node yet
+    /// records the bundle later, because a reset would keep a record that is older than the node.
+    pub(crate) fn add_images(
+        &self,
+        site: Site<'_>,
+        bundle: &Supply,
+        is_node: bool,
+    ) -> Result<(), FleetError> {
         site.connection.forget_file(&self.load_images(site, bundle)?)?;
-        receive(site.connection, Received::Bundle(bundle.contents.clone()))
+        if is_node { receive(site.connection, Received::Bundle(bundle.contents.clone())) } else { Ok(()) }
     }
 
     /// Applies the patches of the cluster file to the node, except those that an earlier step has applied.

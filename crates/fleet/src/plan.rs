@@ -12,7 +12,7 @@ use host::diagnostic::Fault;
 use lifecycle::node::KnownNode;
 use lifecycle::node::drift::Edit;
 use lifecycle::node::facts::{HostFacts, INTERFACE};
-use lifecycle::node::own_settings::OwnChanges;
+use lifecycle::node::own_settings::{BundleChanges, OwnChanges};
 use lifecycle::node::shared_settings::{ClusterFields, SettingChanges};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -51,6 +51,8 @@ pub struct FleetState {
     pub cluster: ClusterFields,
     /// How each node differs from its own settings in the file, by host.
     pub own: BTreeMap<String, OwnChanges>,
+    /// How the bundle differs from each host that has Kubernetes installed and has yet to become a node.
+    pub prepared: BTreeMap<String, BundleChanges>,
 }
 
 /// The steps to carry out, and the findings to show to the user.
@@ -145,6 +147,11 @@ impl Plan {
     /// Whether nodes move to another endpoint.
     pub(crate) fn switches_endpoint(&self) -> bool {
         self.steps.iter().any(|step| step.action == Action::SwitchEndpoint)
+    }
+
+    /// Whether a host becomes a node.
+    pub fn creates_node(&self, host: &str) -> bool {
+        self.steps.iter().any(|step| step.action.creates_node() && step.host == host)
     }
 
     /// Returns the hosts whose state or steps differ from those in an earlier plan.

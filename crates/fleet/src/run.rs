@@ -310,8 +310,8 @@ impl<'a> Run<'a> {
     /// Records on a new node the settings that it was created with, and on its Node object which labels and taints come
     /// from the file.
     fn welcome(&self, site: Site<'_>, member: &Connection) -> Result<(), FleetError> {
-        let is_prepared = self.steps(Action::Prepare).iter().any(|step| step.host == site.host.name);
-        self.fleet.remember_new_node(site, is_prepared)?;
+        let supplies = |step: &Step| step.action.needs_bundle() && step.host == site.host.name;
+        self.fleet.remember_new_node(site, self.order.plan.steps.iter().any(supplies))?;
         mark(member, site.host, &[])
     }
 
@@ -320,7 +320,9 @@ impl<'a> Run<'a> {
         match (step.action, self.order.bundles.get(site.connection.processor), self.member()) {
             (Action::Prepare, Some(bundle), _) => fleet.prepare(site, bundle),
             (Action::LoadImages, Some(bundle), _) => fleet.load_images(site, bundle).map(drop),
-            (Action::AddImages, Some(bundle), _) => fleet.add_images(site, bundle),
+            (Action::AddImages, Some(bundle), _) => {
+                fleet.add_images(site, bundle, !self.order.plan.creates_node(&step.host))
+            }
             (Action::UpgradeCluster, ..) => fleet.upgrade_cluster(site),
             (Action::ConfigureCluster, ..) => fleet.configure_cluster(site),
             (Action::ConfigureNode, _, Some(member)) => fleet.configure_node(site, member),

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lifecycle::node::own_settings::OwnChanges;
+use lifecycle::node::own_settings::{BundleChanges, OwnChanges};
 use lifecycle::node::shared_settings::ClusterFields;
+use serde::de::DeserializeOwned;
 
 use crate::FleetError;
 use crate::agent::Question;
@@ -23,6 +24,7 @@ impl Fleet<'_> {
         let mut seen = FleetState {
             nodes: self.nodes(&hosts)?,
             edits: self.edits(&hosts)?,
+            prepared: self.ask_prepared(&hosts)?,
             hosts,
             silent,
             ..FleetState::default()
@@ -40,6 +42,25 @@ impl Fleet<'_> {
     /// Returns the cluster's values for the fields outside the kubeadm documents.
     pub(crate) fn ask_fields(&self, member: &Connection) -> Result<ClusterFields, FleetError> {
         member.query(&Question::Fields { network: self.file.network_identity().into() })
+    }
+
+    /// Compares the bundle with the hosts that could become nodes without it. They may have been prepared from another
+    /// bundle, or from packages.
+    fn ask_prepared(
+        &self,
+        hosts: &BTreeMap<String, Dated>,
+    ) -> Result<BTreeMap<String, BundleChanges>, FleetError> {
+        let prepared = |host: &HostSpec| {
+            let (facts, _) = hosts.get(&host.name).filter(|_| host.state == State::Present)?;
+            let connection = self.connections.get(&host.name)?;
+            let is_node = facts.node.is_some() && facts.unfinished.is_none();
+            if is_node || !facts.is_prepared_for(&self.file.kubernetes_version) {
+                return None;
+            }
+            Some((connection, Question::Bundle(self.file.bundle_contents(connection.processor)?)))
+        };
+        let asked: Vec<(&Connection, Question)> = self.file.hosts.iter().filter_map(prepared).collect();
+        ask_each(&asked)
     }
 
     /// Returns how each node differs from its own settings in the file. Patches can contain secrets, so only nodes of
@@ -62,9 +83,16 @@ impl Fleet<'_> {
             Some((connection, Question::OwnSettings(settings)))
         };
         let nodes: Vec<(&Connection, Question)> = self.file.hosts.iter().filter_map(node).collect();
-        let answers = in_parallel(&nodes, PARALLEL_QUERIES, |(node, question)| {
-            Ok((node.name.clone(), node.query(question)?))
-        });
-        Ok(all(answers)?.into_iter().collect())
+        ask_each(&nodes)
     }
+}
+
+/// Asks each host its own question, and returns the answers by host.
+fn ask_each<T: DeserializeOwned + Send>(
+    asked: &[(&Connection, Question)],
+) -> Result<BTreeMap<String, T>, FleetError> {
+    let answers = in_parallel(asked, PARALLEL_QUERIES, |(host, question)| {
+        host.query::<T>(question).map(|answer| (host.name.clone(), answer))
+    });
+    Ok(all(answers)?.into_iter().collect())
 }

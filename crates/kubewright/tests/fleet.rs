@@ -241,6 +241,22 @@ fn several_control_plane_nodes_need_no_load_balancer() {
 }
 
 #[test]
+fn a_host_from_an_earlier_bundle_gets_the_images_of_this_one_before_it_joins() {
+    let stage = Stage::new();
+    stage.host("cp1", &[]);
+    stage.host("w1", &[("lacks", r#"{"images":[{"name":"pause:3","from":null,"to":"1"}]}"#)]);
+    stage.describe("- {name: cp1, role: control-plane}\n- {name: w1}\nbundle: b\n");
+    bundle::create(&stage.path("a/b"), "v1.37.0", host::facts::architecture(), &[]).unwrap();
+    stage.succeeds("a", "cluster apply --yes c.yaml");
+    let told = stage.told();
+    let places = ["w1: bundle load", "w1: join", "w1? {\"received\""].map(|step| place(&told, step));
+    assert!(places.is_sorted(), "{told:#?}");
+    assert!(told[places[2]].contains("\"bundle\":{\"version\":\"v1.37.0\""), "{told:#?}");
+    never(&told, "cp1: bundle load");
+    place(&told, "cp1? {\"received\":{\"unchanged\"");
+}
+
+#[test]
 fn credentials_end_with_the_host_that_needs_them() {
     let stage = Stage::new();
     for host in ["cp1", "w1", "w2"] {

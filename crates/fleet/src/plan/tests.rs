@@ -4,6 +4,7 @@ use std::path::Path;
 
 use host::Explain;
 use lifecycle::node::labels_and_taints::Marks;
+use lifecycle::node::own_settings::Altered;
 
 use super::*;
 
@@ -73,6 +74,30 @@ fn new_hosts_become_a_cluster_in_the_right_order() {
         vec![bare, prepared("cp1"), prepared("cp2"), prepared("old")],
         Ok(&[("w1", Prepare), ("cp1", Init), ("cp2", JoinControlPlane), ("w1", Join)]),
     );
+}
+
+#[test]
+fn a_prepared_host_gets_what_it_lacks_of_the_bundle_before_it_becomes_a_node() {
+    use Action::{AddImages, Init, Join, Prepare};
+    let file = ClusterFile::parse(Path::new("c"), FILE).unwrap();
+    let actions = |host: HostFacts, others: &[HostFacts], lacks: &BundleChanges| -> Vec<Action> {
+        let prepared = [(host.host_name.clone(), lacks.clone())].into();
+        let all = others.iter().cloned().chain([host]);
+        let hosts = all.map(|found| (found.host_name.clone(), (found, 0))).collect();
+        let seen = FleetState { hosts, prepared, ..FleetState::default() };
+        plan(&file, &seen).unwrap().steps.iter().map(|step| step.action).collect()
+    };
+    let image = Altered { name: "pause:3".into(), from: None, to: Some("1".into()) };
+    let images = BundleChanges { images: vec![image], ..BundleChanges::default() };
+    let programs = BundleChanges { unexplained: vec!["/bin/runc".into()], ..images.clone() };
+    let cluster = [member("cp1", true)];
+    assert_eq!(actions(prepared("w1"), &cluster, &BundleChanges::default()), [Join]);
+    assert_eq!(actions(prepared("w1"), &cluster, &images), [AddImages, Join]);
+    assert_eq!(actions(prepared("w1"), &cluster, &programs), [Prepare, Join]);
+    assert_eq!(actions(prepared("cp1"), &[], &images), [AddImages, Init]);
+    let joining = || HostFacts { unfinished: Some("join".into()), ..member("w1", false) };
+    assert_eq!(actions(joining(), &cluster, &images), [AddImages, Join]);
+    assert_eq!(actions(joining(), &cluster, &programs), [Join]);
 }
 
 #[test]

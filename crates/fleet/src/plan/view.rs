@@ -275,7 +275,7 @@ impl<'a> View<'a> {
 
     fn creation(&self, host: &HostSpec, found: &HostFacts) -> Result<Vec<Action>, String> {
         let version = &self.file.kubernetes_version;
-        let is_prepared = found.has_runtime && found.kubelet.as_ref() == Some(version);
+        let is_prepared = found.is_prepared_for(version);
         if !is_prepared && self.file.bundle.0.is_empty() {
             return Err(format!(
                 "it has no container runtime with a kubelet {version}, and the file names no bundle"
@@ -286,7 +286,16 @@ impl<'a> View<'a> {
             Role::ControlPlane => Action::JoinControlPlane,
             Role::Worker => Action::Join,
         };
-        Ok((!is_prepared).then_some(Action::Prepare).into_iter().chain([becomes]).collect())
+        let supply = match self.seen.prepared.get(&host.name) {
+            _ if !is_prepared => Some(Action::Prepare),
+            // `node prepare` refuses to replace the programs of a host that has begun to join.
+            Some(lacks) if !lacks.unexplained.is_empty() => {
+                found.unfinished.is_none().then_some(Action::Prepare)
+            }
+            Some(lacks) if !lacks.images.is_empty() => Some(Action::AddImages),
+            _ => None,
+        };
+        Ok(supply.into_iter().chain([becomes]).collect())
     }
 
     /// Returns the step that updates the labels and taints of an existing node.

@@ -2,7 +2,8 @@
 # Answers as `ssh` to hosts that are directories beside it, each with files that say what the host is: `node` is the name of its node, `ca` the digest
 # of its CA, `id` its machine id. Commands on a host with `delays` take so long that the host named there loses its cluster to another run. The API server
 # of a host with `mute` does not respond. The first login at a host with `crowded` is refused, as by a server with too many of them. `machine` is what `uname -m`
-# says there, `kubelet` and `api-server` are their versions. Everything that hosts are told is in `log`, and how each starts its agent in its `greeting`.
+# says there, `kubelet` and `api-server` are their versions, and `lacks` is how the host differs from a bundle.
+# Everything that hosts are told is in `log`, and how each starts its agent in its `greeting`.
 here=${0%/*} last= name= socket=
 for word; do
     [ "$last" != -- ] || name=$word
@@ -105,6 +106,7 @@ while read -r question; do
     case $question in
     '"edits"' | '{"listen"'*) echo '{"Ok":[]}' ;;
     '{"settings"'* | '{"fields"'* | '{"ownSettings"'*) echo '{"Ok":{}}' ;;
+    '{"bundle"'*) echo "{\"Ok\":$(has lacks || echo '{}')}" ;;
     '{"mark"'*) mark "$question"; echo '{"Ok":null}' ;;
     '"confirm"') if [ -e "$host/lost" ]; then echo '{"Ok":"another run"}'; else echo '{"Ok":null}'; fi ;;
     '{"invite"'*) echo '{"Ok":{"token":"abcdef.0123456789abcdef","key":null}}' ;;

@@ -87,6 +87,11 @@ impl HostFacts {
         id.filter(|id| !id.is_empty())
     }
 
+    /// Whether the machine has a container runtime, and a kubelet of this Kubernetes version.
+    pub fn is_prepared_for(&self, version: &str) -> bool {
+        self.has_runtime && self.kubelet.as_deref() == Some(version)
+    }
+
     /// Whether `digest` belongs to the current or a former CA of the machine's cluster.
     pub fn has_authority(&self, digest: &str) -> bool {
         self.authority.iter().chain(&self.former_authorities).any(|own| own == digest)

@@ -95,6 +95,14 @@ pub async fn compare_own_settings(
     })
 }
 
+/// Compares a bundle with a machine that has Kubernetes installed, but is not a node yet.
+pub async fn compare_prepared(
+    context: Context<'_>,
+    bundle: &BundleContents,
+) -> Result<BundleChanges, NodeError> {
+    programs::compare(context, None, bundle).await
+}
+
 /// Records the settings that this node has received.
 pub async fn remember_own_settings(context: Context<'_>, received: Received) -> Result<(), NodeError> {
     let mut memory = Memory::load(context.host)?;
