@@ -69,7 +69,10 @@ pub async fn known_nodes(context: Context<'_>) -> Result<Vec<KnownNode>, NodeErr
     let failed = |source| NodeError::Api { context: "cannot list the nodes of the cluster".into(), source };
     let client = administrator(context, None).await?;
     let nodes = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from).map_err(failed)?;
-    client.summarize(&nodes, None, |node| [KnownNode::from(&node)]).await.map_err(failed)
+    let mut known = Vec::new();
+    // Whole Nodes are needed, because only `managedFields` shows who has cordoned a node.
+    client.for_each(&nodes, |node| known.push(KnownNode::from(&node))).await.map_err(failed)?;
+    Ok(known)
 }
 
 #[cfg(test)]
