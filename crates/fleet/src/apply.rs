@@ -64,13 +64,11 @@ impl Fleet<'_> {
         site.connection.forget_file(&path)
     }
 
-    /// Starts the host's proxy to all API servers, including those of nodes that have yet to join.
+    /// Starts the host's proxy to all API servers, including those of nodes that have yet to join. No interval of checks
+    /// is named, because the proxy would then no longer adapt it to the number of nodes.
     pub(crate) fn start_proxy(&self, site: Site<'_>, api_servers: &[String]) -> Result<(), FleetError> {
         let mut words = vec!["endpoint", "proxy", "start"];
         words.extend(api_servers.iter().map(String::as_str));
-        // The interval grows with the number of hosts, up to 20 s, to keep the load on the API servers constant.
-        let every = format!("{}s", self.file.hosts.len().div_ceil(100).clamp(1, 20));
-        words.extend(["--check-every", &every]);
         words.extend(site.host.labels.get(ZONE).iter().flat_map(|zone| ["--zone", zone]));
         let shared = match &self.file.endpoint {
             Some(Endpoint::Shared(shared)) => Some((shared.virtual_address.to_string(), &shared.interface)),

@@ -223,8 +223,8 @@ fn several_control_plane_nodes_need_no_load_balancer() {
     stage.succeeds("a", "cluster apply --yes c.yaml");
     let told = stage.told();
     for host in hosts {
-        let started =
-            place(&told, &format!("{host}: endpoint proxy start cp1:6443 cp2:6443 --check-every 1s"));
+        let started = place(&told, &format!("{host}: endpoint proxy start cp1:6443 cp2:6443"));
+        never(&told, "--check-every");
         assert!(started < place(&told, "cp1: init"), "{told:#?}");
     }
     assert!(stage.file("hosts/cp1/input").contains("\"controlPlaneEndpoint\":\"127.0.0.1:7443\""));
