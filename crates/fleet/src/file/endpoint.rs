@@ -22,6 +22,8 @@ pub(crate) const PROXY: &str = "proxy";
 pub(crate) const ZONE: &str = "proxy.zone";
 pub(crate) const VIRTUAL_ADDRESS: &str = "proxy.virtualAddress";
 pub(crate) const INTERFACE: &str = "proxy.interface";
+/// The zones of all control-plane nodes, as `cp1=a,cp2=b`. Only a proxy that has a zone records them.
+pub(crate) const SERVER_ZONES: &str = "proxy.apiServerZones";
 
 /// What provides the control-plane endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,12 +99,19 @@ impl ClusterFile {
             }
             Some(_) => (None, None),
         };
-        let all = [
-            (ZONE, host.labels.get(node_labels::ZONE).cloned()),
-            (VIRTUAL_ADDRESS, address),
-            (INTERFACE, interface),
-        ];
-        all.map(|(name, value)| (name.to_owned(), value.unwrap_or_default())).into()
+        let zone = host.labels.get(node_labels::ZONE);
+        let servers = zone.map(|_| (SERVER_ZONES, Some(self.server_zones())));
+        let all = [(ZONE, zone.cloned()), (VIRTUAL_ADDRESS, address), (INTERFACE, interface)];
+        let all = all.into_iter().chain(servers);
+        all.map(|(name, value)| (name.to_owned(), value.unwrap_or_default())).collect()
+    }
+
+    /// Returns the value of [`SERVER_ZONES`].
+    fn server_zones(&self) -> String {
+        let with_zone = |server: &HostSpec| {
+            format!("{}={}", server.name, server.labels.get(node_labels::ZONE).map_or("", String::as_str))
+        };
+        self.present(Role::ControlPlane).map(with_zone).collect::<Vec<_>>().join(",")
     }
 }
 

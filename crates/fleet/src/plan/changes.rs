@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Action, FleetState, Step};
 use crate::drift::{Difference, Kind};
-use crate::file::endpoint::{INTERFACE, VIRTUAL_ADDRESS, ZONE, is_same_address};
+use crate::file::endpoint::{INTERFACE, SERVER_ZONES, VIRTUAL_ADDRESS, ZONE, is_same_address};
 use crate::file::{Bundle, ClusterFile, HostSpec};
 
 /// The key under which the cluster records the endpoint that its nodes are moving to, until all of them use it.
@@ -132,6 +132,8 @@ impl Consequences {
                     );
                 }
                 (INTERFACE, None) if wanted.get(VIRTUAL_ADDRESS).is_some_and(String::is_empty) => {}
+                // A proxy notices by itself that an API server has left.
+                (SERVER_ZONES, _) if to.split(',').all(|server| from.split(',').any(|it| it == server)) => {}
                 (_, to) => altered.push(Altered { name: name.clone(), from: given(from), to }),
             }
         }

@@ -127,6 +127,26 @@ fn a_proxy_follows_its_zone_and_keeps_its_virtual_address() {
 }
 
 #[test]
+fn a_proxy_with_a_zone_learns_the_zones_of_new_api_servers() {
+    let with = |own: &str, other: &str| {
+        let mut file = file("endpoint: proxy", own);
+        let labels = [(cluster::artifacts::node_labels::ZONE.to_owned(), other.to_owned())].into();
+        let second = HostSpec { name: "cp2".into(), labels, ..file.hosts[0].clone() };
+        file.hosts.extend((!other.is_empty()).then_some(second));
+        file
+    };
+    let steps = |former: &ClusterFile, file: &ClusterFile| -> Vec<String> {
+        let own = OwnChanges { fields: former.proxy_fields(&former.hosts[0]), ..OwnChanges::default() };
+        Consequences::of_node(file, &file.hosts[0], &own, &[]).steps.iter().map(ToString::to_string).collect()
+    };
+    let (one, two) = (with("zone: a", ""), with("zone: a", "b"));
+    assert_eq!(steps(&one, &two), ["set proxy.apiServerZones to \"cp1=a,cp2=b\" (it is \"cp1=a\")"]);
+    assert_eq!(steps(&two, &with("zone: a", "c")).len(), 1);
+    assert!(steps(&two, &two).is_empty() && steps(&two, &one).is_empty());
+    assert!(steps(&with("", ""), &with("", "b")).is_empty());
+}
+
+#[test]
 fn the_name_at_the_provider_stays() {
     let mut seen = cluster();
     let named = |name: &str| file(&format!("provider: {{program: p, cluster: {name}}}"), "");
