@@ -32,6 +32,9 @@ const PATCHED: [(&str, Phase); 4] = [
 ];
 /// The fields that survive a rewrite: restricted file permissions, and the number of DNS replicas.
 const KEPT: [&str; 2] = ["permissions", "spec.replicas"];
+/// The ends of the fields with sizes of CoreDNS and kube-proxy. The phases of `upgrade` keep them.
+const SIZES: [&str; 6] =
+    ["].resources", ".limits", ".requests", ".cpu", ".memory", ".rollingUpdate.maxUnavailable"];
 
 impl Plan {
     /// Returns the changes by others that the steps overwrite.
@@ -60,19 +63,24 @@ pub fn is_lost_with_upgrades(edit: &Edit) -> bool {
 
 /// Whether a step overwrites what was changed on a host.
 fn overwrites(step: &Step, host: &str, edit: &Edit) -> bool {
-    let is_kept = edit.field.as_deref().is_some_and(|field| KEPT.contains(&field));
+    let field = edit.field.as_deref().unwrap_or_default();
+    let is_size = !edit.is_of_host() && SIZES.iter().any(|end| field.ends_with(*end));
+    let is_kept = KEPT.contains(&field) || (is_size && step.action != ConfigureCluster);
     let is_there = step.host == host || !edit.is_of_host();
-    let writes =
-        |(place, actions): &(&str, &[Action])| edit.place == *place && actions.contains(&step.action);
+    !is_kept && is_there && rewrites(step, &edit.place)
+}
+
+/// Whether a step writes this file or object.
+pub(super) fn rewrites(step: &Step, place: &str) -> bool {
+    let writes = |(written, actions): &(&str, &[Action])| place == *written && actions.contains(&step.action);
     // Most cluster settings do not affect the DNS server.
     let mut settings = step.changes.iter().filter_map(|change| change.name.split_once('.'));
     let is_due = step.action != ConfigureCluster || settings.any(|(_, field)| is_of_dns(field));
     let changed = step.changes.iter().map(|change| change.name.as_str());
-    let is_written = match step.action {
-        Patch => changed.filter_map(Phase::of).any(|phase| PATCHED.contains(&(edit.place.as_str(), phase))),
+    match step.action {
+        Patch => changed.filter_map(Phase::of).any(|phase| PATCHED.contains(&(place, phase))),
         _ => is_due && WRITTEN.iter().any(writes),
-    };
-    !is_kept && is_there && is_written
+    }
 }
 
 #[cfg(test)]
@@ -110,6 +118,17 @@ mod tests {
         };
         assert_eq!(listed(plan.overwritten()), expected, "{:?}", step.action);
         assert_eq!(listed(plan.staying()).len() + expected.len(), 10);
+    }
+
+    #[test]
+    fn an_upgrade_overwrites_no_size_of_an_addon() {
+        let is_lost = |field: &str| {
+            let (place, field) = ("Deployment coredns".to_owned(), Some(field.to_owned()));
+            is_lost_with_upgrades(&Edit { place, field, from: None, to: Some("2".into()) })
+        };
+        assert!(!is_lost("spec.template.spec.containers[coredns].resources.limits.memory"));
+        assert!(!is_lost("spec.strategy.rollingUpdate.maxUnavailable"));
+        assert!(is_lost("spec.template.spec.containers[coredns].image"));
     }
 
     #[test]

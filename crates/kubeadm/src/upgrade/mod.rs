@@ -16,6 +16,7 @@ mod given;
 mod guard;
 mod health;
 mod interrupted;
+mod kept_sizes;
 mod kubelet_files;
 mod plan;
 pub mod policy;

@@ -16,7 +16,7 @@ pub(super) fn size(addon: &mut [MadeObject], nodes: usize) {
     for object in objects.filter(|object| nodes > FEW && object.kind() == "DaemonSet") {
         let strategy = object.document.pointer_mut("/spec/updateStrategy").and_then(Value::as_object_mut);
         if let Some(strategy) = strategy {
-            // A value from a patch has priority.
+            // A value from a patch, or one that somebody chose for the running kube-proxy, has priority.
             strategy.entry("rollingUpdate").or_insert_with(|| json!({ "maxUnavailable": "10%" }));
         }
     }

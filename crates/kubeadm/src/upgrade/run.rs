@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use cluster::artifacts::kubelet::TaintedBy;
+use cluster::artifacts::patches::Patches;
 use host::{Diagnostic, Lock};
 
 use super::drain_and_replace;
@@ -15,7 +16,7 @@ use super::resolve::{Upgrade, resolve, stage};
 use super::settings::{self, Settings};
 use super::steps::{ControlPlane, Inputs, plan};
 use super::versions::Versions;
-use super::{given, guard, roll_out};
+use super::{given, guard, kept_sizes, roll_out};
 use crate::actions::act::{DryRun, Executor};
 use crate::actions::certificates::key_forge::KeyForge;
 use crate::actions::cluster::api::ApiAccess;
@@ -115,7 +116,7 @@ impl<'a> Upgrade<'a> {
         }
         let keys = AuthorityKeys::observe(context.host, Path::new(&config.cluster.certificates_dir))?;
         let mut rendered = self.render(keys, request.edits).await?;
-        let behind = self.prepare_addons(&mut rendered).await?;
+        let behind = self.prepare_addons(&mut rendered, &patches).await?;
         let layout = Layout {
             certificates: (&config.cluster.certificates_dir).into(),
             admin_kubeconfig: self.kubeconfig.clone(),
@@ -154,7 +155,11 @@ impl<'a> Upgrade<'a> {
 
     /// Adapts the addons to the cluster's size. Returns the control-plane nodes that still run the old version; the addons
     /// are not upgraded until there are none.
-    async fn prepare_addons(&self, rendered: &mut Artifacts) -> Result<Vec<String>, UpgradeError> {
+    async fn prepare_addons(
+        &self,
+        rendered: &mut Artifacts,
+        patches: &Patches,
+    ) -> Result<Vec<String>, UpgradeError> {
         if !self.selection.includes("addon/coredns") && !self.selection.includes("addon/kube-proxy") {
             return Ok(Vec::new());
         }
@@ -163,6 +168,11 @@ impl<'a> Upgrade<'a> {
                      have been upgraded";
         let versions = Versions::observe(&self.client).await;
         let versions = versions.map_err(|source| UpgradeError::Versions { phase, stage, source })?;
+        if self.context.does(Difference::KeepsAddonSizes) {
+            let kept = kept_sizes::keep(&self.client, &self.config, patches, rendered).await;
+            let stage = "cannot read the sizes of CoreDNS and kube-proxy";
+            kept.map_err(|source| UpgradeError::Versions { phase, stage, source })?;
+        }
         if self.context.does(Difference::ReplacesManyProxies) {
             roll_out::size(&mut rendered.kube_proxy, versions.kubelets.values().map(Vec::len).sum());
         }

@@ -36,6 +36,14 @@ kubectl create deployment guarded --image="$image" --replicas=0
 kubectl patch deployment guarded --patch '{"spec":{"replicas":1,"template":{"spec":{"nodeSelector":{"kubernetes.io/hostname":"w1"}}}}}'
 kubectl rollout status deployment guarded --timeout=120s
 kubectl create poddisruptionbudget guarded --selector=app=guarded --min-available=1"#;
+/// Sets sizes of the add-ons, as a resizer and an administrator would.
+const RESIZE: &str = r#"set -e
+kubectl -n kube-system set resources deployment coredns --limits memory=340Mi --field-manager resizer
+kubectl -n kube-system patch daemonset kube-proxy --patch '{"spec":{"updateStrategy":{"rollingUpdate":{"maxUnavailable":2}}}}'"#;
+/// Prints those sizes.
+const SIZES: &str = "kubectl -n kube-system get deployment/coredns daemonset/kube-proxy \
+    --output jsonpath='{.items[0].spec.template.spec.containers[0].resources.limits.memory} \
+    {.items[1].spec.updateStrategy.rollingUpdate.maxUnavailable}'";
 /// The exit status of a `cluster apply` that has left some hosts unchanged.
 const PARTLY: i32 = 10;
 
@@ -69,6 +77,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         ..ClusterSpec::default()
     };
     trial.describe(|_| Listed::Present)?;
+    trial.on_first("others resize the add-ons", RESIZE)?;
     trial.on_first("a Pod that a disruption budget protects", GUARDED)?;
     let begin = Instant::now();
     let (status, said) = attempt(&mut trial.command())?;
@@ -90,6 +99,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let versions = trial.on_first("the versions", VERSIONS)?;
     let is_new = |line: &str| line.ends_with(&format!("={last}"));
     expect("all nodes have the newest version", versions.lines().all(is_new), &versions)?;
+    let sizes = trial.on_first("the sizes of the add-ons", SIZES)?;
+    expect("the add-ons keep their sizes", sizes.trim() == "340Mi 2", &sizes)?;
     trial.nothing_to_do()?;
     trial.end()?;
     Ok(ExitCode::SUCCESS)

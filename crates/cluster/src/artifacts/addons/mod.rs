@@ -7,6 +7,7 @@ pub mod coredns;
 pub mod corefile;
 pub mod corefile_versions;
 pub mod kube_proxy;
+pub mod sizes;
 
 use serde_json::Value;
 use thiserror::Error;
