@@ -13,6 +13,7 @@ use cluster::artifacts::layout::THIS_PROGRAM;
 use host::{Diagnostic, Explain, Host, HostError, Lock};
 use kubeadm::{Context, Event, Reporter};
 use lifecycle::endpoint::kubeconfig_for_others;
+use lifecycle::node::addon_sizes::{AddonSizes, compare_addons, size_addons};
 use lifecycle::node::drift::{DriftDecision, Edit, begin, edits, judge, settle};
 use lifecycle::node::facts::HostFacts;
 use lifecycle::node::host_lock::{Reservation, Turn, lock_host, reserve_cluster};
@@ -133,6 +134,10 @@ pub enum Question {
         /// All values, by field name.
         fields: BTreeMap<String, String>,
     },
+    /// Compares the cluster's add-ons with these sizes. The answer is [`lifecycle::node::addon_sizes::SizeChanges`].
+    Addons(Vec<AddonSizes>),
+    /// Gives the cluster's add-ons these sizes, except those that others have set.
+    SizeAddons(Vec<AddonSizes>),
     /// Compares the host with its own settings in the cluster file. The answer is
     /// [`lifecycle::node::own_settings::OwnChanges`].
     OwnSettings(OwnSettings),
@@ -199,6 +204,8 @@ impl fmt::Display for Question {
             | Self::Remember { .. }
             | Self::RememberFields { .. }
             | Self::Followed { .. } => "changing the settings of its cluster",
+            Self::Addons(_) => "comparing the add-ons with the file",
+            Self::SizeAddons(_) => "setting the sizes of add-ons",
             Self::OwnSettings(_) => "comparing the node with the file",
             Self::Bundle(_) => "comparing the host with the bundle",
             Self::Received(_) | Self::FormerPatches => "noting what the node has got",
@@ -346,6 +353,12 @@ async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Re
         }
         Question::RememberFields { fields } => {
             serde_json::to_value(remember_fields(context, fields).await.map_err(|e| refuse(&e))?)
+        }
+        Question::Addons(addons) => {
+            serde_json::to_value(compare_addons(context, &addons).await.map_err(|e| refuse(&e))?)
+        }
+        Question::SizeAddons(addons) => {
+            serde_json::to_value(size_addons(context, &addons).await.map_err(|e| refuse(&e))?)
         }
         Question::OwnSettings(settings) => {
             serde_json::to_value(compare_own_settings(context, &settings).await.map_err(|e| refuse(&e))?)

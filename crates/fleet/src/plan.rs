@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use host::diagnostic::Fault;
 use lifecycle::node::KnownNode;
+use lifecycle::node::addon_sizes::SizeChanges;
 use lifecycle::node::drift::Edit;
 use lifecycle::node::facts::{HostFacts, INTERFACE};
 use lifecycle::node::own_settings::{BundleChanges, OwnChanges};
@@ -49,6 +50,8 @@ pub struct FleetState {
     pub settings: SettingChanges,
     /// The cluster's values for the fields outside the kubeadm documents.
     pub cluster: ClusterFields,
+    /// How the sizes of add-ons differ from the file.
+    pub addons: SizeChanges,
     /// How each node differs from its own settings in the file, by host.
     pub own: BTreeMap<String, OwnChanges>,
     /// How the bundle differs from each host that has Kubernetes installed and has yet to become a node.
@@ -234,6 +237,11 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     faults.extend(file.refused_by(file.hosts.iter().filter(becomes_node)));
     if !faults.is_empty() {
         return Err(FleetError::Unfit { faults });
+    }
+    if let Some(host) = view.member.or(view.founder) {
+        let sizes = Consequences::of_addons(file, seen, host, &steps);
+        steps.extend(sizes.steps);
+        notes.extend(sizes.notes);
     }
     // Workers come after control-plane nodes, so that no kubelet gets newer than an API server.
     let is_worker = |name: &str| file.hosts.iter().any(|host| host.name == name && host.role == Role::Worker);

@@ -100,6 +100,7 @@ impl Fleet<'_> {
         run.each(Action::JoinControlPlane, 1);
         run.each(Action::Join, PARALLEL_STEPS);
         run.each(Action::ApplyNetwork, 1);
+        run.each(Action::SizeAddons, 1);
         run.each(Action::Remove, 1);
         run.each(Action::FinishRemoval, 1);
         run.each(Action::Forget, 1);
@@ -188,7 +189,9 @@ impl<'a> Run<'a> {
     /// The first step that changes how nodes work.
     fn first_change(&self) -> Option<&'a Step> {
         let changes = |step: &&Step| {
-            step.action <= Action::Join || step.changes.iter().any(Difference::concerns_kubelet)
+            step.action <= Action::Join
+                || step.action == Action::SizeAddons
+                || step.changes.iter().any(Difference::concerns_kubelet)
         };
         self.order.plan.steps.iter().find(changes)
     }
@@ -329,6 +332,9 @@ impl<'a> Run<'a> {
             (Action::Patch, ..) => fleet.patch(site),
             (Action::SetArguments, ..) => fleet.set_arguments(site),
             (Action::ApplyNetwork, ..) => fleet.apply_network(site),
+            (Action::SizeAddons, ..) => {
+                site.connection.query(&Question::SizeAddons(fleet.file.addon_sizes()))
+            }
             (Action::StartProxy, ..) => fleet.start_proxy(site, &self.order.plan.api_servers),
             (Action::SwitchEndpoint, ..) => fleet.switch_endpoint(site),
             (Action::Init, ..) => {

@@ -74,6 +74,8 @@ pub enum Action {
     Join,
     /// Applies the Pod network of the file to the cluster.
     ApplyNetwork,
+    /// Gives the cluster's add-ons the sizes from the file.
+    SizeAddons,
     /// Drains the node, resets the host and removes the node from the cluster.
     Remove,
     /// Finishes a removal that was interrupted after the reset had begun.
@@ -127,6 +129,7 @@ impl Action {
             Self::JoinControlPlane => "join-control-plane",
             Self::Join => "join",
             Self::ApplyNetwork => "apply-network",
+            Self::SizeAddons => "size-addons",
             Self::Remove => "remove",
             Self::FinishRemoval => "finish-removal",
             Self::Forget => "forget",
@@ -158,6 +161,7 @@ impl fmt::Display for Action {
             Self::JoinControlPlane => "join as a control-plane node",
             Self::Join => "join as a worker node",
             Self::ApplyNetwork => "apply the Pod network",
+            Self::SizeAddons => "set the sizes of add-ons",
             Self::Remove => "leave the cluster, and be cleaned",
             Self::FinishRemoval => "clean the host, and finish leaving the cluster",
             Self::Forget => "remove the node from the cluster; nothing is done on its machine",

@@ -34,6 +34,9 @@ impl Fleet<'_> {
         {
             seen.settings = member.query(&Question::Settings { wanted: self.file.kubeadm.to_vec() })?;
             seen.cluster = self.ask_fields(member)?;
+            if !self.file.addons.is_empty() {
+                seen.addons = member.query(&Question::Addons(self.file.addon_sizes()))?;
+            }
             seen.own = self.ask_nodes(&seen.hosts, &member.name)?;
         }
         Ok(seen)

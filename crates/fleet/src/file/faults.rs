@@ -67,6 +67,11 @@ impl ClusterFile {
         for (name, _) in options.iter().filter(|(_, number)| *number == Some(0)) {
             say(&["options", name], "it must be at least 1".into());
         }
+        for (number, addon) in self.addons.iter().enumerate() {
+            for (name, message) in addon.faults(self.addons.get(..number).unwrap_or_default()) {
+                say(&["addons", &number.to_string(), name], message);
+            }
+        }
         let mut names = BTreeSet::new();
         for (number, host) in self.hosts.iter().enumerate() {
             let number = number.to_string();

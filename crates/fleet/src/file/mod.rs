@@ -1,5 +1,6 @@
 //! The cluster file: its fields, how it is parsed, and the settings that each host gets from it.
 
+mod addons;
 mod bundle;
 mod described;
 mod documents;
@@ -26,6 +27,7 @@ use yaml::Span;
 
 use crate::{FleetError, document};
 
+use addons::Addon;
 use described::described;
 use documents::KubeadmDocuments;
 use network::Network;
@@ -88,6 +90,11 @@ described! {
             not installed.")]
         #[serde(default)]
         pub network: Option<Network>,
+        /// Sizes of CoreDNS, kube-proxy, and other Deployments and DaemonSets that run in the cluster.
+        #[changes(Rolling, "A size that an autoscaler, a resizer or a person has set stays; `plan` names its owner. If you delete a \
+            size or an entry, the add-on keeps its present sizes.")]
+        #[serde(default)]
+        pub addons: Vec<Addon>,
         /// Whether timers on control-plane nodes renew certificates before they expire, and approve the kubelets' requests for serving certificates.
         /// By default, true.
         #[changes(PerHost, "The timers are installed or removed.")]

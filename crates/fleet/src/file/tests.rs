@@ -57,6 +57,25 @@ fn faults_have_a_place() {
 }
 
 #[test]
+fn sizes_of_addons_are_checked_where_they_stand() {
+    let with = |entries: &str| format!("addons: [{entries}]\nhosts:");
+    let check = |entries: &str, expected: &[&str]| check("hosts:", &with(entries), expected);
+    check("{name: a, cpu: 0.5, memory: 1.5Gi, maxUnavailable: 2}, {name: b, maxUnavailable: 10%}", &[]);
+    check("{name: a, container: b, cpu: 1}, {name: a, container: c, cpu: 1}", &[]);
+    check("{name: a, memory: 340m}", &["c.yaml:4:28: memory cannot be \"340m\"; write it like 340Mi"]);
+    check("{name: a, cpu: [1]}", &["c.yaml:4:25: cpu cannot be \"[1]\""]);
+    check("{name: a, maxUnavailable: 0}", &["c.yaml:4:36: maxUnavailable cannot be \"0\""]);
+    check("{name: a, maxUnavailable: 101%}", &["c.yaml:4:36: maxUnavailable cannot be"]);
+    check("{name: a, cpu: 1, cpuRequest: 1001m}", &["c.yaml:4:40: cpuRequest must not be above cpu"]);
+    check(
+        "{name: a, cpu: 1}, {name: a, container: c, cpu: 2}",
+        &["c.yaml:4:58: an earlier entry has cpu of a"],
+    );
+    check("{name: a/b, cpu: 1}", &["c.yaml:4:17: \"a/b\" is no name"]);
+    check("{name: a}", &["c.yaml:4:17: a has no size"]);
+}
+
+#[test]
 fn what_may_be_lost_has_a_present_and_a_former_name() {
     let allowed = |drain: &str| {
         let text = GOOD.replace("hosts:", &format!("drain: {{{drain}}}\nhosts:"));

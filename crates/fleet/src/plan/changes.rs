@@ -3,10 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use lifecycle::node::addon_sizes::{ADDON_FIELDS, UnappliedSize};
 use lifecycle::node::own_settings::{Altered, NODE_IP, OwnChanges};
 use lifecycle::node::shared_settings::NETWORK;
 use serde::{Deserialize, Serialize};
 
+use super::overwritten::rewrites;
 use super::{Action, FleetState, Step};
 use crate::drift::{Difference, Kind};
 use crate::file::endpoint::{INTERFACE, SERVER_ZONES, VIRTUAL_ADDRESS, ZONE, is_same_address};
@@ -167,7 +169,40 @@ impl Consequences {
             this.note(None, PROVIDER, message, help);
             wanted.clone_from(former);
         }
+        for unapplied in &seen.addons.unapplied {
+            fields.remove(&unapplied.size.name);
+        }
         (this, fields)
+    }
+
+    /// Plans for the sizes of add-ons, with the step running on `host`. `planned` are all other steps.
+    pub(super) fn of_addons(
+        file: &ClusterFile,
+        seen: &FleetState,
+        host: &HostSpec,
+        planned: &[Step],
+    ) -> Self {
+        let mut this = Self::default();
+        this.step(host, Action::SizeAddons, Kind::Setting, &seen.addons.altered);
+        // These steps install add-ons from their manifests and patches, so sizes that are right now may change.
+        let installs = |step: &Step| {
+            matches!(step.action, Action::Init | Action::UpgradeNode | Action::ApplyNetwork)
+                || ["Deployment coredns", "DaemonSet kube-proxy"].iter().any(|place| rewrites(step, place))
+        };
+        if this.steps.is_empty() && !file.addons.is_empty() && planned.iter().any(installs) {
+            this.steps.push(Step::new(&host.name, Action::SizeAddons));
+        }
+        for UnappliedSize { size, reason, help } in &seen.addons.unapplied {
+            let message = format!("{}: {reason}", stays(size.from.as_deref(), size.to.as_deref()));
+            this.note(None, &size.name, message, help);
+        }
+        let wanted = remembered_of(file);
+        let former = seen.cluster.remembered.keys().filter(|field| field.starts_with(ADDON_FIELDS));
+        for field in former.filter(|field| !wanted.contains_key(*field)) {
+            let help = "none is needed: from now on, the file leaves this size to you";
+            this.note(None, field, "stays as it is (the file no longer has it)".into(), help);
+        }
+        this
     }
 
     fn bundle_file(&mut self, bundle: &Bundle, version: &str) {
@@ -266,7 +301,12 @@ impl Consequences {
 /// Returns the values that a cluster records when it matches the file.
 pub(crate) fn remembered_of(file: &ClusterFile) -> BTreeMap<String, String> {
     let provider = file.provider.iter().map(|provider| (PROVIDER.into(), provider.cluster.clone()));
-    provider.chain([(NETWORK.into(), file.network_identity().into())]).collect()
+    let mut fields: BTreeMap<String, String> =
+        provider.chain([(NETWORK.into(), file.network_identity().into())]).collect();
+    for addon in file.addon_sizes() {
+        fields.extend(addon.sizes.iter().map(|(size, value)| (addon.field(*size), value.clone())));
+    }
+    fields
 }
 
 fn stays(present: Option<&str>, wanted: Option<&str>) -> String {

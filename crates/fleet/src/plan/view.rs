@@ -20,7 +20,7 @@ pub(super) struct View<'a> {
     /// The facts of `member`.
     member_facts: Option<&'a HostFacts>,
     /// The host that creates the cluster, if there is none.
-    founder: Option<&'a HostSpec>,
+    pub(super) founder: Option<&'a HostSpec>,
     /// The host that upgrades the cluster-wide configuration, unless an API server has the new version already.
     upgrader: Option<&'a HostSpec>,
 }

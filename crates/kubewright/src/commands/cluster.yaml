@@ -16,6 +16,12 @@ endpoint: proxy
 # The Pod network: `kubewright network apply --help` lists them.
 network: flannel
 
+# Sizes of CoreDNS, kube-proxy, or any other Deployment or DaemonSet. What an autoscaler or a person has set stays.
+addons: []
+# - {name: coredns, replicas: 4, memory: 340Mi, memoryRequest: 140Mi}
+# - {name: kube-proxy, maxUnavailable: 10%}
+# - {name: fluentd, namespace: logging, container: fluentd, cpu: 500m, cpuRequest: 100m}
+
 # What several hosts have in common. A group can say whatever a host can say, except its name, its state and its address.
 groups:
   storage:

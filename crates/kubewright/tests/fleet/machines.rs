@@ -51,6 +51,17 @@ fn a_file_that_was_written_by_hand_keeps_who_makes_further_machines() {
 }
 
 #[test]
+fn a_new_cluster_gets_the_sizes_of_its_addons_last() {
+    let stage = Stage::new();
+    stage.describe_in("a", "[]\naddons: [{name: coredns, replicas: 4}]\n");
+    stage.succeeds("a", &format!("{UP} --workers 1 c.yaml"));
+    let told = stage.told();
+    let sized = place(&told, "{\"sizeAddons\":[{\"namespace\":\"kube-system\",\"name\":\"coredns\"");
+    assert!(place(&told, ": join") < sized && sized < place(&told, "{\"settle\""), "{told:#?}");
+    assert!(stage.succeeds("a", "cluster plan c.yaml").contains("All hosts are what the file says."));
+}
+
+#[test]
 fn nothing_is_changed_if_nobody_answers() {
     let stage = Stage::new();
     stage.host("cp1", &[]);

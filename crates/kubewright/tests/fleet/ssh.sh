@@ -105,7 +105,7 @@ while read -r question; do
     echo "$name? $question" >>"$here/log"
     case $question in
     '"edits"' | '{"listen"'*) echo '{"Ok":[]}' ;;
-    '{"settings"'* | '{"fields"'* | '{"ownSettings"'*) echo '{"Ok":{}}' ;;
+    '{"settings"'* | '{"fields"'* | '{"ownSettings"'* | '{"addons"'*) echo '{"Ok":{}}' ;;
     '{"bundle"'*) echo "{\"Ok\":$(has lacks || echo '{}')}" ;;
     '{"mark"'*) mark "$question"; echo '{"Ok":null}' ;;
     '"confirm"') if [ -e "$host/lost" ]; then echo '{"Ok":"another run"}'; else echo '{"Ok":null}'; fi ;;

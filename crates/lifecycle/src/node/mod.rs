@@ -1,5 +1,6 @@
 //! Operations on one machine, before and after it becomes a node.
 
+pub mod addon_sizes;
 mod cgroup_driver;
 pub mod check;
 pub mod drift;

@@ -147,6 +147,44 @@ fn a_proxy_with_a_zone_learns_the_zones_of_new_api_servers() {
 }
 
 #[test]
+fn an_addon_gets_its_sizes_and_keeps_them_if_the_file_drops_them() {
+    let sized = file("addons: [{name: coredns, replicas: 5, memory: 340Mi}]", "");
+    let mut seen = cluster();
+    seen.addons.altered = altered("addons.coredns.memory", "170Mi", "340Mi");
+    let size = altered("addons.coredns.replicas", "9", "5").remove(0);
+    seen.addons.unapplied =
+        vec![UnappliedSize { size, reason: "scaler has set it".into(), help: String::new() }];
+    let lines = [
+        "set addons.coredns.memory to \"340Mi\" (it is \"170Mi\")",
+        "addons.coredns.replicas stays 9 (the file has 5): scaler has set it",
+    ];
+    let remembered = check(&sized, &seen, &lines).remembered;
+    assert_eq!(remembered["addons.coredns.memory"], "340Mi");
+    assert!(!remembered.contains_key("addons.coredns.replicas"));
+    let mut seen = cluster();
+    seen.cluster.remembered = remembered_of(&sized);
+    assert!(!check(&sized, &seen, &[]).has_news(&seen));
+    let fewer = file("addons: [{name: coredns, memory: 340Mi}]", "");
+    seen.cluster.remembered = check(&fewer, &seen, &["addons.coredns.replicas stays as it is"]).remembered;
+    check(&fewer, &seen, &[]);
+}
+
+#[test]
+fn sizes_are_set_after_each_step_that_installs_an_addon() {
+    const SIZES: &str = "set the sizes of add-ons";
+    let sized = file("addons: [{name: coredns, memory: 340Mi}]", "");
+    let mut seen = cluster();
+    own(&mut seen).patches = altered("etcd.yaml", "1", "2");
+    check(&sized, &seen, &["apply the changed patch"]);
+    own(&mut seen).patches = altered("corednsdeployment.yaml", "1", "2");
+    check(&sized, &seen, &["apply the changed patch", SIZES]);
+    check(&file("", ""), &seen, &["apply the changed patch"]);
+    let facts = HostFacts { kubelet: Some("v1.37.0".into()), has_runtime: true, ..HostFacts::default() };
+    let new = FleetState { hosts: [("cp1".into(), (facts, 0))].into(), ..FleetState::default() };
+    check(&sized, &new, &["create the cluster", SIZES]);
+}
+
+#[test]
 fn the_name_at_the_provider_stays() {
     let mut seen = cluster();
     let named = |name: &str| file(&format!("provider: {{program: p, cluster: {name}}}"), "");

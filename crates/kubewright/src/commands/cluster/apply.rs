@@ -141,11 +141,11 @@ fn identify(
 
 /// Fails if the plan would change or remove nodes outside the scope that the user agreed to.
 fn refuse_others(path: &Path, plan: &Plan, scope: &Scope) -> Result<(), Failure> {
-    use Action::{AddImages, Init, Join, JoinControlPlane, Prepare, StartProxy, Uncordon};
+    use Action::{AddImages, Init, Join, JoinControlPlane, Prepare, SizeAddons, StartProxy, Uncordon};
     let is_agreed = |step: &&Step| match scope {
         Scope::File => true,
         _ if [Prepare, StartProxy, Init, JoinControlPlane, Join, Uncordon].contains(&step.action) => true,
-        _ if step.action == AddImages && plan.creates_node(&step.host) => true,
+        _ if [AddImages, SizeAddons].contains(&step.action) && plan.creates_node(&step.host) => true,
         Scope::Arriving => false,
         Scope::Leaving(hosts) => hosts.contains(&step.host),
     };
