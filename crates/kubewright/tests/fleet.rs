@@ -257,6 +257,20 @@ fn a_host_from_an_earlier_bundle_gets_the_images_of_this_one_before_it_joins() {
 }
 
 #[test]
+fn no_cluster_is_created_whose_pod_range_is_too_small_for_its_hosts() {
+    let stage = Stage::new();
+    ["cp1", "w1", "w2"].iter().for_each(|host| stage.host(host, &[]));
+    let file = "- {name: cp1, role: control-plane}\n- {name: w1}\n- {name: w2}\nkubeadm:\n- apiVersion: kubeadm.k8s.io/v1beta4\n  \
+                kind: ClusterConfiguration\n  networking: {podSubnet: 10.244.0.0/23}\n";
+    stage.describe(file);
+    stage.refuses("a", "cluster apply --yes c.yaml", "podSubnet of /22 or larger");
+    never(&stage.told(), ": init");
+    stage.describe(&format!("{file}ignorePreflightErrors: [PodRange]\n"));
+    let said = stage.succeeds("a", "cluster plan c.yaml");
+    assert!(said.contains("warning: the Pod range 10.244.0.0/23 has a /24 for only 2 of 3 nodes"), "{said}");
+}
+
+#[test]
 fn credentials_end_with_the_host_that_needs_them() {
     let stage = Stage::new();
     for host in ["cp1", "w1", "w2"] {

@@ -14,6 +14,7 @@ mod network;
 mod node;
 mod reference;
 mod schema;
+mod size;
 
 use std::collections::BTreeMap;
 use std::path::Path;

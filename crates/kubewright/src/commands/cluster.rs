@@ -27,6 +27,7 @@ use fleet::plan::{Action, FleetState, Plan};
 use fleet::programs::Programs;
 use fleet::{FleetError, document};
 use host::Code;
+use kubeadm::context::event::Warning;
 use lifecycle::status::Holder;
 
 use self::sockets::sockets;
@@ -131,6 +132,7 @@ fn compare<'f>(
     // today.
     if !arrival.hosts.values().any(|(found, _)| found.node.is_some()) {
         file.check_new_cluster(path).map_err(failed)?;
+        file.check_pod_range(path, 0).map_err(failed)?;
     }
     let (fleet, seen) = arrival.complete(waits).map_err(failed)?;
     let plan = fleet::plan::plan(file, &seen).map_err(failed)?;
@@ -138,7 +140,15 @@ fn compare<'f>(
         file.check_new_settings(path).map_err(failed)?;
     }
     fleet.try_ways(&seen, &plan).map_err(failed)?;
+    let running = plan.member.as_ref().map(|_| &seen.cluster);
+    warn(command, file.size_warnings(running, plan.unlisted.len()));
     Ok((fleet, seen, plan))
+}
+
+fn warn(command: &Command<'_>, messages: Vec<String>) {
+    for message in messages {
+        command.context.tell(Warning::new(message).into());
+    }
 }
 
 /// Reports a wait for a command that an interrupted run left running.

@@ -9,6 +9,7 @@ use kubeadm::config::stored_config::StoredMaps;
 use kubeadm::network;
 use serde::{Deserialize, Serialize};
 
+use super::PodRange;
 use crate::node::error::NodeError;
 use crate::node::remove::administrator;
 
@@ -20,6 +21,8 @@ pub const NETWORK: &str = "network";
 pub struct ClusterFields {
     /// The control-plane endpoint. Empty if there is none; `None` if the configuration cannot be read.
     pub endpoint: Option<String>,
+    /// `None` if nodes get no parts of a Pod range, or if the configuration cannot be read.
+    pub pod_range: Option<PodRange>,
     /// The title of the network plugin. It is looked up only if the file's network has changed since the last run.
     pub plugin: Option<String>,
     /// The values last applied from the file, by field. Empty for clusters created by earlier releases.
@@ -35,13 +38,15 @@ pub async fn cluster_fields(context: Context<'_>, network: &str) -> Result<Clust
     // Commands that need the configuration report what is wrong with it.
     let stored = stored.and_then(|maps| maps.configuration()).ok();
     let document = stored.and_then(|stored| yaml::parse(&stored.cluster).ok()).map(|it| it.root.to_json());
+    let pod_range =
+        document.as_ref().and_then(|it| PodRange::tightest(it["networking"]["podSubnet"].as_str()?, it));
     let endpoint = document.map(|it| it["controlPlaneEndpoint"].as_str().unwrap_or_default().to_owned());
     let mut plugin = None;
     if remembered.get(NETWORK).map_or("", String::as_str) != network {
         let failed = |source| NodeError::Api { context: "cannot look at the Pod network".into(), source };
         plugin = network::observe(&client).await.map_err(failed)?.plugin.map(|plugin| plugin.title);
     }
-    Ok(ClusterFields { endpoint, plugin, remembered })
+    Ok(ClusterFields { endpoint, pod_range, plugin, remembered })
 }
 
 /// Records these values in the cluster, replacing the earlier ones.

@@ -6,6 +6,7 @@
 mod cluster_fields;
 mod merge;
 mod names;
+mod pod_range;
 
 use std::collections::BTreeSet;
 
@@ -32,6 +33,7 @@ use super::remove::administrator;
 pub use cluster_fields::{ClusterFields, NETWORK, cluster_fields, remember_fields};
 use merge::merge;
 pub use names::follow_names;
+pub use pod_range::PodRange;
 
 const CLUSTER: &str = "ClusterConfiguration";
 const KUBELET: &str = "KubeletConfiguration";
