@@ -140,8 +140,9 @@ impl<'a> Fleet<'a> {
         hosts: BTreeMap<String, Dated>,
         on_wait: impl Fn(&str, &str) + Sync,
     ) -> Result<BTreeMap<String, Dated>, FleetError> {
-        let hosts: Vec<(String, Dated)> = hosts.into_iter().collect();
-        let waited = in_parallel(&hosts, hosts.len(), |(name, facts)| {
+        let (busy, idle): (Vec<(String, Dated)>, Vec<_>) =
+            hosts.into_iter().partition(|(_, (facts, _))| facts.under_way.is_some());
+        let waited = in_parallel(&busy, busy.len(), |(name, facts)| {
             let (mut facts, begin) = (facts.clone(), Instant::now());
             while let (Some(command), Some(connection)) = (&facts.0.under_way, self.connections.get(name)) {
                 if begin.elapsed() > LEFTOVER_COMMAND_TIMEOUT {
@@ -156,7 +157,7 @@ impl<'a> Fleet<'a> {
             }
             Ok((name.clone(), facts))
         });
-        Ok(all(waited)?.into_iter().collect())
+        Ok(all(waited)?.into_iter().chain(idle).collect())
     }
 
     /// The nodes of the cluster, if there is one.
@@ -246,10 +247,8 @@ impl<'a> Fleet<'a> {
         if ways.is_empty() || self.file.ignore_preflight_errors.iter().any(is_ignored) {
             return Ok(());
         }
-        let address = |name: &str| {
-            let host = self.file.hosts.iter().find(|host| host.name == name)?;
-            host.internal_address.or(seen.hosts.get(name)?.0.address)
-        };
+        let hosts = self.file.hosts_by_name();
+        let address = |name: &str| hosts.get(name)?.internal_address.or(seen.hosts.get(name)?.0.address);
         let on = |name: &str| Some((self.connections.get(name)?, address(name)?));
         let listeners: Vec<(String, Vec<Port>)> = reach::listeners(&ways, plan).into_iter().collect();
         let listen = |(name, ports): &(String, Vec<Port>)| {

@@ -149,6 +149,9 @@ pub(crate) fn stop(child: &mut Child) {
 mod tests {
     use std::io::{Cursor, repeat};
 
+    use lifecycle::node::KnownNode;
+    use lifecycle::node::labels_and_taints::Marks;
+
     use super::*;
 
     #[test]
@@ -163,6 +166,15 @@ mod tests {
         let lines = Lines::of(repeat(b'y'));
         assert_eq!(lines.next(Duration::from_secs(60)), Err(Silence::Endless));
         assert_eq!(lines.next(EXIT_TIMEOUT), Err(Silence::Ended));
+    }
+
+    #[test]
+    fn a_line_has_room_for_five_thousand_nodes_with_a_hundred_labels_each() {
+        let label =
+            |number: u8| (format!("feature.node.kubernetes.io/cpu-cpuid.FEATURE{number}"), "true".to_owned());
+        let marks = Marks { labels: (0..100).map(label).collect(), ..Marks::default() };
+        let node = KnownNode { name: "n".repeat(253), applied: marks.clone(), marks, ..KnownNode::default() };
+        assert!(serde_json::to_vec(&node).unwrap().len() * 5000 < MAX_LINE_BYTES);
     }
 
     #[test]

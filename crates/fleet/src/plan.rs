@@ -159,13 +159,20 @@ impl Plan {
 
     /// Returns the hosts whose state or steps differ from those in an earlier plan.
     pub fn changed_since(&self, earlier: &Self) -> Vec<String> {
-        let view = |plan: &Self, name: &str| {
-            let steps: Vec<Step> = plan.steps.iter().filter(|step| step.host == name).cloned().collect();
-            (plan.hosts.iter().find(|host| host.name == name).cloned(), steps)
-        };
-        let names: BTreeSet<&String> =
-            self.hosts.iter().chain(&earlier.hosts).map(|host| &host.name).collect();
-        names.into_iter().filter(|name| view(self, name) != view(earlier, name)).cloned().collect()
+        let (now, before) = (self.by_host(), earlier.by_host());
+        let names: BTreeSet<&str> =
+            self.hosts.iter().chain(&earlier.hosts).map(|host| host.name.as_str()).collect();
+        names.into_iter().filter(|name| now.get(*name) != before.get(*name)).map(str::to_owned).collect()
+    }
+
+    /// Returns the state and the steps of each host.
+    fn by_host(&self) -> BTreeMap<&str, (Option<&Basis>, Vec<&Step>)> {
+        let mut all: BTreeMap<&str, (Option<&Basis>, Vec<&Step>)> =
+            self.hosts.iter().map(|host| (host.name.as_str(), (Some(host), Vec::new()))).collect();
+        for step in &self.steps {
+            all.entry(step.host.as_str()).or_default().1.push(step);
+        }
+        all
     }
 }
 
@@ -232,9 +239,10 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
             Err(message) => say(message),
         }
     }
-    let becomes_node =
-        |host: &&HostSpec| steps.iter().any(|step| step.host == host.name && step.action.creates_node());
-    faults.extend(file.refused_by(file.hosts.iter().filter(becomes_node)));
+    let hosts = file.hosts_by_name();
+    let host_of = |step: &Step| hosts.get(step.host.as_str()).copied();
+    let newcomers = steps.iter().filter(|step| step.action.creates_node()).filter_map(host_of);
+    faults.extend(file.refused_by(newcomers));
     if !faults.is_empty() {
         return Err(FleetError::Unfit { faults });
     }
@@ -244,10 +252,11 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         notes.extend(sizes.notes);
     }
     // Workers come after control-plane nodes, so that no kubelet gets newer than an API server.
-    let is_worker = |name: &str| file.hosts.iter().any(|host| host.name == name && host.role == Role::Worker);
-    steps.sort_by_key(|step| (step.action, step.action.is_rolling() && is_worker(&step.host)));
-    let is_forgotten =
-        |node: &&KnownNode| steps.iter().any(|step| step.action == Action::Forget && step.host == node.name);
+    let is_of_worker = |step: &Step| host_of(step).is_some_and(|host| host.role == Role::Worker);
+    steps.sort_by_key(|step| (step.action, step.action.is_rolling() && is_of_worker(step)));
+    let gone: BTreeSet<String> =
+        steps.iter().filter(|step| step.action == Action::Forget).map(|step| step.host.clone()).collect();
+    let is_forgotten = |node: &&KnownNode| gone.contains(&node.name);
     Ok(Plan {
         forgotten: seen.nodes.iter().filter(is_forgotten).cloned().collect(),
         steps,

@@ -57,6 +57,8 @@ pub(crate) fn ways(file: &ClusterFile, seen: &FleetState, plan: &Plan, network: 
     let network = NETWORKS.iter().filter(|(name, _)| network == Some(name));
     let network = network.map(|(_, port)| (None, None, *port, POD_NETWORK));
     let paths: Vec<_> = PATHS.into_iter().chain(network).collect();
+    let control_planes: Vec<(usize, &HostSpec)> =
+        present.iter().copied().enumerate().filter(|(_, host)| host.role == Role::ControlPlane).collect();
     let mut ways = Vec::new();
     for (place, to) in present.iter().enumerate() {
         for (sender, receiver, port, component) in &paths {
@@ -65,13 +67,14 @@ pub(crate) fn ways(file: &ClusterFile, seen: &FleetState, plan: &Plan, network: 
                 continue;
             }
             let port = if *port == API_SERVER { api_server(seen, to) } else { *port };
-            let is_for_all = sender.is_none() && receiver.is_none();
-            let senders = present.iter().enumerate().filter(|(from, host)| {
-                *from != place
-                    && fits(sender, host)
-                    && (!is_for_all || is_sampled(*from, place, present.len()))
-            });
-            let senders = senders.map(|(_, host)| host);
+            let senders: Vec<(usize, &HostSpec)> = match (sender, receiver) {
+                (Some(Role::ControlPlane), _) => control_planes.clone(),
+                (None, None) => sample(place, present.len())
+                    .filter_map(|from| Some((from, *present.get(from)?)))
+                    .collect(),
+                _ => present.iter().copied().enumerate().filter(|(_, host)| fits(sender, host)).collect(),
+            };
+            let senders = senders.into_iter().filter(|(from, _)| *from != place).map(|(_, host)| host);
             ways.extend(senders.filter(|from| is_new(from) || is_new(to)).map(|from| Way {
                 from: from.name.clone(),
                 to: to.name.clone(),
@@ -83,11 +86,10 @@ pub(crate) fn ways(file: &ClusterFile, seen: &FleetState, plan: &Plan, network: 
     ways
 }
 
-/// Whether host `from` is in the sample that tests host `to`. The sampled hosts are far apart in the file, and so often
-/// in different zones.
-fn is_sampled(from: usize, to: usize, all: usize) -> bool {
+/// Returns the places of the hosts that test host `to`. They are far apart in the file, and so often in different zones.
+fn sample(to: usize, all: usize) -> impl Iterator<Item = usize> {
     let step = all.div_ceil(SAMPLED_SENDERS).max(1);
-    (to + all - from) % all % step == 1 % step
+    (1..all).step_by(step).map(move |distance| (to + all - distance) % all)
 }
 
 /// Returns the port on which the host's API server listens, or will listen.
@@ -229,8 +231,7 @@ hosts: [{name: cp1, role: control-plane}, {name: cp2, role: control-plane}, {nam
     #[test]
     fn in_a_large_cluster_each_host_is_tried_from_a_few() {
         for all in 2..200 {
-            let senders =
-                |to: usize| (0..all).filter(|from| *from != to && is_sampled(*from, to, all)).count();
+            let senders = |to: usize| sample(to, all).filter(|from| *from != to).count();
             let expected = if all <= SAMPLED_SENDERS { all - 1..=all - 1 } else { 2..=SAMPLED_SENDERS };
             assert!((0..all).all(|to| expected.contains(&senders(to))), "{all}");
         }

@@ -73,6 +73,7 @@ impl RunSummary {
 struct Run<'a> {
     fleet: &'a Fleet<'a>,
     order: Order<'a>,
+    hosts: BTreeMap<&'a str, &'a HostSpec>,
     outcome: Mutex<RunSummary>,
     /// The facts of the member, fetched on first use.
     facts: OnceLock<HostFacts>,
@@ -81,7 +82,8 @@ struct Run<'a> {
 impl Fleet<'_> {
     /// Executes the steps of the plan.
     pub fn apply(&self, order: Order<'_>) -> RunSummary {
-        let run = Run { fleet: self, order, outcome: Mutex::default(), facts: OnceLock::new() };
+        let hosts = self.file.hosts_by_name();
+        let run = Run { fleet: self, order, hosts, outcome: Mutex::default(), facts: OnceLock::new() };
         run.begin();
         run.each(Action::Prepare, PARALLEL_STEPS);
         run.each(Action::LoadImages, PARALLEL_STEPS);
@@ -130,7 +132,7 @@ impl<'a> Run<'a> {
     }
 
     fn host(&self, step: &Step) -> Option<&'a HostSpec> {
-        self.fleet.file.hosts.iter().find(|host| host.name == step.host)
+        self.hosts.get(step.host.as_str()).copied()
     }
 
     fn outcome(&self) -> MutexGuard<'_, RunSummary> {

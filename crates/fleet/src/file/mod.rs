@@ -268,6 +268,11 @@ impl ClusterFile {
         self.renew_certificates.unwrap_or(true)
     }
 
+    /// Returns an index of the hosts, for code that looks up many of them.
+    pub(crate) fn hosts_by_name(&self) -> BTreeMap<&str, &HostSpec> {
+        self.hosts.iter().map(|host| (host.name.as_str(), host)).collect()
+    }
+
     /// Returns the hosts of this role that are not marked `absent`.
     pub fn present(&self, role: Role) -> impl Iterator<Item = &HostSpec> {
         self.hosts.iter().filter(move |host| host.state == State::Present && host.role == role)

@@ -20,7 +20,7 @@ impl ClusterFile {
     /// Fails if the Pod range of a new cluster is too small for the hosts and `further` nodes.
     pub fn check_pod_range(&self, path: &Path, further: usize) -> Result<(), FleetError> {
         let nodes = self.nodes(further);
-        let ignores = |name: &String| name.eq_ignore_ascii_case(POD_RANGE_CHECK) || name == "all";
+        let ignores = |name: &String| [POD_RANGE_CHECK, "all"].iter().any(|it| name.eq_ignore_ascii_case(it));
         let Some(range) = self.pod_range().filter(|range| range.nodes < nodes) else { return Ok(()) };
         if self.ignore_preflight_errors.iter().any(ignores) {
             return Ok(());

@@ -1,5 +1,7 @@
 //! Determines the part that each host plays in the cluster, and the actions that it needs.
 
+use std::collections::BTreeMap;
+
 use cluster::api::endpoint::{join_host_port, parse_host_port};
 use cluster::artifacts::node_labels::ZONE;
 use lifecycle::endpoint::proxy::PORT;
@@ -16,6 +18,8 @@ use crate::file::{ClusterFile, Endpoint, HostSpec, Role, State, TAINTS};
 pub(super) struct View<'a> {
     file: &'a ClusterFile,
     seen: &'a FleetState,
+    /// The nodes of the cluster, by name.
+    nodes: BTreeMap<&'a str, &'a KnownNode>,
     pub(super) member: Option<&'a HostSpec>,
     /// The facts of `member`.
     member_facts: Option<&'a HostFacts>,
@@ -40,6 +44,7 @@ impl<'a> View<'a> {
         Self {
             file,
             seen,
+            nodes: seen.nodes.iter().map(|node| (node.name.as_str(), node)).collect(),
             member,
             member_facts: member.and_then(facts),
             founder: begun
@@ -163,7 +168,7 @@ impl<'a> View<'a> {
 
     /// Returns the Node that has the name of this host.
     fn named(&self, host: &HostSpec) -> Option<&KnownNode> {
-        self.seen.nodes.iter().find(|node| node.name == host.name)
+        self.nodes.get(host.name.as_str()).copied()
     }
 
     /// Whether a Node certainly runs on a different machine than the one with the facts `found`.
@@ -345,9 +350,9 @@ impl<'a> View<'a> {
     /// Returns the nodes of the cluster that the file does not list. That includes a node whose name the file uses for
     /// a different, absent machine.
     pub(super) fn unlisted(&self) -> Vec<String> {
+        let hosts = self.file.hosts_by_name();
         let is_listed = |node: &&KnownNode| {
-            let host = self.file.hosts.iter().find(|host| host.name == node.name);
-            host.is_some_and(|host| {
+            hosts.get(node.name.as_str()).is_some_and(|host| {
                 let found = self.seen.hosts.get(&host.name);
                 host.state == State::Present || found.is_none_or(|(found, _)| node.is_on(found))
             })

@@ -1,5 +1,7 @@
 //! `cluster status`: shows the state of all hosts of a cluster file.
 
+use std::collections::BTreeMap;
+
 use fleet::file::{ClusterFile, HostSpec, Role, State};
 use fleet::hosts::Arrival;
 use host::Code;
@@ -29,8 +31,12 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         Ok(nodes) => (nodes, None),
         Err(e) => (Vec::new(), Some(Failure::of(&e).reference_text)),
     };
-    let rows: Vec<Row<'_>> =
-        file.hosts.iter().map(|host| row(host, &arrival, &nodes, silence.is_some())).collect();
+    let nodes: BTreeMap<&str, &KnownNode> = nodes.iter().map(|node| (node.name.as_str(), node)).collect();
+    let rows: Vec<Row<'_>> = file
+        .hosts
+        .iter()
+        .map(|host| row(host, &arrival, nodes.get(host.name.as_str()).copied(), silence.is_some()))
+        .collect();
     let document =
         Document::own_kind("ClusterHosts", [("hosts", Document::List(rows.iter().map(object).collect()))]);
     let rendered = format.render(&[document]).map_err(|e| Failure::of(&e))?;
@@ -49,16 +55,14 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     Err(Failure::plain(Code("status.broken"), message, Some(help.into())))
 }
 
-fn row<'a>(host: &'a HostSpec, arrival: &Arrival<'_>, nodes: &[KnownNode], is_silent: bool) -> Row<'a> {
+fn row<'a>(host: &'a HostSpec, arrival: &Arrival<'_>, node: Option<&KnownNode>, is_silent: bool) -> Row<'a> {
     let facts = arrival.hosts.get(&host.name).map(|(facts, _)| facts);
-    let node = nodes.iter().find(|node| node.name == host.name);
-    let error = arrival.errors.iter().find(|(it, _)| it.name == host.name).map(|(_, error)| error);
-    let (is_well, state) = match (error, facts.and_then(|facts| facts.node.as_ref()), node) {
-        (Some(_), _, _) => (false, "cannot be reached"),
-        (None, None, _) => (host.state == State::Absent, "no node"),
-        (None, Some(_), None) if is_silent => (false, "a node; the cluster does not respond"),
-        (None, Some(_), None) => (false, "a node of another cluster"),
-        (None, Some(_), Some(node)) => match (node.is_ready, node.is_cordoned) {
+    let (is_well, state) = match (facts.map(|facts| facts.node.is_some()), node) {
+        (None, _) => (false, "cannot be reached"),
+        (Some(false), _) => (host.state == State::Absent, "no node"),
+        (Some(true), None) if is_silent => (false, "a node; the cluster does not respond"),
+        (Some(true), None) => (false, "a node of another cluster"),
+        (Some(true), Some(node)) => match (node.is_ready, node.is_cordoned) {
             (true, false) => (host.state == State::Present, "ready"),
             (true, true) => (host.state == State::Present, "ready, cordoned"),
             (false, _) => (false, "not ready"),
