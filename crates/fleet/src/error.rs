@@ -77,6 +77,14 @@ pub enum FleetError {
         /// The provider's error message, or what was wrong with its answer.
         reason: String,
     },
+    /// The machine provider has left several batches incomplete. The machines that it did create are nodes.
+    #[error("gave up with machines left to add ({left}): {reason}")]
+    Undelivered {
+        /// The number of wanted machines that are not nodes.
+        left: usize,
+        /// The provider's last refusal.
+        reason: String,
+    },
     /// Another run holds the lock of a host or of the cluster.
     #[error("{place} is in use by {holder}")]
     Busy {
@@ -139,7 +147,7 @@ impl Explain for FleetError {
             Self::Command { .. } => "cluster.command",
             Self::Undrained { .. } => "cluster.undrained",
             Self::Partly { .. } => "cluster.partly",
-            Self::Provider { .. } => "cluster.provider",
+            Self::Provider { .. } | Self::Undelivered { .. } => "cluster.provider",
             Self::Busy { .. } => "cluster.busy",
             Self::Stale { .. } => "cluster.stale",
             Self::Unfit { .. } => "cluster.unfit",
@@ -150,7 +158,7 @@ impl Explain for FleetError {
         Some(match self {
             Self::File { .. } => "see: kubewright explain cluster.file".into(),
             Self::Read { .. } | Self::Unfit { .. } => return None,
-            Self::Provider { .. } => {
+            Self::Provider { .. } | Self::Undelivered { .. } => {
                 "fix the cause, and run the command again: machines that exist are used".into()
             }
             Self::NoClient(_) => "install the package openssh-client".into(),
@@ -181,7 +189,7 @@ impl Explain for FleetError {
             Self::File { .. } => ExitStatus::Validation,
             Self::Unfit { .. } | Self::Stale { .. } => ExitStatus::Preflight,
             Self::Busy { .. } => ExitStatus::Locked,
-            Self::Partly { .. } => ExitStatus::Partly,
+            Self::Partly { .. } | Self::Undelivered { .. } => ExitStatus::Partly,
             _ => ExitStatus::General,
         }
     }

@@ -4,6 +4,7 @@
 
 pub mod agent;
 pub mod apply;
+pub mod batches;
 pub mod belonging;
 mod changes;
 pub mod connection;

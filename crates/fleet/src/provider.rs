@@ -1,6 +1,7 @@
 //! Runs a machine provider: an external program with the verbs `list`, `create` and `delete`, which reads and writes
 //! JSON on standard input and output.
 
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::process::{Command, Stdio};
 use std::thread;
@@ -66,6 +67,14 @@ pub struct Answer {
     pub settings: serde_json::Map<String, Value>,
 }
 
+impl Answer {
+    /// Returns those of the machines that the provider does not list.
+    fn lacks<'m>(&self, wanted: &'m [Machine]) -> Vec<&'m Machine> {
+        let listed: BTreeSet<&str> = self.machines.iter().map(|machine| machine.name.as_str()).collect();
+        wanted.iter().filter(|machine| !listed.contains(machine.name.as_str())).collect()
+    }
+}
+
 /// A program that creates, lists and deletes machines.
 #[derive(Clone, Debug)]
 pub struct Provider {
@@ -83,32 +92,49 @@ impl Provider {
 
     /// Creates those of the machines that do not exist, and waits until all have an address.
     pub fn create(&self, wanted: &[Machine]) -> Result<Answer, FleetError> {
-        let begin = Instant::now();
-        // A failed request may have created some of the machines.
-        let missing = |answer: &Answer| -> Vec<Machine> {
-            let is_there = |machine: &&Machine| answer.machines.iter().any(|it| it.name == machine.name);
-            wanted.iter().filter(|machine| !is_there(machine)).cloned().collect()
-        };
         let mut answer = self.list()?;
         let mut attempt = 1;
-        while !missing(&answer).is_empty() {
-            let request = json!({ "cluster": self.cluster, "machines": missing(&answer) });
-            match self.ask_once("create", &request) {
+        // A failed request may have created some of the machines.
+        while !answer.lacks(wanted).is_empty() {
+            match self.request(&answer.lacks(wanted)) {
                 Err(e) if attempt == MAX_ATTEMPTS => return Err(e),
                 Err(_) => thread::sleep(PROVIDER_RETRY_INTERVAL * 2_u32.pow(attempt - 1)),
-                Ok(_) if attempt == MAX_ATTEMPTS => {
-                    return Err(
-                        self.failed("create", "it did not create the machines, and reported no error")
-                    );
-                }
-                Ok(_) => {}
+                Ok(()) if attempt == MAX_ATTEMPTS => return Err(self.ignored_request()),
+                Ok(()) => {}
             }
             attempt += 1;
             answer = self.list()?;
         }
+        self.wait_for_addresses(wanted, answer)
+    }
+
+    /// Like [`Provider::create`], but asks only once. Also returns why machines are still missing, if any are.
+    pub fn create_once(&self, wanted: &[Machine]) -> Result<(Answer, Option<FleetError>), FleetError> {
+        let (mut answer, mut error) = (self.list()?, None);
+        let missing = answer.lacks(wanted);
+        if !missing.is_empty() {
+            error = self.request(&missing).err();
+            answer = self.list()?;
+        }
+        let answer = self.wait_for_addresses(wanted, answer)?;
+        let is_short = !answer.lacks(wanted).is_empty();
+        Ok((answer, is_short.then(|| error.unwrap_or_else(|| self.ignored_request()))))
+    }
+
+    fn request(&self, machines: &[&Machine]) -> Result<(), FleetError> {
+        self.ask_once("create", &json!({ "cluster": self.cluster, "machines": machines })).map(drop)
+    }
+
+    fn ignored_request(&self) -> FleetError {
+        self.failed("create", "it did not create the machines, and reported no error")
+    }
+
+    /// Lists the machines until the wanted ones among them have an address.
+    fn wait_for_addresses(&self, wanted: &[Machine], mut answer: Answer) -> Result<Answer, FleetError> {
+        let begin = Instant::now();
         let is_wanted = |machine: &&Machine| wanted.iter().any(|it| it.name == machine.name);
         while let Some(silent) =
-            answer.machines.iter().filter(is_wanted).find(|machine| machine.ssh.is_none())
+            answer.machines.iter().filter(|machine| machine.ssh.is_none()).find(is_wanted)
         {
             if begin.elapsed() > ADDRESS_TIMEOUT {
                 return Err(self.failed("list", &format!("{} has no address", silent.name)));

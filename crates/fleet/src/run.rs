@@ -1,8 +1,10 @@
 //! Executes a plan. Decides the order of the steps, how many hosts run at once, and which failures stop the run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::thread;
 
+use cluster::api::schema::GoDuration;
 use cluster::artifacts::node_labels::ZONE;
 use lifecycle::node::facts::HostFacts;
 use lifecycle::node::labels_and_taints::Marks;
@@ -12,6 +14,7 @@ use serde_json::Value;
 use crate::FleetError;
 use crate::agent::Question;
 use crate::apply::{Site, Supply};
+use crate::batches::{Batches, not_ready, wait_until_ready};
 use crate::changes::follow_labels;
 use crate::connection::Connection;
 use crate::drift::{self, Difference};
@@ -33,6 +36,8 @@ pub enum HostEvent<'a> {
     Event(&'a Value),
     /// The step is done.
     Done(Action),
+    /// A sentence on the batch that begins with this host.
+    Batch(&'a str),
     /// The node cannot be drained yet. It is retried after the other nodes.
     PassedOver(&'a FleetError),
     /// The step has failed.
@@ -46,6 +51,8 @@ pub struct Order<'a> {
     pub plan: &'a Plan,
     /// The bundles that hosts need, by their processor.
     pub bundles: &'a BTreeMap<&'static str, Supply>,
+    /// The batches in which worker nodes join. With `None`, no join waits for other nodes to become Ready.
+    pub batches: Option<Batches>,
     /// The description of this run that other runs see when they try to take its locks.
     pub holder: &'a str,
     /// Receives the events of the run, each with the name of its host.
@@ -100,7 +107,7 @@ impl Fleet<'_> {
         run.each(Action::Init, 1);
         // Each node becomes an etcd member before the next one starts to join.
         run.each(Action::JoinControlPlane, 1);
-        run.each(Action::Join, PARALLEL_STEPS);
+        run.join_workers();
         run.each(Action::ApplyNetwork, 1);
         run.each(Action::SizeAddons, 1);
         run.each(Action::Remove, 1);
@@ -164,6 +171,43 @@ impl<'a> Run<'a> {
         in_parallel(steps, at_once, |step| {
             self.step(step, &|site| self.perform(step, site)).unwrap_or_else(|e| self.fail(step, e));
         });
+    }
+
+    /// Joins the worker nodes. With batches: some of them, until all of these are Ready, then the next after a pause.
+    fn join_workers(&self) {
+        let steps = self.steps(Action::Join);
+        let Some(Batches { size, pause }) = self.order.batches else {
+            return self.all(&steps, PARALLEL_STEPS);
+        };
+        // No node becomes Ready before the cluster has its Pod network.
+        let lacks_network = !self.steps(Action::ApplyNetwork).is_empty()
+            || (self.order.plan.member.is_none() && self.fleet.file.network.is_none());
+        for (number, batch) in steps.chunks(size.get()).enumerate() {
+            let Some(first) = batch.first().filter(|_| !self.outcome().is_cut_short) else { return };
+            let report = |text: &str| (self.order.on_event)(&first.host, HostEvent::Batch(text));
+            if number > 0 {
+                report(&format!("the next batch starts in {}", GoDuration::from(pause)));
+                thread::sleep(pause);
+            }
+            self.all(batch, PARALLEL_STEPS);
+            let is_cut_short = self.outcome().is_cut_short;
+            if !lacks_network && !is_cut_short {
+                report("waiting until the nodes of this batch are Ready");
+                self.wait_for_batch(batch).unwrap_or_else(|error| self.fail(first, error));
+            }
+        }
+    }
+
+    /// Waits for the nodes of a batch that have joined. Each that does not become Ready counts as a failed host.
+    fn wait_for_batch(&self, batch: &[&Step]) -> Result<(), FleetError> {
+        let Some(member) = self.member() else { return Ok(()) };
+        let failed: BTreeSet<String> = self.outcome().failed.iter().map(|(host, _)| host.clone()).collect();
+        let joined = batch.iter().map(|step| step.host.clone()).filter(|host| !failed.contains(host));
+        let late = wait_until_ready(member, joined.collect())?;
+        for step in batch.iter().filter(|step| late.contains(&step.host)) {
+            self.fail(step, not_ready(&step.host));
+        }
+        Ok(())
     }
 
     /// Changes control-plane nodes one after the other, then one worker node, then all others: settings that a kubelet

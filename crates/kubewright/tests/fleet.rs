@@ -7,6 +7,8 @@
     reason = "the program is run on files made for it"
 )]
 
+#[path = "fleet/batches.rs"]
+mod batches;
 #[path = "fleet/machines.rs"]
 mod machines;
 #[path = "fleet/processors.rs"]

@@ -1,5 +1,7 @@
 //! Edits the hosts and the CA hash in the text of a cluster file, and keeps everything else as the user wrote it.
 
+use std::collections::BTreeSet;
+
 use yaml::{Entry, Node, Value};
 
 use super::{ClusterFile, HostSpec, MachineProvider, State, own_notation};
@@ -85,13 +87,6 @@ impl<'a> Hosts<'a> {
         is_dash.then_some(Place { begin, end, depth })
     }
 
-    fn find(&self, name: &str) -> Option<Place> {
-        self.all()
-            .iter()
-            .find(|host| host.get("name").and_then(Node::as_str) == Some(name))
-            .and_then(|host| self.place(host))
-    }
-
     fn field(&self, name: &str) -> Option<&Entry> {
         match &self.root.value {
             Value::Mapping(fields) => fields.iter().find(|field| field.key == name),
@@ -169,14 +164,21 @@ impl<'a> Hosts<'a> {
 
     /// Returns the text without the entry of this host.
     pub fn remove(&self, name: &str) -> Option<String> {
-        let place = self.find(name)?;
-        match self.all() {
-            [_] => {
-                let head = self.head()?;
-                Some(self.with(head, place.end, &["hosts: []".to_owned()]))
-            }
-            _ => Some(self.with(place.begin, place.end, &[])),
+        self.names().any(|it| it == name).then(|| self.remove_all(&BTreeSet::from([name])))?
+    }
+
+    /// Returns the text without the entries of those of these hosts that it has.
+    pub fn remove_all(&self, names: &BTreeSet<&str>) -> Option<String> {
+        let is_named =
+            |host: &&Node| host.get("name").and_then(Node::as_str).is_some_and(|name| names.contains(name));
+        let places: Vec<Place> =
+            self.all().iter().filter(is_named).map(|host| self.place(host)).collect::<Option<_>>()?;
+        if let Some(last) = places.last().filter(|_| places.len() == self.all().len()) {
+            return Some(self.with(self.head()?, last.end, &["hosts: []".to_owned()]));
         }
+        let gone: BTreeSet<usize> = places.iter().flat_map(|place| place.begin..place.end).collect();
+        let kept = self.lines.iter().enumerate().filter(|(number, _)| !gone.contains(number));
+        Some(kept.flat_map(|(_, line)| [*line, self.end]).collect())
     }
 }
 
@@ -201,6 +203,16 @@ mod tests {
         assert_eq!(edit(&added, |hosts| hosts.remove("c")).unwrap(), FILE);
         let without = edit(FILE, |hosts| hosts.remove("a")).unwrap();
         assert_eq!(without, FILE.replace("- name: a   # first\n  ssh: {address: x}\n", ""));
+    }
+
+    #[test]
+    fn several_hosts_are_removed_at_once() {
+        let three = edit(FILE, |hosts| hosts.add(&[host("c")])).unwrap();
+        let without = |names: &[&str]| {
+            edit(&three, |hosts| hosts.remove_all(&names.iter().copied().collect())).unwrap()
+        };
+        assert_eq!(without(&["a", "c", "x"]), edit(FILE, |hosts| hosts.remove("a")).unwrap());
+        assert_eq!(without(&["a", "b", "c"]), "# mine\nhosts: []\n\n# end\nkubeadm: []\n");
     }
 
     #[test]

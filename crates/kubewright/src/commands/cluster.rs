@@ -18,9 +18,11 @@ mod still_needed;
 mod story;
 
 use std::io::stdin;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use cluster::artifacts::layout::THIS_PROGRAM;
+use fleet::batches::Batches;
 use fleet::file::ClusterFile;
 use fleet::hosts::{Arrival, Fleet};
 use fleet::plan::{Action, FleetState, Plan};
@@ -32,7 +34,7 @@ use lifecycle::status::Holder;
 
 use self::sockets::sockets;
 use super::{Command, Failure, Output, wait};
-use crate::cli::names::Name;
+use crate::cli::names::{self, Name};
 use crate::render;
 
 const EXAMPLE: &str = include_str!("cluster.yaml");
@@ -106,6 +108,18 @@ fn refuse_empty<T: ?Sized>(command: &Command<'_>, name: Name<T>, is_empty: bool)
         ));
     }
     Ok(())
+}
+
+/// Reads `--batch-size` and `--batch-pause`.
+fn batches(command: &Command<'_>) -> Result<Option<Batches>, Failure> {
+    let flags = &command.invocation.flags;
+    if !flags.changed(names::BATCH_SIZE) && !flags.changed(names::BATCH_PAUSE) {
+        return Ok(None);
+    }
+    let size = usize::try_from(flags.int32(names::BATCH_SIZE)).ok().and_then(NonZeroUsize::new);
+    let help = "for example: --batch-size 50 --batch-pause 1m";
+    let size = size.ok_or_else(|| usage("batches need a --batch-size of at least 1", help))?;
+    Ok(Some(Batches { size, pause: flags.duration(names::BATCH_PAUSE).or_zero() }))
 }
 
 /// Connects to all hosts.

@@ -1,5 +1,6 @@
 #!/bin/sh
 # Makes machines that are directories for the `ssh` beside it. A cluster is a directory with a file for each of its machines.
+# With the file `quota`, a cluster gets at most that many machines.
 here=${0%/*}
 request=$(cat)
 cluster=$here/clusters/$(printf %s "$request" | sed 's/.*"cluster":"\([^"]*\)".*/\1/')
@@ -16,10 +17,14 @@ create)
     mkdir -p "$cluster"
     machines | while read -r machine; do
         name=$(name "$machine")
+        if [ -e "$here/quota" ] && [ "$(ls "$cluster" | wc -l)" -ge "$(cat "$here/quota")" ]; then
+            echo 'quota exceeded' >&2
+            exit 1
+        fi
         address=$name.${cluster##*/}
         mkdir "$here/hosts/$address"
         printf '%s,"ssh":{"address":"%s"}}' "${machine%\}}" "$address" >"$cluster/$name"
-    done
+    done || exit 1
     # Whoever asks is gone.
     if [ -e "$here/kills" ]; then rm "$here/kills"; kill -KILL $PPID; fi
     ;;

@@ -1,5 +1,7 @@
 //! `cluster`: a whole cluster from one file.
 
+use cluster::api::schema::GoDuration;
+
 use super::OURS;
 use super::rotate_ca::CLUSTER_ROTATE_CA;
 use super::shared::{EVENT_OUTPUT, PRINT, YES};
@@ -13,6 +15,15 @@ const AGREED: Flag = Flag::text(
     "Do only what this plan says, without a question, and refuse if a host has changed since: a file that 'cluster plan -o json' has \
      printed.",
 );
+
+const BATCHES: &[Flag] = &[
+    Flag::int32(
+        "batch-size",
+        0,
+        "Add this many nodes, wait until they are Ready, pause, and add the next. Default: no batches.",
+    ),
+    Flag::duration("batch-pause", GoDuration::from_secs(30), "Pause between two batches."),
+];
 
 pub const CLUSTER: Command = Command::group(
     "cluster",
@@ -70,7 +81,7 @@ const PLAN: Command = Command::run("plan file", "Show what would be done on whic
   {program} cluster apply cluster.yaml --plan plan.json"#,
     );
 
-const APPLY: Command = Command::run("apply file", "Make the hosts what the file says", &[&[YES, AGREED], EVENT_OUTPUT])
+const APPLY: Command = Command::run("apply file", "Make the hosts what the file says", &[&[YES, AGREED], BATCHES, EVENT_OUTPUT])
     .takes(Positionals::AtMost(1))
     .long(
         r#"Shows what is to be done, asks, and does it: control-plane nodes one after the other, workers at once. Only differences from the
@@ -192,6 +203,7 @@ const UP: Command = Command::run(
             Flag::switch("dry-run", "Only print what the provider would be asked for."),
         ],
         MACHINES,
+        BATCHES,
         EVENT_OUTPUT,
     ],
 )
@@ -200,17 +212,23 @@ const UP: Command = Command::run(
     r#"Lets a provider create machines, adds them to the file as hosts, and applies it. Default: cluster.yaml. Run it again for each further
 zone, or if it was interrupted: machines that exist are used.
 
+With --batch-size, the provider is asked for one batch at a time. The machines that it delivers join, and the others are part of the next
+batch. After five incomplete batches without a further machine, the exit status is 10.
+
 A provider is a program that is called with the word list, create or delete, and gets JSON on standard input. See the guide 'A cluster
 from one file'."#,
 )
 .example(
     r#"  # A cluster on this host, over two zones
   {program} cluster up --provider local --zone a --workers 2 --bundle kubernetes-v1.37.0-amd64.bundle
-  {program} cluster up --zone b --workers 2"#,
+  {program} cluster up --zone b --workers 2
+
+  # Many machines, from a provider that limits the rate
+  {program} cluster up --zone c --workers 200 --batch-size 50 --batch-pause 2m"#,
 );
 
 const SCALE: Command =
-    Command::run("scale [file]", "Change the number of workers in a zone", &[MACHINES, &[EXCEPT], EVENT_OUTPUT]).takes(Positionals::AtMost(1)).long(
+    Command::run("scale [file]", "Change the number of workers in a zone", &[MACHINES, &[EXCEPT], BATCHES, EVENT_OUTPUT]).takes(Positionals::AtMost(1)).long(
         r#"Creates workers that are missing, or lets the last ones leave the cluster and deletes their machines. Only for clusters of 'cluster up'."#,
     );
 

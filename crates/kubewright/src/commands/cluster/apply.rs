@@ -6,6 +6,7 @@ use std::path::Path;
 use bundle::Verified;
 use fleet::FleetError;
 use fleet::apply::Supply;
+use fleet::batches::Batches;
 use fleet::connection::Upload;
 use fleet::file::ClusterFile;
 use fleet::hosts::Fleet;
@@ -19,10 +20,11 @@ use super::plan::{KIND, all_is_well};
 use super::record::{forget_identity, keep_identity};
 use super::stages::stages;
 use super::story::Story;
-use super::{Command, Failure, compare, confirm, file, holder, waits};
+use super::{Command, Failure, batches, compare, confirm, file, holder, waits};
 use crate::cli::names;
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
+    let batches = batches(command)?;
     let (path, file) = file(command)?;
     let mut agreed = agreed(command)?;
     let stages = stages(command, &file)?;
@@ -31,7 +33,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         // The first plan lists the later versions, so its confirmation covers them.
         let is_confirmed = number > 0;
         let agreement = Agreement { plan: agreed.take(), is_confirmed, then, scope: Scope::File };
-        command.report("", carry_out(command, &path, stage, agreement)?);
+        command.report("", carry_out(command, &path, stage, agreement, batches)?);
     }
     Ok(())
 }
@@ -72,6 +74,7 @@ pub(super) fn carry_out(
     path: &Path,
     file: &ClusterFile,
     agreement: Agreement,
+    batches: Option<Batches>,
 ) -> Result<Value, Failure> {
     let (fleet, seen, mut shown) = compare(command, path, file)?;
     let Agreement { plan: agreed, is_confirmed, then, scope } = agreement;
@@ -114,7 +117,7 @@ pub(super) fn carry_out(
         forget_identity(command, path)?;
     }
     let on_event = |host: &str, event: HostEvent<'_>| story.report_event(host, event);
-    let order = Order { plan: &current, bundles: &bundles, holder: &holder, on_event: &on_event };
+    let order = Order { plan: &current, bundles: &bundles, batches, holder: &holder, on_event: &on_event };
     let outcome = story.follow(|| fleet.apply(order));
     let founder = outcome.done.iter().find(is_init).map(|step| &step.host);
     identify(command, path, file, &fleet, founder.or(current.member.as_ref()));

@@ -5,6 +5,7 @@
 //! prove that it belongs to the cluster.
 
 mod arrival;
+mod batches;
 mod departure;
 mod listed;
 

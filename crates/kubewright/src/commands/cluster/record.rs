@@ -27,8 +27,11 @@ impl Record {
     }
 
     /// Reads the file again, because someone may have changed it.
-    pub(super) fn again(self, command: &Command<'_>) -> Result<Self, Failure> {
-        Ok(Self::read(command, &self.path)?.unwrap_or(self))
+    pub(super) fn reload(&mut self, command: &Command<'_>) -> Result<(), Failure> {
+        if let Some(current) = Self::read(command, &self.path)? {
+            *self = current;
+        }
+        Ok(())
     }
 
     /// Parses the text for editing its hosts.

@@ -49,7 +49,13 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         return Err(failed(FleetError::Stale { hosts }));
     }
     let on_event = |host: &str, event: HostEvent<'_>| story.report_event(host, event);
-    let order = Order { plan: &current, bundles: &BTreeMap::new(), holder: &holder, on_event: &on_event };
+    let order = Order {
+        plan: &current,
+        bundles: &BTreeMap::new(),
+        batches: None,
+        holder: &holder,
+        on_event: &on_event,
+    };
     let outcome = story.follow(|| fleet.apply(order));
     if file.ca_cert_hash.is_some() && outcome.failed.is_empty() {
         // If this fails, the hash is removed when a new cluster is created on the hosts.

@@ -1,5 +1,6 @@
 //! Reports a run on many hosts, as lines of text or as JSON events.
 
+use std::collections::BTreeSet;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -76,6 +77,7 @@ impl Story {
                     HostEvent::Begun(action) => lines.begun(host, &action.to_string()),
                     HostEvent::Event(event) => lines.event(host, event),
                     HostEvent::Done(_) => lines.ended(host, "done"),
+                    HostEvent::Batch(text) => lines.ended(host, text),
                     HostEvent::PassedOver(error) => lines.ended(host, &format!("later: {error}")),
                     HostEvent::Failed(error) => lines.ended(host, &format!("failed: {error}")),
                 };
@@ -85,6 +87,7 @@ impl Story {
             HostEvent::Begun(action) => json!({ "event": "step-started", "action": action }),
             HostEvent::Event(event) => event.clone(),
             HostEvent::Done(action) => json!({ "event": "step-finished", "action": action }),
+            HostEvent::Batch(text) => json!({ "event": "notice", "message": text }),
             HostEvent::PassedOver(error) => json!({ "event": "passed-over", "message": error.to_string() }),
             HostEvent::Failed(error) => json!({ "event": "step-failed", "message": error.to_string() }),
         };
@@ -124,11 +127,12 @@ impl Story {
     }
 }
 
-/// Returns the error that names the hosts with unfinished steps.
+/// Returns the error that names the hosts that have failed, or have unfinished steps.
 fn partly(file: &ClusterFile, plan: &Plan, outcome: &RunSummary) -> FleetError {
-    let is_left =
-        |name: &&String| plan.steps.iter().any(|step| step.host == **name && !outcome.done.contains(step));
-    let hosts = file.hosts.iter().map(|host| &host.name).filter(is_left).cloned().collect();
+    let unfinished = plan.steps.iter().filter(|step| !outcome.done.contains(step)).map(|step| &step.host);
+    let left: BTreeSet<&String> = unfinished.chain(outcome.failed.iter().map(|(host, _)| host)).collect();
+    let hosts =
+        file.hosts.iter().map(|host| &host.name).filter(|name| left.contains(*name)).cloned().collect();
     FleetError::Partly { hosts, all: file.hosts.len() }
 }
 

@@ -1,10 +1,11 @@
 //! Creates machines and turns them into nodes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use fleet::batches::Batches;
 use fleet::draft::{Login, from_addresses};
 use fleet::file::{API_VERSION, ClusterFile, HostSpec, Hosts, KIND, MachineProvider, Role, State};
 use fleet::hosts::{Arrival, Dated};
@@ -12,6 +13,7 @@ use fleet::provider::{Answer, Machine};
 use host::Code;
 use serde_json::{Value, json};
 
+use super::batches::in_batches;
 use super::departure::dismiss;
 use super::listed::{Listed, foreign_nodes, refuse_names};
 use super::{agree, beyond, chosen, count, existing, failed, machines, names_of, open, path, unnamed};
@@ -19,7 +21,7 @@ use crate::cli::names;
 use crate::commands::bundle::file_name;
 use crate::commands::cluster::apply::{Agreement, Scope, carry_out};
 use crate::commands::cluster::record::{Record, by_hand};
-use crate::commands::cluster::{connect, parse, usage};
+use crate::commands::cluster::{batches, connect, parse, usage, warn};
 use crate::commands::{Command, Failure};
 
 /// The timeout for a new machine to accept SSH logins.
@@ -28,6 +30,7 @@ const LOGIN_RETRY_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Creates the machines of a zone, and either creates a cluster from them or adds them to one.
 pub(in super::super) fn up(command: &Command<'_>) -> Result<(), Failure> {
+    let batches = batches(command)?;
     let path = path(command);
     let record = Record::read(command, &path)?;
     let hosts = record.as_ref().map(Record::hosts).transpose()?;
@@ -60,9 +63,10 @@ pub(in super::super) fn up(command: &Command<'_>) -> Result<(), Failure> {
             (Record { path, text: String::new() }, Vec::new())
         }
     };
+    check_size(command, &record, &provider, &wanted)?;
     let question = format!("Create the machines {}, and make them nodes.", names_of(&wanted));
     agree(command, &(question + &beyond(&record.path, &strangers)))?;
-    welcome(command, record, &provider, &wanted, &strangers)
+    welcome(command, record, &provider, &wanted, &strangers, batches)
 }
 
 /// Scales the workers of a zone to the wanted number.
@@ -71,6 +75,7 @@ pub(in super::super) fn scale(command: &Command<'_>) -> Result<(), Failure> {
     if !command.invocation.flags.changed(names::WORKERS) {
         return Err(usage("the number of workers is missing", "add it, for example: --workers 2"));
     }
+    let batches = batches(command)?;
     let (record, provider) = existing(command)?;
     let (count, zone) = (count(command, names::WORKERS)?, command.invocation.flags.string(names::ZONE));
     let others = command.invocation.flags.list(names::EXCEPT);
@@ -91,9 +96,10 @@ pub(in super::super) fn scale(command: &Command<'_>) -> Result<(), Failure> {
     wanted.extend(free);
     listed.refuse_taken(&record.path, &wanted)?;
     let strangers = strangers(&record, &wanted, &listed)?;
+    check_size(command, &record, &provider, &wanted)?;
     let question = format!("These machines are to be nodes: {}", names_of(&wanted));
     agree(command, &(question + &beyond(&record.path, &strangers)))?;
-    welcome(command, record, &provider, &wanted, &strangers)
+    welcome(command, record, &provider, &wanted, &strangers, batches)
 }
 
 /// Fails if the provider already lists machines for a cluster that is new.
@@ -115,63 +121,125 @@ fn strangers(record: &Record, wanted: &[Machine], listed: &Listed) -> Result<Vec
     unnamed(record, listed.machines.iter().filter(is_wanted))
 }
 
-/// Creates machines, adds them to the file, and applies it. The file lists them before they exist, so that they are
-/// found again after a killed run.
+/// Warns if the cluster would become too large. Refuses a new cluster whose own file has too small a Pod range. Without such a
+/// file, the provider may still choose the range.
+fn check_size(
+    command: &Command<'_>,
+    record: &Record,
+    provider: &MachineProvider,
+    wanted: &[Machine],
+) -> Result<(), Failure> {
+    let hosts: Vec<HostSpec> = wanted.iter().map(Machine::host).collect();
+    let written = Hosts::read(&record.text).filter(|written| !written.is_begun());
+    let text = match written {
+        Some(_) => enlist(record, &hosts),
+        None => Some(describe(command, provider, &hosts, &Answer::default())),
+    };
+    // Other faults of the file are reported later.
+    let Some(file) = text.and_then(|text| ClusterFile::parse(&record.path, &text).ok()) else {
+        return Ok(());
+    };
+    if written.is_some_and(|written| written.present().count() == 0) {
+        file.check_pod_range(&record.path, 0).map_err(failed)?;
+    }
+    warn(command, file.size_warnings(None, 0));
+    Ok(())
+}
+
+/// Creates machines, adds them to the file, and applies it.
 fn welcome(
     command: &Command<'_>,
     mut record: Record,
     provider: &MachineProvider,
     wanted: &[Machine],
     strangers: &[Machine],
+    batches: Option<Batches>,
 ) -> Result<(), Failure> {
     // Report faults in the file before any machine is created.
     if !record.text.is_empty() && record.hosts()?.present().next().is_some() {
         parse(command, &record.path, &record.text)?;
     }
-    let mut text = match record.text.is_empty() {
+    let report = match batches {
+        Some(batches) => in_batches(command, record, provider, wanted, strangers, batches)?,
+        None => {
+            announce(command, &mut record, provider, wanted, strangers)?;
+            let mut answer = open(provider).create(wanted).map_err(failed)?;
+            answer.machines.retain(|machine| wanted.iter().any(|it| it.name == machine.name));
+            admit(command, &mut record, provider, &answer, &[], None)?
+        }
+    };
+    command.report("", report);
+    Ok(())
+}
+
+/// Lists machines in the file before they exist, so that they are found again after a killed run.
+pub(super) fn announce(
+    command: &Command<'_>,
+    record: &mut Record,
+    provider: &MachineProvider,
+    wanted: &[Machine],
+    strangers: &[Machine],
+) -> Result<(), Failure> {
+    let text = match record.text.is_empty() {
         true => begin(provider),
-        false if record.hosts()?.provider().is_none() => with_provider(&record, provider)?,
+        false if record.hosts()?.provider().is_none() => with_provider(record, provider)?,
         false => record.text.clone(),
     };
-    for machine in wanted.iter().filter(|machine| strangers.iter().all(|it| it.name != machine.name)) {
-        let announced = Hosts::read(&text).and_then(|hosts| {
-            if hosts.names().any(|it| it == machine.name) {
-                Some(text.clone())
-            } else {
-                hosts.mark_absent(&machine.host())
-            }
-        });
-        text = announced.ok_or_else(|| unwritten(&record.path, wanted))?;
-    }
-    record.save(command, text)?;
-    let answer = open(provider).create(wanted).map_err(failed)?;
-    let is_wanted = |machine: &&Machine| wanted.iter().any(|it| it.name == machine.name);
-    let new: Vec<HostSpec> = answer.machines.iter().filter(is_wanted).map(Machine::host).collect();
+    let announced = Hosts::read(&text).and_then(|hosts| {
+        let known: BTreeSet<&str> =
+            hosts.names().chain(strangers.iter().map(|it| it.name.as_str())).collect();
+        let new = wanted.iter().filter(|machine| !known.contains(machine.name.as_str()));
+        let new: Vec<HostSpec> =
+            new.map(|machine| HostSpec { state: State::Absent, ..machine.host() }).collect();
+        if new.is_empty() { Some(text.clone()) } else { hosts.add(&new) }
+    });
+    let announced = announced.ok_or_else(|| unwritten(&record.path, wanted))?;
+    record.save(command, announced)
+}
+
+/// Makes the machines of `answer` hosts of the file, applies it, and returns the report. `later` are the machines of further
+/// batches.
+pub(super) fn admit(
+    command: &Command<'_>,
+    record: &mut Record,
+    provider: &MachineProvider,
+    answer: &Answer,
+    later: &[Machine],
+    batches: Option<Batches>,
+) -> Result<Value, Failure> {
+    let new: Vec<HostSpec> = answer.machines.iter().map(Machine::host).collect();
+    let awaited: BTreeSet<&str> = later.iter().map(|machine| machine.name.as_str()).collect();
     let complete = |record: &Record| -> Result<(ClusterFile, String), Failure> {
         let text = if record.hosts()?.is_begun() {
-            with_others(record, &new, &describe(command, provider, &new, &answer))
+            with_others(record, &new, &describe(command, provider, &new, answer))
         } else {
             enlist(record, &new)
         };
-        let text = text.ok_or_else(|| unwritten(&record.path, wanted))?;
-        Ok((parse(command, &record.path, &text)?, text))
+        let text = text.ok_or_else(|| unwritten(&record.path, &answer.machines))?;
+        let mut file = parse(command, &record.path, &text)?;
+        // Machines that were announced and not delivered have no address to connect to.
+        file.hosts.retain(|host| host.state == State::Present || !awaited.contains(host.name.as_str()));
+        Ok((file, text))
     };
-    let hosts = wait_for_login(command, &complete(&record)?.0)?;
+    let hosts = wait_for_login(command, &complete(record)?.0)?;
     // Creating the machines takes minutes, in which others may have changed the file.
-    record = record.again(command)?;
-    let (file, text) = complete(&record)?;
+    record.reload(command)?;
+    let (file, text) = complete(record)?;
     // Someone may have created machines with the same names meanwhile. The file must not list those.
-    let taken = foreign_nodes(&record, &new, &hosts)?;
+    let taken = foreign_nodes(record, &new, &hosts)?;
     if !taken.is_empty() {
         let without = |text: String, name: &String| Hosts::read(&text)?.remove(name);
         if let Some(text) = taken.iter().try_fold(record.text.clone(), without) {
             record.save(command, text)?;
         }
-        return refuse_names(&taken);
+        refuse_names(&taken)?;
     }
     record.save(command, text)?;
-    command.report("", carry_out(command, &record.path, &file, Agreement::given(Scope::Arriving))?);
-    Ok(())
+    // The first batch creates the cluster, with the Pod range for all batches.
+    if hosts.values().all(|(facts, _)| facts.node.is_none()) {
+        file.check_pod_range(&record.path, later.len()).map_err(failed)?;
+    }
+    carry_out(command, &record.path, &file, Agreement::given(Scope::Arriving), batches)
 }
 
 fn unwritten(path: &Path, machines: &[Machine]) -> Failure {
@@ -204,20 +272,15 @@ fn with_provider(record: &Record, provider: &MachineProvider) -> Result<String, 
 
 /// Returns the text of the file with these hosts, which replace their `absent` placeholders.
 fn enlist(record: &Record, new: &[HostSpec]) -> Option<String> {
-    let mut text = record.text.clone();
-    for host in new {
-        let hosts = Hosts::read(&text)?;
-        if hosts.present().any(|name| name == host.name) {
-            continue;
-        }
-        let without = if hosts.names().any(|name| name == host.name) {
-            hosts.remove(&host.name)?
-        } else {
-            text.clone()
-        };
-        text = Hosts::read(&without)?.add(std::slice::from_ref(host))?;
+    let hosts = Hosts::read(&record.text)?;
+    let present: BTreeSet<&str> = hosts.present().collect();
+    let added: Vec<HostSpec> =
+        new.iter().filter(|host| !present.contains(host.name.as_str())).cloned().collect();
+    if added.is_empty() {
+        return Some(record.text.clone());
     }
-    Some(text)
+    let without = hosts.remove_all(&added.iter().map(|host| host.name.as_str()).collect())?;
+    Hosts::read(&without)?.add(&added)
 }
 
 /// Adds to the file of a new cluster the machines that other runs are creating for it meanwhile.

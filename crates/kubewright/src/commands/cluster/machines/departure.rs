@@ -71,7 +71,7 @@ pub(super) fn dismiss(
     file.hosts.iter_mut().filter(is_going).for_each(|host| host.state = State::Absent);
     let names: Vec<String> = going.iter().map(|machine| machine.name.clone()).collect();
     let scope = Scope::Leaving(names.clone());
-    let mut report = carry_out(command, &record.path, &file, Agreement::given(scope))?;
+    let mut report = carry_out(command, &record.path, &file, Agreement::given(scope), None)?;
     delete(command, record, provider, &[going])?;
     (report["result"], report["changed"], report["deleted"]) = ("done".into(), true.into(), names.into());
     command.report(&format!("The machines are gone: {}\n", names_of(going)), report);
@@ -116,11 +116,12 @@ fn marked(record: &Record, machines: &[Machine]) -> Result<String, Failure> {
 /// found again after a killed run.
 fn delete(
     command: &Command<'_>,
-    record: Record,
+    mut record: Record,
     provider: &MachineProvider,
     groups: &[&[Machine]],
 ) -> Result<(), Failure> {
-    let (mut record, all) = (record.again(command)?, groups.concat());
+    record.reload(command)?;
+    let all = groups.concat();
     let text = marked(&record, &all)?;
     record.save(command, text)?;
     for group in groups.iter().filter(|group| !group.is_empty()) {
@@ -131,8 +132,8 @@ fn delete(
 }
 
 /// Removes machines from the file. If no present host is left, also removes the other entries and the CA hash.
-fn forget(command: &Command<'_>, record: Record, gone: &[Machine]) -> Result<(), Failure> {
-    let mut record = record.again(command)?;
+fn forget(command: &Command<'_>, mut record: Record, gone: &[Machine]) -> Result<(), Failure> {
+    record.reload(command)?;
     let mut text = record.text.clone();
     let is_over = record.hosts()?.present().next().is_none();
     let all: Vec<String> = record.hosts()?.names().map(str::to_owned).collect();
