@@ -305,6 +305,10 @@ pub enum Difference {
     /// - kubewright: on a tenth of the nodes at once
     /// - why: a thousand nodes would take more than an hour
     ReplacesManyProxies,
+    /// - kubeadm: resets the resources and `maxUnavailable` of CoreDNS and kube-proxy
+    /// - kubewright: keeps requests and limits for CPU and memory, and `maxUnavailable`, unless a patch sets them
+    /// - why: a large cluster needs more than the stock values
+    KeepsAddonSizes,
     /// - kubeadm: knows no proxy to the API servers
     /// - kubewright: lets the proxy of the node run this release
     /// - why: otherwise the proxy would keep running the old program

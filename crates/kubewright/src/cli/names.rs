@@ -46,6 +46,8 @@ names! {
     CSR_DIR: str = "csr-dir",
     ADDRESS: str = "address",
     APISERVER_ADVERTISE_ADDRESS: str = "apiserver-advertise-address",
+    BATCH_PAUSE: GoDuration = "batch-pause",
+    BATCH_SIZE: i32 = "batch-size",
     BIN_DIR: str = "bin-dir",
     BUNDLE: str = "bundle",
     CA_CERT: str = "ca-cert",
