@@ -108,6 +108,20 @@ fn uneven_and_unknown_zones_are_warned_of() {
     );
 }
 
+#[test]
+fn a_zone_without_a_control_plane_node_is_warned_of() {
+    let messages = |control_plane: &str| {
+        let mut found = cluster(control_plane, Endpoint::EachNode(String::new()));
+        found.nodes = ["a", "b", "c", "d"].map(|zone| node("w", zone)).to_vec();
+        found.warnings().into_iter().map(|warning| warning.message).collect::<Vec<_>>()
+    };
+    assert_eq!(messages("abcd"), [""; 0]);
+    assert_eq!(messages("abc"), ["there is no control-plane node in zone d"]);
+    assert_eq!(messages("aab"), ["there is no control-plane node in zone c or d"]);
+    assert_eq!(messages("a"), ["the whole control plane is in zone a"]);
+    assert_eq!(messages("abc?"), [""; 0]);
+}
+
 /// A kubelet can run Pods that pose as control-plane components or as CoreDNS.
 #[test]
 fn no_kubelet_adds_an_api_server_or_a_dns_server() {

@@ -79,6 +79,10 @@ impl Zones {
                 format!("the whole control plane is in zone {zone}"),
                 Some(help.into()),
             );
+        } else if let Some(zones) = self.zones_without_api_server() {
+            let help = "add one in each zone, and keep the number of etcd members odd";
+            let message = format!("there is no control-plane node in zone {zones}");
+            warn("zone-without-control-plane", message, Some(help.into()));
         }
         let dns: BTreeSet<_> = self.dns.iter().filter(|pod| pod.is_healthy).map(|pod| &pod.zone).collect();
         if let ([Some(zone)], true) = (Vec::from_iter(dns).as_slice(), self.names().len() > 1) {
@@ -88,6 +92,14 @@ impl Zones {
         }
         all.extend(self.small_zones());
         all
+    }
+
+    /// Names the zones that have nodes and no API server; `None` if there are none, or the zone of an API server is unknown.
+    fn zones_without_api_server(&self) -> Option<String> {
+        let served: BTreeSet<&str> =
+            self.api_servers.iter().map(|server| server.zone.as_deref()).collect::<Option<_>>()?;
+        let others: Vec<&str> = self.names().difference(&served).copied().collect();
+        (!served.is_empty() && !others.is_empty()).then(|| others.join(" or "))
     }
 
     /// Warns about zones with much less capacity than others, because Pods cannot be spread evenly over them.
