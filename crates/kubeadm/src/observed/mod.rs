@@ -10,6 +10,7 @@ pub mod evidence;
 pub mod facts;
 pub mod kubelet_settings;
 pub mod manifest;
+pub mod node_limit;
 pub mod node_object;
 pub mod private_place;
 pub mod restored;

@@ -6,11 +6,13 @@ use cluster::artifacts::bootstrap_token::{secret, secret_name};
 use cluster::kube::Deadline;
 use host::Secret;
 
+use super::secrets::Secrets;
 use super::{Access, TokenError};
-use crate::Context;
 use crate::config::settings::{Flags, Labels, Runtimes, load_or_default};
 use crate::control_plane::hardened;
 use crate::join_command::{ClusterAddress, cluster_address};
+use crate::observed::node_limit;
+use crate::{Context, Event};
 
 /// The options of `token create`.
 #[derive(Clone, Debug)]
@@ -21,6 +23,8 @@ pub struct CreateRequest {
     /// The token that the flags describe. Used only without `--config`.
     pub flags: Flags,
     pub wanted: TokenOutput,
+    /// Count the Nodes, and warn if Kubernetes supports only a few more.
+    pub warns_near_node_limit: bool,
 }
 
 /// What `token create` prints.
@@ -43,7 +47,7 @@ pub struct Created {
 
 /// Creates tokens. Fails if one exists already.
 pub async fn create(context: Context<'_>, request: CreateRequest) -> Result<Created, TokenError> {
-    let CreateRequest { access, config, flags, wanted } = request;
+    let CreateRequest { access, config, flags, wanted, warns_near_node_limit } = request;
     let secrets = access.open(context).await?;
     let (labels, runtimes) = (Labels::OfNoConsequence, Runtimes::OfNoConsequence);
     let config = load_or_default(context, config.as_deref(), flags, labels, runtimes).await?;
@@ -65,6 +69,12 @@ pub async fn create(context: Context<'_>, request: CreateRequest) -> Result<Crea
             .map_err(|source| TokenError::Create { name: secret_name(id), source })?;
     }
     let first = config.bootstrap_tokens.first().ok_or(TokenError::NoToken)?;
+    if warns_near_node_limit
+        && let Secrets::Real(client) = &secrets
+        && let Some(warning) = node_limit::warning(client).await
+    {
+        context.tell(Event::warning(warning));
+    }
     let hardened = hardened::is_in_force(context)?;
     Ok(Created { token: Secret::new(first.token.expose()), cluster, hardened })
 }

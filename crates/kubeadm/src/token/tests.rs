@@ -19,6 +19,7 @@ const TOKEN: &str = "abcdef.0123456789abcdef";
 struct Lab {
     api: Api,
     testbed: Testbed,
+    warns_near_node_limit: bool,
 }
 
 impl Lab {
@@ -26,7 +27,7 @@ impl Lab {
         let api = Api::start(answer);
         let mut machine = FakeHost::ready();
         machine.file("/k.conf", api.kubeconfig(""));
-        Self { api, testbed: Testbed::new(machine) }
+        Self { api, testbed: Testbed::new(machine), warns_near_node_limit: false }
     }
 
     fn run<T>(&self, operation: impl AsyncFnOnce(Context<'_>) -> T) -> T {
@@ -38,7 +39,9 @@ impl Lab {
         let mut flags = Flags::default();
         flags.init.bootstrap_tokens = vec![token];
         flags.init.local_api_endpoint.advertise_address = "10.0.0.5".into();
-        let request = CreateRequest { access: access(mode), config: None, flags, wanted };
+        let warns_near_node_limit = self.warns_near_node_limit;
+        let request =
+            CreateRequest { access: access(mode), config: None, flags, wanted, warns_near_node_limit };
         self.run(async |context| create(context, request).await).map_err(|e| Diagnostic::of(&e).one_line())
     }
 }
@@ -56,6 +59,33 @@ fn a_new_token_is_looked_for_before_it_is_made() {
     let created = lab.create(Mode::Real, TokenOutput::Token).unwrap();
     assert_eq!((created.token.expose().as_str(), created.cluster), (TOKEN, None));
     assert_eq!(lab.api.requests(), ["GET secrets/bootstrap-token-abcdef", "POST secrets"]);
+}
+
+#[test]
+fn near_the_node_limit_one_more_request_gives_a_warning() {
+    fn answer(request: &str, nodes: Option<u64>) -> (u16, Value) {
+        match (request, nodes) {
+            ("GET /api/v1/nodes?limit=1", Some(nodes)) => (
+                200,
+                json!({ "metadata": { "continue": "x", "remainingItemCount": nodes - 1 }, "items": [{}] }),
+            ),
+            ("GET /api/v1/nodes?limit=1", None) => status(403, "Forbidden"),
+            ("POST secrets", _) => (201, json!({})),
+            _ => status(404, "NotFound"),
+        }
+    }
+    let warnings = |lab: Lab| {
+        let lab = Lab { warns_near_node_limit: true, ..lab };
+        lab.create(Mode::Real, TokenOutput::Token).unwrap();
+        assert_eq!(lab.api.requests()[2..], ["GET /api/v1/nodes?limit=1"]);
+        lab.testbed.warnings().into_iter().filter(|it| it.contains("capacity")).collect::<Vec<_>>()
+    };
+    assert_eq!(warnings(Lab::new(|request| answer(request, Some(3999)))), [""; 0]);
+    assert_eq!(warnings(Lab::new(|request| answer(request, None))), [""; 0]);
+    assert_eq!(
+        warnings(Lab::new(|request| answer(request, Some(4000)))),
+        ["the cluster has 4000 nodes, and Kubernetes supports at most 5000; see: kubewright capacity"]
+    );
 }
 
 #[test]

@@ -7,6 +7,7 @@ use cluster::api::v1beta4::InitConfiguration;
 use cluster::api::v1beta4::types::BootstrapToken;
 use cluster::api::validate_mixed_arguments;
 use host::Code;
+use kubeadm::Difference;
 use kubeadm::config::settings as configuration;
 use kubeadm::token::{CreateRequest, TokenOutput, create};
 
@@ -37,6 +38,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         config: Some(flags.string(names::CONFIG)).filter(|path| !path.is_empty()).map(PathBuf::from),
         flags: configuration::Flags { init, ..configuration::Flags::default() },
         wanted,
+        warns_near_node_limit: command.context.does(Difference::WarnsNearNodeLimit),
     };
     let created = wait(create(command.context, request))?.map_err(|e| failure(command, &e))?;
     let token = created.token.expose();
