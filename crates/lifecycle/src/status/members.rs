@@ -10,6 +10,8 @@ use kubeadm::network::Kubelet;
 use kubeadm::observed::node_object::{condition, internal_addresses, is_control_plane, is_of_control_plane};
 use serde_json::Value;
 
+use super::quantity::thousandths;
+
 /// Node conditions that should be false, each with its message.
 const PRESSURES: [(&str, &str); 4] = [
     ("MemoryPressure", "memory is short"),
@@ -39,6 +41,10 @@ pub struct Node {
     pub kubelet_port: u16,
     /// The node waits for a cloud controller manager.
     pub is_uninitialized: bool,
+    /// 0 until the kubelet has reported.
+    pub processors: u64,
+    /// The kubelet's `maxPods`.
+    pub max_pods: u64,
 }
 
 /// A control-plane component.
@@ -85,6 +91,8 @@ impl From<&Value> for Node {
             addresses: internal_addresses(object),
             kubelet_port: port.and_then(|port| u16::try_from(port).ok()).unwrap_or(KUBELET_PORT),
             is_uninitialized: taints.any(|taint| taint["key"] == UNINITIALIZED_TAINT),
+            processors: thousandths(&object["status"]["capacity"]["cpu"]) / 1000,
+            max_pods: thousandths(&object["status"]["capacity"]["pods"]) / 1000,
         }
     }
 }

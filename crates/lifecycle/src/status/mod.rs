@@ -2,6 +2,7 @@
 //! wrong.
 
 mod members;
+pub(crate) mod quantity;
 mod this_host;
 
 use std::path::PathBuf;

@@ -4,18 +4,7 @@ use std::iter::Sum;
 
 use serde_json::Value;
 
-/// Quantity suffixes, each with its value in thousandths.
-const UNITS: [(&str, u64); 9] = [
-    ("Ki", 1000 << 10),
-    ("Mi", 1000 << 20),
-    ("Gi", 1000 << 30),
-    ("Ti", 1000 << 40),
-    ("k", 1_000_000),
-    ("M", 1_000_000_000),
-    ("G", 1_000_000_000_000),
-    ("m", 1),
-    ("", 1000),
-];
+use crate::status::quantity::thousandths;
 
 /// The allocatable resources of one or more nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -31,8 +20,7 @@ pub struct Capacity {
 impl Capacity {
     /// Reads `status.allocatable` of a Node.
     pub(super) fn of(node: &Value) -> Self {
-        let amount =
-            |name: &str| thousandths(node["status"]["allocatable"][name].as_str().unwrap_or_default());
+        let amount = |name: &str| thousandths(&node["status"]["allocatable"][name]);
         Self { cpu: amount("cpu"), memory: amount("memory") / 1000, pods: amount("pods") / 1000 }
     }
 }
@@ -48,12 +36,6 @@ impl Sum for Capacity {
     }
 }
 
-fn thousandths(text: &str) -> u64 {
-    let unit = UNITS.iter().find_map(|(unit, factor)| Some((text.strip_suffix(unit)?, factor)));
-    // A kubelet reports whole numbers.
-    unit.and_then(|(number, factor)| number.parse::<u64>().ok()?.checked_mul(*factor)).unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -65,10 +47,6 @@ mod tests {
         let node =
             json!({ "status": { "allocatable": { "cpu": "3920m", "memory": "16336Ki", "pods": "110" } } });
         assert_eq!(Capacity::of(&node), Capacity { cpu: 3920, memory: 16336 << 10, pods: 110 });
-        assert_eq!(
-            [thousandths("4"), thousandths("2Gi"), thousandths("x"), thousandths("")],
-            [4000, 2000 << 30, 0, 0]
-        );
     }
 
     #[test]
