@@ -5,6 +5,8 @@ use kubeadm::network::{has_failed, trouble};
 use kubeadm::observed::node_object::{created, is_ready};
 use serde_json::Value;
 
+use crate::capacity::LimitedContainer;
+
 /// The summary of a Pod in `kube-system`.
 pub(super) struct SystemPod {
     pub name: String,
@@ -21,6 +23,8 @@ pub(super) struct SystemPod {
     pub is_running: bool,
     /// The Pod is no longer expected to run: it has succeeded, is being deleted, or has failed and has a controller that replaces it.
     pub is_over: bool,
+    /// The containers that were killed at their memory limit, or have a CPU limit.
+    pub limited: Box<[LimitedContainer]>,
 }
 
 impl From<&Value> for SystemPod {
@@ -42,6 +46,7 @@ impl From<&Value> for SystemPod {
             is_over: metadata["deletionTimestamp"].is_string()
                 || status["phase"] == "Succeeded"
                 || (status["phase"] == "Failed" && has_controller),
+            limited: LimitedContainer::all_of(pod),
         }
     }
 }
