@@ -86,6 +86,7 @@ impl Invitations {
             config: None,
             flags: Flags { init, ..Flags::default() },
             wanted: TokenOutput::Token,
+            warns_near_node_limit: false,
         };
         let created = create(context, request).await.map_err(|e| Refusal::of(&e))?;
         let invitation = Invitation {

@@ -5,6 +5,7 @@
 
 #![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
 
+pub mod capacity;
 pub mod doctor;
 pub mod encryption;
 pub mod endpoint;

@@ -53,6 +53,7 @@ const LIFECYCLE: &[&str] = &[
     "status",
     "renewal",
     "zones",
+    "capacity",
     "doctor",
     "simulated_nodes",
     "lib",

@@ -195,6 +195,10 @@ pub enum Difference {
     /// - kubewright: adds `--hardened` to them if the cluster is hardened
     /// - why: `kubeadm join` has no such flag
     JoinsHardened,
+    /// - kubeadm: `token create` does not look at the nodes
+    /// - kubewright: it counts them, and warns from 4000 on
+    /// - why: Kubernetes supports 5000 nodes, and a joining node may not count them
+    WarnsNearNodeLimit,
     /// - kubeadm: the API server's probes fail if the etcd for events is lost
     /// - kubewright: they leave out that etcd, if `--etcd-servers-overrides` moves only events
     /// - why: the kubelet would restart all API servers, and they cannot start without that etcd

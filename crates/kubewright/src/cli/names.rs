@@ -187,6 +187,7 @@ names! {
     APISERVER_BIND_PORT: i32 = "apiserver-bind-port",
     CONTROL_PLANES: i32 = "control-planes",
     EXTERNAL_ETCD: i32 = "external-etcd",
+    NODES: i32 = "nodes",
     PARALLEL: i32 = "parallel",
     PORT: i32 = "port",
     VERBOSITY: i32 = "v",

@@ -1,6 +1,7 @@
 //! Turns an invocation into an operation, and its outcome into text and an exit status. One file per command.
 
 mod bundle;
+mod capacity;
 mod certs;
 mod cluster;
 mod config;
@@ -225,6 +226,7 @@ fn dispatch(command: &Command<'_>) -> Result<(), Failure> {
     match command.invocation.command.as_slice() {
         ["alpha", "selfhosting", ..] => selfhosting::run(command),
         ["bundle", ..] => bundle::run(command),
+        ["capacity"] => capacity::run(command),
         ["certs", ..] => certs::run(command),
         ["cluster", ..] => cluster::run(command),
         ["config", ..] => config::run(command),

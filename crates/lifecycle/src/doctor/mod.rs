@@ -7,6 +7,7 @@ mod chain;
 mod events_override;
 mod fault;
 pub mod fix;
+mod load;
 mod look;
 mod objects;
 mod part;
@@ -92,6 +93,7 @@ fn unseen(look: &Look<'_>) -> Vec<String> {
         unseen.push(format!("the container runtime at {}: {reason}", look.endpoint));
     }
     unseen.extend(look.status.etcd_unseen.iter().map(|reason| format!("etcd: {reason}")));
+    unseen.extend(look.objects.iter().flat_map(|objects| objects.load.unseen()));
     match (&look.status.cluster, &look.status.server) {
         (Err(reason), None) => unseen.push(format!("the cluster: {reason}")),
         (Err(_), Some(_)) => unseen.push("the cluster: its API server cannot be asked".to_owned()),

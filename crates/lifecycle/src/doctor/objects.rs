@@ -14,6 +14,7 @@ use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use super::load::Load;
 use super::system_pod::SystemPod;
 use crate::status::{Node, Status};
 
@@ -47,6 +48,7 @@ pub(super) struct Objects {
     pub may_join: Option<bool>,
     /// Ready nodes whose kubelet is unreachable from here, each with the address that was tried.
     pub unreachable: Vec<(String, String)>,
+    pub load: Load,
 }
 
 /// A kubelet's request for a serving certificate that is neither approved nor denied.
@@ -90,14 +92,19 @@ impl Objects {
             client.summarize(&path, None, Some).await.ok()
         };
         let nodes = status.cluster.as_ref().map(|view| view.nodes.as_slice()).unwrap_or_default();
-        let (pods, requests, unreachable) = tokio::join!(
-            system_pods(client),
+        let ((pods, load), requests, unreachable) = tokio::join!(
+            async {
+                let pods = system_pods(client).await;
+                let load = Load::gather(client, pods.as_deref().unwrap_or_default()).await;
+                (pods, load)
+            },
             open_requests(client),
             unreachable(if status.has_control_plane { nodes } else { &[] }),
         );
         let is_kubeadm = status.has_control_plane;
         Self {
             pods: pods.ok(),
+            load,
             own_pods: match node {
                 Some(node) => own_pods(client, node).await.ok(),
                 None => None,

@@ -2,6 +2,7 @@
 
 mod dns;
 mod events_etcd;
+mod size;
 mod this_node;
 
 use std::path::PathBuf;
@@ -17,6 +18,7 @@ use kubeadm::testbed::now;
 use serde_json::{Value, json};
 
 use super::fault::Fault;
+use super::load::Load;
 use super::look::{ComponentView, KubeletView, Look, RuntimeView};
 use super::objects::{Objects, OpenRequest, Storage, Webhook};
 use super::system_pod::SystemPod;
@@ -108,6 +110,7 @@ fn healthy() -> Case {
             refusing: Vec::new(),
             dead_webhooks: Vec::new(),
             may_join: Some(true),
+            load: Load::default(),
             unreachable: Vec::new(),
         },
     }

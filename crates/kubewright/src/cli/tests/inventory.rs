@@ -59,6 +59,7 @@ fn of_our_own_voice_contains_that_of_each_reference() {
                 "kubewright bundle create",
                 "kubewright bundle verify",
                 "kubewright bundle load",
+                "kubewright capacity",
                 "kubewright certs renew kubelet.conf",
                 "kubewright certs renew due",
                 "kubewright certs renew schedule",

@@ -4,6 +4,7 @@
 //! listed in the order in which they run, and other commands in the order in which kubeadm suggests them.
 
 mod bundle;
+mod capacity;
 mod certs;
 mod cluster;
 mod config;
@@ -58,6 +59,7 @@ pub static ROOT: Command = Command::topic("kubeadm", "Set up and maintain Kubern
 
 const COMMANDS: &[Command] = &[
     bundle::BUNDLE,
+    capacity::CAPACITY,
     certs::CERTS,
     cluster::CLUSTER,
     program::COMPLETION,

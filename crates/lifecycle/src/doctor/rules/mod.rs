@@ -13,6 +13,7 @@ mod pace;
 mod plugins;
 mod runtime;
 mod services;
+mod size;
 mod static_pods;
 mod volumes;
 
@@ -21,7 +22,7 @@ use super::look::Look;
 
 type Rule = fn(&Look<'_>) -> Vec<Fault>;
 
-const RULES: [&[Rule]; 15] = [
+const RULES: [&[Rule]; 16] = [
     machine::RULES,
     pace::RULES,
     runtime::RULES,
@@ -36,6 +37,7 @@ const RULES: [&[Rule]; 15] = [
     cluster::RULES,
     services::RULES,
     volumes::RULES,
+    size::RULES,
     administration::RULES,
 ];
 
