@@ -20,6 +20,7 @@ pub mod go_text;
 pub mod image_reference;
 pub mod internal;
 pub mod ip;
+pub mod node_ranges;
 pub mod print;
 pub mod schema;
 pub mod token;

@@ -3,14 +3,13 @@
 use std::path::Path;
 
 use host::diagnostic::Fault;
+use kubeadm::observed::node_limit::MAX_NODES;
 use lifecycle::node::shared_settings::{ClusterFields, PodRange};
 use serde_json::Value;
 
 use super::{ClusterFile, State};
 use crate::FleetError;
 
-/// From Kubernetes' page "Considerations for large clusters".
-const MAX_NODES: usize = 5000;
 /// The name of the check for `ignorePreflightErrors`.
 const POD_RANGE_CHECK: &str = "PodRange";
 /// The first range that `init --network` tries if none is given. The others have the same size.
@@ -39,7 +38,7 @@ impl ClusterFile {
     /// counts, whatever the file says.
     pub fn size_warnings(&self, running: Option<&ClusterFields>, further: usize) -> Vec<String> {
         let nodes = self.nodes(further);
-        let unsupported = (nodes > MAX_NODES).then(|| {
+        let unsupported = (nodes as u64 > MAX_NODES).then(|| {
             format!("the cluster is to have {nodes} nodes, and Kubernetes supports at most {MAX_NODES}")
         });
         let range = running.map_or_else(|| self.pod_range(), |cluster| cluster.pod_range.clone());

@@ -2,10 +2,10 @@
 //! rules.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 
 use cluster::api::endpoint::parse_host_port;
 use cluster::api::internal::{Arg, Etcd, InitConfiguration};
+use cluster::api::node_ranges;
 use cluster::api::ip::{Subnet, parse_ip};
 use cluster::artifacts::arguments;
 use cluster::ports;
@@ -94,16 +94,7 @@ fn shared_ranges(config: &InitConfiguration) -> Vec<Unworkable> {
 
 /// The prefix length of each node's part of the Pod CIDR; `None` if the controller manager does not allocate node ranges.
 fn node_mask(config: &InitConfiguration, pods: &Subnet) -> Option<u8> {
-    let arguments = &config.cluster.controller_manager.extra_args;
-    if argument(arguments, "allocate-node-cidrs") == Some("false") {
-        return None;
-    }
-    let (flag, usual) = match pods.address {
-        IpAddr::V4(_) => ("node-cidr-mask-size-ipv4", 24),
-        IpAddr::V6(_) => ("node-cidr-mask-size-ipv6", 64),
-    };
-    let given = argument(arguments, flag).or(argument(arguments, "node-cidr-mask-size"));
-    Some(given.and_then(|mask| mask.parse().ok()).unwrap_or(usual))
+    node_ranges::node_mask(pods, &|name| argument(&config.cluster.controller_manager.extra_args, name))
 }
 
 fn small_ranges(config: &InitConfiguration) -> Vec<Unworkable> {

@@ -1,6 +1,7 @@
 //! The parts of a `ClusterConfiguration` that the rules read.
 
 use cluster::api::ip::Subnet;
+use cluster::api::node_ranges::node_mask;
 use cluster::artifacts::upload::CLUSTER_CONFIGURATION_KEY;
 use serde_json::Value;
 
@@ -44,19 +45,8 @@ impl Configuration {
     /// The Pod ranges that the controller manager divides among nodes, each with the prefix length of one node's range.
     pub(super) fn pod_ranges(&self) -> Vec<(Subnet, u8)> {
         let argument = |name: &str| value_of(&self.controller_manager, name);
-        if argument("allocate-node-cidrs") == Some("false") {
-            return Vec::new();
-        }
-        let with_mask = |range: Subnet| {
-            let (flag, usual) = if range.address.is_ipv4() {
-                ("node-cidr-mask-size-ipv4", 24)
-            } else {
-                ("node-cidr-mask-size-ipv6", 64)
-            };
-            let given = argument(flag).or(argument("node-cidr-mask-size"));
-            (range, given.and_then(|mask| mask.parse::<u8>().ok()).unwrap_or(usual))
-        };
-        Subnet::parse_list(&self.pod_subnet).unwrap_or_default().into_iter().map(with_mask).collect()
+        let with_mask = |range: Subnet| Some((range, node_mask(&range, &argument)?));
+        Subnet::parse_list(&self.pod_subnet).unwrap_or_default().into_iter().filter_map(with_mask).collect()
     }
 }
 

@@ -1,28 +1,14 @@
 //! Quantities such as `170Mi` and `3920m` as numbers.
 
 use cluster::api::schema::canonical_quantity;
+use cluster::artifacts::addons::sizes;
 use serde_json::Value;
-
-/// Quantity suffixes, each with its value in thousandths.
-const UNITS: [(&str, u64); 9] = [
-    ("Ki", 1000 << 10),
-    ("Mi", 1000 << 20),
-    ("Gi", 1000 << 30),
-    ("Ti", 1000 << 40),
-    ("k", 1_000_000),
-    ("M", 1_000_000_000),
-    ("G", 1_000_000_000_000),
-    ("m", 1),
-    ("", 1000),
-];
 
 /// A quantity in thousandths; 0 if it is absent or invalid.
 pub(crate) fn thousandths(quantity: &Value) -> u64 {
     let text = quantity.as_str().map_or_else(|| quantity.to_string(), str::to_owned);
-    // The canonical form has no fraction.
-    let text = canonical_quantity(&text).unwrap_or_default();
-    let unit = UNITS.iter().find_map(|(unit, factor)| Some((text.strip_suffix(unit)?, factor)));
-    unit.and_then(|(number, factor)| number.parse::<u64>().ok()?.checked_mul(*factor)).unwrap_or_default()
+    let amount = canonical_quantity(&text).ok().as_deref().and_then(sizes::thousandths);
+    amount.and_then(|amount| amount.try_into().ok()).unwrap_or_default()
 }
 
 #[cfg(test)]

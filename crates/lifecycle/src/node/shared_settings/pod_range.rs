@@ -1,6 +1,7 @@
 //! How many nodes get a part of a cluster's Pod range.
 
 use cluster::api::ip::Subnet;
+use cluster::api::node_ranges::node_mask;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -23,17 +24,8 @@ impl PodRange {
             configuration["controllerManager"]["extraArgs"].as_array().map_or(&[][..], Vec::as_slice);
         let argument =
             |name: &str| arguments.iter().rfind(|it| it["name"] == name).and_then(|it| it["value"].as_str());
-        if argument("allocate-node-cidrs") == Some("false") {
-            return None;
-        }
         let divided = |range: Subnet| {
-            let (flag, usual) = if range.address.is_ipv4() {
-                ("node-cidr-mask-size-ipv4", 24)
-            } else {
-                ("node-cidr-mask-size-ipv6", 64)
-            };
-            let given = argument(flag).or(argument("node-cidr-mask-size"));
-            let node_mask = given.and_then(|mask| mask.parse::<u8>().ok()).unwrap_or(usual);
+            let node_mask = node_mask(&range, &argument)?;
             let nodes = 2_usize.saturating_pow(node_mask.checked_sub(range.prefix)?.into());
             Some(Self { range: range.to_string(), node_mask, nodes })
         };
