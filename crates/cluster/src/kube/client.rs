@@ -184,7 +184,7 @@ impl Client {
         request.headers_mut().insert(http::header::ACCEPT, http::HeaderValue::from_static("*/*"));
         let answer = self.exchange(&request).await?;
         if answer.status.is_success() {
-            Ok(String::from_utf8_lossy(&answer.body).into_owned())
+            Ok(answer.into_text())
         } else {
             Err(ApiError::refusal(answer.status, &answer.body))
         }
@@ -202,7 +202,7 @@ impl Client {
     /// The HTTP status and text of a health endpoint such as `/livez`.
     pub async fn health(&self, path: &str) -> Result<(StatusCode, String), ApiError> {
         let answer = self.ask(&self.build(Method::GET, path, None, None)?).await?;
-        Ok((answer.status, String::from_utf8_lossy(&answer.body).into_owned()))
+        Ok((answer.status, answer.into_text()))
     }
 
     pub(super) async fn request(

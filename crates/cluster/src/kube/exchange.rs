@@ -34,6 +34,11 @@ pub(super) struct Answer {
 }
 
 impl Answer {
+    /// The body as text, without a copy if it is valid.
+    pub(super) fn into_text(self) -> String {
+        String::from_utf8(self.body).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned())
+    }
+
     /// The delay from `Retry-After`, if the server has not processed the request, so that any request is safe
     /// to repeat. A PodDisruptionBudget uses the same status, but that is a refusal.
     fn later(&self) -> Option<Duration> {
@@ -66,9 +71,13 @@ impl Client {
         };
         self.within(time, request, async {
             let (head, body) = self.send(request).await?.into_parts();
-            let body =
-                Limited::new(body, size).collect().await.map_err(|e| self.broken_off(request, e, size))?;
-            Ok(Answer { status: head.status, headers: head.headers, body: body.to_bytes().into() })
+            let (mut parts, mut body) = (Limited::new(body, size), Vec::new());
+            // Each part is freed at once, so that a large response is not in memory twice.
+            while let Some(part) = parts.frame().await {
+                let part = part.map_err(|e| self.broken_off(request, e, size))?;
+                body.extend_from_slice(part.data_ref().map_or(&[], |data| data));
+            }
+            Ok(Answer { status: head.status, headers: head.headers, body })
         })
         .await
     }
