@@ -8,7 +8,11 @@ pub fn node_mask<'a>(pods: &Subnet, argument: &dyn Fn(&str) -> Option<&'a str>) 
     if argument("allocate-node-cidrs") == Some("false") {
         return None;
     }
-    let (flag, usual) = if pods.address.is_ipv4() { ("node-cidr-mask-size-ipv4", 24) } else { ("node-cidr-mask-size-ipv6", 64) };
+    let (flag, usual) = if pods.address.is_ipv4() {
+        ("node-cidr-mask-size-ipv4", 24)
+    } else {
+        ("node-cidr-mask-size-ipv6", 64)
+    };
     let given = argument(flag).or(argument("node-cidr-mask-size"));
     Some(given.and_then(|mask| mask.parse().ok()).unwrap_or(usual))
 }

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use cluster::api::endpoint::parse_host_port;
 use cluster::api::internal::{Arg, Etcd, InitConfiguration};
-use cluster::api::node_ranges;
 use cluster::api::ip::{Subnet, parse_ip};
+use cluster::api::node_ranges;
 use cluster::artifacts::arguments;
 use cluster::ports;
 use host::Code;

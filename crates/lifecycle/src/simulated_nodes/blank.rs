@@ -1,14 +1,17 @@
-//! A machine without files, programs or addresses. Under an overlay it is the host of a simulated node.
+//! A machine without files or programs. Under an overlay it is the host of a simulated node.
 
 use std::ffi::OsString;
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use host::commands::Output;
-use host::facts::{Facts, Mount, NetworkFacts};
+use host::facts::{Facts, Interface, Mount, NetworkFacts, Route};
 use host::service::{Query, ServiceManager};
 use host::{FileInfo, HostError, ListenError, Observe};
+
+/// `join` needs an address to complete its configuration. This one is reserved for documentation, and never leaves the process.
+const ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 1);
 
 /// A machine that has nothing but this host name.
 pub(super) struct Blank<'a>(pub &'a str);
@@ -56,7 +59,11 @@ impl Observe for Blank<'_> {
     }
 
     fn network(&self) -> Result<NetworkFacts, HostError> {
-        Ok(NetworkFacts::default())
+        let (name, everywhere) = ("eth0".to_owned(), (Ipv4Addr::UNSPECIFIED.into(), 0));
+        let route = Route { destination: everywhere, gateway: None, interface: name.clone() };
+        let addresses = vec![(ADDRESS.into(), 24)];
+        let interface = Interface { name, up: true, loopback: false, point_to_point: false, addresses };
+        Ok(NetworkFacts { interfaces: vec![interface], routes: Some(vec![route]) })
     }
 
     fn mounts(&self) -> Result<Vec<Mount>, HostError> {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use dev::cluster::kubeadm_config::{PATH, add_fields};
+use dev::cluster::kubeadm_config::PATH;
 use dev::cluster::{Cluster, ClusterSpec, KUBEWRIGHT, Kubeadm};
 use dev::components::ComponentSet;
 use dev::machine::{Lab, Machine};
@@ -18,8 +18,8 @@ use crate::memory;
 use crate::story::Story;
 
 pub const STEP_TIMEOUT: Duration = Duration::from_secs(900);
-/// Gives the Pod range of the test machines room for 16,384 nodes.
-const SMALL_RANGES: &str = "controllerManager: {extraArgs: [{name: node-cidr-mask-size, value: '30'}]}\n";
+/// Contains the Pod range of the test machines, and has room for 4096 nodes.
+const POD_RANGE: &str = "10.240.0.0/12";
 /// Gives the controller manager the limits that `capacity` proposes, and waits until it runs with them.
 const TUNE: &str = r#"sed --in-place '/^    - kube-controller-manager$/a\    - --kube-api-qps=100\n    - --kube-api-burst=100' \
         /etc/kubernetes/manifests/kube-controller-manager.yaml
@@ -50,7 +50,7 @@ impl<'a> Stand<'a> {
         let cluster = Cluster::up_anew(lab, set, &spec, &mut |_: &str| {})?;
         cluster.machines().iter().try_for_each(|machine| machine.copy_in(program, KUBEWRIGHT, 0o755))?;
         let first = cluster.first()?;
-        let config = add_fields(&cluster.init_config()?, "ClusterConfiguration", SMALL_RANGES);
+        let config = cluster.init_config()?.replace(&spec.families.pod_subnet(), POD_RANGE);
         first.write_file(PATH, config.as_bytes(), 0o600)?;
         first.command(&[KUBEWRIGHT, "init", "--config", PATH]).timeout(STEP_TIMEOUT).succeed()?;
         let simulator = cluster.machine("w1")?;
