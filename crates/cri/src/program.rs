@@ -102,6 +102,11 @@ impl Runtime {
 }
 
 impl Workbench<'_> {
+    /// Whether the Pod has been stopped or removed, as a kubelet does with Pods that it does not know.
+    pub async fn is_stopped(&self) -> Result<bool, Error> {
+        Ok(!self.runtime.pod_sandboxes().await?.iter().any(|pod| pod.id == self.id && pod.ready))
+    }
+
     /// Runs a program to completion. If it exceeds `limit`, this returns an error, and the program runs until
     /// the Pod is removed.
     pub async fn run(&self, program: &Program, limit: Duration) -> Result<Ended, Error> {

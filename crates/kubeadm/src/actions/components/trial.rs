@@ -120,6 +120,8 @@ pub async fn try_once(
     for _ in 0..ATTEMPTS {
         let workbench = runtime.workbench(POD, Path::new(LOGS), driver).await?;
         let ended = workbench.run(program, RUN_TIMEOUT).await;
+        // A container cannot start in a Pod that the kubelet has stopped, which says nothing about the program.
+        let is_disturbed = ended.is_err() && workbench.is_stopped().await.unwrap_or_default();
         // The kubelet may have removed the Pod already.
         let _ = workbench.remove().await;
         match ended {
@@ -131,6 +133,7 @@ pub async fn try_once(
                     said.unwrap_or_else(|| format!("it exited with {}", ended.exit_code)),
                 ));
             }
+            Err(_) if is_disturbed => {}
             Err(e) => outcome = TrialResult::Refused(e.to_string()),
         }
     }
