@@ -27,6 +27,12 @@ pub enum SimulationError {
     Key(String),
     #[error("the cluster has not signed its ConfigMap cluster-info for a new token, so no node can join")]
     Unsigned,
+    #[error(
+        "nodes reach this cluster through a proxy on their own host, at {endpoint}, and this kubeconfig does not"
+    )]
+    LocalEndpoint { endpoint: String },
+    #[error("the removal of the simulated nodes was interrupted")]
+    Interrupted,
     #[error("the cluster has room for {room} simulated nodes, not {wanted}: {reason}")]
     NoRoom { wanted: u32, room: u64, reason: String },
     #[error("{wanted} simulated nodes need {needed} open files, and this process may have {allowed}")]
@@ -48,13 +54,15 @@ impl Explain for SimulationError {
             Self::Api(e) => e,
             Self::Join(e) => e,
             Self::Change(e) => e,
-            Self::Key(_) | Self::Unsigned | Self::NoRoom { .. } | Self::OpenFiles { .. } => return None,
+            _ => return None,
         })
     }
 
     fn code(&self) -> Code {
         match self {
-            Self::Key(_) | Self::Unsigned => Code("dev.nodes-failed"),
+            Self::Key(_) | Self::Unsigned | Self::LocalEndpoint { .. } | Self::Interrupted => {
+                Code("dev.nodes-failed")
+            }
             Self::NoRoom { .. } | Self::OpenFiles { .. } => Code("dev.nodes-no-room"),
             _ => self.inner_code(),
         }
@@ -65,6 +73,10 @@ impl Explain for SimulationError {
             Self::Unsigned => {
                 Some("check kube-controller-manager on a control-plane node: kubewright doctor".into())
             }
+            Self::LocalEndpoint { .. } => Some(
+                "run the command on a node of the cluster, with a copy of /etc/kubernetes/admin.conf".into(),
+            ),
+            Self::Interrupted => Some("remove the rest: kubewright dev nodes 0".into()),
             Self::NoRoom { wanted, .. } => Some(format!(
                 "simulate fewer, or see what a cluster of this size needs: kubewright capacity --nodes {wanted}"
             )),
@@ -76,7 +88,8 @@ impl Explain for SimulationError {
     fn exit_status(&self) -> ExitStatus {
         match self {
             Self::NoRoom { .. } => ExitStatus::Unsafe,
-            Self::OpenFiles { .. } => ExitStatus::Preflight,
+            Self::OpenFiles { .. } | Self::LocalEndpoint { .. } => ExitStatus::Preflight,
+            Self::Interrupted => ExitStatus::Interrupted,
             _ => self.inner().map_or(ExitStatus::General, Explain::exit_status),
         }
     }

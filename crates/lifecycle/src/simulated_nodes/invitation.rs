@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use cluster::api::endpoint::parse_host_port;
 use cluster::api::internal;
+use cluster::api::ip::parse_ip;
 use cluster::artifacts::bootstrap_token::secret;
 use cluster::artifacts::kubeconfig::{Credentials, Kubeconfig};
 use cluster::artifacts::rbac::BOOTSTRAP_TOKEN_GROUP;
@@ -68,6 +70,25 @@ impl Invitation {
         let server = format!("https://{}", self.address.endpoint);
         Secret::new(Kubeconfig::new(&server, "cluster", "node", &self.ca, credentials).render())
     }
+}
+
+/// Refuses a cluster that sends joining nodes to a proxy on their own host, unless this host reaches the cluster that way too.
+pub(super) async fn check_endpoint(client: &Client, address: &ClusterAddress) -> Result<(), SimulationError> {
+    let info = client.get(&cluster_info()?).await?;
+    let Ok(published) = Kubeconfig::parse(info["data"]["kubeconfig"].as_str().unwrap_or_default()) else {
+        return Ok(());
+    };
+    let mut endpoints =
+        published.clusters.values().map(|cluster| cluster.server().trim_start_matches("https://"));
+    match endpoints.find(|endpoint| is_loopback(endpoint) && !is_loopback(&address.endpoint)) {
+        Some(endpoint) => Err(SimulationError::LocalEndpoint { endpoint: endpoint.to_owned() }),
+        None => Ok(()),
+    }
+}
+
+fn is_loopback(endpoint: &str) -> bool {
+    parse_host_port(endpoint)
+        .is_ok_and(|(host, _)| host == "localhost" || parse_ip(&host).is_some_and(|ip| ip.is_loopback()))
 }
 
 pub(super) fn cluster_info() -> Result<ObjectPath, ApiError> {

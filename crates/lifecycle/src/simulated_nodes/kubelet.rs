@@ -86,7 +86,7 @@ impl Kubelet {
     async fn tend(&self, mut pod: Value) -> Result<(), ApiError> {
         if pod["metadata"]["deletionTimestamp"].is_string() {
             self.client.delete_at_once(&ObjectPath::of(&pod)?).await?;
-        } else if pod["status"]["phase"] == "Pending" {
+        } else if is_to_start(&pod) {
             pod["status"] = pod_status(&pod, Timestamp::now());
             self.client.replace_part(&pod, "status").await?;
         }
@@ -131,16 +131,15 @@ fn node(name: &str, version: &str, now: Timestamp) -> Value {
     })
 }
 
-/// A Pod of a DaemonSet is reported as running. Any other Pod that tolerates the taint is rejected, so that its owner does not
-/// count on a replica that does nothing.
+/// Any other Pod that tolerates the taint stays pending. As running, it would count as a replica that does nothing; as failed, its
+/// owner would recreate it again and again.
+fn is_to_start(pod: &Value) -> bool {
+    pod["status"]["phase"] == "Pending" && pod["metadata"]["ownerReferences"][0]["kind"] == "DaemonSet"
+}
+
+/// The status of a Pod that runs, without an address.
 fn pod_status(pod: &Value, now: Timestamp) -> Value {
     let mut status = pod["status"].clone();
-    if pod["metadata"]["ownerReferences"][0]["kind"] != "DaemonSet" {
-        status["phase"] = "Failed".into();
-        status["reason"] = "SimulatedNode".into();
-        status["message"] = "The node does not exist: it is simulated by `kubewright dev nodes`.".into();
-        return status;
-    }
     let now = now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
     let condition = |kind| json!({ "type": kind, "status": "True", "lastTransitionTime": now });
     let container = |container: &Value| {
@@ -173,17 +172,16 @@ mod tests {
 
     #[test]
     fn only_pods_of_daemon_sets_pass_for_running() {
-        let status = |owner: &str| {
-            let pod = json!({
+        let pod = |owner: &str| {
+            json!({
                 "metadata": { "ownerReferences": [{ "kind": owner }] },
                 "spec": { "containers": [{ "name": "c" }] },
                 "status": { "phase": "Pending", "qosClass": "BestEffort" },
-            });
-            pod_status(&pod, Timestamp::UNIX_EPOCH)
+            })
         };
-        let running = status("DaemonSet");
+        let running = pod_status(&pod("DaemonSet"), Timestamp::UNIX_EPOCH);
         assert!(is_ready(&json!({ "status": running })) && running["podIP"].is_null());
         assert_eq!([&running["phase"], &running["qosClass"]], ["Running", "BestEffort"]);
-        assert_eq!(status("ReplicaSet")["phase"], "Failed");
+        assert!(is_to_start(&pod("DaemonSet")) && !is_to_start(&pod("ReplicaSet")));
     }
 }

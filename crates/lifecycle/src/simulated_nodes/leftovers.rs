@@ -41,6 +41,10 @@ pub(super) fn is_simulated(object: &Value) -> bool {
         && metadata["name"].as_str().is_some_and(|name| name.starts_with(NAME_PREFIX))
 }
 
+fn is_hopeless(error: &ApiError) -> bool {
+    error.is_final() || error.is_forbidden() || error.is_unauthorized()
+}
+
 /// The node that a Pod runs on, or that a DaemonSet has made it for.
 fn target(pod: &Value) -> Option<&str> {
     const MEANT: &str = "/spec/affinity/nodeAffinity/requiredDuringSchedulingIgnoredDuringExecution/nodeSelectorTerms/0/matchFields/0/values/0";
@@ -60,11 +64,13 @@ async fn delete(
         let collection = ObjectPath::collection(api_version, kind, text("namespace")).ok();
         collection.filter(|_| is_ours(&object)).map(|collection| collection.named(text("name")))
     };
-    let paths =
-        client.summarize(&ObjectPath::collection(api_version, kind, namespace)?, selector, locate).await?;
+    let collection = ObjectPath::collection(api_version, kind, namespace)?;
+    // The control plane may still be overloaded, so everything is retried.
+    let list = async |client: &Client| client.summarize(&collection, selector, locate).await;
+    let paths = client.persist(Deadline::after(DELETION_TIMEOUT), Poll::patient(), is_hopeless, list).await?;
     let deletions = stream::iter(&paths).map(|path| {
         let delete = async move |client: &Client| client.delete_at_once(path).await;
-        client.persist(Deadline::after(DELETION_TIMEOUT), Poll::patient(), ApiError::is_final, delete)
+        client.persist(Deadline::after(DELETION_TIMEOUT), Poll::patient(), is_hopeless, delete)
     });
     deletions.buffer_unordered(DELETIONS).try_collect::<Vec<_>>().await?;
     Ok(paths.iter().filter_map(|path| path.name().map(str::to_owned)).collect())

@@ -91,6 +91,7 @@ impl<'a> Simulation<'a> {
         let client = Client::from_kubeconfig(&String::from_utf8_lossy(&text), &patient()).await?;
         let version = client.get_raw("/version").await?["gitVersion"].as_str().unwrap_or_default().to_owned();
         if request.nodes > 0 {
+            invitation::check_endpoint(&client, &address).await?;
             room::check_cluster(&client, request.nodes).await?;
             room::raise_open_files(request.nodes)?;
         }
@@ -104,7 +105,10 @@ impl<'a> Simulation<'a> {
 
     /// Removes the nodes of this or any earlier simulation, with all that belongs to them. Returns their number.
     pub async fn remove_nodes(&self) -> Result<usize, SimulationError> {
-        Ok(leftovers::remove(&self.client).await?)
+        tokio::select! {
+            removed = leftovers::remove(&self.client) => Ok(removed?),
+            () = interruption() => Err(SimulationError::Interrupted),
+        }
     }
 
     /// Lets all nodes join at once, and holds them. SIGINT and SIGTERM end this early. The nodes stay in the cluster until
