@@ -119,7 +119,7 @@ pub async fn check_name(
     let failed = |source| ClusterStateError::Node { name: name.to_owned(), source };
     let path = ObjectPath::collection("v1", "Node", "").map_err(|e| failed(e.into()))?.named(name);
     // A server that is busy with many joins may not respond at first.
-    let settles = |e: &ApiError| e.is_final() || e.is_unauthorized();
+    let settles = |e: &ApiError| e.is_final() || e.is_unauthorized() || e.is_forbidden();
     let found =
         client.persist(deadline, Poll::shared(), settles, async |client| client.find(&path).await).await;
     let Some(node) = found.map_err(failed)? else { return Ok(()) };
