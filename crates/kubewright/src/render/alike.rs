@@ -1,6 +1,6 @@
 //! Folds what many nodes have in common into one entry, so that a large cluster still fits on a screen.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::hash::Hash;
 
 use lifecycle::doctor::Fault;
@@ -38,14 +38,19 @@ pub fn groups<'a, T, K: Eq + Hash>(
 
 /// Folds faults of one kind on many nodes. The first stands for them all, and comes with a sentence about the others.
 pub fn faults<T>(items: &[T], detail: Detail, fault: fn(&T) -> &Fault) -> Vec<(&T, Option<String>)> {
+    let kind_of = |fault: &Fault| (fault.code.0, fault.is_error());
+    let mut nodes: HashMap<_, BTreeSet<&str>> = HashMap::new();
+    for fault in items.iter().map(fault) {
+        nodes.entry(kind_of(fault)).or_default().extend(fault.node.as_deref());
+    }
     let kind = |item| {
-        let fault: &Fault = fault(item);
-        fault.node.as_ref().map(|_| (fault.code.0, fault.is_error()))
+        Some(kind_of(fault(item))).filter(|kind| fault(item).node.is_some() && nodes[kind].len() > FEW)
     };
     let fold = |group: Vec<_>| {
         let (first, others) = group.split_first()?;
-        let names: Vec<&str> =
+        let names: BTreeSet<&str> =
             others.iter().take(3).filter_map(|item| fault(*item).node.as_deref()).collect();
+        let names = Vec::from_iter(names);
         let sentence =
             format!("{} more of this kind, on {}, ...; --all shows them", others.len(), names.join(", "));
         Some((*first, (!others.is_empty()).then_some(sentence)))
@@ -56,6 +61,29 @@ pub fn faults<T>(items: &[T], detail: Detail, fault: fn(&T) -> &Fault) -> Vec<(&
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn many_faults_of_few_nodes_are_all_shown() {
+        let shown = |nodes: usize| {
+            let fault = |number: usize| Fault {
+                code: host::Code("x"),
+                part: lifecycle::doctor::Part::Pods,
+                weight: lifecycle::doctor::Weight::Effect,
+                node: Some(format!("n{}", number % nodes)),
+                message: String::new(),
+                seen: Vec::new(),
+                help: None,
+                fix: None,
+            };
+            let all: Vec<Fault> = (0..12).map(fault).collect();
+            faults(&all, Detail::Folded, |fault| fault)
+                .into_iter()
+                .map(|(_, others)| others)
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(shown(2), vec![None; 12]);
+        assert_eq!(shown(6), [Some("11 more of this kind, on n1, n2, n3, ...; --all shows them".to_owned())]);
+    }
 
     #[test]
     fn only_what_many_have_in_common_is_folded() {
