@@ -269,6 +269,10 @@ impl Fleet<'_> {
         if concerns_dns {
             member
                 .ask(&["init", "phase", "addon", "coredns", "--config", "/dev/stdin"], config.as_bytes())?;
+            // That phase restores the stock limits, at which the CoreDNS of a large cluster is killed.
+            if !self.file.addons.is_empty() {
+                member.query::<()>(&Question::SizeAddons(self.file.addon_sizes()))?;
+            }
         }
         if let Some(settings) = changes.kube_proxy {
             member.query::<()>(&Question::KubeProxy { settings })?;
