@@ -180,8 +180,10 @@ impl<'a> Run<'a> {
             return self.all(&steps, PARALLEL_STEPS);
         };
         // No node becomes Ready before the cluster has its Pod network.
-        let lacks_network = !self.steps(Action::ApplyNetwork).is_empty()
-            || (self.order.plan.member.is_none() && self.fleet.file.network.is_none());
+        let plan = &self.order.plan;
+        let is_unready = plan.member.as_ref().is_none_or(|member| plan.down.contains(member));
+        let lacks_network =
+            !self.steps(Action::ApplyNetwork).is_empty() || (is_unready && self.fleet.file.network.is_none());
         for (number, batch) in steps.chunks(size.get()).enumerate() {
             let Some(first) = batch.first().filter(|_| !self.outcome().is_cut_short) else { return };
             let report = |text: &str| (self.order.on_event)(&first.host, HostEvent::Batch(text));
