@@ -10,6 +10,7 @@ use host::diagnostic::ExitStatus;
 use host::{Code, Explain, HostError};
 use kubeadm::actions::error::ChangeError;
 use kubeadm::context::question::Unconfirmed;
+use kubeadm::observed::etcd::events::EventsEtcdLost;
 use kubeadm::observed::self_hosted::SelfHosted;
 use kubeadm::observed::stacked_etcd::EtcdAccessError;
 use thiserror::Error;
@@ -24,6 +25,8 @@ pub enum EncryptionError {
     Host(#[from] HostError),
     #[error(transparent)]
     SelfHosted(#[from] SelfHosted),
+    #[error(transparent)]
+    EventsLost(#[from] EventsEtcdLost),
     #[error(transparent)]
     Api(#[from] ApiError),
     #[error(transparent)]
@@ -90,6 +93,7 @@ impl Explain for EncryptionError {
         Some(match self {
             Self::Host(e) => e,
             Self::SelfHosted(e) => e,
+            Self::EventsLost(e) => e,
             Self::Api(e) => e,
             Self::Change(e) => e,
             Self::Access(e) => e,
@@ -116,6 +120,7 @@ impl Explain for EncryptionError {
             Self::SnapshotUnreadable { .. } => "encryption.snapshot-unreadable",
             Self::Host(_)
             | Self::SelfHosted(_)
+            | Self::EventsLost(_)
             | Self::Api(_)
             | Self::Change(_)
             | Self::Access(_)

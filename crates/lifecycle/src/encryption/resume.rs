@@ -13,6 +13,7 @@ use host::{Diagnostic, Secret};
 use kubeadm::actions::components::static_pod_host::StaticPodHost;
 use kubeadm::context::event::Item;
 use kubeadm::context::lock;
+use kubeadm::observed::etcd::events;
 use kubeadm::{Context, Event};
 use tokio::time::sleep;
 
@@ -126,6 +127,9 @@ async fn take_step(site: &Site<'_>, plan: &Plan, now: &Keyring) -> Result<StepRe
     let is_written = former.as_ref().is_some_and(|former| former.expose() == plan.file());
     if manifest.is_some() || !is_written {
         site.check_plugins(now).await?;
+    }
+    if manifest.is_some() {
+        events::require(context.host).await?;
     }
     if manifest.is_some() && plan.restarting.as_ref() != Some(&site.node) {
         return take_turn(site, plan).await;

@@ -51,6 +51,7 @@ pub async fn recover(context: Context<'_>, request: RecoverRequest<'_>) -> Resul
         silent.join(", ")
     );
     let question = Question { word: Some("recover"), ..Question::new(&consequence) };
+    super::restore::warn_of_events(context).await;
     confirm(context, &question, request.is_confirmed, request.answers)?;
     let _lock = lock::host_wide(context, "etcd recover")?;
     // Ask all members: one that has returned may respond while the local member is too busy.

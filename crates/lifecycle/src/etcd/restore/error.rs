@@ -182,7 +182,7 @@ impl Explain for RestoreError {
             Self::NoConfiguration => "it may be encrypted, or the cluster was not made by kubeadm; restore the \
                                       snapshot on an existing control-plane node instead".into(),
             Self::OtherFile { .. } => "if nothing on this machine is needed any more, clean it up first: kubewright reset".into(),
-            Self::NoCluster => "choose a snapshot that was saved without --events; restore events on the hosts of their etcd".into(),
+            Self::NoCluster => "choose a snapshot that was saved without --events; to restore events, add --force on a host of their etcd".into(),
             Self::OtherCluster { .. } => "if the CA was replaced after the snapshot was taken, add --force".into(),
             Self::Newer { .. } => "upgrade this node first, or use a snapshot from its etcd version".into(),
             Self::NoImage { .. } => "pull it: kubewright config images pull".into(),

@@ -16,15 +16,15 @@ use std::time::Duration;
 use cluster::artifacts::ca_rotation::FORMER_ROOTS_FILE;
 use cluster::artifacts::static_pod::Component;
 use cluster::etcd::{Client, snapshot};
-use kubeadm::Context;
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 use kubeadm::context::lock;
 use kubeadm::context::question::{Question, confirm};
-use kubeadm::observed::etcd::access;
 use kubeadm::observed::etcd::status::{ClusterStatus, find_quorum, status, survey};
+use kubeadm::observed::etcd::{access, events};
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::self_hosted;
 use kubeadm::observed::stacked_etcd::EtcdAccessError;
+use kubeadm::{Context, Event};
 
 use super::returned::look_again;
 use crate::etcd::snapshot::encrypted;
@@ -79,6 +79,9 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
     let others = others(context, &site, &snapshot.contents.client_urls);
     let look = async || look(context, &site, others.as_ref()).await;
     if !request.force {
+        if !snapshot.contents.has_cluster() {
+            return Err(RestoreError::NoCluster);
+        }
         // An external etcd host has no cluster CA to compare with.
         if let Some(api_server) = &api_server {
             let authority = Path::new(api_server.argument("client-ca-file").unwrap_or_default());
@@ -101,6 +104,7 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
         "All changes that the cluster made after revision {revision} will be lost. The current etcd data of \
          this node is moved aside, not deleted."
     );
+    warn_of_events(context).await;
     let question = Question { word: Some("restore"), ..Question::new(&consequence) };
     confirm(context, &question, request.is_confirmed, request.answers)?;
     let _lock = lock::host_wide(context, "etcd restore")?;
@@ -157,6 +161,14 @@ fn refuse_quorum(status: &ClusterStatus, own: &str) -> Result<(), RestoreError> 
         return Err(RestoreError::HasQuorum { voters: status.voters() });
     }
     Ok(())
+}
+
+/// Warns that the API server will not start with the restored data, if the etcd for events is lost too.
+pub(super) async fn warn_of_events(context: Context<'_>) {
+    if let Err(lost) = events::require(context.host).await {
+        let help = "The data will be restored all the same; afterwards, start its members or run: kubewright doctor --fix";
+        context.tell(Event::warning(format!("{lost}. {help}")));
+    }
 }
 
 #[cfg(test)]

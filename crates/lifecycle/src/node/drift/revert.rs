@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use cluster::api::internal::Timeouts;
+use cluster::artifacts::etcd_overrides::EtcdOverrides;
 use cluster::artifacts::layout::{ADMIN_KUBECONFIG, KUBERNETES_DIR, MANIFESTS_DIR};
 use cluster::artifacts::static_pod::Component;
 use host::HostError;
@@ -14,6 +15,7 @@ use kubeadm::Context;
 use kubeadm::actions::cluster::api::ApiAccess;
 use kubeadm::actions::components::static_pod_host::StaticPodHost;
 use kubeadm::actions::kubelet::service::restart_kubelet;
+use kubeadm::observed::etcd::events;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::self_hosted;
 use kubeadm::secrets::is_kubeconfig;
@@ -28,7 +30,7 @@ pub(super) const RUNTIME: [(&str, &str); 2] = [("/etc/containerd/", "containerd"
 /// Checks whether the changes can be reverted, without changing anything.
 pub(super) async fn dry_run(context: Context<'_>, shown: &BTreeSet<Edit>) -> Result<(), NodeError> {
     let Some(notes) = Notes::load(context)? else { return Ok(()) };
-    found(context, &notes, &look(context).await?, shown).map(drop)
+    found(context, &notes, &look(context).await?, shown).await.map(drop)
 }
 
 /// Reverts the changes that the user was shown.
@@ -37,7 +39,7 @@ pub(super) async fn revert(context: Context<'_>, shown: &BTreeSet<Edit>) -> Resu
     // Without a baseline, every file would look new and be removed.
     let Some(mut notes) = Notes::load(context)? else { return Ok(()) };
     let now = look(context).await?;
-    let edits = found(context, &notes, &now, shown)?;
+    let edits = found(context, &notes, &now, shown).await?;
     let places: BTreeSet<String> = edits.iter().map(|edit| edit.place.clone()).collect();
     for place in &places {
         set_aside(context, place, now.get(place))?;
@@ -82,7 +84,7 @@ pub(super) async fn revert(context: Context<'_>, shown: &BTreeSet<Edit>) -> Resu
 }
 
 /// Selects the shown changes to revert. A place is skipped entirely if one of its changes must not be reverted.
-fn found(
+async fn found(
     context: Context<'_>,
     notes: &Notes,
     now: &BTreeMap<String, Content>,
@@ -96,6 +98,14 @@ fn found(
     }
     refuse_without_files(notes, now, &edits)?;
     refuse_static_pods(context, notes, now, &edits)?;
+    let api_server = Component::KubeApiServer.manifest();
+    let restored =
+        notes.contents.get(&api_server).filter(|_| edits.iter().any(|edit| edit.place == api_server));
+    if let Some(manifest) =
+        restored.and_then(|content| Manifest::parse(&content.text, Component::KubeApiServer))
+    {
+        events::require_for(context.host, &EtcdOverrides::parse(&manifest.arguments())).await?;
+    }
     Ok(edits)
 }
 
