@@ -295,7 +295,11 @@ fn files_of(
     })?;
     files.push(file(KUBELET_CONFIG.into(), 0o644, yaml::to_string(&kubelet(cluster)).into_bytes()));
     files.push(file(DROP_IN.into(), 0o644, DROP_IN_CONTENT.into()));
-    files.push(file(Component::Etcd.manifest(), 0o600, pod.render().into_bytes()));
+    // A member that only seems to be down from here must not get another version of etcd, or lose its arguments.
+    files.push(RemoteFile {
+        former: Former::Respected,
+        ..file(Component::Etcd.manifest(), 0o600, pod.render().into_bytes())
+    });
     Ok(files)
 }
 
