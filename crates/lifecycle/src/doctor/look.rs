@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use cluster::artifacts::etcd_overrides::LIVEZ;
+use cluster::artifacts::etcd_overrides::{EtcdOverrides, LIVEZ};
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::layout::{KUBELET_CONFIG, KUBELET_KUBECONFIG, MANIFESTS_DIR};
 use cluster::artifacts::object::KUBE_SYSTEM;
@@ -20,6 +20,7 @@ use kubeadm::observed::evidence::{self, LastWords};
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::this_node;
+use pki::{Certificate, Validity};
 use serde_json::Value;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -50,6 +51,8 @@ pub(super) struct Look<'a> {
     pub restore_shortage: Option<String>,
     /// `None` if this node's API server has no etcd for events, or if that etcd cannot be asked.
     pub events_etcd: Option<EventsEtcdHealth>,
+    /// The etcd members on separate hosts that the API server uses, each with the validity of the certificate that it serves.
+    pub etcd_hosts: Vec<(String, Validity)>,
     /// The kubelet's API server URL and the error, if that server does not respond.
     pub endpoint_complaint: Option<(String, String)>,
     /// `None` if the API server does not respond in time.
@@ -141,6 +144,7 @@ impl<'a> Look<'a> {
             let found = complaints.iter().find(|(component, _)| *component == view.component);
             view.complaint = found.map(|(_, complaint)| complaint.clone());
         }
+        let (events_etcd, etcd_hosts) = tokio::join!(events::observe(host), etcd_hosts(host));
         let config = host.read(Path::new(KUBELET_CONFIG)).ok().flatten().unwrap_or_default();
         let config = yaml::parse(&String::from_utf8_lossy(&config));
         Self {
@@ -157,7 +161,8 @@ impl<'a> Look<'a> {
             runtime,
             components,
             restore_shortage,
-            events_etcd: events::observe(host).await,
+            events_etcd,
+            etcd_hosts,
             endpoint_complaint,
             objects,
         }
@@ -211,6 +216,25 @@ async fn endpoint_complaint(host: &dyn Observe) -> Option<(String, String)> {
     let target = HealthTarget { name: Component::KubeApiServer.name(), server, path: LIVEZ.into() };
     let complaint = health::complaint(&target).await?;
     Some((target.server, complaint))
+}
+
+async fn etcd_hosts(host: &dyn Observe) -> Vec<(String, Validity)> {
+    let Ok(Some(api_server)) = Manifest::read(host, Component::KubeApiServer) else { return Vec::new() };
+    let external =
+        api_server.argument("etcd-servers").filter(|_| !host.exists(Component::Etcd.manifest().as_ref()));
+    let mut urls: Vec<String> =
+        external.into_iter().flat_map(|urls| urls.split(',')).map(str::to_owned).collect();
+    urls.extend(EtcdOverrides::parse(&api_server.arguments()).servers().flatten().cloned());
+    let mut handshakes = JoinSet::new();
+    for url in urls.into_iter().filter(|url| url.starts_with("https://")) {
+        handshakes.spawn(async move {
+            let shown = cluster::etcd::handshake(&url).await.ok()?;
+            Some((url, Certificate::from_der(shown.chain.first()?).ok()?.validity()))
+        });
+    }
+    let mut found: Vec<_> = handshakes.join_all().await.into_iter().flatten().collect();
+    found.sort_by(|(a, _), (b, _)| a.cmp(b));
+    found
 }
 
 fn manifests(host: &dyn Observe) -> Vec<ComponentView> {

@@ -38,6 +38,7 @@ struct Case {
     components: Vec<ComponentView>,
     restore_shortage: Option<String>,
     events_etcd: Option<EventsEtcdHealth>,
+    etcd_hosts: Vec<(String, pki::Validity)>,
     /// The user's own kubeconfig.
     kubeconfig: Option<PathBuf>,
     objects: Objects,
@@ -95,6 +96,7 @@ fn healthy() -> Case {
         components: Vec::new(),
         restore_shortage: None,
         events_etcd: None,
+        etcd_hosts: Vec::new(),
         kubeconfig: None,
         objects: Objects {
             pods: Some(Vec::new()),
@@ -134,6 +136,7 @@ fn faults(case: Case) -> Vec<Fault> {
         components: case.components,
         restore_shortage: case.restore_shortage,
         events_etcd: case.events_etcd,
+        etcd_hosts: case.etcd_hosts,
         endpoint_complaint: None,
         objects: Some(case.objects),
     };

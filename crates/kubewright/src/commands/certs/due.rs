@@ -1,6 +1,6 @@
 //! `certs renew due`, and the timers that run it.
 
-use host::Code;
+use host::{Code, Diagnostic};
 use kubeadm::certs::CertsRequest;
 use lifecycle::renewal::{self, Upkept};
 use serde_json::{Value, json};
@@ -88,11 +88,16 @@ fn text(upkept: &Upkept) -> String {
         ),
     ];
     let lines = lines.iter().filter(|(_, names)| !names.is_empty());
-    let text: String = lines.map(|(what, names)| format!("{what}: {}\n", names.join(", "))).collect();
+    let mut text: String = lines.map(|(what, names)| format!("{what}: {}\n", names.join(", "))).collect();
+    text.extend(etcd_failures(upkept).iter().map(|error| format!("Not renewed on an etcd host: {error}\n")));
     if text.is_empty() && upkept.failures.is_empty() && upkept.etcd_failures.is_empty() {
         return "There is nothing to renew on this node.\n".into();
     }
     text
+}
+
+fn etcd_failures(upkept: &Upkept) -> Vec<String> {
+    upkept.etcd_failures.iter().map(|error| Diagnostic::of(error).one_line()).collect()
 }
 
 fn copies(upkept: &Upkept) -> Vec<String> {
@@ -107,6 +112,7 @@ fn document(upkept: &Upkept) -> Value {
         "changed": !(renewed.is_empty() && restarted.is_empty() && etcd_hosts.is_empty()),
         "renewed": renewed,
         "etcdHosts": etcd_hosts,
+        "etcdHostErrors": etcd_failures(upkept),
         "copies": copies(upkept),
         "restarted": restarted,
         "waiting": waiting,

@@ -5,6 +5,7 @@ use cluster::etcd::AlarmKind;
 use host::Code;
 use kubeadm::observed::etcd::members::agreement;
 use kubeadm::observed::etcd::status::{ClusterStatus, Raised, alarm_name};
+use pki::Validity;
 
 use super::Rule;
 use super::static_pods::on;
@@ -15,9 +16,30 @@ use crate::doctor::look::Look;
 use crate::doctor::part::Part;
 
 pub(super) const RULES: &[Rule] =
-    &[silent, members, alarms, disagreement, even, alone, restore, events, events_unused];
+    &[silent, members, alarms, disagreement, even, alone, restore, events, events_unused, host_certificates];
 
 const HELP: &str = "kubewright etcd status";
+
+/// Certificates of members on separate hosts that should have been renewed by now, which happens with a third of their lifetime left.
+fn host_certificates(look: &Look<'_>) -> Vec<Fault> {
+    const HELP: &str = "on the host where you ran `etcd create`: kubewright certs renew due. If that host is gone, run the same `etcd create` \
+                        command on one with the key of the etcd CA. For an etcd of another tool, use that tool";
+    let fault = |(url, Validity { not_before, not_after }): &(String, Validity)| {
+        let (left, lifetime) = (not_after.duration_since(look.now), not_after.duration_since(*not_before));
+        let certificate = format!("the certificate of the etcd member at {url}");
+        if left.is_negative() {
+            Some(Fault::cause(
+                Part::Etcd,
+                Code("doctor.certificate-expired"),
+                format!("{certificate} expired at {not_after}"),
+            ))
+        } else {
+            let message = format!("{certificate} expires at {not_after}");
+            (left < lifetime / 4).then(|| Fault::note(Part::Etcd, Code("doctor.certificates"), message))
+        }
+    };
+    look.etcd_hosts.iter().filter_map(fault).map(|fault| fault.fixed_by(HELP)).collect()
+}
 
 fn etcd<'a>(look: &'a Look<'_>) -> Option<&'a ClusterStatus> {
     look.status.etcd.as_ref()?.as_ref().ok()

@@ -66,3 +66,16 @@ fn the_override_is_taken_out_only_if_that_brings_the_api_server_back() {
     assert_eq!(fixes(Some("refused"), true), [Fix::TakeOutEventsEtcd]);
     assert!(fixes(None, true).is_empty() && fixes(Some("refused"), false).is_empty());
 }
+
+#[test]
+fn a_certificate_of_a_separate_host_that_nobody_renews_is_named() {
+    let with_days_left = |days: i64| {
+        let not_after = now() + jiff::SignedDuration::from_hours(24 * days);
+        let validity =
+            pki::Validity { not_before: not_after - jiff::SignedDuration::from_hours(24 * 365), not_after };
+        move |case: &mut Case| case.etcd_hosts = vec![("https://a:1".into(), validity)]
+    };
+    check(with_days_left(100), &[]);
+    check(with_days_left(80), &["-certificates"]);
+    check(with_days_left(-1), &["certificate-expired"]);
+}
