@@ -114,7 +114,7 @@ pub(super) fn proxy_checks(facts: &Facts, wanted: u64) -> Findings {
     }
     let advice = format!(
         "each node should check the API servers only every {seconds} s. The proxies adapt by themselves, except on nodes with a fixed \
-         interval or an earlier release. Run there: kubewright endpoint proxy start --check-every {seconds}s"
+         interval or an earlier release. Run there, with this release: kubewright endpoint proxy start --check-every 0s"
     );
     Some(vec![Finding::advice(advice, Vec::new())])
 }

@@ -200,8 +200,8 @@ fn advice_follows_how_the_cluster_is_built() {
     );
     assert!(advice(&cluster(100), 2000, "events").contains("etcd create --events"));
     let behind = |endpoint: &str| configured(100, json!({ "controlPlaneEndpoint": endpoint }));
-    assert!(advice(&behind("127.0.0.1:7443"), 1000, "proxy").ends_with("--check-every 10s"));
-    assert!(advice(&behind("127.0.0.1:7443"), 5000, "proxy").ends_with("--check-every 20s"));
+    assert!(advice(&behind("127.0.0.1:7443"), 1000, "proxy").contains("every 10 s"));
+    assert!(advice(&behind("127.0.0.1:7443"), 5000, "proxy").contains("every 20 s"));
     assert_eq!(advice(&behind("127.0.0.1:7443"), 100, "proxy"), "");
     assert_eq!(advice(&behind("api.example.org:6443"), 1000, "proxy"), "");
 }
