@@ -3,7 +3,7 @@
 use dev::cluster::KUBEWRIGHT;
 use serde_json::Value;
 
-use super::stand::{STEP_TIMEOUT, Stand, median};
+use super::stand::{HEARTBEAT, STEP_TIMEOUT, Stand, median};
 use crate::error::Error;
 
 /// Settings of the control plane, and the seconds in which all nodes must have joined with them.
@@ -23,10 +23,20 @@ pub fn compare(stand: &mut Stand<'_>, settings: &Settings, nodes: u32, rounds: u
     for round in 0..rounds {
         for turn in if round % 2 == 0 { [0, 1] } else { [1, 0] } {
             let (sequence, count) = (SEQUENCES[turn], nodes.to_string());
-            let command =
-                [KUBEWRIGHT, "dev", "nodes", &count, "--sequence", sequence, "--yes", "--output", "json"];
+            let command = [
+                KUBEWRIGHT,
+                "dev",
+                "nodes",
+                &count,
+                "--sequence",
+                sequence,
+                HEARTBEAT,
+                "--yes",
+                "--output=json",
+            ];
             let output = stand.simulator.command(&command).timeout(STEP_TIMEOUT).run()?.text();
-            let report: Value = output.lines().last().and_then(|line| line.parse().ok()).unwrap_or_default();
+            let last: Value = output.lines().last().and_then(|line| line.parse().ok()).unwrap_or_default();
+            let report = &last["report"];
             let seconds = report["seconds"].as_f64().unwrap_or(f64::INFINITY);
             let error = [&report["failed"][0], &report["error"]].into_iter().find(|error| !error.is_null());
             let seen = format!(

@@ -3,7 +3,7 @@
 use dev::cluster::KUBEWRIGHT;
 use dev::cluster::kubeadm_config::PATH;
 
-use super::stand::{Measured, STEP_TIMEOUT, Stand, measure, median};
+use super::stand::{HEARTBEAT, Measured, STEP_TIMEOUT, Stand, measure, median};
 use crate::commands::test::expect;
 use crate::error::Error;
 
@@ -20,14 +20,13 @@ const READERS: [&[&str]; 4] = [
     &["capacity"],
     &["upgrade", "plan", "VERSION", "--ignore-preflight-errors=SystemVerification"],
 ];
-/// Two processors cannot run the control plane beside 300 renewals a second, so Leases are renewed less often than by kubelets.
 const HOLD: &str = "exec systemd-run --unit simulator --collect --property TimeoutStopSec=600 --property LimitNOFILE=65536 \
-                    \"$1\" dev nodes \"$2\" --kubeconfig /root/.kube/config --hold 30m --heartbeat 35s --yes";
+                    \"$1\" dev nodes \"$2\" --kubeconfig /root/.kube/config --hold 30m \"$3\" --yes";
 
 pub fn run(stand: &mut Stand<'_>, sizes: [u32; 4]) -> Result<(), Error> {
     let mut smallest = None;
     for size in sizes {
-        stand.simulator.exec(&["sh", "-c", HOLD, "sh", KUBEWRIGHT, &size.to_string()])?;
+        stand.simulator.exec(&["sh", "-c", HOLD, "sh", KUBEWRIGHT, &size.to_string(), HEARTBEAT])?;
         stand.wait_for_proxies(size + 1)?;
         read(stand, size)?;
         let (seconds, mebibytes, requests) = join(stand)?;

@@ -18,6 +18,8 @@ use crate::memory;
 use crate::story::Story;
 
 pub const STEP_TIMEOUT: Duration = Duration::from_secs(900);
+/// Leases are renewed less often than by kubelets, because control plane and simulator share two processors.
+pub const HEARTBEAT: &str = "--heartbeat=35s";
 /// Contains the Pod range of the test machines, and has room for 4096 nodes.
 const POD_RANGE: &str = "10.240.0.0/12";
 /// Gives the controller manager the limits that `capacity` proposes, and waits until it runs with them.
