@@ -18,7 +18,7 @@ pub struct Facts {
     pub uid: u32,
     /// Usable processors (scheduling affinity).
     pub processors: usize,
-    /// Memory in bytes.
+    /// Memory in bytes. 0 on a Mac.
     pub memory: u64,
 }
 

@@ -6,7 +6,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{AtFlags, CWD, Gid, Mode, OFlags, RenameFlags, Uid, XattrFlags};
+use rustix::fs::{AtFlags, CWD, Gid, Mode, OFlags, RawMode, RenameFlags, Uid, XattrFlags};
 
 use crate::HostError;
 use crate::leftovers::{sweep, temporary_name};
@@ -123,7 +123,7 @@ impl Temporary {
         let name = temporary_name(name);
         let _mutation = Mutation::begin("create", path.display());
         let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        let file = rustix::fs::openat(&staging, &name, flags, Mode::from_raw_mode(mode & 0o600));
+        let file = rustix::fs::openat(&staging, &name, flags, permissions(mode & 0o600));
         let file = File::from(file.map_err(|e| fail(e.into()))?);
         Ok(Self { path: path.into(), mode, owner: None, file, name, staging, target, is_placed: false })
     }
@@ -136,7 +136,7 @@ impl Temporary {
                 rustix::fs::fchown(&self.file, Some(Uid::from_raw(user)), Some(Gid::from_raw(group)))?;
             }
             // Widen the mode only after the content is complete. `fchmod` also ignores the umask.
-            rustix::fs::fchmod(&self.file, Mode::from_raw_mode(self.mode))?;
+            rustix::fs::fchmod(&self.file, permissions(self.mode))?;
             self.file.sync_all()
         };
         fill().map_err(|source| HostError::file("write", &self.path, source))
@@ -282,6 +282,11 @@ pub(crate) fn refuse_link(path: &Path) -> Result<(), HostError> {
         Ok(_) | Err(rustix::io::Errno::NOENT) => Ok(()),
         Err(e) => Err(HostError::file("look at", path, e)),
     }
+}
+
+/// Permission bits in the kernel's type, which has 16 bits on macOS.
+pub(crate) fn permissions(mode: u32) -> Mode {
+    Mode::from_raw_mode(mode as RawMode)
 }
 
 /// Whether two directories are on the same device, which a rename requires.

@@ -1,9 +1,10 @@
 //! [`Observe`] and [`Host`] for the local machine.
 
 mod cgroups;
+#[cfg_attr(target_os = "macos", path = "local/macos.rs")]
+mod kernel;
 mod mounts;
 mod network;
-mod processors;
 mod streams;
 mod tree;
 mod users;
@@ -23,11 +24,12 @@ use rustix::process::{Flock, FlockType, fcntl_getlk};
 use crate::action::Action;
 use crate::commands::{self, DEFAULT_SEARCH_PATH, Invocation, Output};
 use crate::facts::{Facts, Mount, NetworkFacts};
-use crate::files::{self, FileSpec, Growing, PartialFile};
+use crate::files::{self, FileSpec, Growing, PartialFile, permissions};
 use crate::mutation::Mutation;
 use crate::service::{Query, ServiceAction, ServiceManager, has_read_files};
 use crate::{FileInfo, FileKind, Host, HostError, KeepTop, ListenError, Lock, Observe, UnmountFlags};
 
+pub use kernel::{MAX_SOCKET_PATH_BYTES, allow_many_open_files};
 pub use mounts::unescape;
 
 /// Timeout for a command that only queries the host.
@@ -115,6 +117,7 @@ impl Observe for LocalHost {
         Ok(bytes)
     }
 
+    #[allow(clippy::useless_conversion, reason = "a mode has 16 bits on macOS")]
     fn info(&self, path: &Path) -> Result<Option<FileInfo>, HostError> {
         match rustix::fs::lstat(path) {
             Ok(stat) => Ok(Some(FileInfo {
@@ -124,7 +127,7 @@ impl Observe for LocalHost {
                     FileType::Symlink => FileKind::Link,
                     _ => FileKind::Other,
                 },
-                mode: stat.st_mode & 0o7777,
+                mode: u32::from(stat.st_mode) & 0o7777,
                 uid: stat.st_uid,
                 gid: stat.st_gid,
                 size: u64::try_from(stat.st_size).unwrap_or(0),
@@ -212,16 +215,13 @@ impl Observe for LocalHost {
 
     fn facts(&self) -> Result<Facts, HostError> {
         let names = rustix::system::uname();
-        let memory = rustix::system::sysinfo();
-        #[allow(clippy::useless_conversion, reason = "some processors count it in 32 bits")]
-        let units = u64::from(memory.totalram);
         Ok(Facts {
             host_name: names.nodename().to_string_lossy().into_owned(),
             kernel_release: names.release().to_string_lossy().into_owned(),
             system: names.sysname().to_string_lossy().into_owned(),
             uid: rustix::process::geteuid().as_raw(),
-            processors: processors::count(|path| self.read(Path::new(path)).ok().flatten()),
-            memory: units.saturating_mul(u64::from(memory.mem_unit)),
+            processors: kernel::processors(self),
+            memory: kernel::memory(),
         })
     }
 
@@ -302,7 +302,7 @@ impl Host for LocalHost {
         self.create_directories(parent, mode)?;
         let made = {
             let _mutation = Mutation::begin("mkdir", path.display());
-            rustix::fs::mkdir(path, Mode::from_raw_mode(mode))
+            rustix::fs::mkdir(path, permissions(mode))
         };
         match made {
             Ok(()) | Err(rustix::io::Errno::EXIST) => {}
@@ -315,8 +315,7 @@ impl Host for LocalHost {
     fn set_mode(&self, path: &Path, mode: u32) -> Result<(), HostError> {
         files::refuse_link(path)?;
         let _mutation = Mutation::begin("chmod", path.display());
-        rustix::fs::chmod(path, Mode::from_raw_mode(mode))
-            .map_err(|e| HostError::file("set the mode of", path, e))
+        rustix::fs::chmod(path, permissions(mode)).map_err(|e| HostError::file("set the mode of", path, e))
     }
 
     fn set_owner(&self, path: &Path, user: u32, group: u32) -> Result<(), HostError> {
@@ -341,18 +340,8 @@ impl Host for LocalHost {
     }
 
     fn unmount(&self, path: &Path, flags: UnmountFlags) -> Result<(), HostError> {
-        use rustix::mount::UnmountFlags as Raw;
-        let raw = [
-            (flags.force, Raw::FORCE),
-            (flags.detach, Raw::DETACH),
-            (flags.expire, Raw::EXPIRE),
-            (flags.no_follow, Raw::NOFOLLOW),
-        ]
-        .into_iter()
-        .filter(|(wanted, _)| *wanted)
-        .fold(Raw::empty(), |all, (_, flag)| all | flag);
         let _mutation = Mutation::begin("unmount", path.display());
-        rustix::mount::unmount(path, raw).map_err(|e| HostError::file("unmount", path, e))
+        kernel::unmount(path, flags).map_err(|e| HostError::file("unmount", path, e))
     }
 
     fn service(&self, action: ServiceAction, service: &str) -> Result<(), HostError> {

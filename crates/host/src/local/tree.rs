@@ -5,10 +5,10 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{AtFlags, CWD, Dir, FileType, Mode, OFlags, StatxFlags};
+use rustix::fs::{AtFlags, CWD, Dir, FileType, Mode, OFlags};
 use rustix::io::Errno;
 
-use super::mounts::mount_of;
+use super::kernel::place_of;
 use crate::{HostError, KeepTop};
 
 /// Removes a tree. Every step is relative to an open directory that was reached without following a link. A
@@ -41,10 +41,10 @@ pub(super) fn remove(path: &Path, keep: KeepTop) -> Result<(), HostError> {
 
 /// The unique identity of a directory.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct Place {
-    mount: u64,
-    device: (u32, u32),
-    inode: u64,
+pub(super) struct Place {
+    pub mount: u64,
+    pub device: (u32, u32),
+    pub inode: u64,
 }
 
 /// A directory that is being emptied.
@@ -159,11 +159,8 @@ fn is_mounted(directory: &OwnedFd, place: &Place) -> Result<bool, Errno> {
 fn open(at: BorrowedFd<'_>, name: impl rustix::path::Arg) -> Result<(OwnedFd, Place), Errno> {
     let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let directory = rustix::fs::openat(at, name, flags, Mode::empty())?;
-    let wanted = StatxFlags::INO | StatxFlags::MNT_ID;
-    let stat = rustix::fs::statx(&directory, "", AtFlags::EMPTY_PATH, wanted)?;
-    let mount = mount_of(directory.as_fd(), &stat)?;
-    let device = (stat.stx_dev_major, stat.stx_dev_minor);
-    Ok((directory, Place { mount, device, inode: stat.stx_ino }))
+    let place = place_of(directory.as_fd())?;
+    Ok((directory, place))
 }
 
 #[cfg(test)]
