@@ -48,7 +48,7 @@ impl VirtualAddress {
     }
 
     /// The VRRP router ID, from 1 to 255, which distinguishes groups on the same network.
-    pub(super) fn router(&self) -> u8 {
+    pub fn router(&self) -> u8 {
         let last = match self.address {
             IpAddr::V4(address) => address.octets()[3],
             IpAddr::V6(address) => address.octets()[15],

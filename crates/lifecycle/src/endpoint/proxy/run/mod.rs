@@ -1,7 +1,9 @@
 //! The proxy process. systemd starts it and passes it the listening socket, so connections wait while the
 //! process is replaced.
 
+#[cfg(target_os = "linux")]
 mod address;
+#[cfg_attr(target_os = "macos", path = "no_election.rs")]
 mod election;
 mod health;
 mod relay;
@@ -15,7 +17,8 @@ use std::time::Duration;
 use cluster::kube::{TlsConnector, unproven};
 use host::Observe;
 use kubeadm::Context;
-use rustix::net::sockopt;
+use nix::sys::socket::getsockopt;
+use nix::sys::socket::sockopt::AcceptConn;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::{JoinHandle, LocalSet, spawn_local};
@@ -50,7 +53,7 @@ pub async fn run(context: Context<'_>, say: fn(&str)) -> Result<(), EndpointErro
 /// The listening socket on standard input: see `StandardInput=socket` in systemd.exec(5).
 fn listener() -> io::Result<TcpListener> {
     let socket = io::stdin().as_fd().try_clone_to_owned()?;
-    if !sockopt::socket_acceptconn(&socket)? {
+    if !getsockopt(&socket, AcceptConn)? {
         return Err(io::ErrorKind::NotConnected.into());
     }
     let listener = std::net::TcpListener::from(socket);

@@ -1,0 +1,5 @@
+//! Stands in for `election.rs` on a Mac, where the proxy never runs. Holding an address needs the netlink of Linux.
+
+use crate::endpoint::proxy::virtual_address::VirtualAddress;
+
+pub(super) async fn share(_: VirtualAddress, _: fn(&str)) {}
