@@ -11,12 +11,13 @@ use std::fs::{File, OpenOptions};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use rustix::fs::{FlockOperation, flock, syncfs};
+use rustix::fs::{FlockOperation, flock};
 use rustix::io::retry_on_intr;
 use sha2::{Digest, Sha256};
 
 use super::ComponentsError;
 use super::files::{self, FileError};
+use super::kernel::syncfs;
 use super::news::Reporter;
 use super::workspace::Workspace;
 

@@ -5,8 +5,25 @@ use std::process::Command;
 
 use super::cache::{Cache, Entry, Key};
 use super::rootfs::{self, Debian};
-use super::{ComponentsError, files};
-use crate::machine::vm::{Processor, SERVICE, SERVICE_NAME};
+use super::{ComponentsError, Processor, files};
+
+/// The unit that runs the shell behind a virtual machine's port (`machine/vm/port.rs`).
+const SERVICE_NAME: &str = "kubewright-port.service";
+/// The text of the unit [`SERVICE_NAME`].
+const SERVICE: &str = "\
+[Unit]
+Description=Commands of the host that runs this virtual machine
+After=local-fs.target
+StartLimitIntervalSec=0
+
+[Service]
+ExecStart=/bin/sh -c 'exec /bin/sh 0<>/dev/virtio-ports/kubewright.port 1>&0'
+Restart=always
+RestartSec=1
+
+[Install]
+WantedBy=multi-user.target
+";
 
 /// The packages that make Debian look like a normal installation to Kubernetes. Firewalls and SELinux are
 /// installed but off.

@@ -5,8 +5,8 @@
 use std::path::Path;
 use std::process::Command;
 
+use super::Processor;
 use super::workspace::{CommandError, answer};
-use crate::machine::vm::Processor;
 use crate::progress::Progress;
 
 /// A package, and a file that shows that it is installed. Checking a file is a thousand times faster than asking dpkg.

@@ -15,9 +15,12 @@ mod go;
 mod go_mod;
 mod host_packages;
 mod image;
+#[cfg_attr(target_os = "macos", path = "macos.rs")]
+mod kernel;
 mod news;
 mod node_layer;
 mod pause;
+mod processor;
 mod program;
 mod programs;
 mod release;
@@ -45,6 +48,7 @@ pub use node_layer::{
     CgroupDriver, ContainerdConfigError, ContainerdSettings, NodeContent, NodeFile, NodePrograms, OomScores,
     published_files, render_containerd_config,
 };
+pub use processor::Processor;
 use program::{AGNHOST, Build, CONFORMANCE, FLANNEL, KUBEADM, KUBERNETES, TEST_PROGRAMS};
 use programs::{FlannelPrograms, Programs};
 use release::Release;
@@ -53,7 +57,6 @@ pub use rootfs::{Debian, Init};
 pub use tree_archive::{pack_tree, tree_archive_name};
 pub use workspace::CommandError;
 
-use crate::machine::vm::Processor;
 use crate::progress::Progress;
 
 /// The components of one Kubernetes release. The files must not be changed, because other runs share them.

@@ -6,10 +6,10 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use super::ComponentsError;
+use super::Processor;
 use super::cache::{Cache, Entry, Key};
 use super::files;
 use super::workspace::answer;
-use crate::machine::vm::Processor;
 
 /// A Debian release, with additional packages.
 #[derive(Clone, Copy, Debug)]

@@ -6,10 +6,9 @@ use std::io::Read as _;
 use std::path::Path;
 use std::process::Command;
 
-use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
-
 use super::super::ComponentsError;
 use super::super::files::{self, FileError};
+use super::super::kernel::open_inside;
 use super::super::workspace::answer;
 use super::layer::{PROGRAM, Tree};
 
@@ -80,11 +79,10 @@ fn parse_libraries(said: &str) -> BTreeSet<String> {
 fn read_inside(rootfs: &Path, path: &str) -> Result<Vec<u8>, FileError> {
     let whole = rootfs.join(path);
     let root = File::open(rootfs).map_err(files::at("open", rootfs))?;
-    let flags = OFlags::RDONLY | OFlags::CLOEXEC;
     let mut content = Vec::new();
-    openat2(&root, path, flags, Mode::empty(), ResolveFlags::IN_ROOT)
+    open_inside(&root, path)
         .map_err(Into::into)
-        .and_then(|file| File::from(file).read_to_end(&mut content))
+        .and_then(|mut file| file.read_to_end(&mut content))
         .map_err(files::at("read", &whole))?;
     Ok(content)
 }

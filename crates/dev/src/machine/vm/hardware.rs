@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::{disk_path, hardware_path};
+use crate::components::Processor;
 use crate::machine::identity::Identity;
 
 /// The hardware of a virtual machine. It is stored in the machine's directory for later starts.
@@ -29,14 +30,6 @@ pub struct Hardware {
     pub clock: Option<String>,
 }
 
-/// A kind of processor.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub enum Processor {
-    Amd64,
-    Arm64,
-}
-
 /// A kernel that QEMU starts itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kernel {
@@ -46,14 +39,6 @@ pub struct Kernel {
 }
 
 impl Processor {
-    /// The QEMU program for this architecture.
-    pub fn emulator(self) -> &'static str {
-        match self {
-            Self::Amd64 => "qemu-system-x86_64",
-            Self::Arm64 => "qemu-system-aarch64",
-        }
-    }
-
     /// The serial console device of this architecture.
     pub fn console(self) -> &'static str {
         match self {

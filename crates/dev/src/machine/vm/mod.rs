@@ -21,9 +21,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-pub use hardware::{Hardware, Kernel, Processor};
-pub use port::{PortError, SERVICE, SERVICE_NAME};
+pub use hardware::{Hardware, Kernel};
+pub use port::PortError;
 pub use saved::{SaveError, SavedMachine};
+
+pub use crate::components::Processor;
 
 pub(super) use power::{PowerError, create_disk, start};
 pub(super) use saved::save;

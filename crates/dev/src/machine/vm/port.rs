@@ -11,24 +11,6 @@ use rustix::fs::{Mode, OFlags, mkfifoat};
 /// The port's name, as QEMU and the kernel inside know it.
 pub const NAME: &str = "kubewright.port";
 
-/// The unit that has to be on the disk of each virtual machine.
-pub const SERVICE_NAME: &str = "kubewright-port.service";
-/// The text of the unit [`SERVICE_NAME`].
-pub const SERVICE: &str = "\
-[Unit]
-Description=Commands of the host that runs this virtual machine
-After=local-fs.target
-StartLimitIntervalSec=0
-
-[Service]
-ExecStart=/bin/sh -c 'exec /bin/sh 0<>/dev/virtio-ports/kubewright.port 1>&0'
-Restart=always
-RestartSec=1
-
-[Install]
-WantedBy=multi-user.target
-";
-
 /// The line that the shell prints when it has run all commands.
 const DONE: &str = "kubewright: done";
 const PORT_POLL_INTERVAL: Duration = Duration::from_millis(100);

@@ -1,0 +1,21 @@
+//! The processors of virtual machines and of their disks.
+
+use serde::{Deserialize, Serialize};
+
+/// A kind of processor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Processor {
+    Amd64,
+    Arm64,
+}
+
+impl Processor {
+    /// The QEMU program for this architecture.
+    pub fn emulator(self) -> &'static str {
+        match self {
+            Self::Amd64 => "qemu-system-x86_64",
+            Self::Arm64 => "qemu-system-aarch64",
+        }
+    }
+}
