@@ -12,7 +12,6 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use host::ShellWord;
-use host::facts::architecture;
 use lifecycle::node::facts::HostFacts;
 use serde::de::DeserializeOwned;
 
@@ -64,13 +63,13 @@ impl Connection {
     ) -> Result<(Self, HostFacts), FleetError> {
         let mut this = Self {
             name: host.name.clone(),
-            processor: architecture(),
+            processor: programs.processor,
             ssh: way::words(host, sockets),
             prefix: "",
             program: String::new(),
             session: Mutex::default(),
         };
-        let facts = this.greet(programs, &programs.own)?;
+        let facts = this.greet(programs, &programs.first)?;
         Ok((this, facts))
     }
 
@@ -121,7 +120,7 @@ impl Connection {
             // The script has the digest of the program for another architecture. It exits when its input closes, and
             // has written nothing.
             session.end(Silence::Ended);
-            if program.digest != programs.own.digest {
+            if program.digest != programs.first.digest {
                 return Err(self.unfit(
                     "it names another processor at each login; give each machine an address of its own",
                 ));

@@ -1,9 +1,10 @@
 //! Finds the build of this program for each host's processor: the running program, or a build of the same release
-//! beside it.
+//! beside it. The program for Macs runs on no host, so it uses only the builds beside it.
 
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use host::diagnostic::Fault;
 use host::facts::architecture;
 
 use crate::FleetError;
@@ -19,6 +20,22 @@ struct Processor {
     header: [u8; 2],
 }
 
+impl Processor {
+    /// The path of the build for this processor.
+    fn path_in(&self, directory: &Path) -> PathBuf {
+        directory.join(format!("kubewright-linux-{}", self.name))
+    }
+
+    /// How to get the build for this processor.
+    fn help(&self, directory: &Path) -> String {
+        format!(
+            "take the program out of kubewright-{VERSION}-linux-{}.tar.gz, and save it as {}",
+            self.name,
+            self.path_in(directory).display()
+        )
+    }
+}
+
 /// The processors for which this program is released.
 const PROCESSORS: [Processor; 5] = [
     Processor { name: "amd64", machines: &["x86_64"], header: [62, 0] },
@@ -29,6 +46,8 @@ const PROCESSORS: [Processor; 5] = [
 ];
 /// Where `e_machine` is in an ELF file.
 const MACHINE: std::ops::Range<usize> = 18..20;
+/// Why a build cannot be opened if there is no such file.
+const MISSING: &str = "does not exist";
 
 /// The version, embedded so that it can be found in the bytes of a build for another processor, which cannot be run
 /// here.
@@ -41,7 +60,10 @@ const COMMIT: Option<&str> = option_env!("KUBEWRIGHT_GIT_COMMIT");
 /// The builds of this program that can be uploaded to hosts.
 #[derive(Debug)]
 pub struct Programs {
-    pub(crate) own: Upload,
+    /// The build that a host is offered before its processor is known.
+    pub(crate) first: Upload,
+    /// The processor of `first`, by its name in Kubernetes.
+    pub(crate) processor: &'static str,
     /// The directory with the builds for other processors.
     directory: PathBuf,
     /// The build for each of `PROCESSORS`, or why it cannot be used. Loaded when a host first needs it.
@@ -51,7 +73,30 @@ pub struct Programs {
 impl Programs {
     /// Opens the running program at `own`. Builds for other processors are looked up in `directory` when needed.
     pub fn new(own: &Path, directory: &Path) -> Result<Self, FleetError> {
-        Ok(Self { own: Upload::new(own)?, directory: directory.into(), others: Default::default() })
+        Ok(Self::starting_with(Upload::new(own)?, architecture(), directory))
+    }
+
+    /// Uses only the builds in `directory`, because the running program is not one for Linux. Fails if none is usable.
+    pub fn only_in(directory: &Path) -> Result<Self, FleetError> {
+        let mut faults = Vec::new();
+        for processor in &PROCESSORS {
+            let path = processor.path_in(directory);
+            match open(&path, processor) {
+                Ok(first) => return Ok(Self::starting_with(first, processor.name, directory)),
+                Err(reason) if reason == MISSING => {}
+                Err(reason) => faults.push(format!("{} {reason}", path.display())),
+            }
+        }
+        if faults.is_empty() {
+            faults.push(format!("hosts need a program for Linux, and {} has none", directory.display()));
+        }
+        let fault = |message| Fault { place: None, message, suggestion: None };
+        let help = format!("{}; for other processors, replace amd64", PROCESSORS[0].help(directory));
+        Err(FleetError::Unreachable { faults: faults.into_iter().map(fault).collect(), help: Some(help) })
+    }
+
+    fn starting_with(first: Upload, processor: &'static str, directory: &Path) -> Self {
+        Self { first, processor, directory: directory.into(), others: Default::default() }
     }
 
     /// Returns the build for a host on which `uname -m` prints `machine`, and the Kubernetes name of its processor.
@@ -62,25 +107,19 @@ impl Programs {
     ) -> Result<(&Upload, &'static str), FleetError> {
         let known =
             PROCESSORS.iter().zip(&self.others).find(|(processor, _)| processor.machines.contains(&machine));
-        if machine == std::env::consts::ARCH
-            || known.is_some_and(|(processor, _)| processor.name == architecture())
+        if known.map_or(machine == std::env::consts::ARCH, |(processor, _)| processor.name == self.processor)
         {
-            return Ok((&self.own, architecture()));
+            return Ok((&self.first, self.processor));
         }
         let Some((processor, other)) = known else {
             let reason = format!("its processor is {machine:?}, for which Kubewright is not built");
             return Err(FleetError::unfit(host, &reason, None));
         };
-        let name = processor.name;
-        let path = self.directory.join(format!("kubewright-linux-{name}"));
+        let (name, path) = (processor.name, processor.path_in(&self.directory));
         other.get_or_init(|| open(&path, processor)).as_ref().map(|program| (program, name)).map_err(
             |reason| {
                 let reason = format!("its processor is {name}, and {} {reason}", path.display());
-                let help = format!(
-                    "take the program out of kubewright-{VERSION}-linux-{name}.tar.gz, and save it as {}",
-                    path.display()
-                );
-                FleetError::unfit(host, &reason, Some(help))
+                FleetError::unfit(host, &reason, Some(processor.help(&self.directory)))
             },
         )
     }
@@ -92,7 +131,7 @@ fn open(path: &Path, processor: &Processor) -> Result<Upload, String> {
     let read = Upload::new(path).and_then(|program| Ok((program.whole()?, program)));
     let (content, program) = read.map_err(|error| match error {
         FleetError::Read { source, .. } if source.kind() == std::io::ErrorKind::NotFound => {
-            "does not exist".to_owned()
+            MISSING.to_owned()
         }
         FleetError::Read { source, .. } => format!("cannot be read: {source}"),
         other => other.to_string(),
@@ -106,4 +145,52 @@ fn open(path: &Path, processor: &Processor) -> Result<Upload, String> {
         return Err(format!("is not the same release as this program, Kubewright {VERSION}"));
     }
     Ok(program)
+}
+
+#[cfg(test)]
+#[allow(clippy::disallowed_methods, reason = "the tests write the builds")]
+mod tests {
+    use host::Explain as _;
+
+    use super::*;
+
+    /// Saves a file that passes for a build for the processor if `mark` is that of this release.
+    fn save(directory: &Path, processor: &Processor, mark: &str) -> Vec<u8> {
+        let commit = COMMIT.unwrap_or_default();
+        let parts: [&[u8]; 5] = [b"\x7fELF", &[0; 14], &processor.header, mark.as_bytes(), commit.as_bytes()];
+        std::fs::write(processor.path_in(directory), parts.concat()).unwrap();
+        parts.concat()
+    }
+
+    #[test]
+    fn from_a_mac_each_host_gets_a_build_from_the_directory() {
+        let directory = tempfile::tempdir().unwrap();
+        let [amd64, arm64, ..] = &PROCESSORS;
+        let sent = |machine: &str| {
+            let programs = Programs::only_in(directory.path()).unwrap();
+            let found = programs.for_machine("w1", machine);
+            found.map(|(program, name)| (program.whole().unwrap(), name)).map_err(|e| e.help().unwrap())
+        };
+        let for_arm64 = save(directory.path(), arm64, MARK);
+        assert_eq!(sent("aarch64"), Ok((for_arm64.clone(), "arm64")));
+        assert_eq!(sent("x86_64"), Err(amd64.help(directory.path())));
+        let for_amd64 = save(directory.path(), amd64, MARK);
+        assert_eq!(sent("x86_64"), Ok((for_amd64, "amd64")));
+        assert_eq!(sent("aarch64"), Ok((for_arm64, "arm64")));
+    }
+
+    #[test]
+    fn a_mac_without_a_usable_build_says_why() {
+        let directory = tempfile::tempdir().unwrap();
+        let check = |expected: &str| {
+            let error = Programs::only_in(directory.path()).unwrap_err();
+            assert!(matches!(&error.faults()[..], [fault] if fault.message.contains(expected)), "{error:?}");
+        };
+        check("hosts need a program for Linux");
+        save(directory.path(), &PROCESSORS[1], "kubewright-release(0.0.1)");
+        check("kubewright-linux-arm64 is not the same release");
+        // The beginning of a Mach-O program, such as a copy of the running one.
+        std::fs::write(PROCESSORS[1].path_in(directory.path()), b"\xcf\xfa\xed\xfe").unwrap();
+        check("kubewright-linux-arm64 is not a program for arm64");
+    }
 }
