@@ -24,6 +24,7 @@ use commands::Failure;
 use env::Surroundings;
 
 fn main() -> ExitCode {
+    #[cfg(target_os = "linux")]
     dev::machine::run_hidden_helper_if_asked();
     #[cfg(feature = "failpoints")]
     if let Err(refused) = env::arm_failpoints() {

@@ -17,6 +17,7 @@ mod former;
 mod help;
 pub mod kube_up;
 mod man;
+#[cfg_attr(target_os = "macos", allow(dead_code, reason = "only `dev` reads some flags"))]
 pub mod names;
 mod offered;
 mod own_words;

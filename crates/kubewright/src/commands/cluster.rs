@@ -17,6 +17,7 @@ mod status;
 mod still_needed;
 mod story;
 
+use std::env::current_exe;
 use std::io::stdin;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -29,10 +30,12 @@ use fleet::plan::{Action, FleetState, Plan};
 use fleet::programs::Programs;
 use fleet::{FleetError, document};
 use host::Code;
+use host::local::allow_many_open_files;
 use kubeadm::context::event::Warning;
 use lifecycle::status::Holder;
 
 use self::sockets::sockets;
+use super::mac::IS_MAC;
 use super::{Command, Failure, Output, wait};
 use crate::cli::names::{self, Name};
 use crate::render;
@@ -124,14 +127,20 @@ fn batches(command: &Command<'_>) -> Result<Option<Batches>, Failure> {
 
 /// Connects to all hosts.
 fn connect<'f>(command: &Command<'_>, file: &'f ClusterFile) -> Result<Arrival<'f>, Failure> {
-    Ok(Fleet::connect(file, &sockets(command)?, &programs(command)?))
+    allow_many_open_files();
+    Ok(Fleet::connect(file, &sockets(command)?, &programs()?))
 }
 
-/// Returns this program, and the builds for other processors in its directory.
-fn programs(command: &Command<'_>) -> Result<Programs, Failure> {
-    let own = Path::new(THIS_PROGRAM);
-    let installed = command.context.host.read_link(own).map_err(|e| Failure::of(&e))?;
-    Programs::new(own, installed.parent().unwrap_or(&installed)).map_err(|e| Failure::of(&e))
+/// Returns the builds for hosts: this program, unless it is the one for Macs, and those in its directory.
+fn programs() -> Result<Programs, Failure> {
+    let running = current_exe()
+        .map_err(|source| Failure::of(&FleetError::Read { path: "this program".into(), source }))?;
+    // macOS returns the path that was run, which may be a link.
+    let installed = running.canonicalize().unwrap_or(running);
+    let directory = installed.parent().unwrap_or(&installed);
+    let programs =
+        if IS_MAC { Programs::only_in(directory) } else { Programs::new(Path::new(THIS_PROGRAM), directory) };
+    programs.map_err(|e| Failure::of(&e))
 }
 
 /// Connects to all hosts and compares them with the file.

@@ -4,8 +4,10 @@ mod bundle;
 mod capacity;
 mod certs;
 mod cluster;
+mod components;
 mod config;
 mod conformance;
+#[cfg(target_os = "linux")]
 mod dev;
 mod doctor;
 mod encryption;
@@ -19,6 +21,7 @@ mod init;
 mod join;
 mod join_command;
 mod kubeconfig;
+mod mac;
 mod man;
 mod network;
 mod node;
@@ -102,7 +105,8 @@ pub fn run(
             state_directory: Path::new(STATE_DIRECTORY),
         },
     };
-    let Err(mut failure) = change_root(invocation).and_then(|()| dispatch(&command)) else {
+    let prepared = mac::check(&invocation.command).and_then(|()| change_root(invocation));
+    let Err(mut failure) = prepared.and_then(|()| dispatch(&command)) else {
         return render::errors::delivered(called_as, RESULTS.contains(&invocation.command.as_slice()));
     };
     explain_wait(command.context, &mut failure);
@@ -231,6 +235,7 @@ fn dispatch(command: &Command<'_>) -> Result<(), Failure> {
         ["cluster", ..] => cluster::run(command),
         ["config", ..] => config::run(command),
         ["conformance", ..] => conformance::run(command),
+        #[cfg(target_os = "linux")]
         ["dev", ..] => dev::run(command),
         ["doctor", ..] => doctor::run(command),
         ["encryption", ..] => encryption::run(command),

@@ -27,6 +27,7 @@ use serde_json::json;
 use published::{News, Published};
 use wanted_release::WantedRelease;
 
+use super::components::{named_version, unavailable};
 use super::private_cache::private_cache;
 use super::{Command, Failure, wait};
 use crate::cli::{Flags, names};
@@ -137,7 +138,7 @@ fn create(command: &Command<'_>) -> Result<(), Failure> {
                     "--network cannot be used with {DIRECTORY}; put the images into {directory}/{IMAGES}"
                 )));
             }
-            Some(directory) => (super::dev::version(named), of_directory(Path::new(directory)), None),
+            Some(directory) => (named_version(named), of_directory(Path::new(directory)), None),
             None => return Err(usage(format!("{source:?} is not a valid source for a bundle"))),
         },
     };
@@ -185,7 +186,7 @@ fn write(path: &Path, version: &str, contents: Result<Vec<Content>, BundleError>
 /// reached.
 fn download(command: &Command<'_>, of_network: &[&str]) -> Result<Result<Contents, DownloadError>, Failure> {
     let named = command.invocation.flags.string(names::KUBERNETES_VERSION);
-    let published = published::fetch_with(command, named, &PROGRAMS, of_network)?;
+    let published = published::fetch(command, named, &PROGRAMS, of_network)?;
     Ok(match published {
         Err(e) => Err(e),
         Ok(published) => {
@@ -202,17 +203,17 @@ type Contents = (String, Result<Vec<Content>, BundleError>, Option<Published>);
 /// tests.
 pub(super) fn compiled_release(named: &str) -> Result<String, Failure> {
     if named.is_empty() {
-        return Ok(super::dev::version(named));
+        return Ok(named_version(named));
     }
     let WantedRelease { minor, patch } = WantedRelease::parse(named)?;
     let newest = || components::newest_patch(&format!("v{minor}"));
-    patch.map_or_else(newest, Ok).map_err(|e| Failure::of(&super::dev::DevError::from(e)))
+    patch.map_or_else(newest, Ok).map_err(unavailable)
 }
 
 fn compile(command: &Command<'_>, named: &str, of_network: &[&str]) -> Result<Contents, Failure> {
     let version = compiled_release(named)?;
     let set = components::ensure(&private_cache(command.context)?, &version, &mut *command.progress());
-    let set = set.map_err(|e| Failure::of(&super::dev::DevError::from(e)))?;
+    let set = set.map_err(unavailable)?;
     let images = if of_network.is_empty() { Vec::new() } else { network::compiled(command, &version)? };
     Ok((version, of_components(&set).map(|contents| contents.into_iter().chain(images).collect()), None))
 }
@@ -221,8 +222,7 @@ fn compile(command: &Command<'_>, named: &str, of_network: &[&str]) -> Result<Co
 fn tests(command: &Command<'_>, version: &str) -> Result<Vec<Content>, Failure> {
     let cache = private_cache(command.context)?;
     let tests = components::ensure_conformance(&cache, version, &mut *command.progress());
-    let ConformanceTests { programs: directory, images } =
-        tests.map_err(|e| Failure::of(&super::dev::DevError::from(e)))?;
+    let ConformanceTests { programs: directory, images } = tests.map_err(unavailable)?;
     let content = |name: &str, mode, source| {
         let source = Source::File(source);
         Content { path: format!("{CONFORMANCE}{name}"), mode, source }

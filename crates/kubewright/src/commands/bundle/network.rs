@@ -5,7 +5,7 @@ use dev::components;
 
 use super::{image_archive, usage};
 use crate::cli::names;
-use crate::commands::dev::DevError;
+use crate::commands::components::unavailable;
 use crate::commands::private_cache::private_cache;
 use crate::commands::{Command, Failure};
 
@@ -31,7 +31,7 @@ pub(super) fn images(command: &Command<'_>) -> Result<&'static [&'static str], F
 pub(super) fn compiled(command: &Command<'_>, version: &str) -> Result<Vec<Content>, Failure> {
     let images =
         components::ensure_flannel(&private_cache(command.context)?, version, &mut *command.progress());
-    let images = images.map_err(|e| Failure::of(&DevError::from(e)))?;
+    let images = images.map_err(unavailable)?;
     Ok(images.into_iter().map(|image| image_archive(&image.reference, image.archive.into())).collect())
 }
 

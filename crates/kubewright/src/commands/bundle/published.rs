@@ -8,7 +8,7 @@ use std::time::Duration;
 use bundle::{Content, ROOT};
 use cluster::api::v1beta4::ClusterConfiguration;
 use cluster::api::version::KubernetesVersion;
-use dev::components::{ComponentsError, NodeContent, NodeFile, NodePrograms, published_files};
+use dev::components::{NodeContent, NodeFile, NodePrograms, published_files};
 use downloads::pinned::{self, CNI_PLUGINS, CONTAINERD, Pins, RUNC};
 use downloads::{
     DownloadError, Evidence, Image, KnownFile, Mirrors, Patience, Signed, Source, Store, Trust, fetch_image,
@@ -21,7 +21,7 @@ use kubeadm::Context;
 use kubeadm::config::settings::Flags as Settings;
 use kubeadm::images::{ImagesRequest, list};
 
-use super::super::dev::DevError;
+use super::super::components::unavailable;
 use super::super::private_cache::private_cache;
 use super::super::{Command, Failure, wait};
 use super::speed::Speed;
@@ -72,7 +72,7 @@ impl Published {
     /// Returns the files for a bundle, each with its verified digest, so that a file changed since then is rejected.
     pub(super) fn contents(&self) -> Result<Vec<Content>, Failure> {
         let files = published_files(&self.programs, self.sandbox_image());
-        let files = files.map_err(|e| Failure::of(&DevError::from(ComponentsError::from(e))))?;
+        let files = files.map_err(unavailable)?;
         let mut contents: Vec<_> = files.into_iter().map(|file| self.content(file)).collect();
         contents.extend(self.images.iter().map(|image| {
             let KnownFile { path, sha256 } = image.archive.clone();
@@ -128,18 +128,9 @@ impl Wishes {
     }
 }
 
-/// Downloads a version for this machine, with these Kubernetes programs. Cached files are reused. The inner `Err` means
-/// that no server was reached.
+/// Downloads a version for this machine, with these Kubernetes programs, and with `unsigned` images of other projects, which
+/// the Kubernetes release team does not sign. Cached files are reused. The inner `Err` means that no server was reached.
 pub fn fetch(
-    command: &Command<'_>,
-    named: &str,
-    programs: &[&str],
-) -> Result<Result<Published, DownloadError>, Failure> {
-    fetch_with(command, named, programs, &[])
-}
-
-/// Like [`fetch`], but also downloads images of other projects, which the Kubernetes release team does not sign.
-pub(super) fn fetch_with(
     command: &Command<'_>,
     named: &str,
     programs: &[&str],

@@ -177,8 +177,8 @@ fn finish_other(command: &Command<'_>, draft: Draft) -> Described {
 /// Has a control-plane node describe its cluster, so that the API server need not be reachable from this machine.
 fn from_host(command: &Command<'_>, address: &str, login: &Login) -> Result<Described, Failure> {
     let host = HostSpec { name: address.into(), ssh: login.at(address), ..HostSpec::default() };
-    let (connection, _) = Connection::open(&host, &sockets(command)?, &super::programs(command)?)
-        .map_err(|e| Failure::of(&e))?;
+    let (connection, _) =
+        Connection::open(&host, &sockets(command)?, &super::programs()?).map_err(|e| Failure::of(&e))?;
     let words = ["cluster", "init", "--from-kubeconfig", ADMIN_KUBECONFIG, "-o", "json"];
     let answer = connection.ask(&words, &[]).map_err(|e| Failure::of(&e))?;
     let answer: Described = serde_json::from_str(&answer).map_err(|e| {

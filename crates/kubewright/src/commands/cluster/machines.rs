@@ -20,6 +20,7 @@ use pki::BootstrapToken;
 use super::record::Record;
 use super::{confirm, usage};
 use crate::cli::names;
+use crate::commands::mac::{IS_MAC, needs_linux};
 use crate::commands::{Command, Failure};
 
 pub(super) use arrival::{scale, up};
@@ -49,7 +50,12 @@ fn existing(command: &Command<'_>) -> Result<(Record, MachineProvider), Failure>
             format!("{} names no provider, so its machines are not made by this program", path.display());
         usage(message, "change the hosts in the file, and run: kubewright cluster apply")
     })?;
-    Ok((record, provider))
+    Ok((record, available(provider)?))
+}
+
+/// Refuses the built-in provider on a Mac, because its machines are Linux namespaces.
+fn available(provider: MachineProvider) -> Result<MachineProvider, Failure> {
+    if IS_MAC && provider.program == LOCAL { Err(needs_linux("--provider local")) } else { Ok(provider) }
 }
 
 fn open(provider: &MachineProvider) -> Provider {
@@ -68,7 +74,7 @@ fn chosen(
 ) -> Result<MachineProvider, Failure> {
     let named = command.invocation.flags.string(names::PROVIDER);
     match provider {
-        Some(provider) if named.is_empty() || named == provider.program => Ok(provider),
+        Some(provider) if named.is_empty() || named == provider.program => available(provider),
         Some(provider) => Err(usage(
             format!("the machines of this cluster are made by {}", provider.program),
             "leave out --provider",
@@ -77,7 +83,7 @@ fn chosen(
             let help = "add --provider local for test machines on this host, or --provider PROGRAM";
             Err(usage("nobody is named who makes the machines", help))
         }
-        None => Ok(MachineProvider { program: named.to_owned(), cluster: new_name(path)? }),
+        None => available(MachineProvider { program: named.to_owned(), cluster: new_name(path)? }),
     }
 }
 

@@ -2,13 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
+use host::local::MAX_SOCKET_PATH_BYTES;
 use host::{FileKind, Host, ShellWord};
 
 use super::{Command, Failure, usage};
 
-/// The length limit for the directory. The kernel allows 107 bytes for a socket path. The socket's name takes 53, and
-/// `ssh` appends 17 more while it creates the socket.
-const MAX_DIRECTORY_BYTES: usize = 107 - 53 - 17;
+/// The length limit for the directory. The socket's name takes 53 bytes, and `ssh` appends 17 more while it creates the
+/// socket.
+const MAX_DIRECTORY_BYTES: usize = MAX_SOCKET_PATH_BYTES - 53 - 17;
 
 /// Returns the directory for the sockets, which only this user can access.
 pub(super) fn sockets(command: &Command<'_>) -> Result<PathBuf, Failure> {

@@ -1,11 +1,12 @@
 //! The errors of `dev`.
 
 use dev::cluster::ClusterError;
-use dev::components::{ComponentsError, HostPackagesError, tree_archive_name};
+use dev::components::ComponentsError;
 use dev::machine::{DownError, ExecError, LabError, NameError};
 use host::diagnostic::ExitStatus;
-use host::facts::architecture;
 use host::{Code, Explain, HostError};
+
+use crate::commands::components;
 
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the texts say it, and each wrapped error is documented where it is made")]
@@ -45,7 +46,7 @@ impl Explain for DevError {
         match self {
             Self::Name(_) => Code("dev.name"),
             Self::Lab(_) | Self::Down(_) => Code("dev.machines"),
-            Self::Components(_) => Code("dev.components"),
+            Self::Components(_) => components::CODE,
             Self::Cluster(_) => Code("dev.cluster"),
             Self::Exec(_) | Self::Ended(_) => Code("dev.command"),
             Self::Usage(_) => Code("dev.usage"),
@@ -60,20 +61,7 @@ impl Explain for DevError {
             Self::Cluster(_) => Some(
                 "run the same command again to resume, or remove the cluster: kubewright dev down".into(),
             ),
-            Self::Components(
-                ComponentsError::HostPackages(HostPackagesError::NoTree) | ComponentsError::OtherTree { .. },
-            ) => Some(format!(
-                "get {} from the release of Kubewright, and run: kubewright dev up --machine-tree FILE-OR-URL",
-                tree_archive_name(architecture())
-            )),
-            Self::Components(ComponentsError::HostPackages(HostPackagesError::Missing {
-                command, ..
-            })) => {
-                Some(command.clone().unwrap_or_else(|| "install them, and run the same command again".into()))
-            }
-            Self::Components(ComponentsError::HostPackages(HostPackagesError::NoCompilers)) => {
-                Some("download them instead: add --source release, and --mirror if you have one".into())
-            }
+            Self::Components(e) => components::help(e),
             Self::Kubeconfig { .. } => Some(
                 "save the cluster's kubeconfig in a separate file: kubewright dev kubeconfig > dev.conf"
                     .into(),

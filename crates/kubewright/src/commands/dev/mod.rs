@@ -14,8 +14,7 @@ use dev::components::default_cache_dir;
 use dev::machine::{ClusterName, Lab, LabDirs, Machine, default_state_dir};
 
 use super::{Command, Failure};
-pub use error::DevError;
-pub use up::version;
+use error::DevError;
 
 /// The cluster to use if none is named.
 const DEFAULT_CLUSTER: &str = "dev";

@@ -16,6 +16,7 @@ use super::error::DevError;
 use super::{cluster_name, configuration, machine_tree, open_lab};
 use crate::cli::names::{self, Name};
 use crate::commands::bundle::{MODULES, PROGRAMS, RELEASE, compiled_release, published, unreached};
+use crate::commands::components::named_version;
 use crate::commands::{Command, Failure};
 
 /// The value of `--kubeadm` that selects the release's real kubeadm, for comparison.
@@ -89,10 +90,10 @@ fn parts(command: &Command<'_>, cache: &Path, named: &str) -> Result<(ComponentS
         let message = format!("{source:?} is not a valid source: choose {RELEASE} or {MODULES}");
         return Err(Failure::of(&DevError::Usage(message)));
     }
-    if source == RELEASE || (source.is_empty() && !components::are_there(cache, &version(named))) {
+    if source == RELEASE || (source.is_empty() && !components::are_there(cache, &named_version(named))) {
         let upstream = (flags.string(names::KUBEADM) == UPSTREAM).then_some("kubeadm");
         let programs: Vec<_> = PROGRAMS.into_iter().chain(upstream).collect();
-        match published::fetch(command, named, &programs)? {
+        match published::fetch(command, named, &programs, &[])? {
             Ok(found) => {
                 let name = format!("{}-{}", found.version, architecture());
                 let node_layer = components::ensure_node_layer(
@@ -144,14 +145,6 @@ fn spec(command: &Command<'_>) -> Result<ClusterSpec, DevError> {
     })
 }
 
-/// The tag of the named release, or of the newest one if `named` is empty.
-pub fn version(named: &str) -> String {
-    match named {
-        "" => components::releases().next().unwrap_or_default(),
-        named => format!("v{}", named.trim_start_matches('v')),
-    }
-}
-
 /// Sets up the control-plane endpoint that `--endpoint` selects, and adds it to the configuration.
 fn with_endpoint(command: &Command<'_>, cluster: &Cluster<'_>, needed: String) -> Result<String, DevError> {
     let endpoint = match command.invocation.flags.string(names::ENDPOINT) {
@@ -198,7 +191,7 @@ mod tests {
     #[test]
     fn a_release_can_be_named_with_or_without_its_v() {
         let newest = components::releases().next().unwrap();
-        let check = |named, expected: &str| assert_eq!(version(named), expected);
+        let check = |named, expected: &str| assert_eq!(named_version(named), expected);
         check("v1.36.3", "v1.36.3");
         check("1.36.3", "v1.36.3");
         check("", &newest);
