@@ -213,6 +213,8 @@ pub const CAMPAIGNS: &[Command] = &[
         .example("--kills 4"),
     Command::campaign("emulated", emulated::FLAGS, emulated::run)
         .about("unit tests pass on an emulated 32-bit processor"),
+    Command::campaign("mac", mac::FLAGS, mac::run)
+        .about("the program for Macs passes the type check and clippy; it is neither linked nor run"),
 ];
 
 /// `cargo xtask campaign`: runs a campaign, or lists all.

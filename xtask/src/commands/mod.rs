@@ -30,6 +30,7 @@ mod hardened;
 mod installation;
 mod joins;
 mod kill_campaign;
+mod mac;
 mod machines_campaign;
 mod machines_check;
 mod network_manifest;

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 pub use c_compiler::variables as variables_of_c;
-pub use target::{TARGETS, Target};
+pub use target::{MAC, TARGETS, Target};
 
 use super::BUILD;
 use super::packages::Commit;

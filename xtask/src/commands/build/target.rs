@@ -25,6 +25,9 @@ pub const TARGETS: [Target; 5] = [
     target("s390x", "s390x", "s390x-unknown-linux-gnu", "s390x-linux-gnu.2.28"),
 ];
 
+/// Macs with Apple silicon. No release has this program, because it can be linked only on a Mac.
+pub const MAC: Target = target("arm64", "arm64", "aarch64-apple-darwin", "aarch64-macos");
+
 const fn target(
     processor: &'static str,
     package: &'static str,
