@@ -18,4 +18,12 @@ impl Processor {
             Self::Arm64 => "qemu-system-aarch64",
         }
     }
+
+    /// The serial console device of this architecture.
+    pub fn console(self) -> &'static str {
+        match self {
+            Self::Amd64 => "ttyS0",
+            Self::Arm64 => "ttyAMA0",
+        }
+    }
 }

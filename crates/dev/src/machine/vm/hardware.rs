@@ -39,14 +39,6 @@ pub struct Kernel {
 }
 
 impl Processor {
-    /// The serial console device of this architecture.
-    pub fn console(self) -> &'static str {
-        match self {
-            Self::Amd64 => "ttyS0",
-            Self::Arm64 => "ttyAMA0",
-        }
-    }
-
     /// QEMU's machine and processor options. The processor has every feature that can be emulated quickly.
     fn model(self) -> [&'static str; 4] {
         match self {
