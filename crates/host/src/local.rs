@@ -5,6 +5,7 @@ mod cgroups;
 mod kernel;
 mod mounts;
 mod network;
+mod open_files;
 mod streams;
 mod tree;
 mod users;
@@ -29,8 +30,9 @@ use crate::mutation::Mutation;
 use crate::service::{Query, ServiceAction, ServiceManager, has_read_files};
 use crate::{FileInfo, FileKind, Host, HostError, KeepTop, ListenError, Lock, Observe, UnmountFlags};
 
-pub use kernel::{MAX_SOCKET_PATH_BYTES, allow_many_open_files};
+pub use kernel::MAX_SOCKET_PATH_BYTES;
 pub use mounts::unescape;
+pub use open_files::allow_many_open_files;
 
 /// Timeout for a command that only queries the host.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(30);

@@ -16,9 +16,6 @@ use crate::{Observe, UnmountFlags};
 /// The length limit for the path of a Unix socket.
 pub const MAX_SOCKET_PATH_BYTES: usize = 107;
 
-/// Raises a limit of open files that is too low for connections to many hosts. Linux keeps the limit that it has.
-pub fn allow_many_open_files() {}
-
 /// The number of processors that this process may use.
 pub(super) fn processors(host: &dyn Observe) -> usize {
     processors::count(|path| host.read(Path::new(path)).ok().flatten())

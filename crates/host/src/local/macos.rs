@@ -6,25 +6,12 @@ use std::path::Path;
 use std::thread::available_parallelism;
 
 use rustix::io::Errno;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::tree::Place;
 use crate::{Observe, UnmountFlags};
 
 /// The length limit for the path of a Unix socket.
 pub const MAX_SOCKET_PATH_BYTES: usize = 103;
-/// `OPEN_MAX`, the highest limit of open files that every version of macOS accepts.
-const MAX_OPEN_FILES: u64 = 10240;
-
-/// Raises the limit of open files. The usual 256 are too few for 100 hosts, because each `ssh` has three pipes.
-pub fn allow_many_open_files() {
-    let limit = getrlimit(Resource::Nofile);
-    let wanted = limit.maximum.map_or(MAX_OPEN_FILES, |maximum| maximum.min(MAX_OPEN_FILES));
-    if limit.current.is_some_and(|current| current < wanted) {
-        // If the limit stays, it may still be enough. Otherwise, starting `ssh` reports the error.
-        let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), ..limit });
-    }
-}
 
 pub(super) fn processors(_: &dyn Observe) -> usize {
     available_parallelism().map_or(1, NonZero::get)
