@@ -48,7 +48,7 @@ pub fn compare(stand: &mut Stand<'_>, settings: &Settings, nodes: u32, rounds: u
                 turn == 1 || (report["joined"] == nodes && error.is_none() && seconds <= settings.seconds);
             stand.tell(&format!("{}, round {}, {sequence}", settings.name, round + 1), &seen, is_met);
             times[turn].push(seconds);
-            stand.wait_for_proxies(1)?;
+            stand.wait_for_proxies(1..=1)?;
         }
     }
     let ratio = median(times[0].iter().zip(&times[1]).map(|(ours, theirs)| ours / theirs).collect());

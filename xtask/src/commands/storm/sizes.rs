@@ -1,5 +1,8 @@
 //! One more real `join`, and the commands that read the whole cluster, beside more and more simulated nodes.
 
+use std::thread;
+use std::time::Duration;
+
 use dev::cluster::KUBEWRIGHT;
 use dev::cluster::kubeadm_config::PATH;
 
@@ -9,6 +12,8 @@ use crate::error::Error;
 
 /// Each figure is the median of this many runs.
 const RUNS: usize = 5;
+/// The controllers still work on new nodes for about this long after their Pods run.
+const BACKLOG_PER_NODE: Duration = Duration::from_millis(20);
 const JOIN_MEBIBYTES: f64 = 12.0;
 /// A join beside many nodes may take this much longer than beside the fewest.
 const JOIN_SLOWDOWN: f64 = 1.1;
@@ -27,7 +32,9 @@ pub fn run(stand: &mut Stand<'_>, sizes: [u32; 4]) -> Result<(), Error> {
     let mut smallest = None;
     for size in sizes {
         stand.simulator.exec(&["sh", "-c", HOLD, "sh", KUBEWRIGHT, &size.to_string(), HEARTBEAT])?;
-        stand.wait_for_proxies(size + 1)?;
+        // Of 3000 joins at once, a few run into the timeout of `join`.
+        stand.wait_for_proxies(size - size / 100..=size + 1)?;
+        thread::sleep(BACKLOG_PER_NODE * size);
         read(stand, size)?;
         let (seconds, mebibytes, requests) = join(stand)?;
         let (first_seconds, first_requests) = *smallest.get_or_insert((seconds, requests));
@@ -37,7 +44,7 @@ pub fn run(stand: &mut Stand<'_>, sizes: [u32; 4]) -> Result<(), Error> {
         let seen = format!("{seconds:.2} s, {mebibytes:.1} MiB, {requests} requests");
         stand.tell(&format!("`join` beside {size} nodes"), &seen, is_met);
         stand.simulator.command(&["systemctl", "stop", "simulator"]).timeout(STEP_TIMEOUT).succeed()?;
-        stand.wait_for_proxies(1)?;
+        stand.wait_for_proxies(1..=1)?;
     }
     Ok(())
 }

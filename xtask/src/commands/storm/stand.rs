@@ -1,6 +1,7 @@
 //! One control-plane node, a machine for the simulator, and a machine that joins for real.
 
 use std::io::Read;
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -77,8 +78,8 @@ impl<'a> Stand<'a> {
         self.has_missed |= !is_met;
     }
 
-    /// Waits until kube-proxy has exactly this many Pods, all of them Ready.
-    pub fn wait_for_proxies(&self, count: u32) -> Result<(), Error> {
+    /// Waits until kube-proxy has so many Pods, all of them Ready.
+    pub fn wait_for_proxies(&self, counts: RangeInclusive<u32>) -> Result<(), Error> {
         const COUNTS: &str = "--output=jsonpath={.status.desiredNumberScheduled} {.status.numberReady}";
         let begin = Instant::now();
         loop {
@@ -91,10 +92,10 @@ impl<'a> Stand<'a> {
                 COUNTS,
             ]);
             let found = found.map(|output| output.text()).unwrap_or_default();
-            if found == format!("{count} {count}") {
+            if counts.clone().any(|count| found == format!("{count} {count}")) {
                 return Ok(());
             }
-            expect(&format!("kube-proxy runs on {count} nodes"), begin.elapsed() < STEP_TIMEOUT, &found)?;
+            expect(&format!("kube-proxy runs on {counts:?} nodes"), begin.elapsed() < STEP_TIMEOUT, &found)?;
             thread::sleep(Duration::from_secs(3));
         }
     }
