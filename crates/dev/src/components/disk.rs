@@ -56,12 +56,15 @@ const ROOT_BEGIN: u64 = 4096 * 512;
 /// Files that the tree lacks.
 const FILES: &[(&str, &str)] = &[
     ("etc/fstab", "LABEL=root / ext4 defaults,errors=remount-ro 0 1\n"),
-    // An emulated processor does not speculate, so mitigations would only cost time.
+    // An emulated processor does not speculate, so mitigations would only cost time. Its time stamp counter is the host's, but the
+    // kernel distrusts it, and would ask an emulated timer chip for each reading of the clock.
     (
         "etc/default/grub",
         "GRUB_DEFAULT=0\nGRUB_TIMEOUT=0\nGRUB_DISTRIBUTOR=Debian\nGRUB_TERMINAL=serial\n\
-         GRUB_CMDLINE_LINUX_DEFAULT=\"console=ttyS0 loglevel=4 mitigations=off\"\n",
+         GRUB_CMDLINE_LINUX_DEFAULT=\"console=ttyS0 loglevel=4 mitigations=off tsc=reliable\"\n",
     ),
+    // Go's monitor thread wakes every 20 µs, and hands on the work of each system call that took longer. Emulated, all of them do.
+    ("etc/systemd/system.conf.d/timer-slack.conf", "[Manager]\nTimerSlackNSec=4ms\n"),
     // Emulated processors are slow: pictures of the manual and of the boot menu are left out.
     ("etc/initramfs-tools/conf.d/quick", "COMPRESS=lz4\nRESUME=none\n"),
 ];

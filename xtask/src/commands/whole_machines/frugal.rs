@@ -23,6 +23,8 @@ scheduler: {extraArgs: [{name: leader-elect, value: 'false'}]}
 /// Each component, and whether it has a readiness probe.
 const COMPONENTS: [(&str, bool); 4] =
     [("etcd", true), ("kube-apiserver", true), ("kube-controller-manager", false), ("kube-scheduler", true)];
+/// Lets Pods go before the kubelet and the container runtime. Else an API server that restarts with them needs so long that it exits.
+const PODS_FIRST: &str = "systemctl set-property --runtime system.slice CPUWeight=25";
 
 /// Runs `init` with ECDSA keys, without leader election, and with fewer probes.
 pub fn init(stage: &Stage<'_>, machine: &Machine) -> Result<(), Error> {
@@ -35,5 +37,6 @@ pub fn init(stage: &Stage<'_>, machine: &Machine) -> Result<(), Error> {
         machine.write_file(&format!("/root/patches/{name}.yaml"), patch.as_bytes(), 0o600)?;
     }
     machine.write_file("/root/init.yaml", CONFIG.as_bytes(), 0o600)?;
-    stage.step(machine, "init", "kubewright init --config /root/init.yaml").map(drop)
+    stage.step(machine, "init", "kubewright init --config /root/init.yaml")?;
+    stage.step(machine, "Pods get most of the processors", PODS_FIRST).map(drop)
 }
