@@ -215,7 +215,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("unit tests pass on an emulated 32-bit processor"),
     Command::campaign("windows", windows::FLAGS, windows::run)
         .about("under Wine, the program for Windows prepares a machine, joins a real cluster, is upgraded, and is killed at every change")
-        .takes("[build | units | life | kills | reference | flags]...")
+        .takes("[build | units | life | kills | reference | flags | releases]...")
         .results("Windows")
         .example("kills --only join"),
     Command::campaign("mac", mac::FLAGS, mac::run)

@@ -22,7 +22,7 @@ use crate::progress::Progress;
 
 use differential::Comparison;
 use end_to_end::EndToEnd;
-pub use end_to_end::expect;
+pub use end_to_end::{expect, idle_flannel};
 use report::Report;
 
 pub const FLAGS: &[Flag] = &[

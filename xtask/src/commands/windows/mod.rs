@@ -9,6 +9,7 @@ mod kills;
 mod life;
 mod programs;
 mod reference;
+mod releases;
 mod stage;
 mod wine;
 
@@ -20,7 +21,7 @@ use dev::cluster::{Cluster, ClusterSpec, ControlPlaneJoins, Kubeadm, add_plain, 
 use dev::components::{WindowsBuild, ensure_for_windows, ensure_wine};
 use dev::machine::ClusterName;
 
-use super::{BUILD, Ground, build};
+use super::{BUILD, Ground, build, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
@@ -44,22 +45,27 @@ const KEEP: Flag = Flag { name: "--keep", value: None, help: "keep the cluster a
 pub const FLAGS: &[Flag] = &[EVERY, FROM, ONLY, KEEP, WRITE, BUILD, WINDOWS_BUILD];
 
 const CLUSTER: &str = "windows";
-const PARTS: [&str; 6] = ["build", "units", "life", "kills", "reference", "flags"];
+const PARTS: [&str; 7] = ["build", "units", "life", "kills", "reference", "flags", "releases"];
 /// The parts that run if none is named. The others take long, or compile for long.
 const USUAL_PARTS: [&str; 3] = ["build", "units", "life"];
-/// The parts that need a cluster. They share one.
+/// The parts in which Wine needs a cluster. They share one.
 const ON_CLUSTER: [&str; 4] = ["life", "kills", "reference", "flags"];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let parts = select(&arguments.words)?;
     let progress = Progress::begin();
     let mut story = Story::begin(&progress);
-    ensure_wine(&mut &progress)?;
+    if parts != ["releases"] {
+        ensure_wine(&mut &progress)?;
+    }
     if parts.contains(&"build") {
         cargo::lint(&mut story)?;
     }
-    if parts != ["build"] {
+    if parts.iter().any(|part| *part == "units" || ON_CLUSTER.contains(part)) {
         under_wine(&arguments, &parts, &mut story)?;
+    }
+    if parts.contains(&"releases") {
+        releases::run(&open_lab()?, &build::chosen(&arguments)?, &progress, &mut story)?;
     }
     let body = format!("| what happens | result |\n|---|---|\n{}", story.rows());
     publish(&arguments, "windows", "The program for Windows, under Wine", &body)?;

@@ -54,6 +54,7 @@ use captures::{Captures, OURS, REFERENCE};
 use series::{SERIES, Scenario, Series};
 use stage::Stage;
 pub use stage::{STEP_TIMEOUT, expect};
+pub use windows_nodes::idle_flannel;
 
 /// The settings that all scenarios share.
 pub struct EndToEnd<'a> {

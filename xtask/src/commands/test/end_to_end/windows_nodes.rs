@@ -34,10 +34,15 @@ pub fn made_up(stage: &mut Stage<'_>) -> Result<(), Error> {
         return Ok(());
     }
     stage.call_by_own_name(stage.cluster.first()?)?;
-    let selector = format!("      hostNetwork: true\n      nodeSelector: {{{LABEL}: 'true'}}\n");
-    stage.cluster.apply(&FLANNEL.replace("      hostNetwork: true\n", &selector))?;
+    stage.cluster.apply(&idle_flannel())?;
     let followed = follow(stage);
     followed.and(remove_all(stage.cluster))
+}
+
+/// The manifest of a Flannel that runs on no machine.
+pub fn idle_flannel() -> String {
+    let selector = format!("      hostNetwork: true\n      nodeSelector: {{{LABEL}: 'true'}}\n");
+    FLANNEL.replace("      hostNetwork: true\n", &selector)
 }
 
 fn follow(stage: &Stage<'_>) -> Result<(), Error> {
