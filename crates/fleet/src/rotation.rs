@@ -50,6 +50,20 @@ struct Next {
     nodes: Vec<String>,
 }
 
+impl Next {
+    /// What the report of a host names as the next step; `None` if no rotation is in progress.
+    fn of(host: &str, report: &Value) -> Result<Option<Self>, FleetError> {
+        Option::deserialize(&report["next"]).map_err(|e| {
+            let help = "use the same version of Kubewright here and on that host".to_owned();
+            FleetError::unfit(
+                host,
+                &format!("the next step of the rotation is not known here: {e}"),
+                Some(help),
+            )
+        })
+    }
+}
+
 /// Runs a CA rotation on hosts that are all known to be nodes of one cluster.
 pub struct Rotation<'a> {
     fleet: &'a Fleet<'a>,
@@ -101,7 +115,7 @@ impl<'a> Rotation<'a> {
         let key = report["certificateKey"].as_str().map(str::to_owned);
         let mut failed_workers = BTreeSet::new();
         for _ in 0..MOST_ROUNDS {
-            let Ok(Next { step, nodes }) = serde_json::from_value(report["next"].take()) else {
+            let Some(Next { step, nodes }) = Next::of(&self.leader.name, &report)? else {
                 return Ok(RotationEnd::Ended);
             };
             let named = |role| -> Vec<&Connection> {
@@ -171,4 +185,17 @@ impl<'a> Rotation<'a> {
 /// Returns the arguments of a subcommand, with `--yes` so that it does not prompt.
 fn words<'a>(verb: &'a str, rest: &'a [String]) -> Vec<&'a str> {
     [verb, "--yes"].into_iter().chain(rest.iter().map(String::as_str)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_step_is_not_the_end_of_the_rotation() {
+        let step = |report| Next::of("cp1", &report).map(|next| next.map(|next| next.step)).ok();
+        assert_eq!(step(json!({ "state": "finished" })), Some(None));
+        assert_eq!(step(json!({ "next": { "step": "finish", "nodes": [] } })), Some(Some(Step::Finish)));
+        assert_eq!(step(json!({ "next": { "step": "of-a-later-version", "nodes": [] } })), None);
+    }
 }
