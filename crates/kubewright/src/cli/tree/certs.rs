@@ -150,8 +150,8 @@ const fn renew(usage: &'static str, short: &'static str) -> Command {
         r#"Renews certificates with the CA in the local PKI, whether or not they are about to expire. Names and other
 attributes are copied from the existing certificates.
 
-Components keep using the old certificates until they are restarted. If you have copies of the renewed files elsewhere,
-replace them."#,
+Components must be restarted to use the new certificates: "kubewright" does that, "kubeadm" leaves it to you. If you
+have copies of the renewed files elsewhere, replace them."#,
     )
 }
 
