@@ -63,7 +63,8 @@ const FILES: &[(&str, &str)] = &[
         "GRUB_DEFAULT=0\nGRUB_TIMEOUT=0\nGRUB_DISTRIBUTOR=Debian\nGRUB_TERMINAL=serial\n\
          GRUB_CMDLINE_LINUX_DEFAULT=\"console=ttyS0 loglevel=4 mitigations=off tsc=reliable\"\n",
     ),
-    // Go's monitor thread wakes every 20 µs, and hands on the work of each system call that took longer. Emulated, all of them do.
+    // The runtime of each Go program sets a timer as often as every 20 µs. Emulating so many interrupts and context switches is
+    // slow, so timers may fire late.
     ("etc/systemd/system.conf.d/timer-slack.conf", "[Manager]\nTimerSlackNSec=4ms\n"),
     // Emulated processors are slow: pictures of the manual and of the boot menu are left out.
     ("etc/initramfs-tools/conf.d/quick", "COMPRESS=lz4\nRESUME=none\n"),

@@ -23,7 +23,7 @@ scheduler: {extraArgs: [{name: leader-elect, value: 'false'}]}
 /// Each component, and whether it has a readiness probe.
 const COMPONENTS: [(&str, bool); 4] =
     [("etcd", true), ("kube-apiserver", true), ("kube-controller-manager", false), ("kube-scheduler", true)];
-/// Lets Pods go before the kubelet and the container runtime. Else an API server that restarts with them needs so long that it exits.
+/// Gives Pods more processor time than the kubelet and the container runtime. An API server exits if its start takes too long.
 const PODS_FIRST: &str = "systemctl set-property --runtime system.slice CPUWeight=25";
 
 /// Runs `init` with ECDSA keys, without leader election, and with fewer probes.
