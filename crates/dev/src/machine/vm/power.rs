@@ -71,8 +71,10 @@ pub fn start(lock: &File, machine: &Machine, groups: Vec<PathBuf>) -> Result<(),
     }
     let key = ssh::ensure_key(lock, directory)?;
     let id = machine_id(directory).map_err(io(directory))?;
-    let commands = introduction::render(identity, &id, &key, SystemTime::now());
-    port.run(&commands, POWER_ON_TIMEOUT, || machine.is_running().unwrap_or(true)).map_err(told)?;
+    let run = |commands: &str| port.run(commands, POWER_ON_TIMEOUT, || machine.is_running().unwrap_or(true));
+    // The introduction sets the clock, so the time is read only when the boot is over.
+    run("true\n").map_err(&told)?;
+    run(&introduction::render(identity, &id, &key, SystemTime::now())).map_err(told)?;
     if hardware.resumes.take().is_some() {
         let socket = monitor::path(identity);
         let add_disks = || {
