@@ -2,17 +2,18 @@
 
 use dev::machine::{Claim, Machine};
 
+use super::frugal::{INIT, UPGRADE_FLAG};
 use super::luggage::Item;
 use super::stage::Stage;
-use super::{DEFAULT_VERSION, EARLIER_VERSION, firewall, misfortunes, objections, swap};
+use super::{DEFAULT_VERSION, EARLIER_VERSION, firewall, frugal, misfortunes, objections, swap};
 use crate::commands::families::{describe, same};
 use crate::commands::installation::find_join;
 use crate::commands::test::expect;
 use crate::error::Error;
 
-/// The machines' virtual switch has routes to this Pod range.
-pub const INIT: &str = "kubewright init --pod-network-cidr 10.244.0.0/16";
-const INIT_WITH_NETWORK: &str = "kubewright init --network flannel";
+/// The bundles on the luggage disk.
+pub const CURRENT: &str = "/luggage/node.bundle";
+const EARLIER: &str = "/luggage/earlier.bundle";
 /// Points apt at the luggage disk, because the machine cannot reach the distribution's mirrors.
 const REPOSITORY: &str = "rm --force /etc/apt/sources.list.d/*
     echo 'deb [trusted=yes] file:/luggage/packages/distribution /' >/etc/apt/sources.list";
@@ -31,9 +32,6 @@ const USUAL: &str =
     "test \"$(stat -fc %T /sys/fs/cgroup)\" = cgroup2fs && ! grep -ri failCgroupV1 /var/lib/kubelet/*.yaml";
 /// Checks that the runtime's default AppArmor profile applies to containers that request no other.
 const CONFINED: &str = "grep cri-containerd.apparmor.d /proc/$(pidof etcd)/attr/current";
-const IMPORT: &str = "for archive in /luggage/network/*.tar; do
-        ctr --namespace k8s.io images import --local $archive || exit
-    done";
 /// Drops all addresses and routes of the network interfaces, and configures them again.
 const RENEW: &str = "systemctl restart systemd-networkd
     for link in /sys/class/net/e*; do networkctl reconfigure ${link##*/} || exit; done";
@@ -45,8 +43,9 @@ pub fn one_node(stage: &Stage<'_>) -> Result<(), Error> {
     let (_claim, machines) = stage.boot(&["cp1"], &[Item::Bundle])?;
     let [machine] = &machines[..] else { return Ok(()) };
     swap::add(stage, machine, swap::By::Fstab)?;
+    frugal::configure(stage, machine, "")?;
     let before = describe(machine)?;
-    prepare(stage, machine, &with_pods(machine))?;
+    prepare(stage, machine, &with_pods(machine, CURRENT))?;
     swap::is_off(stage, machine)?;
     stage.step(machine, "init", INIT)?;
     stage.step(machine, "cgroup v2, with the kubelet's defaults", USUAL)?;
@@ -60,6 +59,7 @@ pub fn from_packages(stage: &Stage<'_>) -> Result<(), Error> {
     let (_claim, machines) = stage.boot(&["cp1"], &[Item::Bundle, Item::Packages(stage.debian)])?;
     let [machine] = &machines[..] else { return Ok(()) };
     stage.step(machine, "apt reaches packages", REPOSITORY)?;
+    frugal::configure(stage, machine, "")?;
     let before = describe(machine)?;
     let pods = machine.identity().pod_ranges().v4;
     prepare(stage, machine, &format!("{PACKAGES} --pod-range {pods}"))?;
@@ -68,7 +68,7 @@ pub fn from_packages(stage: &Stage<'_>) -> Result<(), Error> {
         "the container runtime is the distribution's",
         "dpkg --search /usr/bin/containerd",
     )?;
-    stage.step(machine, "images", "kubewright bundle load /luggage/node.bundle")?;
+    stage.step(machine, "images", &format!("kubewright bundle load {CURRENT}"))?;
     stage.step(machine, "init", INIT)?;
     works(stage, &machines)?;
     stage.act("what would stop containerd is refused before", || {
@@ -79,20 +79,22 @@ pub fn from_packages(stage: &Stage<'_>) -> Result<(), Error> {
 
 /// Two machines become a cluster from bundles.
 pub fn from_bundle(stage: &Stage<'_>) -> Result<(), Error> {
-    let luggage = [Item::EarlierBundle, Item::Bundle, Item::Network];
-    let (claim, machines) = stage.boot(&["cp1", "w1"], &luggage)?;
+    let (claim, machines) = stage.boot(&["cp1", "w1"], &[Item::EarlierBundle, Item::Bundle])?;
     let [first, worker] = &machines[..] else { return Ok(()) };
     swap::add(stage, first, swap::By::Fstab)?;
     swap::add(stage, worker, swap::By::PartitionType)?;
     firewall::raise(stage, first, firewall::FIREWALLD, CHECK)?;
     firewall::raise(stage, worker, firewall::UFW, &format!("{CHECK} --worker"))?;
-    let mut before = Vec::new();
-    for machine in &machines {
-        before.push(describe(machine)?);
-        prepare(stage, machine, "--bundle /luggage/earlier.bundle")?;
-        stage.step(machine, "images of the Pod network", IMPORT)?;
-    }
-    let printed = stage.step(first, "init", INIT_WITH_NETWORK)?;
+    frugal::configure(stage, first, "")?;
+    let before = machines.iter().map(describe).collect::<Result<Vec<_>, _>>()?;
+    Stage::on_each(&machines, |machine| {
+        prepare(stage, machine, &with_pods(machine, EARLIER))?;
+        // This takes much longer once a control plane runs.
+        stage
+            .step(machine, "the next version's images", &format!("kubewright bundle load {CURRENT}"))
+            .map(drop)
+    })?;
+    let printed = stage.step(first, "init", INIT)?;
     let join = find_join(&printed);
     expect("init prints how to join", !join.is_empty(), &printed)?;
     stage.step(worker, "join", &join)?;
@@ -109,10 +111,9 @@ pub fn from_bundle(stage: &Stage<'_>) -> Result<(), Error> {
     for machine in &machines {
         stage.act("no swap space comes back", || swap::is_off(stage, machine));
     }
-    stage.act("a full disk is named", || misfortunes::fill_the_disk(stage, first));
-    works(stage, &machines)?;
     upgrade(stage, &claim, &machines)?;
     works(stage, &machines)?;
+    stage.act("a full disk is named", || misfortunes::fill_the_disk(stage, first));
     take_back(stage, &machines, &before)?;
     swap::is_on(stage, first)
 }
@@ -122,9 +123,10 @@ pub fn prepare(stage: &Stage<'_>, machine: &Machine, from: &str) -> Result<(), E
     stage.step(machine, "node prepare", &format!("kubewright node prepare {from}")).map(drop)
 }
 
-/// The `node prepare` flags for a node whose Pods are reachable without a network plugin.
-pub fn with_pods(machine: &Machine) -> String {
-    format!("--bundle /luggage/node.bundle --pod-range {}", machine.identity().pod_ranges().v4)
+/// The `node prepare` flags for a node whose Pods are reachable without a network plugin. The machines' virtual switch has routes
+/// to these ranges.
+pub fn with_pods(machine: &Machine, bundle: &str) -> String {
+    format!("--bundle {bundle} --pod-range {}", machine.identity().pod_ranges().v4)
 }
 
 /// Checks that all nodes and Pods are Ready, and that each node reaches a Service.
@@ -140,21 +142,21 @@ pub fn works(stage: &Stage<'_>, machines: &[Machine]) -> Result<(), Error> {
 
 fn upgrade(stage: &Stage<'_>, claim: &Claim<'_>, machines: &[Machine]) -> Result<(), Error> {
     let [first, worker] = machines else { return Ok(()) };
-    for machine in machines {
-        stage.step(machine, "the next version's images", "kubewright bundle load /luggage/node.bundle")?;
-    }
     stage.step(first, "upgrade plan", &format!("kubewright upgrade plan {DEFAULT_VERSION}"))?;
     stage.act("a kernel panics in the middle of an upgrade", || {
         misfortunes::panic_in_upgrade(stage, claim, first)
     });
-    stage.step(first, "upgrade apply", &format!("kubewright upgrade apply --yes {DEFAULT_VERSION}"))?;
+    stage.step(
+        first,
+        "upgrade apply",
+        &format!("kubewright upgrade apply --yes {DEFAULT_VERSION} {UPGRADE_FLAG}"),
+    )?;
     // Draining a worker from the worker itself needs the administrator's credentials.
     let admin = first.read_file("/etc/kubernetes/admin.conf")?;
     worker.write_file("/root/.kube/config", &admin, 0o600)?;
-    for machine in machines {
-        let renew = "kubewright upgrade node --drain --bundle /luggage/node.bundle";
-        stage.step(machine, "upgrade node", renew)?;
-    }
+    let upgrade_node = format!("kubewright upgrade node --bundle {CURRENT}");
+    stage.step(first, "upgrade node", &format!("{upgrade_node} {UPGRADE_FLAG}"))?;
+    stage.step(worker, "upgrade node", &format!("{upgrade_node} --drain"))?;
     worker.exec(&["rm", "-r", "/root/.kube"])?;
     let versions = stage.step(first, "versions", VERSIONS)?;
     expect("kubelets have the next version", !versions.contains(EARLIER_VERSION), &versions)

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use dev::components::{self, ComponentSet, Debian, ensure_flannel, pack_tree, tree_archive_name};
+use dev::components::{self, ComponentSet, Debian, pack_tree, tree_archive_name};
 use dev::machine::{Lab, vm};
 
 use super::{DEFAULT_VERSION, EARLIER_VERSION};
@@ -26,8 +26,6 @@ pub enum Item {
     BundleWithNetwork,
     /// `earlier.bundle`: the bundle of the previous minor version.
     EarlierBundle,
-    /// `network`: archives with the images of Flannel.
-    Network,
     /// `packages`: a repository of Kubernetes, and one with the distribution's own container runtime.
     Packages(Debian),
     /// `tests.bundle`: a bundle with the conformance tests.
@@ -70,7 +68,6 @@ impl Luggage<'_> {
                 Item::EarlierBundle => {
                     self.bundle(EARLIER_VERSION, &[], &directory.join("earlier.bundle"))?
                 }
-                Item::Network => self.network(&directory.join("network"))?,
                 Item::Packages(debian) => self.packages(*debian, &directory)?,
                 Item::Tests => {
                     self.bundle(DEFAULT_VERSION, &["--with=conformance"], &directory.join("tests.bundle"))?
@@ -122,17 +119,6 @@ impl Luggage<'_> {
 
     fn image(&self, name: &str) -> PathBuf {
         self.lab.dirs().state.join("luggage").join(format!("{name}.img"))
-    }
-
-    fn network(&self, target: &Path) -> Result<(), Error> {
-        let failed = |source| Error::File { path: target.to_owned(), source };
-        fs::create_dir(target).map_err(failed)?;
-        let mut progress = self.progress;
-        let images = ensure_flannel(&self.lab.dirs().cache, DEFAULT_VERSION, &mut progress)?;
-        for (number, image) in images.iter().enumerate() {
-            fs::copy(&image.archive, target.join(format!("{number}.tar"))).map_err(failed)?;
-        }
-        Ok(())
     }
 
     fn packages(&self, debian: Debian, luggage: &Path) -> Result<(), Error> {

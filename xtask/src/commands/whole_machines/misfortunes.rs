@@ -7,6 +7,7 @@ use dev::machine::vm::Hardware;
 use dev::machine::{Claim, Machine};
 
 use super::DEFAULT_VERSION;
+use super::frugal::UPGRADE_FLAG;
 use super::stage::Stage;
 use crate::commands::test::expect;
 use crate::error::Error;
@@ -55,7 +56,7 @@ pub fn fill_the_disk(stage: &Stage<'_>, machine: &Machine) -> Result<(), Error> 
 
 /// Causes a kernel panic once the first component has been replaced, and boots the machine again.
 pub fn panic_in_upgrade(stage: &Stage<'_>, claim: &Claim<'_>, machine: &Machine) -> Result<(), Error> {
-    stage.step(machine, "upgrade apply begins", &format!("{UPGRADE} {DEFAULT_VERSION}"))?;
+    stage.step(machine, "upgrade apply begins", &format!("{UPGRADE} {DEFAULT_VERSION} {UPGRADE_FLAG}"))?;
     stage.step(machine, "the first component is replaced", &BEGUN.replace("VERSION", DEFAULT_VERSION))?;
     machine.command(&["sh", "-c", PANIC]).succeed()?;
     std::thread::sleep(Duration::from_secs(10));

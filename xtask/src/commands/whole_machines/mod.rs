@@ -19,8 +19,8 @@ mod stage;
 mod swap;
 mod worker;
 
-use std::cell::RefCell;
 use std::process::ExitCode;
+use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use dev::causes::in_a_line;
@@ -148,10 +148,10 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
                 luggage: &luggage,
                 name: scenario.name,
                 progress: &progress,
-                failed: RefCell::default(),
+                failed: Mutex::default(),
             };
             let outcome = (scenario.run)(&stage);
-            let failed_acts = stage.failed.borrow();
+            let failed_acts = stage.failed.lock().unwrap_or_else(PoisonError::into_inner);
             let minutes = begin.elapsed().as_secs_f64() / 60.0;
             let has_passed = outcome.is_ok() && failed_acts.is_empty();
             let word = match &outcome {

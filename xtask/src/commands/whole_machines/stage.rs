@@ -1,6 +1,8 @@
 //! The helpers of a scenario: booting machines, and running steps with progress output.
 
-use std::cell::RefCell;
+use std::panic::resume_unwind;
+use std::sync::{Mutex, PoisonError};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use dev::causes::in_a_line;
@@ -28,7 +30,7 @@ pub struct Stage<'a> {
     pub name: &'a str,
     pub progress: &'a Progress,
     /// The checks that failed without ending the scenario.
-    pub failed: RefCell<Vec<&'static str>>,
+    pub failed: Mutex<Vec<&'static str>>,
 }
 
 impl<'a> Stage<'a> {
@@ -72,11 +74,22 @@ impl<'a> Stage<'a> {
         Ok(output)
     }
 
+    /// Does the same work on all machines at once. Much of it uses only one processor of a machine.
+    pub fn on_each(
+        machines: &[Machine],
+        work: impl Fn(&Machine) -> Result<(), Error> + Sync,
+    ) -> Result<(), Error> {
+        thread::scope(|scope| {
+            let running: Vec<_> = machines.iter().map(|machine| scope.spawn(|| work(machine))).collect();
+            running.into_iter().try_for_each(|one| one.join().unwrap_or_else(|panic| resume_unwind(panic)))
+        })
+    }
+
     /// Runs a check. A failure is recorded, and the scenario continues.
     pub fn act(&self, what: &'static str, act: impl FnOnce() -> Result<(), Error>) {
         if let Err(error) = act() {
             self.progress.tell(&format!("{what}: failed: {}", in_a_line(&error)));
-            self.failed.borrow_mut().push(what);
+            self.failed.lock().unwrap_or_else(PoisonError::into_inner).push(what);
         }
     }
 

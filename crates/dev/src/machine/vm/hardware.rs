@@ -42,9 +42,11 @@ impl Processor {
     /// QEMU's machine and processor options. The processor has every feature that can be emulated quickly.
     fn model(self) -> [&'static str; 4] {
         match self {
-            // A fifth level of page tables and protection keys would slow down every address translation. With ERMS the kernel
-            // copies and clears memory byte by byte, and SMAP ends a translated block at each access to user memory.
-            Self::Amd64 => ["-machine", "pc", "-cpu", "max,la57=off,pku=off,pks=off,erms=off,smap=off"],
+            // A fifth level of page tables and protection keys would slow down every address translation. With ERMS or FSRM the
+            // kernel copies and clears memory byte by byte, and SMAP ends a translated block at each access to user memory.
+            Self::Amd64 => {
+                ["-machine", "pc", "-cpu", "max,la57=off,pku=off,pks=off,erms=off,fsrm=off,smap=off"]
+            }
             // Emulating the real pointer authentication algorithm would take half of the time.
             Self::Arm64 => ["-machine", "virt", "-cpu", "max,pauth-impdef=on"],
         }
