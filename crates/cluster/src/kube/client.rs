@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use host::Secret;
 use host::mutation::Mutation;
 use http::{Method, Request, StatusCode, Uri};
 use serde_json::{Value, json};
@@ -65,6 +66,13 @@ impl Client {
         // Trust does not come from the kubeconfig: a user who disables verification there still trusts the server.
         let Connection { trust, request_timeout, .. } = *connection;
         Ok(Self { inner, tokens, server, proxy, trust, request_timeout, end: None })
+    }
+
+    /// A copy of an anonymous client that sends a bearer token over the same connections. `None` if the server is not
+    /// verified, or if the token cannot be sent.
+    pub fn with_token(&self, token: &Secret<String>) -> Option<Self> {
+        let tokens = Tokens::fixed(token.expose()).filter(|_| self.trust == Trust::Verified)?;
+        Some(Self { tokens: Some(tokens), ..self.clone() })
     }
 
     /// A copy of the client whose requests end at the deadline, whatever the server does.

@@ -194,6 +194,35 @@ mod tests {
         assert!(ask(&server, &Connection::default(), Duration::from_millis(5)).is_ok());
     }
 
+    #[test]
+    fn a_token_goes_over_the_connection_of_the_anonymous_client_and_only_to_a_verified_server() {
+        const EMPTY: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}";
+        let (told, heads) = std::sync::mpsc::channel();
+        let (server, connections) = serve(move |stream, _| {
+            stream.write_all(EMPTY).unwrap();
+            let mut head = [0; 4096];
+            while let Ok(length @ 1..) = stream.read(&mut head) {
+                told.send(String::from_utf8_lossy(&head[..length]).contains("authorization: Bearer a.b\r\n"))
+                    .unwrap();
+                stream.write_all(EMPTY).unwrap();
+            }
+        });
+        let kubeconfig = format!("clusters: [{{name: '', cluster: {{server: '{server}'}}}}]");
+        let token = host::Secret::new("a.b".to_owned());
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        runtime.block_on(async {
+            let anonymous = Client::from_kubeconfig(&kubeconfig, &Connection::default()).await.unwrap();
+            for client in [&anonymous, &anonymous.with_token(&token).unwrap(), &anonymous] {
+                client.get_raw("/api").await.unwrap();
+            }
+            let unverified = Connection { trust: Trust::Unverified, ..Connection::default() };
+            let unverified = Client::from_kubeconfig(&kubeconfig, &unverified).await.unwrap();
+            assert!(unverified.with_token(&token).is_none());
+        });
+        assert_eq!(heads.try_iter().collect::<Vec<_>>(), [true, false]);
+        assert_eq!(connections.load(Ordering::SeqCst), 1);
+    }
+
     const MINUTE: Duration = Duration::from_secs(60);
     const HEAD: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 314572800\r\n\r\n";
 

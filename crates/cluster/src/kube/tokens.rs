@@ -28,7 +28,8 @@ const MINUTE: SignedDuration = SignedDuration::from_secs(60);
 /// A source of credentials, with the current credentials cached until they expire.
 #[derive(Clone)]
 pub(super) struct Tokens {
-    source: Source,
+    /// `None` for a token that never changes.
+    source: Option<Source>,
     current: Arc<Mutex<Proof>>,
 }
 
@@ -66,14 +67,22 @@ impl Tokens {
             user.client_certificate_data = Some(BASE64_STANDARD.encode(certificate));
             user.client_key_data = Some(BASE64_STANDARD.encode(key).into());
         }
-        Ok(Some(Self { source, current: Arc::new(Mutex::new(proof)) }))
+        Ok(Some(Self { source: Some(source), current: Arc::new(Mutex::new(proof)) }))
+    }
+
+    /// A token that never changes; `None` if it cannot be sent.
+    pub(super) fn fixed(token: &str) -> Option<Self> {
+        let proof = Proof { header: Some(bearer(token)?), ..Proof::default() };
+        Some(Self { source: None, current: Arc::new(Mutex::new(proof)) })
     }
 
     /// The `Authorization` header with a currently valid token; `None` if the user has a certificate instead.
     pub(super) async fn header(&self) -> Result<Option<HeaderValue>, ConnectError> {
         let mut current = self.current.lock().await;
-        if current.until.is_some_and(|end| end <= Timestamp::now()) {
-            match (self.source.ask().await, &self.source) {
+        if let Some(source) = &self.source
+            && current.until.is_some_and(|end| end <= Timestamp::now())
+        {
+            match (source.ask().await, source) {
                 (Ok(proof), _) => *current = proof,
                 // Keep the last token, because some setups delete the file after it has been read.
                 (Err(_), Source::File(_)) => current.until = Some(Timestamp::now() + MINUTE),

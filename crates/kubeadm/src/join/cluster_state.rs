@@ -4,12 +4,13 @@
 
 use cluster::api::internal::{InitConfiguration, JoinConfiguration};
 use cluster::artifacts::kubeconfig::Kubeconfig;
-use cluster::kube::{ApiError, Client, ConnectError, Connection, Deadline, ObjectPath, Poll};
+use cluster::kube::{ApiError, Client, ConnectError, Deadline, ObjectPath, Poll};
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain};
 use thiserror::Error;
 
 use crate::Context;
+use crate::actions::kubelet::tls_bootstrap::CONNECTION;
 use crate::actions::rehearsal;
 use crate::config::load::{self, LoadError};
 use crate::config::stored_config::{StoredError, StoredMaps};
@@ -79,16 +80,20 @@ impl Explain for ClusterStateError {
     }
 }
 
-/// Reads the cluster's configuration, with this node's part filled in. Also returns the client, because each further connection
-/// would cost the API server a TLS handshake.
+/// Reads the cluster's configuration, with this node's part filled in. Uses the client that discovery has `connected`, if any, and
+/// returns the client, because each further connection would cost the API server a TLS handshake.
 pub async fn fetch(
     context: Context<'_>,
     bootstrap: &Kubeconfig,
+    connected: Option<Client>,
     join: &JoinConfiguration,
 ) -> Result<(InitConfiguration, Client), ClusterStateError> {
     context.tell(Notice::ReadingConfiguration { phase: "preflight" }.into());
     context.tell(Notice::ReadingConfigurationHint { phase: "preflight" }.into());
-    let client = Client::from_kubeconfig(&bootstrap.render(), &Connection::default()).await?;
+    let client = match connected {
+        Some(client) => client,
+        None => Client::from_kubeconfig(&bootstrap.render(), &CONNECTION).await?,
+    };
     let mut warnings = Vec::new();
     let limit = join.timeouts.kubernetes_api_call;
     let maps = StoredMaps::read(&client, limit, &context.reporter, &mut warnings).await?;

@@ -21,6 +21,7 @@ use thiserror::Error;
 use super::discovery_file;
 use super::trust::{self, TrustError};
 use crate::actions::error::NEW_TOKEN;
+use crate::actions::kubelet::tls_bootstrap::CONNECTION;
 use crate::context::told::Told;
 use crate::{Context, Event};
 
@@ -137,21 +138,22 @@ impl Explain for DiscoveryError {
     }
 }
 
-/// Finds the cluster and returns the kubeconfig for the TLS bootstrap.
+/// Finds the cluster and returns the kubeconfig for the TLS bootstrap. If discovery has a verified connection to the server of
+/// that kubeconfig, it also returns a client that goes on using it.
 pub async fn discover(
     context: Context<'_>,
     config: &JoinConfiguration,
-) -> Result<Kubeconfig, DiscoveryError> {
+) -> Result<(Kubeconfig, Option<Client>), DiscoveryError> {
     let deadline = Deadline::after(config.timeouts.discovery);
     let discovery = &config.discovery;
-    let found = match (&discovery.file, &discovery.bootstrap_token) {
-        (Some(file), _) => discovery_file::use_file(context, file, config.dry_run, deadline).await?,
+    let (found, verified) = match (&discovery.file, &discovery.bootstrap_token) {
+        (Some(file), _) => (discovery_file::use_file(context, file, config.dry_run, deadline).await?, None),
         (None, Some(token)) => from_token(context, token, deadline).await?,
         (None, None) => return Err(DiscoveryError::Nothing),
     };
     if discovery.tls_bootstrap_token.is_empty() {
         let authenticated = found.current_user().is_some_and(|user| user.has_credentials());
-        return if authenticated { Ok(found) } else { Err(DiscoveryError::NoCredentials) };
+        return if authenticated { Ok((found, None)) } else { Err(DiscoveryError::NoCredentials) };
     }
     context.tell(Event::detail(
         1,
@@ -159,14 +161,17 @@ pub async fn discover(
     ));
     let (_, cluster) = current_cluster(&found)?;
     let token = Secret::new(discovery.tls_bootstrap_token.clone());
-    Ok(kubeconfig_files::bootstrap(cluster.server(), DEFAULT_CLUSTER, &cluster.ca_data(), token))
+    let verified = verified.filter(|client| client.server() == cluster.server());
+    let client = verified.and_then(|client| client.with_token(&token));
+    Ok((kubeconfig_files::bootstrap(cluster.server(), DEFAULT_CLUSTER, &cluster.ca_data(), token), client))
 }
 
+/// Returns the kubeconfig of `cluster-info`, and the anonymous client that has verified the server, if there are hashes for that.
 async fn from_token(
     context: Context<'_>,
     discovery: &BootstrapTokenDiscovery,
     deadline: Deadline<'_>,
-) -> Result<Kubeconfig, DiscoveryError> {
+) -> Result<(Kubeconfig, Option<Client>), DiscoveryError> {
     let pins: Vec<PublicKeyPin> = discovery
         .ca_cert_hashes
         .iter()
@@ -184,23 +189,24 @@ async fn from_token(
         "Waiting for the cluster-info ConfigMap to receive a JWS signature for token ID {:?}",
         token.id()
     ));
-    let unverified = anonymous(&server, &[], Trust::Unverified).await?;
+    let unverified =
+        anonymous(&server, &[], &Connection { trust: Trust::Unverified, ..Connection::default() }).await?;
     let (text, kubeconfig) =
         trust::verify_signature(&signed_cluster_info(&unverified, token.id(), deadline).await?, &token)?;
     if pins.is_empty() {
-        return Ok(kubeconfig);
+        return Ok((kubeconfig, None));
     }
     let kubeconfig = trust::verify_pins(kubeconfig, &pins, context.called_as)?;
     // The signature proves who wrote `cluster-info`, and the hash proves that the CA is the expected one. Only a connection
     // that is verified with this CA proves that the server belongs to the cluster.
     let (_, cluster) = current_cluster(&kubeconfig)?;
     detail(format!("Requesting info from {endpoint:?} again to validate TLS against the pinned public key"));
-    let verified = anonymous(&server, &cluster.ca_data(), Trust::Verified).await?;
+    let verified = anonymous(&server, &cluster.ca_data(), &CONNECTION).await?;
     let again = signed_cluster_info(&verified, token.id(), deadline).await?;
     if again.pointer("/data/kubeconfig").and_then(Value::as_str) != Some(&text) {
         return Err(TrustError::Changed.into());
     }
-    Ok(kubeconfig)
+    Ok((kubeconfig, Some(verified)))
 }
 
 /// Polls until `cluster-info` has a signature for the token. Right after `init` or `token create`, the signature appears
@@ -233,10 +239,10 @@ pub(super) fn cluster_info_path() -> Result<ObjectPath, ApiError> {
     Ok(ObjectPath::collection("v1", "ConfigMap", "kube-public")?.named("cluster-info"))
 }
 
-async fn anonymous(server: &str, ca: &[u8], trust: Trust) -> Result<Client, ConnectError> {
+async fn anonymous(server: &str, ca: &[u8], connection: &Connection<'_>) -> Result<Client, ConnectError> {
     use cluster::artifacts::kubeconfig::Credentials;
     let kubeconfig = Kubeconfig::new(server, DEFAULT_CLUSTER, ANONYMOUS_USER, ca, &Credentials::None);
-    Client::from_kubeconfig(&kubeconfig.render(), &Connection { trust, ..Connection::default() }).await
+    Client::from_kubeconfig(&kubeconfig.render(), connection).await
 }
 
 pub(super) fn current_cluster(kubeconfig: &Kubeconfig) -> Result<(&str, &Cluster), DiscoveryError> {

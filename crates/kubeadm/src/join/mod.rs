@@ -222,11 +222,11 @@ impl<'a> Join<'a> {
     /// Finds the cluster, and fetches its configuration.
     async fn discover(&self) -> Result<Discovered<'a>, JoinError> {
         let Join { context, config, phase, .. } = *self;
-        let bootstrap = discovery::discover(context, config)
+        let (bootstrap, connected) = discovery::discover(context, config)
             .await
             .map_err(|source| JoinError::Discovery { phase, source })?;
         windows::check_server(context, &bootstrap).await?;
-        let (mut cluster, client) = cluster_state::fetch(context, &bootstrap, config)
+        let (mut cluster, client) = cluster_state::fetch(context, &bootstrap, connected, config)
             .await
             .map_err(|source| JoinError::ClusterState { phase, source })?;
         let host_name = context.host.facts()?.host_name;
@@ -325,6 +325,7 @@ impl<'a> Join<'a> {
         JoinInputs {
             cluster: &discovered.cluster.cluster,
             bootstrap: &discovered.bootstrap,
+            client: &discovered.client,
             kubelet,
             node: &discovered.node_name,
             write_ca: false,

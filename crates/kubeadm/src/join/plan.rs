@@ -7,6 +7,7 @@ use cluster::api::feature_gates::CONTROL_PLANE_KUBELET_LOCAL_MODE;
 use cluster::api::internal::{ClusterConfiguration, JoinConfiguration};
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::layout::{BOOTSTRAP_KUBECONFIG, KUBELET_DIR, KUBELET_KUBECONFIG};
+use cluster::kube::Client;
 use host::portable::path_text;
 use host::service::ServiceAction;
 
@@ -56,6 +57,8 @@ pub struct JoinInputs<'a> {
     pub cluster: &'a ClusterConfiguration,
     /// The bootstrap kubeconfig: the API server's address, the CA, and the credentials for the TLS bootstrap.
     pub bootstrap: &'a Kubeconfig,
+    /// A client with the credentials of `bootstrap`.
+    pub client: &'a Client,
     pub kubelet: &'a KubeletArtifacts,
     /// The name under which the kubelet registers.
     pub node: &'a str,
@@ -138,6 +141,7 @@ fn kubelet_start(config: &JoinConfiguration, inputs: &JoinInputs<'_>) -> Vec<Ste
     let credential = Change::Kubelet(KubeletChange::TlsBootstrap(Box::new(TlsBootstrap {
         node: inputs.node.to_owned(),
         bootstrap: inputs.bootstrap.clone(),
+        client: inputs.client.clone(),
         directory: inputs.kubelet.certificate_directory.clone(),
         // A kubelet must not be newer than its API server. With the local API server, that always holds.
         server: config

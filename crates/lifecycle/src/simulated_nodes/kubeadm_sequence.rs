@@ -11,7 +11,7 @@ use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, Connection, Deadline, ObjectPath, Poll, Trust};
 use host::Secret;
 use kubeadm::actions::certificates::signing_request::{self, SigningRequest};
-use kubeadm::actions::kubelet::tls_bootstrap::{SIGNER, SILENCE_TIMEOUT, USAGES, identity};
+use kubeadm::actions::kubelet::tls_bootstrap::{CONNECTION, SIGNER, USAGES, identity};
 use pki::{CertificateRequest, KeyAlgorithm, PrivateKey};
 
 use super::SimulationError;
@@ -32,9 +32,10 @@ pub(super) async fn run(invitation: &Invitation, name: &str) -> Result<Secret<St
     };
     let server = format!("https://{}", invitation.address.endpoint);
     let unverified = Kubeconfig::new(&server, "cluster", "node", &[], &Credentials::None).render();
+    // The API server closes an HTTP/2 connection after each anonymous request, so kubeadm cannot go on using these.
     let anonymous = [
         connect(&unverified, Connection { trust: Trust::Unverified, ..Connection::default() }).await?,
-        connect(invitation.kubeconfig(&Credentials::None).expose(), Connection::default()).await?,
+        connect(invitation.kubeconfig(&Credentials::None).expose(), CONNECTION).await?,
     ];
     for client in anonymous {
         get(&client, &cluster_info()?, DISCOVERY_RETRY_INTERVAL, timeouts.discovery).await?;
@@ -42,15 +43,13 @@ pub(super) async fn run(invitation: &Invitation, name: &str) -> Result<Secret<St
 
     let bootstrap =
         invitation.kubeconfig(&Credentials::Token(Secret::new(invitation.token.expose().to_string())));
-    let kubeadm = connect(bootstrap.expose(), Connection::default()).await?;
+    let kubeadm = connect(bootstrap.expose(), CONNECTION).await?;
     for path in read_by_kubeadm(name)? {
         get(&kubeadm, &path, API_RETRY_INTERVAL, timeouts.kubernetes_api_call).await?;
     }
     drop(kubeadm);
 
-    let kubelet =
-        connect(bootstrap.expose(), Connection { request_timeout: SILENCE_TIMEOUT, ..Connection::default() })
-            .await?;
+    let kubelet = connect(bootstrap.expose(), CONNECTION).await?;
     let deadline = Deadline::after(timeouts.tls_bootstrap);
     let is_up = async |client: &Client| client.health("/healthz").await;
     kubelet.persist(deadline, Poll::every(SERVER_RETRY_INTERVAL), |_| false, is_up).await?;

@@ -13,7 +13,7 @@ use aws_lc_rs::digest::{Context as Digest, SHA512_256};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use cluster::artifacts::kubeconfig::Kubeconfig;
-use cluster::kube::{Client, Connection, Deadline, Poll};
+use cluster::kube::{Client, Connection, Deadline, Poll, Trust};
 use host::files::FileSpec;
 use host::windows::native;
 use host::{Host, Observe};
@@ -29,9 +29,10 @@ use crate::actions::error::ChangeError;
 /// The signer of kubelets' client certificates.
 pub const SIGNER: &str = "kubernetes.io/kube-apiserver-client-kubelet";
 pub const USAGES: [&str; 2] = ["digital signature", "client auth"];
-/// How long the API server may be silent. When a thousand nodes join at once, a CSR waits for minutes, and a short timeout would
-/// make each of them start its watch again and again.
-pub const SILENCE_TIMEOUT: Duration = Duration::from_secs(30);
+/// The connection of a joining node. When a thousand nodes join at once, the API server queues a request for up to 15 s, and a
+/// CSR waits for minutes. With a short timeout, each node would connect again and again.
+pub const CONNECTION: Connection<'static> =
+    Connection { server: None, trust: Trust::Verified, request_timeout: Duration::from_secs(30) };
 /// Where the kubelet keeps a key whose certificate it is still waiting for.
 const PENDING_KEY: &str = "kubelet-client.key.tmp";
 
@@ -39,8 +40,10 @@ const PENDING_KEY: &str = "kubelet-client.key.tmp";
 #[derive(Clone)]
 pub struct TlsBootstrap {
     pub node: String,
-    /// Authenticates the request.
+    /// Has the cluster's address and CA.
     pub bootstrap: Kubeconfig,
+    /// A client with the credentials of `bootstrap`.
+    pub client: Client,
     /// The kubelet's certificate directory, `/var/lib/kubelet/pki`.
     pub directory: PathBuf,
     /// Overrides the kubelet's API server. A control-plane node uses its local one.
@@ -72,10 +75,6 @@ pub(crate) async fn perform(
     reporter: &dyn Reporter,
 ) -> Result<(), ChangeError> {
     let context = "failed while waiting for TLS bootstrap";
-    let connection = Connection { request_timeout: SILENCE_TIMEOUT, ..Connection::default() };
-    let client = Client::from_kubeconfig(&wanted.bootstrap.render(), &connection)
-        .await
-        .map_err(|source| ChangeError::Connect { kubeconfig: wanted.kubeconfig.clone(), source })?;
     let pending = wanted.directory.join(PENDING_KEY);
     if host.info(&wanted.kubeconfig)?.is_some() {
         // The kubeconfig is written last, so only the temporary key is left to remove.
@@ -102,7 +101,7 @@ pub(crate) async fn perform(
         context,
     };
     let deadline = Deadline::after(wanted.limit).told_to(&reporter);
-    let obtained = signing_request::obtain(&client, &asked, deadline).await;
+    let obtained = signing_request::obtain(&wanted.client, &asked, deadline).await;
     if let Err(ChangeError::Refused { .. }) = obtained {
         // Remove the key, or the next run would find the same denied CSR.
         host.remove_file(&pending)?;
@@ -230,9 +229,12 @@ mod tests {
 
     fn wanted(authority: &Certificate) -> TlsBootstrap {
         let ca = authority.to_pem();
+        let bootstrap = Kubeconfig::new("https://s:6443", "c", "u", ca.as_bytes(), &Credentials::None);
+        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         TlsBootstrap {
             node: "a".into(),
-            bootstrap: Kubeconfig::new("https://s:6443", "c", "u", ca.as_bytes(), &Credentials::None),
+            client: runtime.block_on(Client::from_kubeconfig(&bootstrap.render(), &CONNECTION)).unwrap(),
+            bootstrap,
             directory: "/p".into(),
             server: None,
             kubeconfig: "/k/kubelet.conf".into(),
