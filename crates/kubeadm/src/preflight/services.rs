@@ -61,8 +61,9 @@ pub(super) fn check_firewalld(view: &View<'_>, ports: &[i32], ranges: &[String])
     Some(Problem::warning(message).fixed_by(remedy).plainly(plain))
 }
 
-/// A note to the firewall commands, which cover only Flannel and Cilium.
-pub const OTHER_NETWORKS: &str = "Calico needs more: docs/guides/prepare-a-host.md, \"Firewalls\"";
+/// A note to the firewall commands, which cover only the VXLAN of Flannel and Cilium.
+pub const OTHER_NETWORKS: &str =
+    "Calico and flannel-host-gw may need more: docs/guides/prepare-a-host.md, \"Firewalls\"";
 
 /// The default VXLAN port of Flannel and Cilium. With Windows nodes, Flannel uses [`VXLAN_PORT`] instead.
 const LINUX_VXLAN_PORT: u16 = 8472;

@@ -10,6 +10,13 @@ use crate::error::Error;
 /// Enables firewalld the way an administrator would over SSH. `UFW` does the same for ufw.
 pub const FIREWALLD: &str = "systemctl enable --quiet --now firewalld";
 pub const UFW: &str = "ufw allow ssh && ufw --force enable";
+/// What the guide adds to firewalld for a Pod network without a tunnel.
+pub const ROUTED_PODS: &str = "set -e
+    firewall-cmd --permanent --new-policy=kubernetes
+    firewall-cmd --permanent --policy=kubernetes --add-ingress-zone=ANY
+    firewall-cmd --permanent --policy=kubernetes --add-egress-zone=ANY
+    firewall-cmd --permanent --policy=kubernetes --add-rich-rule='rule family=ipv4 destination address=10.244.0.0/16 accept'
+    firewall-cmd --reload";
 
 /// Enables a firewall, and runs the commands that `node check` prints for it.
 pub fn raise(stage: &Stage<'_>, machine: &Machine, firewall: &str, check: &str) -> Result<(), Error> {

@@ -84,6 +84,7 @@ pub fn from_bundle(stage: &Stage<'_>) -> Result<(), Error> {
     swap::add(stage, first, swap::By::Fstab)?;
     swap::add(stage, worker, swap::By::PartitionType)?;
     firewall::raise(stage, first, firewall::FIREWALLD, CHECK)?;
+    stage.step(first, "other nodes may reach its Pods", firewall::ROUTED_PODS)?;
     firewall::raise(stage, worker, firewall::UFW, &format!("{CHECK} --worker"))?;
     frugal::configure(stage, first, "")?;
     let before = machines.iter().map(describe).collect::<Result<Vec<_>, _>>()?;
