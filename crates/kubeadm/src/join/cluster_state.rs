@@ -10,7 +10,7 @@ use host::{Code, Explain};
 use thiserror::Error;
 
 use crate::Context;
-use crate::actions::kubelet::tls_bootstrap::CONNECTION;
+use crate::actions::kubelet::tls_bootstrap::JOIN_CONNECTION;
 use crate::actions::rehearsal;
 use crate::config::load::{self, LoadError};
 use crate::config::stored_config::{StoredError, StoredMaps};
@@ -92,7 +92,7 @@ pub async fn fetch(
     context.tell(Notice::ReadingConfigurationHint { phase: "preflight" }.into());
     let client = match connected {
         Some(client) => client,
-        None => Client::from_kubeconfig(&bootstrap.render(), &CONNECTION).await?,
+        None => Client::from_kubeconfig(&bootstrap.render(), &JOIN_CONNECTION).await?,
     };
     let mut warnings = Vec::new();
     let limit = join.timeouts.kubernetes_api_call;

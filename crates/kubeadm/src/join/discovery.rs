@@ -21,7 +21,7 @@ use thiserror::Error;
 use super::discovery_file;
 use super::trust::{self, TrustError};
 use crate::actions::error::NEW_TOKEN;
-use crate::actions::kubelet::tls_bootstrap::CONNECTION;
+use crate::actions::kubelet::tls_bootstrap::JOIN_CONNECTION;
 use crate::context::told::Told;
 use crate::{Context, Event};
 
@@ -201,7 +201,7 @@ async fn from_token(
     // that is verified with this CA proves that the server belongs to the cluster.
     let (_, cluster) = current_cluster(&kubeconfig)?;
     detail(format!("Requesting info from {endpoint:?} again to validate TLS against the pinned public key"));
-    let verified = anonymous(&server, &cluster.ca_data(), &CONNECTION).await?;
+    let verified = anonymous(&server, &cluster.ca_data(), &JOIN_CONNECTION).await?;
     let again = signed_cluster_info(&verified, token.id(), deadline).await?;
     if again.pointer("/data/kubeconfig").and_then(Value::as_str) != Some(&text) {
         return Err(TrustError::Changed.into());

@@ -1,6 +1,8 @@
 //! The requests that `kubeadm join` and the kubelet send until the node has its certificate, with their waiting times.
 //!
 //! Nothing is verified or written, and the start of the kubelet takes no time, so this is a little quicker than kubeadm can be.
+//! A verified server gets 30 s to respond, where kubeadm gives it 10 s: our client loses its connection at a timeout, and kubeadm's
+//! does not.
 //! Corresponds to upstream's `cmd/kubeadm/app/discovery/token`, `cmd/phases/join` and `pkg/kubelet/certificate/bootstrap`.
 
 use std::time::Duration;
@@ -11,7 +13,7 @@ use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, Connection, Deadline, ObjectPath, Poll, Trust};
 use host::Secret;
 use kubeadm::actions::certificates::signing_request::{self, SigningRequest};
-use kubeadm::actions::kubelet::tls_bootstrap::{CONNECTION, SIGNER, USAGES, identity};
+use kubeadm::actions::kubelet::tls_bootstrap::{JOIN_CONNECTION, SIGNER, USAGES, identity};
 use pki::{CertificateRequest, KeyAlgorithm, PrivateKey};
 
 use super::SimulationError;
@@ -35,7 +37,7 @@ pub(super) async fn run(invitation: &Invitation, name: &str) -> Result<Secret<St
     // The API server closes an HTTP/2 connection after each anonymous request, so kubeadm cannot go on using these.
     let anonymous = [
         connect(&unverified, Connection { trust: Trust::Unverified, ..Connection::default() }).await?,
-        connect(invitation.kubeconfig(&Credentials::None).expose(), CONNECTION).await?,
+        connect(invitation.kubeconfig(&Credentials::None).expose(), JOIN_CONNECTION).await?,
     ];
     for client in anonymous {
         get(&client, &cluster_info()?, DISCOVERY_RETRY_INTERVAL, timeouts.discovery).await?;
@@ -43,13 +45,13 @@ pub(super) async fn run(invitation: &Invitation, name: &str) -> Result<Secret<St
 
     let bootstrap =
         invitation.kubeconfig(&Credentials::Token(Secret::new(invitation.token.expose().to_string())));
-    let kubeadm = connect(bootstrap.expose(), CONNECTION).await?;
+    let kubeadm = connect(bootstrap.expose(), JOIN_CONNECTION).await?;
     for path in read_by_kubeadm(name)? {
         get(&kubeadm, &path, API_RETRY_INTERVAL, timeouts.kubernetes_api_call).await?;
     }
     drop(kubeadm);
 
-    let kubelet = connect(bootstrap.expose(), CONNECTION).await?;
+    let kubelet = connect(bootstrap.expose(), JOIN_CONNECTION).await?;
     let deadline = Deadline::after(timeouts.tls_bootstrap);
     let is_up = async |client: &Client| client.health("/healthz").await;
     kubelet.persist(deadline, Poll::every(SERVER_RETRY_INTERVAL), |_| false, is_up).await?;

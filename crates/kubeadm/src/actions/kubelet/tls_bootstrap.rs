@@ -31,7 +31,7 @@ pub const SIGNER: &str = "kubernetes.io/kube-apiserver-client-kubelet";
 pub const USAGES: [&str; 2] = ["digital signature", "client auth"];
 /// The connection of a joining node. When a thousand nodes join at once, the API server queues a request for up to 15 s, and a
 /// CSR waits for minutes. With a short timeout, each node would connect again and again.
-pub const CONNECTION: Connection<'static> =
+pub const JOIN_CONNECTION: Connection<'static> =
     Connection { server: None, trust: Trust::Verified, request_timeout: Duration::from_secs(30) };
 /// Where the kubelet keeps a key whose certificate it is still waiting for.
 const PENDING_KEY: &str = "kubelet-client.key.tmp";
@@ -233,7 +233,7 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         TlsBootstrap {
             node: "a".into(),
-            client: runtime.block_on(Client::from_kubeconfig(&bootstrap.render(), &CONNECTION)).unwrap(),
+            client: runtime.block_on(Client::from_kubeconfig(&bootstrap.render(), &JOIN_CONNECTION)).unwrap(),
             bootstrap,
             directory: "/p".into(),
             server: None,
