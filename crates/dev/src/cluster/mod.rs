@@ -13,6 +13,7 @@ mod error;
 mod etcd;
 mod external_etcd;
 mod images;
+mod kernel_config;
 pub mod kubeadm_config;
 mod kubectl;
 mod node_files;

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use super::kernel_config::kernel_config;
 use super::pod_network::{CONFLIST, render_conflist};
 use super::spec::IpFamilies;
 use crate::components::{CgroupDriver, ComponentSet, ComponentsError, ContainerdSettings, OomScores};
@@ -45,6 +46,7 @@ pub fn node_files(
             content: Content::LinkTo(KUBELET_ENABLED.1.into()),
         },
     ]);
+    files.extend(kernel_config());
     if oddities.no_sys_resource.is_odd() {
         let settings = ContainerdSettings {
             sandbox_image: sandbox_image(set),
