@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use dev::cluster::{Cluster, ClusterError, ClusterSpec, Kubeadm, boot_virtual, ensure_saved};
 use dev::components::{Debian, VIRTUAL as DISTRIBUTIONS};
 use dev::machine::promises::check;
+use dev::machine::vm::Pace;
 
 use super::{DEFAULT_VERSION, VERSION, open_lab};
 use crate::arguments::{Arguments, Flag};
@@ -24,7 +25,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let lab = open_lab()?;
     let name = "check".parse()?;
     if let Some(suite) = arguments.text(VIRTUAL.name) {
-        let hardware = ensure_saved(&lab, debian(suite)?, &[], &mut &progress).map_err(ClusterError::from)?;
+        let hardware = ensure_saved(&lab, debian(suite)?, &[], Pace::Host, &mut &progress)
+            .map_err(ClusterError::from)?;
         let (claim, machines) = boot_virtual(&lab, &hardware, &name, &["one", "other"])?;
         if let [machine, other] = &machines[..] {
             check(&claim, machine, other, &mut tell)?;

@@ -10,7 +10,7 @@ use super::node_files::{render_hosts, render_resolv_conf};
 use super::template::{TemplateError, lock};
 use super::{ClusterError, IpFamilies};
 use crate::components::{self, Debian, DiskImage};
-use crate::machine::vm::{Hardware, Kernel, SavedMachine};
+use crate::machine::vm::{Hardware, Kernel, Pace, SavedMachine};
 use crate::machine::{Claim, ClusterName, Lab, Machine};
 use crate::progress::Progress;
 
@@ -26,11 +26,12 @@ pub fn ensure_saved(
     lab: &Lab,
     debian: Debian,
     over: &[(&str, PathBuf)],
+    pace: Pace,
     progress: &mut dyn Progress,
 ) -> Result<Hardware, TemplateError> {
     let image = components::ensure_disk(&lab.dirs().cache, debian, over, progress)?;
     let kept = lab.dirs().cache.join("virtual-machines");
-    let directory = kept.join(key(&image));
+    let directory = kept.join(key(&image, pace));
     let cluster: ClusterName = "disks".parse()?;
     if !directory.exists() {
         let failed = |source| TemplateError::Io { path: kept.clone(), source };
@@ -43,7 +44,7 @@ pub fn ensure_saved(
                 std::fs::remove_dir_all(&partial).map_err(failed)?;
             }
             std::fs::create_dir_all(&partial).map_err(failed)?;
-            make(&lab.claim(&cluster)?, &image, &partial)?;
+            make(&lab.claim(&cluster)?, &image, pace, &partial)?;
             std::fs::rename(&partial, &directory).map_err(failed)?;
         }
     }
@@ -104,22 +105,25 @@ pub fn add_virtual(
 /// Increase this when the same disk should produce a different machine.
 const REVISION: u32 = 3;
 
-/// The cache key of a saved machine: its disk, and the QEMU version that saved its memory.
-fn key(image: &DiskImage) -> String {
+/// The cache key of a saved machine: its disk, the QEMU version that saved its memory, and its pace.
+fn key(image: &DiskImage, pace: Pace) -> String {
     let disk = image.disk.parent().and_then(Path::file_name).unwrap_or_default().to_string_lossy();
     let said = Command::new("qemu-img").arg("--version").output().map(|output| output.stdout);
     let said = String::from_utf8(said.unwrap_or_default()).unwrap_or_default();
     let version = said.split_ascii_whitespace().nth(2).unwrap_or("unknown").to_owned();
-    format!("{disk}-qemu-{version}-{REVISION}")
+    match pace {
+        Pace::Host => format!("{disk}-qemu-{version}-{REVISION}"),
+        Pace::Instructions => format!("{disk}-qemu-{version}-icount-{REVISION}"),
+    }
 }
 
-fn make(claim: &Claim<'_>, image: &DiskImage, target: &Path) -> Result<(), TemplateError> {
+fn make(claim: &Claim<'_>, image: &DiskImage, pace: Pace, target: &Path) -> Result<(), TemplateError> {
     let identity = claim.announce(&"disk".parse()?)?;
     let hardware = without_boot_loader(image);
     let (machine, _) = claim.create_virtual_machine(&identity, &hardware)?;
     machine.command(&["sh", "-c", FIRST_BOOT]).succeed()?;
     machine.stop()?;
-    claim.change_hardware(&machine, &Hardware { kernel: None, ..hardware })?;
+    claim.change_hardware(&machine, &Hardware { kernel: None, pace, ..hardware })?;
     claim.start(&machine)?;
     claim.save(&machine, target)?;
     Ok(())

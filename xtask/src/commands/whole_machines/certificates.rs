@@ -2,8 +2,7 @@
 
 use dev::machine::Machine;
 
-use super::frugal;
-use super::life::{self, CURRENT, works};
+use super::life::{self, CURRENT, INIT, works};
 use super::luggage::Item;
 use super::stage::Stage;
 use crate::commands::test::expect;
@@ -22,9 +21,8 @@ const FINISH: &str = "kubewright certs rotate-ca finish --yes --trial 30s --rest
 pub fn over_time(stage: &Stage<'_>) -> Result<(), Error> {
     let (_claim, machines) = stage.boot(&["cp1"], &[Item::Bundle])?;
     let [machine] = &machines[..] else { return Ok(()) };
-    frugal::configure(stage, machine, "")?;
     life::prepare(stage, machine, &life::with_pods(machine, CURRENT))?;
-    stage.step(machine, "init", frugal::INIT)?;
+    stage.step(machine, "init", INIT)?;
     works(stage, &machines)?;
     renew(stage, machine)?;
     rotate(stage, machine)?;

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use dev::machine::Machine;
+use dev::machine::vm::Pace;
 
 use super::luggage::Item;
 use super::stage::Stage;
@@ -35,7 +36,7 @@ const RESULTS: &str = "/root/results";
 const REJOIN: &str = "kubewright reset --force && /luggage/";
 
 pub fn same_as_with_kubeadm(stage: &Stage<'_>) -> Result<(), Error> {
-    let hardware = stage.hardware(&[Item::Tests, Item::Reference])?;
+    let hardware = stage.hardware(&[Item::Tests, Item::Reference], Pace::Host)?;
     let trial = worker::join(stage, stage.luggage.program.to_owned(), &hardware, Vec::new())?;
     let Some(node) = trial.machines.last() else { return Ok(()) };
     stage.unpack(node)?;

@@ -1,6 +1,8 @@
 //! A worker with a firewall, AppArmor and a swap partition joins a cluster with Flannel, and reboots with another firewall
 //! and SELinux.
 
+use dev::machine::vm::Pace;
+
 use super::firewall::{self, FIREWALLD, UFW};
 use super::life::{self, CHECK, works};
 use super::luggage::Item;
@@ -19,7 +21,7 @@ const NO_FIREWALLD: &str = "systemctl disable --quiet --now firewalld";
 const RESTARTED: &str = "until pidof coredns; do sleep 2; done";
 
 pub fn joins(stage: &Stage<'_>) -> Result<(), Error> {
-    let hardware = stage.hardware(&[Item::BundleWithNetwork])?;
+    let hardware = stage.hardware(&[Item::BundleWithNetwork], Pace::Host)?;
     let mut trial =
         worker::control_plane(stage, stage.luggage.program.to_owned(), Some("flannel"), Vec::new())?;
     worker::apply(&trial)?;

@@ -2,10 +2,9 @@
 
 use dev::machine::{Claim, Machine};
 
-use super::frugal::{INIT, UPGRADE_FLAG};
 use super::luggage::Item;
 use super::stage::Stage;
-use super::{DEFAULT_VERSION, EARLIER_VERSION, firewall, frugal, misfortunes, objections, swap};
+use super::{DEFAULT_VERSION, EARLIER_VERSION, firewall, misfortunes, objections, swap};
 use crate::commands::families::{describe, same};
 use crate::commands::installation::find_join;
 use crate::commands::test::expect;
@@ -19,9 +18,17 @@ const REPOSITORY: &str = "rm --force /etc/apt/sources.list.d/*
     echo 'deb [trusted=yes] file:/luggage/packages/distribution /' >/etc/apt/sources.list";
 const PACKAGES: &str = "--packages --repository file:///luggage/packages/kubernetes";
 pub const CHECK: &str = "/luggage/kubewright node check";
-const READY: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf
-    kubectl wait --for=condition=Ready node --all --timeout=900s &&
-    kubectl --namespace kube-system wait --for=condition=Ready pod --all --timeout=900s";
+/// Creates the cluster, with the defaults of kubeadm and of the kubelet.
+pub const INIT: &str = "kubewright init --pod-network-cidr 10.244.0.0/16";
+/// Waits until each node has reported from its current boot, and all nodes and Pods are Ready. After a reboot, the API server is
+/// away at first, and then still has the status from before.
+const READY: &str = r#"export KUBECONFIG=/etc/kubernetes/admin.conf; end=$(($(date +%s) + 1200))
+    until test "$(kubectl get nodes --output 'jsonpath={.items[*].status.nodeInfo.bootID}')" = 'BOOTS' &&
+        kubectl wait --for=condition=Ready node --all --timeout=120s &&
+        kubectl --namespace kube-system wait --for=condition=Ready pod --all --timeout=120s
+    do
+        test $(date +%s) -lt $end || exit 1; sleep 20
+    done"#;
 /// Waits until CoreDNS answers through its Service, whichever node it runs on. kube-proxy may need minutes on an emulated processor.
 const SERVICE: &str = "end=$(($(date +%s) + 900))
     until curl --silent --fail --max-time 10 http://10.96.0.10:9153/metrics | grep -q coredns_build_info; do
@@ -43,7 +50,6 @@ pub fn one_node(stage: &Stage<'_>) -> Result<(), Error> {
     let (_claim, machines) = stage.boot(&["cp1"], &[Item::Bundle])?;
     let [machine] = &machines[..] else { return Ok(()) };
     swap::add(stage, machine, swap::By::Fstab)?;
-    frugal::configure(stage, machine, "")?;
     let before = describe(machine)?;
     prepare(stage, machine, &with_pods(machine, CURRENT))?;
     swap::is_off(stage, machine)?;
@@ -59,7 +65,6 @@ pub fn from_packages(stage: &Stage<'_>) -> Result<(), Error> {
     let (_claim, machines) = stage.boot(&["cp1"], &[Item::Bundle, Item::Packages(stage.debian)])?;
     let [machine] = &machines[..] else { return Ok(()) };
     stage.step(machine, "apt reaches packages", REPOSITORY)?;
-    frugal::configure(stage, machine, "")?;
     let before = describe(machine)?;
     let pods = machine.identity().pod_ranges().v4;
     prepare(stage, machine, &format!("{PACKAGES} --pod-range {pods}"))?;
@@ -74,6 +79,7 @@ pub fn from_packages(stage: &Stage<'_>) -> Result<(), Error> {
     stage.act("what would stop containerd is refused before", || {
         objections::before_anything_stops(stage, machine)
     });
+    stage.act("a full disk is named", || misfortunes::fill_the_disk(stage, machine));
     take_back(stage, &machines, &[before])
 }
 
@@ -86,7 +92,6 @@ pub fn from_bundle(stage: &Stage<'_>) -> Result<(), Error> {
     firewall::raise(stage, first, firewall::FIREWALLD, CHECK)?;
     stage.step(first, "other nodes may reach its Pods", firewall::ROUTED_PODS)?;
     firewall::raise(stage, worker, firewall::UFW, &format!("{CHECK} --worker"))?;
-    frugal::configure(stage, first, "")?;
     let before = machines.iter().map(describe).collect::<Result<Vec<_>, _>>()?;
     Stage::on_each(&machines, |machine| {
         prepare(stage, machine, &with_pods(machine, EARLIER))?;
@@ -114,7 +119,6 @@ pub fn from_bundle(stage: &Stage<'_>) -> Result<(), Error> {
     }
     upgrade(stage, &claim, &machines)?;
     works(stage, &machines)?;
-    stage.act("a full disk is named", || misfortunes::fill_the_disk(stage, first));
     take_back(stage, &machines, &before)?;
     swap::is_on(stage, first)
 }
@@ -130,10 +134,16 @@ pub fn with_pods(machine: &Machine, bundle: &str) -> String {
     format!("--bundle {bundle} --pod-range {}", machine.identity().pod_ranges().v4)
 }
 
-/// Checks that all nodes and Pods are Ready, and that each node reaches a Service.
+/// Checks that all nodes and Pods are Ready, and that each node reaches a Service. The machines are in the order of their names.
 pub fn works(stage: &Stage<'_>, machines: &[Machine]) -> Result<(), Error> {
+    let mut boots = Vec::new();
+    for machine in machines {
+        boots.push(
+            machine.command(&["cat", "/proc/sys/kernel/random/boot_id"]).succeed()?.text().trim().to_owned(),
+        );
+    }
     if let Some(first) = machines.first() {
-        stage.step(first, "nodes and Pods are ready", READY)?;
+        stage.step(first, "nodes and Pods are ready", &READY.replace("BOOTS", &boots.join(" ")))?;
     }
     for machine in machines {
         stage.step(machine, "a Service answers", SERVICE)?;
@@ -147,16 +157,12 @@ fn upgrade(stage: &Stage<'_>, claim: &Claim<'_>, machines: &[Machine]) -> Result
     stage.act("a kernel panics in the middle of an upgrade", || {
         misfortunes::panic_in_upgrade(stage, claim, first)
     });
-    stage.step(
-        first,
-        "upgrade apply",
-        &format!("kubewright upgrade apply --yes {DEFAULT_VERSION} {UPGRADE_FLAG}"),
-    )?;
+    stage.step(first, "upgrade apply", &format!("kubewright upgrade apply --yes {DEFAULT_VERSION}"))?;
     // Draining a worker from the worker itself needs the administrator's credentials.
     let admin = first.read_file("/etc/kubernetes/admin.conf")?;
     worker.write_file("/root/.kube/config", &admin, 0o600)?;
     let upgrade_node = format!("kubewright upgrade node --bundle {CURRENT}");
-    stage.step(first, "upgrade node", &format!("{upgrade_node} {UPGRADE_FLAG}"))?;
+    stage.step(first, "upgrade node", &upgrade_node)?;
     stage.step(worker, "upgrade node", &format!("{upgrade_node} --drain"))?;
     worker.exec(&["rm", "-r", "/root/.kube"])?;
     let versions = stage.step(first, "versions", VERSIONS)?;
@@ -165,7 +171,7 @@ fn upgrade(stage: &Stage<'_>, claim: &Claim<'_>, machines: &[Machine]) -> Result
 
 pub fn take_back(stage: &Stage<'_>, machines: &[Machine], before: &[Vec<String>]) -> Result<(), Error> {
     for (machine, before) in machines.iter().zip(before).rev() {
-        stage.step(machine, "reset", "kubewright reset --force")?;
+        stage.step(machine, "reset", "kubewright reset --force --cleanup-tmp-dir")?;
         stage.step(machine, "node unprepare", "kubewright node unprepare")?;
         same(before, &describe(machine)?, "the machine is what it was")?;
     }

@@ -1,13 +1,12 @@
 //! Failures of real machines: a clock without a battery, a full disk, a kernel panic in the middle of an upgrade.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use dev::cluster::ClusterError;
 use dev::machine::vm::Hardware;
 use dev::machine::{Claim, Machine};
 
 use super::DEFAULT_VERSION;
-use super::frugal::UPGRADE_FLAG;
 use super::stage::Stage;
 use crate::commands::test::expect;
 use crate::error::Error;
@@ -16,7 +15,7 @@ use crate::error::Error;
 const LONG_AGO: &str = "2024-02-29T12:00:00";
 
 /// Allocates every free block, including those reserved for root, without writing to them.
-const FILL: &str = "size=$(stat --file-system --format '%f*%S' /); size=$((size)); number=0
+const FILL: &str = "size=$(($(stat --file-system --format '%f*%S' /))); number=0
     while [ $size -ge 4096 ]; do
         fallocate --length $size /var/fill.$number 2>/dev/null && number=$((number + 1)) || size=$((size / 2))
     done; df --output=avail /";
@@ -30,6 +29,9 @@ const BEGUN: &str = "until grep --quiet VERSION /etc/kubernetes/manifests/*.yaml
     done";
 /// Triggers the panic in the background, because otherwise the command would never return.
 const PANIC: &str = "(sleep 1; echo c >/proc/sysrq-trigger) >/dev/null 2>&1 &";
+/// What the kernel then writes to its console.
+const CRASH: &str = "sysrq triggered crash";
+const PANIC_TIMEOUT: Duration = Duration::from_secs(120);
 /// Waits until the upgrade's service is gone, which means that the upgrade was rolled back or finished.
 const SETTLED: &str = "while systemctl cat kubewright-upgrade >/dev/null 2>&1; do sleep 2; done";
 
@@ -56,12 +58,15 @@ pub fn fill_the_disk(stage: &Stage<'_>, machine: &Machine) -> Result<(), Error> 
 
 /// Causes a kernel panic once the first component has been replaced, and boots the machine again.
 pub fn panic_in_upgrade(stage: &Stage<'_>, claim: &Claim<'_>, machine: &Machine) -> Result<(), Error> {
-    stage.step(machine, "upgrade apply begins", &format!("{UPGRADE} {DEFAULT_VERSION} {UPGRADE_FLAG}"))?;
+    stage.step(machine, "upgrade apply begins", &format!("{UPGRADE} {DEFAULT_VERSION}"))?;
     stage.step(machine, "the first component is replaced", &BEGUN.replace("VERSION", DEFAULT_VERSION))?;
     machine.command(&["sh", "-c", PANIC]).succeed()?;
-    std::thread::sleep(Duration::from_secs(10));
+    let deadline = Instant::now() + PANIC_TIMEOUT;
+    while !machine.console().contains(CRASH) && Instant::now() < deadline {
+        std::thread::sleep(Duration::from_secs(1));
+    }
     let console = machine.console();
-    expect("the kernel panics", console.contains("sysrq triggered crash"), &console)?;
+    expect("the kernel panics", console.contains(CRASH), &console)?;
 
     stage.switch_on(claim, machine)?;
     stage.step(machine, "the upgrade is taken back or finished", SETTLED).map(drop)

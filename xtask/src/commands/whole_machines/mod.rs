@@ -8,7 +8,6 @@ mod certificates;
 mod conformance;
 mod dev_up;
 mod firewall;
-mod frugal;
 mod guarded;
 mod life;
 mod luggage;
@@ -80,7 +79,8 @@ const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "packages",
-        shows: "a machine becomes a node by packages, with the distribution's own container runtime, and is what it was",
+        shows: "a machine becomes a node by packages, with the distribution's own container runtime, has a full disk, and is what it \
+                was",
         suites: Suites::All,
         run: life::from_packages,
     },

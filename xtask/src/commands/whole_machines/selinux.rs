@@ -1,9 +1,9 @@
 //! A machine on which SELinux enforces the distribution's policy becomes a node, and runs the proxy of a control-plane endpoint.
 
-use super::life::{self, CURRENT, take_back, works};
+use super::life::{self, CURRENT, INIT, take_back, works};
 use super::luggage::Item;
 use super::stage::Stage;
-use super::{certificates, frugal, objections};
+use super::{certificates, objections};
 use crate::commands::families::describe;
 use crate::error::Error;
 
@@ -27,11 +27,10 @@ pub fn enforced(stage: &Stage<'_>) -> Result<(), Error> {
     stage.step(machine, "SELinux is switched on", ENFORCE)?;
     stage.reboot(&claim, machine)?;
     stage.step(machine, "SELinux enforces its policy", IS_ENFORCING)?;
-    frugal::configure(stage, machine, "controlPlaneEndpoint: 127.0.0.1:7443")?;
     let before = describe(machine)?;
     life::prepare(stage, machine, &life::with_pods(machine, CURRENT))?;
     stage.step(machine, "endpoint proxy start", START)?;
-    stage.step(machine, "init", frugal::INIT)?;
+    stage.step(machine, "init", &format!("{INIT} --control-plane-endpoint 127.0.0.1:7443"))?;
     works(stage, &machines)?;
     stage.step(machine, "the API server answers through the proxy", ANSWERS)?;
     stage.act("what would stop containerd is refused before", || {

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use dev::causes::in_a_line;
 use dev::cluster::{ClusterError, boot_virtual, ensure_saved};
 use dev::components::Debian;
-use dev::machine::vm::Hardware;
+use dev::machine::vm::{Hardware, Pace};
 use dev::machine::{Claim, ClusterName, Lab, Machine};
 
 use super::luggage::{Item, Luggage};
@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::progress::Progress;
 
 /// How long a step may take on an emulated processor.
-const STEP_TIMEOUT: Duration = Duration::from_secs(1800);
+const STEP_TIMEOUT: Duration = Duration::from_secs(3600);
 
 const UNPACK: &str =
     "mkdir -p /luggage && mount -o ro LABEL=luggage /luggage && cp /luggage/kubewright /usr/local/bin/";
@@ -39,9 +39,10 @@ impl<'a> Stage<'a> {
         Ok(format!("whole-{}", self.name).parse()?)
     }
 
-    /// Boots machines with these names, each with the luggage disk mounted and the program installed.
+    /// Boots machines with these names, each with the luggage disk mounted and the program installed. They can carry a control
+    /// plane, because their time advances with their work.
     pub fn boot(&self, names: &[&str], luggage: &[Item]) -> Result<(Claim<'a>, Vec<Machine>), Error> {
-        let hardware = self.hardware(luggage)?;
+        let hardware = self.hardware(luggage, Pace::Instructions)?;
         let begin = Instant::now();
         let (claim, machines) = boot_virtual(self.lab, &hardware, &self.cluster()?, names)?;
         self.progress.tell(&format!(
@@ -54,10 +55,11 @@ impl<'a> Stage<'a> {
     }
 
     /// A machine that resumes from the saved state of the distribution, with a luggage disk.
-    pub fn hardware(&self, luggage: &[Item]) -> Result<Hardware, Error> {
+    pub fn hardware(&self, luggage: &[Item], pace: Pace) -> Result<Hardware, Error> {
         let mut progress = self.progress;
         let luggage = self.luggage.pack(luggage, self.name)?;
-        let saved = ensure_saved(self.lab, self.debian, &[], &mut progress).map_err(ClusterError::from)?;
+        let saved =
+            ensure_saved(self.lab, self.debian, &[], pace, &mut progress).map_err(ClusterError::from)?;
         Ok(Hardware { further_disks: vec![luggage], ..saved })
     }
 

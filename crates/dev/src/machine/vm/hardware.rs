@@ -28,6 +28,28 @@ pub struct Hardware {
     /// The hardware clock at power-on, such as `2024-02-29T12:00:00`. `None` means the real time.
     #[serde(default)]
     pub clock: Option<String>,
+    #[serde(default)]
+    pub pace: Pace,
+}
+
+/// What advances the time of a virtual machine while it works. Its idle time passes as on the host.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Pace {
+    /// The host's clock. Programs find a very slow processor, and may run into their timeouts.
+    #[default]
+    Host,
+    /// Its own instructions, a nanosecond each. Programs find a processor of almost normal speed, however busy the host is, and the
+    /// machine's clock falls behind. Such a machine uses only one processor of the host.
+    Instructions,
+}
+
+impl Pace {
+    fn options(self) -> &'static [&'static str] {
+        match self {
+            Self::Host => &["-accel", "tcg,thread=multi"],
+            Self::Instructions => &["-accel", "tcg,thread=single", "-icount", "shift=0"],
+        }
+    }
 }
 
 /// A kernel that QEMU starts itself.
@@ -65,6 +87,7 @@ impl Hardware {
             resumes: None,
             kernel: None,
             clock: None,
+            pace: Pace::Host,
         }
     }
 
@@ -94,7 +117,7 @@ impl Hardware {
         let mut words = vec![self.processor.emulator().to_owned()];
         let mut add = |more: &[&str]| words.extend(more.iter().map(|word| (*word).to_owned()));
         add(&["-name", &identity.group(), "-nodefaults", "-no-user-config", "-display", "none"]);
-        add(&["-accel", "tcg,thread=multi"]);
+        add(self.pace.options());
         add(&self.processor.model());
         add(&["-smp", &self.processors.to_string(), "-m", &format!("{}M", self.memory)]);
         let console = format!("file,id=console,append=on,path={}", option(&machine.join("console.log")));
@@ -162,11 +185,19 @@ mod tests {
             "ifname=m2,",
             "mac=52:54:00:d5:03:02",
             "unix:/run/kw3m2/monitor,",
+            "-accel tcg,thread=multi",
             "-smp 2 -m 4096M",
         ] {
             assert!(command.contains(part), "{part}: {command}");
         }
         assert!(!command.contains("-kernel") && !command.contains("-incoming"), "{command}");
+    }
+
+    #[test]
+    fn counting_instructions_needs_a_single_thread() {
+        let command =
+            command(&Hardware { pace: Pace::Instructions, ..Hardware::for_a_node("/cache/disk".into()) });
+        assert!(command.contains("-accel tcg,thread=single -icount shift=0"), "{command}");
     }
 
     #[test]

@@ -21,7 +21,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-pub use hardware::{Hardware, Kernel};
+pub use hardware::{Hardware, Kernel, Pace};
 pub use port::PortError;
 pub use saved::{SaveError, SavedMachine};
 
