@@ -45,11 +45,9 @@ pub fn ensure_saved(
             }
             std::fs::create_dir_all(&partial).map_err(failed)?;
             make(&lab.claim(&cluster)?, &image, pace, &partial)?;
+            lab.down(&cluster)?;
             std::fs::rename(&partial, &directory).map_err(failed)?;
         }
-    }
-    if lab.cluster_directory(&cluster).exists() {
-        lab.down(&cluster)?;
     }
     let read = |source| TemplateError::Io { path: directory.clone(), source };
     SavedMachine(directory.clone()).hardware().map_err(read)
