@@ -200,7 +200,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .example("--cuts 10"),
     Command::campaign("whole-machines", whole_machines::FLAGS, whole_machines::run)
         .about("virtual machines with their own kernel and cgroup v2 become clusters")
-        .time("30 min for `node`")
+        .time("15 min for `node`")
         .results("Whole machines")
         .takes("[node | life | packages | certificates | selinux | guarded | conformance | arm64 | dev-up]...")
         .example("node --suite trixie"),

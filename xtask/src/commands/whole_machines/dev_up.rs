@@ -22,8 +22,7 @@ const SERVE: &str = "set -e
     cat /root/sites/url";
 const KUBECTL: &str = "kubewright dev exec cp1 -- kubectl";
 /// Lists what `dev up` may create on its host.
-const TRACES: &str =
-    "ip netns; ip --brief link | cut --delimiter ' ' --fields 1; ls /sys/fs/cgroup | grep -v '[.]'";
+const TRACES: &str = "ip netns; ip --brief link | cut --delimiter ' ' --fields 1; ls /sys/fs/cgroup";
 
 pub fn on_another_distribution(stage: &Stage<'_>) -> Result<(), Error> {
     let (_claim, machines) = stage.boot(&["laptop"], &[Item::Sites])?;
