@@ -242,11 +242,13 @@ impl Trial<'_> {
     }
 }
 
-/// Describes a machine's state, without the paths in `BOOKS` and systemd's private directories of running services.
+/// Describes a machine's state, without the paths in `BOOKS`, systemd's private directories of running services, and Debian's daily
+/// backups.
 pub fn describe(machine: &Machine) -> Result<Vec<String>, Error> {
     let is_book = |line: &String| {
         let is_of = |book| line.starts_with(&format!("file ./var/lib/{book}"));
-        BOOKS.into_iter().any(is_of) || line.starts_with("file ./var/tmp/systemd-private-")
+        let passing = ["file ./var/tmp/systemd-private-", "file ./var/backups/"];
+        BOOKS.into_iter().any(is_of) || passing.iter().any(|start| line.starts_with(start))
     };
     Ok(host::describe(machine)?.into_iter().filter(|line| !is_book(line)).collect())
 }
