@@ -1,6 +1,7 @@
 //! Tracks the packages that `node prepare` installed, so that `node unprepare` can remove them.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use host::action::Action;
 use host::packages::{PackageAction, PackageManager};
@@ -10,6 +11,9 @@ use serde::{Deserialize, Serialize};
 use super::from_packages::{is_asked_for, unpinned};
 use super::needed_packages;
 use crate::node::packages;
+
+/// No package of Debian owns this directory, so dpkg removes it with the CNI plugins if nothing else is in it.
+const OPT: &str = "/opt";
 
 /// The installed packages and their package manager.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,7 +70,8 @@ impl Brought {
     pub fn take_away(&self, host: &dyn Host) -> Result<(), HostError> {
         let names = Vec::from_iter(self.removable(host)?);
         if !names.is_empty() {
-            host.act(Action::Packages(self.manager, PackageAction::Remove(&names)))?;
+            let remove = Action::Packages(self.manager, PackageAction::Remove(&names));
+            keeping(host, Path::new(OPT), || host.act(remove))?;
         }
         if self.held.is_empty() {
             return Ok(());
@@ -94,8 +99,24 @@ impl Brought {
     }
 }
 
+/// Does `work`, and makes a directory again if `work` has removed it.
+fn keeping(
+    host: &dyn Host,
+    directory: &Path,
+    work: impl FnOnce() -> Result<(), HostError>,
+) -> Result<(), HostError> {
+    let before = host.info(directory)?;
+    work()?;
+    match before {
+        Some(before) if host.info(directory)?.is_none() => host.create_directories(directory, before.mode),
+        _ => Ok(()),
+    }
+}
+
 #[cfg(test)]
 mod tests {
+    use host::KeepTop;
+    use host::local::LocalHost;
     use kubeadm::testbed::fake_host::FakeHost;
 
     use super::*;
@@ -129,6 +150,17 @@ mod tests {
         // The administrator has since installed iptables explicitly.
         check(&brought, &["iptables", "kubelet", "socat"], &["kubelet", "socat"]);
         check(&brought, &["bash", "containerd", "kubelet", "nginx", "socat"], &["kubelet", "socat"]);
+    }
+
+    #[test]
+    fn a_directory_that_goes_with_the_packages_comes_back() {
+        let (host, root) = (LocalHost::new(None), tempfile::tempdir().unwrap());
+        let (opt, absent) = (root.path().join("opt"), root.path().join("absent"));
+        host.create_directories(&opt, 0o750).unwrap();
+        keeping(&host, &opt, || host.remove_tree(&opt, KeepTop::Remove)).unwrap();
+        assert_eq!(host.info(&opt).unwrap().map(|info| info.mode), Some(0o750));
+        keeping(&host, &absent, || Ok(())).unwrap();
+        assert!(!absent.exists());
     }
 
     #[test]
