@@ -17,12 +17,7 @@ pub(crate) fn make(host: &dyn Host, results: &Path) -> Result<PathBuf, HostError
 
 /// Removes the directories that were created only as mount points, unless they have content by now.
 pub(crate) fn remove_unused(host: &dyn Host, places: &[&Path]) -> Result<(), HostError> {
-    for place in places {
-        if host.list(place)?.is_some_and(|names| names.is_empty()) {
-            host.remove_tree(place, KeepTop::Remove)?;
-        }
-    }
-    Ok(())
+    places.iter().try_for_each(|place| host.remove_if_empty(place))
 }
 
 #[cfg(test)]

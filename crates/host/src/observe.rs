@@ -196,6 +196,14 @@ pub trait Host: Observe {
     /// directory itself is a mount point, it is emptied only with [`KeepTop::Keep`].
     fn remove_tree(&self, path: &Path, keep: KeepTop) -> Result<(), HostError>;
 
+    /// Removes a directory if it is empty. A link or a mount point stays, because somebody else has put it there.
+    fn remove_if_empty(&self, path: &Path) -> Result<(), HostError> {
+        let is_unused = self.info(path)?.is_some_and(|info| info.kind == FileKind::Directory)
+            && self.list(path)?.is_some_and(|names| names.is_empty())
+            && self.mounts()?.iter().all(|mount| mount.target != path);
+        if is_unused { self.remove_tree(path, KeepTop::Remove) } else { Ok(()) }
+    }
+
     /// Unmounts one mount point.
     fn unmount(&self, path: &Path, flags: UnmountFlags) -> Result<(), HostError>;
 

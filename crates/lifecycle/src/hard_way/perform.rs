@@ -73,10 +73,7 @@ impl Action {
             }
             Self::Forget { directory } => {
                 host.remove_file(Path::new(NOTE))?;
-                let directory = Path::new(directory);
-                if host.list(directory)?.is_some_and(|names| names.is_empty()) {
-                    host.remove_tree(directory, KeepTop::Remove)?;
-                }
+                host.remove_if_empty(Path::new(directory))?;
             }
             Self::Check(check) => return check.run(context).await.map(Some),
         }

@@ -223,6 +223,26 @@ mod tests {
     }
 
     #[test]
+    fn its_directory_goes_with_the_proxy_unless_somebody_else_uses_it() {
+        let check = |machine: FakeHost, stays: bool| {
+            let request = ProxyRequest { servers: vec!["10.0.0.11".into()], ..ProxyRequest::default() };
+            let testbed = Testbed::new(machine);
+            let (_, host) = testbed.run(async |context| {
+                start(context, &request).await.unwrap();
+                assert!(stop(context).await.unwrap());
+            });
+            assert_eq!(host.info(settings::DIRECTORY.as_ref()).unwrap().is_some(), stays);
+        };
+        check(machine(), false);
+        let mut pinned = machine();
+        pinned.file("/etc/kubewright/kubeadm-version", "1.36\n");
+        check(pinned, true);
+        let mut mounted = machine();
+        mounted.directory(settings::DIRECTORY).mounts.push((settings::DIRECTORY, "tmpfs"));
+        check(mounted, true);
+    }
+
+    #[test]
     fn a_chosen_interval_stays_until_zero_is_chosen() {
         let testbed = Testbed::new(machine());
         let (found, host) = testbed.run(async |context| {

@@ -51,6 +51,7 @@ pub(super) fn install(host: &dyn Host, settings: &Settings) -> Result<(), HostEr
     let started = host.service(ServiceAction::Start, SERVICE);
     if started.is_err() && listened.is_none() {
         remove_own(host)?;
+        host.remove_if_empty(Path::new(DIRECTORY))?;
     }
     started?;
     // Remove the proxy of an earlier release only now. It has accepted connections until this point.
@@ -112,6 +113,7 @@ fn service(program: &Path) -> Unit {
 pub(super) fn remove(host: &dyn Host) -> Result<bool, HostError> {
     let is_there = remove_own(host)? | former::remove(host)?;
     end_timer(host, REFRESH)?;
+    host.remove_if_empty(Path::new(DIRECTORY))?;
     Ok(is_there)
 }
 

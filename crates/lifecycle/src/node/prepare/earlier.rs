@@ -294,10 +294,11 @@ impl Earlier {
         let is_mounted = !failures.is_empty();
         for directory in self.directories.iter().rev().filter(|it| !is_mounted || !it.starts_with(kubelet)) {
             let is_data = DATA.iter().any(|data| directory.starts_with(data));
-            let removed = host.list(directory).and_then(|names| {
-                let is_empty = names.is_some_and(|names| names.is_empty());
-                if is_data || is_empty { host.remove_tree(directory, KeepTop::Remove) } else { Ok(()) }
-            });
+            let removed = if is_data {
+                host.remove_tree(directory, KeepTop::Remove)
+            } else {
+                host.remove_if_empty(directory)
+            };
             failures.extend(removed.err());
         }
         failures

@@ -69,9 +69,7 @@ pub(super) fn forget(host: &dyn Host) -> Result<(), HostError> {
             host.remove_file(&answers.join(name))?;
         }
     }
-    if host.list(answers)?.is_some_and(|names| names.is_empty()) {
-        host.remove_tree(answers, KeepTop::Remove)?;
-    }
+    host.remove_if_empty(answers)?;
     match host.info(Path::new(ADDRESSES))? {
         Some(_) => host.remove_tree(Path::new(ADDRESSES), KeepTop::Remove),
         None => Ok(()),
