@@ -95,7 +95,13 @@ impl<'a> Rotation<'a> {
     /// Returns the output of `certs rotate-ca status` as JSON.
     pub fn status_document(&self) -> Result<Value, FleetError> {
         let printed = self.leader.ask(&[&COMMAND[..], &["status", "--output=json"]].concat(), &[])?;
-        Ok(serde_json::from_str(&printed).unwrap_or_default())
+        serde_json::from_str(&printed).map_err(|e| {
+            FleetError::unfit(
+                &self.leader.name,
+                &format!("the status of the rotation is not JSON: {e}"),
+                None,
+            )
+        })
     }
 
     /// Runs commands until the order is carried out. `on_event` gets their events, by host.

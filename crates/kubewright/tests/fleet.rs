@@ -166,6 +166,18 @@ fn a_host_under_a_wrong_address_is_left_alone() {
 }
 
 #[test]
+fn what_a_login_prints_is_no_answer() {
+    let stage = Stage::new();
+    stage.host("cp1", &[("banner", "Authorized use only\n")]);
+    stage.describe("- {name: cp1, role: control-plane, patches: patches}\n");
+    fs::create_dir(stage.path("a/patches")).unwrap();
+    fs::write(stage.path("a/patches/etcd+merge.yaml"), "metadata: {labels: {a: b}}").unwrap();
+    stage.succeeds("a", "cluster apply --yes c.yaml");
+    let configuration = stage.file("hosts/cp1/configuration");
+    assert!(configuration.contains(r#""patches":{"directory":"/patches"}"#), "{configuration}");
+}
+
+#[test]
 fn a_file_is_of_one_cluster() {
     let stage = Stage::new();
     stage.host("cp1", &[]);

@@ -22,6 +22,8 @@ pub(crate) const COMMAND_SILENCE_TIMEOUT: Duration = Duration::from_secs(3600);
 const MIN_UPLOAD_RATE: u64 = 16 << 10;
 /// The size limit for the output of a command.
 const MAX_OUTPUT_BYTES: usize = 64 << 20;
+/// The line that separates the output of a command from what the user's login scripts print before it.
+const END_OF_BANNER: &str = "end-of-banner";
 
 /// What a command reads from its standard input.
 #[derive(Clone, Copy)]
@@ -135,15 +137,13 @@ impl Connection {
                 COMMAND_SILENCE_TIMEOUT + Duration::from_secs(upload.length / MIN_UPLOAD_RATE)
             }
         };
-        match self.attend(
-            what,
-            self.start(line, input)?,
-            LIVENESS_CHECK_INTERVAL,
-            silence_timeout,
-            on_line,
-        )? {
+        let child = self.start(&format!("echo {END_OF_BANNER}; {line}"), input)?;
+        if let Some(said) = self.attend(what, child, LIVENESS_CHECK_INTERVAL, silence_timeout, on_line)? {
+            return Err(self.failed(what, &said));
+        }
+        match output.split_once(&format!("{END_OF_BANNER}\n")) {
+            Some((_, own)) => Ok(own.to_owned()),
             None => Ok(output),
-            Some(said) => Err(self.failed(what, &said)),
         }
     }
 

@@ -2,8 +2,8 @@
 # Answers as `ssh` to hosts that are directories beside it, each with files that say what the host is: `node` is the name of its node, `ca` the digest
 # of its CA, `id` its machine id. Commands on a host with `delays` take so long that the host named there loses its cluster to another run. The API server
 # of a host with `mute` does not respond. The first login at a host with `crowded` is refused, as by a server with too many of them. `machine` is what `uname -m`
-# says there, `kubelet` and `api-server` are their versions, and `lacks` is how the host differs from a bundle.
-# Everything that hosts are told is in `log`, and how each starts its agent in its `greeting`.
+# says there, `kubelet` and `api-server` are their versions, and `lacks` is how the host differs from a bundle. Each login prints `banner` first.
+# Everything that hosts are told is in `log`, and how each starts its agent in its `greeting`, and what `init` got in its `configuration`.
 here=${0%/*} last= name= socket=
 for word; do
     [ "$last" != -- ] || name=$word
@@ -61,6 +61,8 @@ mark() {
 named() {
     sed -n 's/"kubeletExtraArgs":\[[^]]*\]//; s/.*"nodeRegistration":{[^}]*"name":"\([^"]*\)".*/\1/p' "$host/input" | tr -d '\n'
 }
+has banner
+case $last in 'echo '*) eval "${last%%;*}" ;; esac
 case $last in
 *'cluster agent'*) printf %s "$last" >"$host/greeting" ;;
 *)
@@ -71,6 +73,7 @@ case $last in
     [ ! -e "$host/delays" ] || : >"$here/hosts/$(has delays)/lost"
     case $command in
     *' init --config'*)
+        cp "$host/input" "$host/configuration"
         named >"$host/node"
         : >"$host/control-plane"
         printf 'sha256:%064d' "$(cat "$here"/hosts/*/ca 2>/dev/null | wc -w)" >"$host/ca"
@@ -80,6 +83,7 @@ case $last in
         named >"$host/node"
         ! grep -q '"controlPlane"' "$host/input" || : >"$host/control-plane"
         ;;
+    *' cluster patches') echo /patches; exit ;;
     *' endpoint proxy start '*) printf 127.0.0.1:7443 >"$host/proxy" ;;
     *' endpoint set '*) printf %s "${command##* }" >"$host/reaches" ;;
     *' reset '*) rm -f "$host/node" "$host/ca" "$host/control-plane" ;;
