@@ -146,7 +146,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
                 lab: &lab,
                 debian,
                 luggage: &luggage,
-                name: scenario.name,
+                name: &format!("{}-{}", scenario.name, debian.suite),
                 progress: &progress,
                 failed: Mutex::default(),
             };
@@ -163,7 +163,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             failed += u32::from(!has_passed);
             if has_passed || !arguments.has(KEEP.name) {
                 lab.down(&stage.cluster()?)?;
-                luggage.unpack(scenario.name)?;
+                luggage.unpack(stage.name)?;
             }
         }
     }

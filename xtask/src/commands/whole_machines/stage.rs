@@ -26,7 +26,7 @@ pub struct Stage<'a> {
     pub lab: &'a Lab,
     pub debian: Debian,
     pub luggage: &'a Luggage<'a>,
-    /// The name of the scenario.
+    /// The name of the scenario and of the suite, so that runs with different suites share nothing.
     pub name: &'a str,
     pub progress: &'a Progress,
     /// The checks that failed without ending the scenario.
