@@ -130,7 +130,7 @@ fn entry(config_map: &Value, key: &str) -> Option<String> {
 }
 
 /// Reads the first ConfigMap. A starting API server forbids every request, including `/readyz`, until it has loaded the
-/// RBAC roles, so "forbidden" is final only once the server is ready.
+/// RBAC roles and the Pods of nodes, so "forbidden" is final only if the server was ready before it was asked.
 async fn first_config_map(
     client: &Client,
     name: &'static str,
@@ -139,8 +139,10 @@ async fn first_config_map(
     let mut poll = Poll::shared();
     loop {
         match config_map(client, name, deadline).await {
-            Err(StoredError::Api { source, .. })
-                if source.is_forbidden() && !is_ready(client).await && poll.pause(deadline).await => {}
+            Err(StoredError::Api { source, .. }) if source.is_forbidden() && is_ready(client).await => {
+                return config_map(client, name, deadline).await;
+            }
+            Err(StoredError::Api { source, .. }) if source.is_forbidden() && poll.pause(deadline).await => {}
             settled => return settled,
         }
     }
@@ -161,4 +163,36 @@ async fn config_map(
     let settles = |e: &ApiError| e.is_not_found() || e.is_forbidden();
     let get = async |client: &Client| client.get(&path).await;
     client.persist(deadline, Poll::shared(), settles, get).await.map_err(failed)
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster::kube::Connection;
+    use serde_json::json;
+
+    use super::*;
+    use crate::testbed::Testbed;
+    use crate::testbed::api::{Api, status};
+    use crate::testbed::fake_host::FakeHost;
+
+    #[test]
+    fn only_a_server_that_was_ready_forbids_for_good() {
+        let is_read = |answers: &'static [u16]| {
+            let mut answers = answers.iter();
+            let api = Api::reading(move |_, _| match answers.next() {
+                Some(403) => status(403, "Forbidden"),
+                _ => (200, json!({})),
+            });
+            let (read, _) = Testbed::new(FakeHost::ready()).run(async |_| {
+                let client =
+                    Client::from_kubeconfig(&api.kubeconfig(""), &Connection::default()).await.unwrap();
+                first_config_map(&client, KUBEADM_CONFIG, Deadline::after(Duration::from_secs(60))).await
+            });
+            read.is_ok()
+        };
+        // The requests alternate between the ConfigMap and `/readyz`.
+        assert!(is_read(&[403, 403, 200]));
+        assert!(is_read(&[403, 200, 200]));
+        assert!(!is_read(&[403, 200, 403]));
+    }
 }
