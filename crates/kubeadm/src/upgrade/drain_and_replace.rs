@@ -19,6 +19,8 @@ use super::error::UpgradeError;
 use crate::Context;
 use crate::actions::bundled::error::PrepareError;
 use crate::actions::bundled::{BundleRelease, Bundled, Package, Pin};
+use crate::actions::components::change::ComponentChange;
+use crate::actions::components::static_pod_host::StaticPodHost;
 use crate::actions::host::change::HostChange;
 use crate::actions::kubelet::change::KubeletChange;
 use crate::actions::kubelet::service;
@@ -27,6 +29,7 @@ use crate::actions::node::drain::{Drain, Losses};
 use crate::actions::node::known_runtime::{CONTAINERD, KnownRuntime};
 use crate::actions::node::runtime_restart::RestartRuntime;
 use crate::change::Change;
+use crate::config::release_choice::kubelet_version;
 use crate::observed::kubelet_settings::KubeletSettings;
 use crate::observed::this_node;
 use crate::plan::Step;
@@ -82,12 +85,13 @@ pub(super) struct Around {
     pub after: Vec<Step<Change>>,
 }
 
-/// Plans the optional steps. `limit` is the timeout for the kubelet's health check.
+/// Plans the optional steps. `limit` is the timeout for the kubelet's health check, and `pods` is this node's control plane.
 pub(super) async fn plan(
     context: Context<'_>,
     care: &Care,
     package: Option<&Arc<Package>>,
     limit: Duration,
+    pods: Option<StaticPodHost>,
 ) -> Result<Around, UpgradeError> {
     let step = |name: &str, changes| Step { id: format!("{PHASE}/{name}"), phase: PHASE, changes };
     let node = this_node::name(context).await;
@@ -104,6 +108,12 @@ pub(super) async fn plan(
     let mut after = Vec::new();
     if is_replaced {
         after.push(Step { id: STANDSTILL.into(), phase: PHASE, changes: programs });
+    }
+    let changes_release = || {
+        package.is_some_and(|package| !kubelet_version(context.host).is_some_and(|it| package.is_for(&it)))
+    };
+    if let Some(pods) = pods.filter(|_| is_replaced && changes_release()) {
+        after.push(step("control-plane", vec![Change::Component(ComponentChange::HandOver(pods))]));
     }
     if is_replaced || drain.is_some() {
         after.push(step("ready", vec![Change::Node(NodeChange::Ready { node: node.clone(), limit })]));
@@ -180,4 +190,35 @@ async fn programs(
         limit,
     }));
     Ok(changes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testbed::Testbed;
+    use crate::testbed::fake_host::{FakeHost, output};
+
+    #[test]
+    fn only_a_kubelet_of_another_release_restarts_the_control_plane() {
+        let steps = |installed: &str, has_control_plane: bool| {
+            let source = bundle::Source::Text("new".into());
+            let kubelet = bundle::Content { path: "root/usr/bin/kubelet".into(), mode: 0o755, source };
+            let mut bytes = Vec::new();
+            bundle::write(&mut bytes, "v1.37.1", architecture(), &[kubelet]).unwrap();
+            let mut machine = FakeHost::ready();
+            machine.file("/node.bundle", bytes);
+            machine.says("KubeletVersion", output(true, &format!("Kubernetes {installed}")));
+            let care = Care { drain: None, bundle: Some(("/node.bundle".into(), Pin::Unpinned)) };
+            let testbed = Testbed::new(machine);
+            let (around, _) = testbed.run(async |context| {
+                let (package, limit) = (care.open(context, "v1.37.1").unwrap(), Duration::from_secs(1));
+                let pods = has_control_plane.then(|| StaticPodHost::observe(context.host, limit));
+                plan(context, &care, package.as_ref(), limit, pods).await.unwrap()
+            });
+            around.after.iter().map(|step| step.id.replace("kubelet-config/", "")).collect::<Vec<_>>()
+        };
+        assert_eq!(steps("v1.36.3", true), ["programs", "control-plane", "ready"]);
+        assert_eq!(steps("v1.37.0", true), ["programs", "ready"]);
+        assert_eq!(steps("v1.36.3", false), ["programs", "ready"]);
+    }
 }

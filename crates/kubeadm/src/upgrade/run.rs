@@ -14,7 +14,7 @@ use super::kubelet_files::KubeletFiles;
 use super::request::UpgradeRequest;
 use super::resolve::{Upgrade, resolve, stage};
 use super::settings::{self, Settings};
-use super::steps::{ControlPlane, Inputs, plan};
+use super::steps::{ControlPlane, Inputs, plan, static_pod_host};
 use super::versions::Versions;
 use super::{given, guard, kept_sizes, roll_out, windows_proxy};
 use crate::actions::act::{DryRun, Executor};
@@ -97,7 +97,10 @@ impl<'a> Upgrade<'a> {
         let kept_settings = interrupted::kept_settings(&run.earlier).filter(|_| goes_on);
         let time = context.clock.now().strftime("%Y-%m-%d-%H-%M-%S").to_string();
         let limit = settings.timeouts.kubelet_health_check;
-        let around = drain_and_replace::plan(context, &request.care, self.package.as_ref(), limit).await?;
+        let has_control_plane = this_node::has_control_plane(context.host);
+        let pods = has_control_plane.then(|| static_pod_host(config, settings));
+        let around =
+            drain_and_replace::plan(context, &request.care, self.package.as_ref(), limit, pods).await?;
         let inputs = |control_plane| Inputs {
             scope: request.scope,
             called_as,
@@ -112,7 +115,7 @@ impl<'a> Upgrade<'a> {
             selection,
             around: &around,
         };
-        if !this_node::has_control_plane(context.host) {
+        if !has_control_plane {
             return Ok((run, plan(&inputs(None))));
         }
         let keys = AuthorityKeys::observe(context.host, Path::new(&config.cluster.certificates_dir))?;

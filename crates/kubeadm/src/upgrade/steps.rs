@@ -104,6 +104,16 @@ pub(super) fn plan(inputs: &Inputs<'_>) -> Plan<Change> {
     Plan { operation: "upgrade", steps }
 }
 
+/// The static Pods of a control-plane node.
+pub(super) fn static_pod_host(config: &InitConfiguration, settings: &Settings) -> StaticPodHost {
+    StaticPodHost {
+        manifests: layout::MANIFESTS_DIR.into(),
+        api_server_address: config.local_api_endpoint.advertise_address.clone(),
+        cri_socket: config.node_registration.cri_socket.clone(),
+        limit: settings.timeouts.upgrade_manifests,
+    }
+}
+
 /// The notices for the phases that a worker node skips.
 fn skipped() -> Vec<Step<Change>> {
     let mut steps = vec![tell("preflight", UpgradeNotice::PrepullSkipped)];
@@ -229,12 +239,7 @@ impl Inputs<'_> {
         let version = config.cluster.kubernetes_version.clone();
         let pods = StaticPods {
             manifests: self.manifests(control_plane),
-            site: StaticPodHost {
-                manifests: layout::MANIFESTS_DIR.into(),
-                api_server_address: config.local_api_endpoint.advertise_address.clone(),
-                cri_socket: config.node_registration.cri_socket.clone(),
-                limit: settings.timeouts.upgrade_manifests,
-            },
+            site: static_pod_host(config, settings),
             backup: self.kept.clone().unwrap_or_else(|| self.backup("backup-manifests")),
             renew_certificates: settings.renew_certificates,
             cluster: config.cluster.clone(),

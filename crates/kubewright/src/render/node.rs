@@ -19,6 +19,7 @@ pub fn text(notice: &NodeNotice) -> String {
             format!("[node] Restarting {service} with the cgroup driver {}", driver.name())
         }
         N::RestartingRuntime { service, driver: None } => format!("[node] Restarting {service}"),
+        N::RestartingControlPlane => "[node] Restarting the control plane for the new kubelet".into(),
         N::Doing(what) => format!("[prepare] {what}"),
         N::UsingBundle { path, version, architecture, digest } => {
             format!(

@@ -2,6 +2,7 @@
 
 mod outcome;
 mod round;
+pub mod settled;
 
 use std::cell::RefCell;
 use std::fmt::Write as _;
@@ -30,7 +31,7 @@ pub const FLAGS: &[Flag] = &[
     Flag {
         name: "--bundle",
         value: Some("FILE"),
-        help: "with --only ours: empty workers one after the other, and give them the programs of a bundle",
+        help: "with --only ours: empty nodes one after the other, and give them the programs of a bundle",
     },
     WRITE,
     BUILD,

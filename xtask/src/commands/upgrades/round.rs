@@ -9,6 +9,7 @@ use dev::components::ComponentSet;
 use dev::machine::{Lab, Machine};
 
 use super::outcome::Outcome;
+use super::settled::Settled;
 use crate::commands::bench::pairs::{Arm, Sample};
 use crate::commands::writer::Writer;
 use crate::error::Error;
@@ -83,6 +84,11 @@ impl Stand<'_> {
         let mut sample = Sample::new();
         sample.insert("plan".into(), timed(first, &["upgrade", "plan", version, IGNORED])?);
         sample.insert("apply".into(), timed(first, &["upgrade", "apply", version, "--yes", IGNORED])?);
+        let mut settled = None;
+        if let Some(bundle) = &self.bundle {
+            sample.insert("control plane".into(), self.replace_programs(first, bundle)?);
+            settled = Some(Settled::observe(first)?);
+        }
         for worker in cluster.machines_of(Role::Worker) {
             let took = match &self.bundle {
                 Some(bundle) => self.replace_programs(worker, bundle)?,
@@ -90,26 +96,25 @@ impl Stand<'_> {
             };
             sample.insert("node".into(), took);
         }
-        let by_hand =
-            |machine: &&Machine| self.bundle.is_none() || Role::of(&machine.identity().name) != Role::Worker;
-        for machine in cluster.machines().iter().filter(by_hand) {
+        for machine in cluster.machines().iter().filter(|_| self.bundle.is_none()) {
             machine.copy_in(&self.later.kubelet, KUBELET, 0o755)?;
             machine.command(&["systemctl", "restart", "kubelet"]).succeed()?;
         }
         self.wait_for_version(cluster)?;
         cluster.wait_for_pods(&["--namespace", "kube-system"], STEP_TIMEOUT)?;
+        settled.map_or(Ok(()), |settled| settled.check())?;
         sample.insert("outage".into(), client.end(cluster)?.outage.as_secs_f64());
         Ok(sample)
     }
 
-    /// Drains a worker, replaces its binaries and uncordons it, all with one command.
-    fn replace_programs(&self, worker: &Machine, bundle: &Path) -> Result<f64, Error> {
+    /// Drains a node, replaces its binaries and uncordons it, all with one command.
+    fn replace_programs(&self, node: &Machine, bundle: &Path) -> Result<f64, Error> {
         const BUNDLE: &str = "/root/node.bundle";
-        worker.copy_in(bundle, BUNDLE, 0o600)?;
-        worker.copy_in(self.program, KUBEWRIGHT, 0o755)?;
+        node.copy_in(bundle, BUNDLE, 0o600)?;
+        node.copy_in(self.program, KUBEWRIGHT, 0o755)?;
         let begin = Instant::now();
         let command = [KUBEWRIGHT, "upgrade", "node", "--drain", "--bundle", BUNDLE, IGNORED];
-        worker.command(&command).timeout(STEP_TIMEOUT).succeed()?;
+        node.command(&command).timeout(STEP_TIMEOUT).succeed()?;
         Ok(begin.elapsed().as_secs_f64())
     }
 

@@ -8,6 +8,7 @@ use super::{DEFAULT_VERSION, EARLIER_VERSION, firewall, misfortunes, objections,
 use crate::commands::families::{describe, same};
 use crate::commands::installation::find_join;
 use crate::commands::test::expect;
+use crate::commands::upgrades::settled::Settled;
 use crate::error::Error;
 
 /// The bundles on the luggage disk.
@@ -163,7 +164,9 @@ fn upgrade(stage: &Stage<'_>, claim: &Claim<'_>, machines: &[Machine]) -> Result
     worker.write_file("/root/.kube/config", &admin, 0o600)?;
     let upgrade_node = format!("kubewright upgrade node --bundle {CURRENT}");
     stage.step(first, "upgrade node", &upgrade_node)?;
+    let settled = Settled::observe(first)?;
     stage.step(worker, "upgrade node", &format!("{upgrade_node} --drain"))?;
+    stage.act("the control plane did not restart after its upgrade", || settled.check());
     worker.exec(&["rm", "-r", "/root/.kube"])?;
     let versions = stage.step(first, "versions", VERSIONS)?;
     expect("kubelets have the next version", !versions.contains(EARLIER_VERSION), &versions)

@@ -162,6 +162,11 @@ impl Package {
         Ok(package)
     }
 
+    /// Whether the bundle has the same minor version.
+    pub(crate) fn is_for(&self, version: &KubernetesVersion) -> bool {
+        release(&self.verified.manifest.kubernetes_version) == Some((version.major, version.minor))
+    }
+
     /// Returns the package with another layout.
     pub fn laid_out(self, layout: Layout) -> Self {
         Self { layout, ..self }

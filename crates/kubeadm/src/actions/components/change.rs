@@ -1,14 +1,17 @@
-//! The changes that pull images for control-plane components, test their arguments, and wait for them.
+//! The changes that pull images for control-plane components, test their arguments, restart them, and wait for them.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use super::images::{self, PullImages};
+use super::static_pod_host::StaticPodHost;
 use super::trial::{self, Trial};
 use super::{health, health::help};
 use crate::actions::act::{Act, DryRun, Executor};
 use crate::actions::error::ChangeError;
 use crate::actions::etcd::alarm;
+use crate::context::event::Notice;
+use crate::context::event::node::NodeNotice;
 use crate::observed::restored::is_restored;
 use crate::plan::Touch;
 
@@ -19,6 +22,11 @@ pub enum ComponentChange {
     PullImages(PullImages),
     /// Checks that components accept their arguments.
     Trial(Trial),
+    /// Hands the components over to a kubelet of another release that has just started.
+    ///
+    /// A static Pod's ID is a hash of the kubelet's own data types, so such a kubelet usually replaces all static Pods, some
+    /// seconds after it has become healthy. Until then the old ones pass every health check.
+    HandOver(StaticPodHost),
     /// Waits until the components are healthy.
     Healthy {
         /// The manifest directory.
@@ -33,15 +41,18 @@ impl Act for ComponentChange {
     fn touch(&self) -> Option<Touch> {
         match self {
             Self::PullImages(pull) => Some(Touch::new("pull", pull.images.join(" "))),
+            Self::HandOver(_) => Some(Touch::new("restart", "control plane")),
             Self::Trial(_) | Self::Healthy { .. } => None,
         }
     }
 
-    async fn dry_run(&self, _run: &mut DryRun<'_>) -> Result<(), ChangeError> {
+    async fn dry_run(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
         match self {
+            Self::HandOver(_) => run.would("Would restart the control plane for the new kubelet"),
             // The plan of a dry run has its own notices for these changes, in kubeadm's words.
-            Self::PullImages(_) | Self::Trial(_) | Self::Healthy { .. } => Ok(()),
+            Self::PullImages(_) | Self::Trial(_) | Self::Healthy { .. } => {}
         }
+        Ok(())
     }
 
     async fn perform(&self, run: &mut Executor<'_>) -> Result<(), ChangeError> {
@@ -50,6 +61,10 @@ impl Act for ComponentChange {
         match self {
             Self::PullImages(pull) => images::perform(pull, context.reporter).await,
             Self::Trial(wanted) => trial::perform(host, wanted, context.reporter).await,
+            Self::HandOver(pods) => {
+                context.tell(Notice::from(NodeNotice::RestartingControlPlane).into());
+                pods.replace_pods_from_before(context, &run.api, run.kubelet_started.into()).await
+            }
             Self::Healthy { manifests, api_server_address, limit } => {
                 let targets = health::targets(host, manifests, api_server_address)?;
                 let healthy = health::wait_for_components(&targets, &run.api, host, *limit, context.reporter);

@@ -8,7 +8,7 @@
 
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use cluster::api::image_reference;
 use cluster::api::version::KubernetesVersion;
@@ -187,13 +187,26 @@ impl StaticPodHost {
         } else {
             GRACE
         };
-        end_within(&runtime, &components, grace).await.map_err(|source| ChangeError::Runtime {
-            context: "the old components cannot be stopped".into(),
-            source,
-        })?;
+        end_all(&runtime, containers(&runtime, &components).await.map_err(not_stopped)?, grace).await;
         service::perform(host, ServiceAction::Restart, context.called_as)?
             .into_iter()
             .for_each(|event| context.tell(event));
+        self.wait(context, api).await
+    }
+
+    /// Stops the components that ran before the kubelet `started`, and waits until it has started new ones.
+    pub(crate) async fn replace_pods_from_before(
+        &self,
+        context: Context<'_>,
+        api: &ApiAccess,
+        started: SystemTime,
+    ) -> Result<(), ChangeError> {
+        let runtime = self.runtime().await?;
+        let grace = api_service::prepare_stop(api, context.host, GRACE).await;
+        let mut old =
+            containers(&runtime, &Component::ALL.map(Component::name)).await.map_err(not_stopped)?;
+        old.retain(|container| container.created < started);
+        end_all(&runtime, old, grace).await;
         self.wait(context, api).await
     }
 
@@ -227,18 +240,15 @@ pub(crate) fn image_tag(manifest: &[u8]) -> Option<String> {
 
 /// Stops components and removes their Pods. Errors are ignored, because the kubelet may do the same first.
 pub(crate) async fn end(runtime: &Runtime, components: &[&str]) -> Result<(), cri::Error> {
-    end_within(runtime, components, GRACE).await
+    end_all(runtime, containers(runtime, components).await?, GRACE).await;
+    Ok(())
 }
 
-/// Like [`end`], with another grace period for the API server.
-async fn end_within(
-    runtime: &Runtime,
-    components: &[&str],
-    of_api_server: Duration,
-) -> Result<(), cri::Error> {
-    let mut containers = containers(runtime, components).await?;
+/// Like [`end`], for these containers, and with another grace period for the API server.
+async fn end_all(runtime: &Runtime, mut containers: Vec<Container>, of_api_server: Duration) {
     containers.sort_by_key(|container| stop_order(&container.name, container.state));
-    let _mutation = Mutation::begin("end", components.join(" "));
+    let names: Vec<&str> = containers.iter().map(|container| container.name.as_str()).collect();
+    let _mutation = Mutation::begin("end", names.join(" "));
     for container in containers {
         if container.state == ContainerState::Running {
             let grace = if container.name == Component::KubeApiServer.name() { of_api_server } else { GRACE };
@@ -246,7 +256,10 @@ async fn end_within(
         }
         let _: Result<(), cri::Error> = runtime.remove_pod(&container.sandbox).await;
     }
-    Ok(())
+}
+
+fn not_stopped(source: cri::Error) -> ChangeError {
+    ChangeError::Runtime { context: "the old components cannot be stopped".into(), source }
 }
 
 /// etcd stops last, so that the API server can answer the requests that it has accepted. Running containers come before those that

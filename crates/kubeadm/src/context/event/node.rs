@@ -31,6 +31,8 @@ pub enum NodeNotice {
         /// The runtime's new cgroup driver, if it is known.
         driver: Option<CgroupDriver>,
     },
+    /// The control plane is being restarted for a kubelet of another release.
+    RestartingControlPlane,
     /// A file is changed.
     Writing(&'static str),
     /// A step of preparing or unpreparing a machine, as an imperative phrase.
