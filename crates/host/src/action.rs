@@ -29,6 +29,8 @@ pub enum Action<'a> {
     Enable(&'a str),
     /// Stops a systemd service from starting at boot.
     Disable(&'a str),
+    /// Kills the processes that a stopped systemd service has left in its cgroup.
+    KillRemains(&'a str),
     /// Makes an OpenRC service start at boot.
     AddToRunlevel(&'a str),
     /// Makes systemd reload all unit files.
@@ -110,6 +112,9 @@ impl Action<'_> {
             Self::SwapOn(space) => Invocation::new("swapon", &[&path(space)]),
             Self::Enable(service) => Invocation::new("systemctl", &["enable", service]),
             Self::Disable(service) => Invocation::new("systemctl", &["disable", service]),
+            Self::KillRemains(service) => {
+                Invocation::new("systemctl", &["kill", "--signal=SIGKILL", service])
+            }
             Self::AddToRunlevel(service) => Invocation::new("rc-update", &["add", service, "default"]),
             Self::ReloadUnits => Invocation::new("systemctl", &["daemon-reload"]),
             Self::Packages(manager, action) => manager.invocation(*action),

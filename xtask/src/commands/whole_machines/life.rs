@@ -43,6 +43,11 @@ const CONFINED: &str = "grep cri-containerd.apparmor.d /proc/$(pidof etcd)/attr/
 /// Drops all addresses and routes of the network interfaces, and configures them again.
 const RENEW: &str = "systemctl restart systemd-networkd
     for link in /sys/class/net/e*; do networkctl reconfigure ${link##*/} || exit; done";
+/// Stands in for the shim that containerd sometimes leaves behind when the start of a Pod is canceled.
+const LOST_SHIM: &str = "set -e; cp /usr/bin/sleep /root/lost-shim
+    setsid --fork /root/lost-shim infinity >/dev/null 2>&1 </dev/null
+    until process=$(pidof lost-shim); do sleep 1; done; rm /root/lost-shim
+    echo $process >/sys/fs/cgroup/system.slice/containerd.service/cgroup.procs";
 const VERSIONS: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes --no-headers --output \
                         custom-columns=V:.status.nodeInfo.kubeletVersion";
 
@@ -57,6 +62,7 @@ pub fn one_node(stage: &Stage<'_>) -> Result<(), Error> {
     stage.step(machine, "init", INIT)?;
     stage.step(machine, "cgroup v2, with the kubelet's defaults", USUAL)?;
     works(stage, &machines)?;
+    stage.step(machine, "containerd loses track of a shim", LOST_SHIM)?;
     take_back(stage, &machines, &[before])?;
     swap::is_on(stage, machine)
 }

@@ -17,6 +17,7 @@ use kubeadm::{Context, Event};
 use serde::{Deserialize, Serialize};
 
 use super::brought::Brought;
+use super::facts::CONTAINERD;
 use super::kept::{Kept, keep, restore};
 use super::network::{self, BRIDGE};
 use super::parameters::{self, Parameter};
@@ -26,12 +27,14 @@ use crate::node::packages;
 
 /// The record. Its directory also holds the backups of replaced files.
 pub(super) const NOTES: &str = "earlier/notes.json";
+/// containerd creates this directory when it first starts after a boot. Its shims have their sockets there.
+const RUNTIME_STATE: &str = "/run/containerd";
 /// Where the runtime, the kubelet and network plugins keep their data.
 const DATA: [&str; 7] = [
     "/etc/cni",
     "/opt/cni",
     "/opt/containerd",
-    "/run/containerd",
+    RUNTIME_STATE,
     "/var/lib/cni",
     "/var/lib/containerd",
     KUBELET_DIR,
@@ -223,6 +226,9 @@ impl Earlier {
             if !self.runtime.contains(service) {
                 note(context, host.service(ServiceAction::Stop, service));
             }
+            if self.owns_shims_of(service) {
+                note(context, host.act(Action::KillRemains(service)));
+            }
             note(context, host.act(Action::Disable(service)));
         }
         let mut left = Vec::new();
@@ -279,6 +285,14 @@ impl Earlier {
         report(context, self.remove_directories(host))?;
         host.remove_tree(&state.join("earlier"), KeepTop::Remove)?;
         Ok(left)
+    }
+
+    /// Whether the service is a containerd that had never run before `node prepare`. Shims outlive containerd by design, and
+    /// `reset` cannot find one whose Pod was canceled while it was being created.
+    fn owns_shims_of(&self, service: &str) -> bool {
+        service == CONTAINERD
+            && !self.runtime.contains(service)
+            && self.directories.contains(Path::new(RUNTIME_STATE))
     }
 
     /// Removes the directories that did not exist before, if they are empty or hold only component data. Returns the
@@ -383,6 +397,17 @@ mod tests {
                 && !earlier.directories.contains(Path::new("/etc"))
         );
         assert_eq!(Earlier::load(&host, state).unwrap(), Some(earlier));
+    }
+
+    #[test]
+    fn shims_of_an_earlier_containerd_are_not_ours() {
+        let owns =
+            |notes: &str, service| serde_json::from_str::<Earlier>(notes).unwrap().owns_shims_of(service);
+        assert!(owns(r#"{ "directories": ["/run/containerd"] }"#, "containerd"));
+        assert!(!owns(r#"{ "directories": ["/run/containerd"] }"#, "kubelet"));
+        assert!(!owns(r#"{ "directories": ["/run/containerd"], "runtime": ["containerd"] }"#, "containerd"));
+        // It was stopped, and its containers may have gone on running.
+        assert!(!owns(r#"{ "directories": ["/opt/cni"] }"#, "containerd"));
     }
 
     #[test]
