@@ -202,7 +202,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("virtual machines with their own kernel and cgroup v2 become clusters")
         .time("15 min for `node`")
         .results("Whole machines")
-        .takes("[node | life | packages | certificates | selinux | guarded | conformance | arm64 | dev-up]...")
+        .takes("[short | node | life | packages | certificates | selinux | guarded | conformance | arm64 | dev-up]...")
         .example("node --suite trixie"),
     Command::campaign("machines-check", machines_check::FLAGS, machines_check::run)
         .about("test machines do what they promise")

@@ -35,7 +35,9 @@ pub use plain::{add_plain, boot_plain};
 pub use pod_network::{CONFLIST, render_conflist};
 pub use spec::{ClusterSpec, IpFamilies, Kubeadm, Role};
 pub use template::TemplateError;
-pub use virtual_machine::{add_virtual, boot_virtual, ensure_saved, without_boot_loader};
+pub use virtual_machine::{
+    add_virtual, boot_virtual, complete_node, ensure_saved, ensure_saved_node, without_boot_loader,
+};
 
 use crate::components::Image;
 use crate::machine::{Claim, Lab, Machine, Oddities};

@@ -11,7 +11,7 @@ use crate::machine::{Content, Identity, Oddities, SeedFile};
 const CONTAINERD_CONFIG: &str = "/etc/containerd/config.toml";
 
 /// Kernel settings that the Kubernetes documentation asks for.
-const SYSCTL: (&str, &str) =
+pub(super) const SYSCTL: (&str, &str) =
     ("/etc/sysctl.d/k8s.conf", "net.ipv4.ip_forward = 1\nnet.ipv6.conf.all.forwarding = 1\n");
 
 /// The link that enables the kubelet's unit, as its packages do.

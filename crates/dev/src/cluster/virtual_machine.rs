@@ -6,12 +6,12 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::node_files::{render_hosts, render_resolv_conf};
-use super::template::{TemplateError, lock};
-use super::{ClusterError, IpFamilies};
-use crate::components::{self, Debian, DiskImage};
+use super::node_files::{SYSCTL, render_hosts, render_resolv_conf};
+use super::template::{self, CONTAINERD_STATE, TemplateError, lock};
+use super::{CONFLIST, ClusterError, IpFamilies, render_conflist};
+use crate::components::{self, ComponentSet, Debian, DiskImage};
 use crate::machine::vm::{Hardware, Kernel, Pace, SavedMachine};
-use crate::machine::{Claim, ClusterName, Lab, Machine};
+use crate::machine::{Claim, ClusterName, Lab, Machine, Oddities};
 use crate::progress::Progress;
 
 /// The script that runs on the first boot of a disk.
@@ -51,6 +51,31 @@ pub fn ensure_saved(
     }
     let read = |source| TemplateError::Io { path: directory.clone(), source };
     SavedMachine(directory.clone()).hardware().map_err(read)
+}
+
+/// Like [`ensure_saved`], for a machine that has the programs of a node, and whose containerd runs with the images of `set`.
+/// [`complete_node`] adds the rest once the machine runs.
+pub fn ensure_saved_node(
+    lab: &Lab,
+    debian: Debian,
+    set: &ComponentSet,
+    pace: Pace,
+    progress: &mut dyn Progress,
+) -> Result<Hardware, ClusterError> {
+    let images = template::ensure(lab, set, &set.images, &Oddities::observe(&lab.dirs().state)?, progress)?;
+    let over = [("", set.node_layer.clone()), (CONTAINERD_STATE.trim_start_matches('/'), images.directory)];
+    Ok(ensure_saved(lab, debian, &over, pace, progress)?)
+}
+
+/// Makes a machine from [`ensure_saved_node`] ready for `init` or `join`: sets up its Pod network, and enables the kubelet.
+pub fn complete_node(machine: &Machine) -> Result<(), ClusterError> {
+    let network = render_conflist(IpFamilies::Ipv4, &machine.identity().pod_ranges());
+    machine.write_file(CONFLIST, network.as_bytes(), 0o644)?;
+    let (path, parameters) = SYSCTL;
+    machine.write_file(path, parameters.as_bytes(), 0o644)?;
+    machine.command(&["sysctl", "--load", path]).succeed()?;
+    machine.command(&["systemctl", "enable", "kubelet"]).succeed()?;
+    Ok(())
 }
 
 /// A machine whose kernel QEMU starts, because its disk has no boot loader.

@@ -2,8 +2,7 @@
 
 use dev::machine::Machine;
 
-use super::life::{self, CURRENT, INIT, works};
-use super::luggage::Item;
+use super::life::{INIT, works};
 use super::stage::Stage;
 use crate::commands::test::expect;
 use crate::error::Error;
@@ -19,9 +18,8 @@ const FINISH: &str = "kubewright certs rotate-ca finish --yes --trial 30s --rest
 
 /// The scenario: one machine becomes a node, renews its certificates, and replaces its CAs.
 pub fn over_time(stage: &Stage<'_>) -> Result<(), Error> {
-    let (_claim, machines) = stage.boot(&["cp1"], &[Item::Bundle])?;
+    let (_claim, machines) = stage.boot_prepared(&["cp1"])?;
     let [machine] = &machines[..] else { return Ok(()) };
-    life::prepare(stage, machine, &life::with_pods(machine, CURRENT))?;
     stage.step(machine, "init", INIT)?;
     works(stage, &machines)?;
     renew(stage, machine)?;

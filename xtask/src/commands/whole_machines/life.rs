@@ -51,7 +51,17 @@ const LOST_SHIM: &str = "set -e; cp /usr/bin/sleep /root/lost-shim
 const VERSIONS: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes --no-headers --output \
                         custom-columns=V:.status.nodeInfo.kubeletVersion";
 
-/// The short scenario: one machine becomes a node and is then restored to its original state.
+/// The shortest way to a working node.
+pub fn short(stage: &Stage<'_>) -> Result<(), Error> {
+    let (_claim, machines) = stage.boot_prepared(&["cp1"])?;
+    let [machine] = &machines[..] else { return Ok(()) };
+    stage.step(machine, "init", INIT)?;
+    stage.step(machine, "cgroup v2, with the kubelet's defaults", USUAL)?;
+    works(stage, &machines)?;
+    stage.step(machine, "reset", "kubewright reset --force").map(drop)
+}
+
+/// One machine becomes a node and is then restored to its original state.
 pub fn one_node(stage: &Stage<'_>) -> Result<(), Error> {
     let (_claim, machines) = stage.boot(&["cp1"], &[Item::Bundle])?;
     let [machine] = &machines[..] else { return Ok(()) };

@@ -73,7 +73,7 @@ impl Luggage<'_> {
                     self.bundle(DEFAULT_VERSION, &["--with=conformance"], &directory.join("tests.bundle"))?
                 }
                 Item::Reference => {
-                    fs::copy(self.components()?.kubeadm_reference, directory.join("kubeadm"))
+                    fs::copy(self.components(DEFAULT_VERSION)?.kubeadm_reference, directory.join("kubeadm"))
                         .map_err(failed)?;
                 }
                 Item::Sites => {
@@ -104,12 +104,13 @@ impl Luggage<'_> {
         }
     }
 
-    fn components(&self) -> Result<ComponentSet, Error> {
-        Ok(components::ensure(&self.lab.dirs().cache, DEFAULT_VERSION, &mut { self.progress })?)
+    /// The compiled components of a release.
+    pub fn components(&self, version: &str) -> Result<ComponentSet, Error> {
+        Ok(components::ensure(&self.lab.dirs().cache, version, &mut { self.progress })?)
     }
 
     fn sites(&self, target: &Path) -> Result<(), Error> {
-        let set = self.components()?;
+        let set = self.components(DEFAULT_VERSION)?;
         downloads::publish(&set, target)?;
         let (release, archive) = (target.join("files").join(RELEASE), tree_archive_name("amd64"));
         fs::create_dir_all(&release).map_err(|source| Error::File { path: release.clone(), source })?;
@@ -124,7 +125,7 @@ impl Luggage<'_> {
     fn packages(&self, debian: Debian, luggage: &Path) -> Result<(), Error> {
         let (cache, mut progress) = (&self.lab.dirs().cache, self.progress);
         let tree = components::ensure_debian(cache, debian, &mut progress)?;
-        let target = make_packages(&self.components()?, luggage)?;
+        let target = make_packages(&self.components(DEFAULT_VERSION)?, luggage)?;
         let script = in_tree("xtask/src/commands/whole_machines/distribution.sh");
         let mut download = Command::new("sh");
         download.arg(script).arg(&tree).arg(debian.suite).arg(target.join("distribution"));

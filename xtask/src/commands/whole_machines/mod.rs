@@ -65,6 +65,12 @@ enum Suites {
 
 const SCENARIOS: &[Scenario] = &[
     Scenario {
+        name: "short",
+        shows: "a machine whose saved state has containerd and the images becomes a node",
+        suites: Suites::Newest,
+        run: life::short,
+    },
+    Scenario {
         name: "node",
         shows: "one machine becomes a node by a bundle, and is what it was",
         suites: Suites::Newest,

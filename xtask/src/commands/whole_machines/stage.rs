@@ -6,11 +6,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use dev::causes::in_a_line;
-use dev::cluster::{ClusterError, boot_virtual, ensure_saved};
+use dev::cluster::{ClusterError, boot_virtual, complete_node, ensure_saved, ensure_saved_node};
 use dev::components::Debian;
 use dev::machine::vm::{Hardware, Pace};
 use dev::machine::{Claim, ClusterName, Lab, Machine};
 
+use super::DEFAULT_VERSION;
 use super::luggage::{Item, Luggage};
 use crate::error::Error;
 use crate::progress::Progress;
@@ -42,9 +43,23 @@ impl<'a> Stage<'a> {
     /// Boots machines with these names, each with the luggage disk mounted and the program installed. They can carry a control
     /// plane, because their time advances with their work.
     pub fn boot(&self, names: &[&str], luggage: &[Item]) -> Result<(Claim<'a>, Vec<Machine>), Error> {
-        let hardware = self.hardware(luggage, Pace::Instructions)?;
+        self.resume(&self.hardware(luggage, Pace::Instructions)?, names)
+    }
+
+    /// Like [`Self::boot`], for machines that need no `node prepare`: their saved state has containerd, the kubelet and the images.
+    pub fn boot_prepared(&self, names: &[&str]) -> Result<(Claim<'a>, Vec<Machine>), Error> {
+        let set = self.luggage.components(DEFAULT_VERSION)?;
+        let saved =
+            ensure_saved_node(self.lab, self.debian, &set, Pace::Instructions, &mut { self.progress })?;
+        let further_disks = vec![self.luggage.pack(&[], self.name)?];
+        let (claim, machines) = self.resume(&Hardware { further_disks, ..saved }, names)?;
+        machines.iter().try_for_each(complete_node)?;
+        Ok((claim, machines))
+    }
+
+    fn resume(&self, hardware: &Hardware, names: &[&str]) -> Result<(Claim<'a>, Vec<Machine>), Error> {
         let begin = Instant::now();
-        let (claim, machines) = boot_virtual(self.lab, &hardware, &self.cluster()?, names)?;
+        let (claim, machines) = boot_virtual(self.lab, hardware, &self.cluster()?, names)?;
         self.progress.tell(&format!(
             "{} machines are up: {:.1} s",
             names.len(),

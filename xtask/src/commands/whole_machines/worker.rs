@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use dev::components;
 use dev::machine::vm::Hardware;
 use serde_json::json;
 
@@ -35,7 +34,7 @@ pub fn control_plane<'a>(
     network: Option<&'static str>,
     other_bundles: Vec<PathBuf>,
 ) -> Result<Trial<'a>, Error> {
-    let set = components::ensure(&stage.lab.dirs().cache, DEFAULT_VERSION, &mut { stage.progress })?;
+    let set = stage.luggage.components(DEFAULT_VERSION)?;
     let bundle = stage.luggage.scratch(stage.name)?.join("node.bundle");
     let flags: Vec<&str> = network.into_iter().flat_map(|network| ["--network", network]).collect();
     stage.luggage.bundle(DEFAULT_VERSION, &flags, &bundle)?;
