@@ -32,12 +32,14 @@ use crate::change::Change;
 use crate::config::release_choice::kubelet_version;
 use crate::observed::kubelet_settings::KubeletSettings;
 use crate::observed::this_node;
-use crate::plan::Step;
+use crate::plan::{Fold, Step};
 
 /// The phase that these steps belong to.
 const PHASE: &str = "kubelet-config";
 /// The step during which the kubelet does not run.
 const STANDSTILL: &str = "kubelet-config/programs";
+/// The step in which the control plane restarts for a new kubelet.
+const HAND_OVER: &str = "kubelet-config/control-plane";
 /// The parts of a bundle that replace files on the node: binaries and units. Kubewright itself is excluded, because the
 /// user chose its version. `/etc` belongs to the administrator.
 const REPLACED: [&str; 2] = ["usr/", "opt/"];
@@ -86,12 +88,14 @@ pub(super) struct Around {
 }
 
 /// Plans the optional steps. `limit` is the timeout for the kubelet's health check, and `pods` is this node's control plane.
+/// `resumed` is the record of the interrupted run that this one continues.
 pub(super) async fn plan(
     context: Context<'_>,
     care: &Care,
     package: Option<&Arc<Package>>,
     limit: Duration,
     pods: Option<StaticPodHost>,
+    resumed: Option<&Fold>,
 ) -> Result<Around, UpgradeError> {
     let step = |name: &str, changes| Step { id: format!("{PHASE}/{name}"), phase: PHASE, changes };
     let node = this_node::name(context).await;
@@ -112,8 +116,10 @@ pub(super) async fn plan(
     let changes_release = || {
         package.is_some_and(|package| !kubelet_version(context.host).is_some_and(|it| package.is_for(&it)))
     };
-    if let Some(pods) = pods.filter(|_| is_replaced && changes_release()) {
-        after.push(step("control-plane", vec![Change::Component(ComponentChange::HandOver(pods))]));
+    if let Some(pods) =
+        pods.filter(|_| (is_replaced && changes_release()) || resumed.is_some_and(owes_hand_over))
+    {
+        after.push(Step::one(HAND_OVER, PHASE, Change::Component(ComponentChange::HandOver(pods))));
     }
     if is_replaced || drain.is_some() {
         after.push(step("ready", vec![Change::Node(NodeChange::Ready { node: node.clone(), limit })]));
@@ -122,6 +128,14 @@ pub(super) async fn plan(
         after.push(step("open", vec![Change::Node(NodeChange::Reopen { node })]));
     }
     Ok(Around { drain, after })
+}
+
+/// Whether an interrupted run has replaced the kubelet, but has not seen the control plane return. The release of the old kubelet
+/// is unknown by then.
+fn owes_hand_over(run: &Fold) -> bool {
+    let is_kubelet = |entry: &str| entry.starts_with(ROOT) && entry.ends_with("/bin/kubelet");
+    run.touched.iter().any(|touch| is_kubelet(&touch.target))
+        && !run.done.iter().any(|step| step == HAND_OVER)
 }
 
 /// Starts the kubelet again if the step that stopped it has failed. The node then runs with the binaries that it has so
@@ -195,30 +209,53 @@ async fn programs(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::plan::{RunState, Touch};
     use crate::testbed::Testbed;
     use crate::testbed::fake_host::{FakeHost, output};
 
+    const KUBELET: &str = "root/usr/bin/kubelet";
+
+    /// The last steps of an upgrade to v1.37.1, on a node with a kubelet of the version `installed`.
+    fn steps(installed: &str, has_control_plane: bool, resumed: Option<&Fold>) -> Vec<String> {
+        let source = bundle::Source::Text("v1.37.1".into());
+        let kubelet = bundle::Content { path: KUBELET.into(), mode: 0o755, source };
+        let mut bytes = Vec::new();
+        bundle::write(&mut bytes, "v1.37.1", architecture(), &[kubelet]).unwrap();
+        let mut machine = FakeHost::ready();
+        machine.file("/node.bundle", bytes).file("/usr/bin/kubelet", installed);
+        machine.says("KubeletVersion", output(true, &format!("Kubernetes {installed}")));
+        let care = Care { drain: None, bundle: Some(("/node.bundle".into(), Pin::Unpinned)) };
+        let testbed = Testbed::new(machine);
+        let (around, _) = testbed.run(async |context| {
+            let (package, limit) = (care.open(context, "v1.37.1").unwrap(), Duration::from_secs(1));
+            let pods = has_control_plane.then(|| StaticPodHost::observe(context.host, limit));
+            plan(context, &care, package.as_ref(), limit, pods, resumed).await.unwrap()
+        });
+        around.after.iter().map(|step| step.id.replace("kubelet-config/", "")).collect()
+    }
+
     #[test]
     fn only_a_kubelet_of_another_release_restarts_the_control_plane() {
-        let steps = |installed: &str, has_control_plane: bool| {
-            let source = bundle::Source::Text("new".into());
-            let kubelet = bundle::Content { path: "root/usr/bin/kubelet".into(), mode: 0o755, source };
-            let mut bytes = Vec::new();
-            bundle::write(&mut bytes, "v1.37.1", architecture(), &[kubelet]).unwrap();
-            let mut machine = FakeHost::ready();
-            machine.file("/node.bundle", bytes);
-            machine.says("KubeletVersion", output(true, &format!("Kubernetes {installed}")));
-            let care = Care { drain: None, bundle: Some(("/node.bundle".into(), Pin::Unpinned)) };
-            let testbed = Testbed::new(machine);
-            let (around, _) = testbed.run(async |context| {
-                let (package, limit) = (care.open(context, "v1.37.1").unwrap(), Duration::from_secs(1));
-                let pods = has_control_plane.then(|| StaticPodHost::observe(context.host, limit));
-                plan(context, &care, package.as_ref(), limit, pods).await.unwrap()
-            });
-            around.after.iter().map(|step| step.id.replace("kubelet-config/", "")).collect::<Vec<_>>()
+        assert_eq!(steps("v1.36.3", true, None), ["programs", "control-plane", "ready"]);
+        assert_eq!(steps("v1.37.0", true, None), ["programs", "ready"]);
+        assert_eq!(steps("v1.36.3", false, None), ["programs", "ready"]);
+    }
+
+    #[test]
+    fn a_resumed_run_waits_for_the_control_plane_although_the_kubelet_is_installed() {
+        let resume = |written: &str, done: &str| {
+            let run = Fold {
+                state: RunState::Unfinished,
+                began: None,
+                intent: [].into(),
+                before: None,
+                touched: vec![Touch::new("write", written)],
+                done: vec![done.to_owned()],
+            };
+            steps("v1.37.1", true, Some(&run))
         };
-        assert_eq!(steps("v1.36.3", true), ["programs", "control-plane", "ready"]);
-        assert_eq!(steps("v1.37.0", true), ["programs", "ready"]);
-        assert_eq!(steps("v1.36.3", false), ["programs", "ready"]);
+        assert_eq!(resume(KUBELET, STANDSTILL), ["control-plane"]);
+        assert!(resume(KUBELET, HAND_OVER).is_empty());
+        assert!(resume("root/usr/bin/kubectl", STANDSTILL).is_empty());
     }
 }

@@ -99,8 +99,10 @@ impl<'a> Upgrade<'a> {
         let limit = settings.timeouts.kubelet_health_check;
         let has_control_plane = this_node::has_control_plane(context.host);
         let pods = has_control_plane.then(|| static_pod_host(config, settings));
+        let resumed = goes_on.then_some(&run.earlier);
         let around =
-            drain_and_replace::plan(context, &request.care, self.package.as_ref(), limit, pods).await?;
+            drain_and_replace::plan(context, &request.care, self.package.as_ref(), limit, pods, resumed)
+                .await?;
         let inputs = |control_plane| Inputs {
             scope: request.scope,
             called_as,

@@ -46,7 +46,7 @@ fn planned(machine: FakeHost) -> Vec<String> {
     let testbed = Testbed::new(machine);
     let (around, _) = testbed.run(async |context| {
         let package = care.open(context, "v1.37.0").unwrap();
-        plan(context, &care, package.as_ref(), TIMEOUT, None).await.unwrap()
+        plan(context, &care, package.as_ref(), TIMEOUT, None, None).await.unwrap()
     });
     let in_words = |change: &Change| {
         let touch = match change {
