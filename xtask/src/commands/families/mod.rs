@@ -132,7 +132,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     if !bundle.exists() {
         answer(Command::new(&program).args(["bundle", "create", "--output"]).arg(&bundle))?;
     }
-    let packages = make_packages(&set, &work)?;
+    let packages = make_packages(&[&set], "deb rpm", Some(&CRICTL.ensure()?), &work)?;
     for family in families {
         Trial {
             lab: &lab,
@@ -149,15 +149,21 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Repositories with everything that a node needs.
-pub fn make_packages(set: &ComponentSet, work: &Path) -> Result<PathBuf, Error> {
+/// Repositories with everything that a node needs, for each of `sets`, and signed with one key. `formats` is `deb` or `deb rpm`.
+pub fn make_packages(
+    sets: &[&ComponentSet],
+    formats: &str,
+    crictl: Option<&Path>,
+    work: &Path,
+) -> Result<PathBuf, Error> {
     let packages = work.join("packages");
     let script = in_tree("xtask/src/commands/families/repositories.sh");
-    let version = DEFAULT_VERSION.trim_start_matches('v');
     let nfpm = Nfpm::ensure()?;
     let mut shell = Command::new("sh");
-    shell.arg(script).arg(&set.node_layer).arg(nfpm.path()).arg(&packages).arg(version);
-    shell.arg(CRICTL.ensure()?);
+    shell.arg(script).arg(nfpm.path()).arg(&packages).arg(formats).arg(crictl.unwrap_or(Path::new("")));
+    for set in sets {
+        shell.arg(set.version.trim_start_matches('v')).arg(&set.node_layer);
+    }
     answer(&mut shell)?;
     Ok(packages)
 }

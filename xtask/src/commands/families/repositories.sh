@@ -1,10 +1,11 @@
 # Creates repositories like those of a distribution and of Kubernetes. Their packages have the real names and contents.
-# Arguments: the root file system of a node, nfpm, the output directory, a Kubernetes version without its "v", crictl.
+# Arguments: nfpm, the output directory, the formats, crictl or an empty word, and then for each release of Kubernetes its version
+# without the "v" and the root file system of its nodes.
 set -eu
-layer=$1 nfpm=$2 result=$3 version=$4 crictl=$5
-minor=v${version%.*}
+nfpm=$1 result=$2 formats=$3 crictl=$4
+shift 4
 command -v rpmsign dpkg-scanpackages gpg >/dev/null || apt-get install --assume-yes --quiet rpm dpkg-dev gpg >/dev/null
-mkdir -p "$result/kubernetes/$minor/deb" "$result/kubernetes/$minor/rpm" "$result/distribution/deb" "$result/distribution/rpm"
+mkdir -p "$result"
 export GNUPGHOME="$result/.keys"
 mkdir -m 700 "$GNUPGHOME"
 trap 'gpgconf --kill gpg-agent; rm -rf "$GNUPGHOME" "$result"/*.yaml "$result"/containerd.*' EXIT
@@ -13,20 +14,15 @@ gpg --armor --export >"$result/key.asc"
 
 # Builds one package. Arguments: its name, its directory, its format. The list of contents comes from standard input.
 package() {
+    mkdir -p "$result/$2"
     { printf 'name: %s\nversion: %s\nrelease: 1.1\narch: amd64\nmaintainer: Packages <packages@example.com>\n' "$1" "$version"
       printf 'description: %s, for tests\n' "$1"; cat; } >"$result/$1.yaml"
     "$nfpm" package --packager "$3" --config "$result/$1.yaml" --target "$result/$2" >/dev/null
 }
 
-sed 's|/usr/local/bin|/usr/bin|' "$layer/usr/lib/systemd/system/containerd.service" >"$result/containerd.service"
-# These are the containerd configurations of Debian's package and of Docker's.
-printf 'version = 2\n\n[plugins]\n  [plugins."io.containerd.grpc.v1.cri"]\n    [plugins."io.containerd.grpc.v1.cri".cni]\n      bin_dir = "/usr/lib/cni"\n      conf_dir = "/etc/cni/net.d"\n' >"$result/containerd.deb.toml"
-printf '# Configured by Docker.\n\ndisabled_plugins = ["cri"]\n\n#root = "/var/lib/containerd"\n' >"$result/containerd.rpm.toml"
-printf '#!/bin/sh\nsystemctl daemon-reload\nsystemctl enable --now containerd\n' >"$result/containerd.start"
-printf '#!/bin/sh\nsystemctl disable --now containerd || true\n' >"$result/containerd.stop"
-
-for format in deb rpm; do
-    place=kubernetes/$minor/$format
+# Builds the packages of one release in one format.
+kubernetes() {
+    place=kubernetes/v${version%.*}/$format
     package kubelet "$place" "$format" <<END
 contents:
   - {src: $layer/usr/bin/kubelet, dst: /usr/bin/kubelet}
@@ -36,7 +32,7 @@ END
 contents:
   - {src: $layer/usr/bin/kubectl, dst: /usr/bin/kubectl}
 END
-    package cri-tools "$place" "$format" <<END
+    [ -z "$crictl" ] || package cri-tools "$place" "$format" <<END
 contents:
   - {src: $crictl, dst: /usr/bin/crictl}
 END
@@ -44,6 +40,23 @@ END
 contents:
   - {src: $layer/opt/cni/bin/, dst: /opt/cni/bin, type: tree}
 END
+}
+
+while [ $# -gt 0 ]; do
+    version=$1 layer=$2
+    shift 2
+    for format in $formats; do kubernetes; done
+done
+
+# The container runtime is that of the last release.
+sed 's|/usr/local/bin|/usr/bin|' "$layer/usr/lib/systemd/system/containerd.service" >"$result/containerd.service"
+# These are the containerd configurations of Debian's package and of Docker's.
+printf 'version = 2\n\n[plugins]\n  [plugins."io.containerd.grpc.v1.cri"]\n    [plugins."io.containerd.grpc.v1.cri".cni]\n      bin_dir = "/usr/lib/cni"\n      conf_dir = "/etc/cni/net.d"\n' >"$result/containerd.deb.toml"
+printf '# Configured by Docker.\n\ndisabled_plugins = ["cri"]\n\n#root = "/var/lib/containerd"\n' >"$result/containerd.rpm.toml"
+printf '#!/bin/sh\nsystemctl daemon-reload\nsystemctl enable --now containerd\n' >"$result/containerd.start"
+printf '#!/bin/sh\nsystemctl disable --now containerd || true\n' >"$result/containerd.stop"
+
+for format in $formats; do
     name=containerd
     [ "$format" = deb ] || name=containerd.io
     {
@@ -58,7 +71,7 @@ END
     } | package "$name" "distribution/$format" "$format"
 done
 
-for directory in "$result/kubernetes/$minor/deb" "$result/distribution/deb"; do
+for directory in "$result"/kubernetes/*/deb "$result/distribution/deb"; do
     cd "$directory"
     dpkg-scanpackages --multiversion . >Packages 2>/dev/null
     {
@@ -68,4 +81,5 @@ for directory in "$result/kubernetes/$minor/deb" "$result/distribution/deb"; do
     gpg --batch --quiet --clearsign --output InRelease Release
     cp "$result/key.asc" Release.key
 done
-rpmsign --define "__gpg $(command -v gpg)" --define '_gpg_name packages@example.com' --addsign "$result/kubernetes/$minor/rpm/"*.rpm >/dev/null
+[ "$formats" = deb ] ||
+    rpmsign --define "__gpg $(command -v gpg)" --define '_gpg_name packages@example.com' --addsign "$result"/kubernetes/*/rpm/*.rpm >/dev/null

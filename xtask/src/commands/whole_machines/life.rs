@@ -4,7 +4,7 @@ use dev::machine::{Claim, Machine};
 
 use super::luggage::Item;
 use super::stage::Stage;
-use super::{DEFAULT_VERSION, EARLIER_VERSION, firewall, misfortunes, objections, swap};
+use super::{DEFAULT_VERSION, EARLIER_VERSION, firewall, misfortunes, swap};
 use crate::commands::families::{describe, same};
 use crate::commands::installation::find_join;
 use crate::commands::test::expect;
@@ -13,11 +13,7 @@ use crate::error::Error;
 
 /// The bundles on the luggage disk.
 pub const CURRENT: &str = "/luggage/node.bundle";
-const EARLIER: &str = "/luggage/earlier.bundle";
-/// Points apt at the luggage disk, because the machine cannot reach the distribution's mirrors.
-const REPOSITORY: &str = "rm --force /etc/apt/sources.list.d/*
-    echo 'deb [trusted=yes] file:/luggage/packages/distribution /' >/etc/apt/sources.list";
-const PACKAGES: &str = "--packages --repository file:///luggage/packages/kubernetes";
+pub const EARLIER: &str = "/luggage/earlier.bundle";
 pub const CHECK: &str = "/luggage/kubewright node check";
 /// Creates the cluster, with the defaults of kubeadm and of the kubelet.
 pub const INIT: &str = "kubewright init --pod-network-cidr 10.244.0.0/16";
@@ -77,29 +73,6 @@ pub fn one_node(stage: &Stage<'_>) -> Result<(), Error> {
     swap::is_on(stage, machine)
 }
 
-/// One machine becomes a node from packages.
-pub fn from_packages(stage: &Stage<'_>) -> Result<(), Error> {
-    let (_claim, machines) = stage.boot(&["cp1"], &[Item::Bundle, Item::Packages(stage.debian)])?;
-    let [machine] = &machines[..] else { return Ok(()) };
-    stage.step(machine, "apt reaches packages", REPOSITORY)?;
-    let before = describe(machine)?;
-    let pods = machine.identity().pod_ranges().v4;
-    prepare(stage, machine, &format!("{PACKAGES} --pod-range {pods}"))?;
-    stage.step(
-        machine,
-        "the container runtime is the distribution's",
-        "dpkg --search /usr/bin/containerd",
-    )?;
-    stage.step(machine, "images", &format!("kubewright bundle load {CURRENT}"))?;
-    stage.step(machine, "init", INIT)?;
-    works(stage, &machines)?;
-    stage.act("what would stop containerd is refused before", || {
-        objections::before_anything_stops(stage, machine)
-    });
-    stage.act("a full disk is named", || misfortunes::fill_the_disk(stage, machine));
-    take_back(stage, &machines, &[before])
-}
-
 /// Two machines become a cluster from bundles.
 pub fn from_bundle(stage: &Stage<'_>) -> Result<(), Error> {
     let (claim, machines) = stage.boot(&["cp1", "w1"], &[Item::EarlierBundle, Item::Bundle])?;
@@ -117,14 +90,10 @@ pub fn from_bundle(stage: &Stage<'_>) -> Result<(), Error> {
             .step(machine, "the next version's images", &format!("kubewright bundle load {CURRENT}"))
             .map(drop)
     })?;
-    let printed = stage.step(first, "init", INIT)?;
-    let join = find_join(&printed);
-    expect("init prints how to join", !join.is_empty(), &printed)?;
-    stage.step(worker, "join", &join)?;
+    init_and_join(stage, first, worker)?;
     works(stage, &machines)?;
     stage.act("AppArmor confines containers", || stage.step(first, "AppArmor", CONFINED).map(drop));
     for machine in &machines {
-        stage.step(machine, "cgroup v2, with the kubelet's defaults", USUAL)?;
         stage.step(machine, "addresses are set anew", RENEW)?;
     }
     stage.act("Pods are reached after addresses were set anew", || works(stage, &machines));
@@ -143,6 +112,18 @@ pub fn from_bundle(stage: &Stage<'_>) -> Result<(), Error> {
 pub fn prepare(stage: &Stage<'_>, machine: &Machine, from: &str) -> Result<(), Error> {
     stage.step(machine, "node check says that it is to be prepared", "kubewright node check; test $? = 9")?;
     stage.step(machine, "node prepare", &format!("kubewright node prepare {from}")).map(drop)
+}
+
+/// Makes two prepared machines a cluster, with the command that `init` prints.
+pub fn init_and_join(stage: &Stage<'_>, first: &Machine, worker: &Machine) -> Result<(), Error> {
+    let printed = stage.step(first, "init", INIT)?;
+    let join = find_join(&printed);
+    expect("init prints how to join", !join.is_empty(), &printed)?;
+    stage.step(worker, "join", &join)?;
+    for machine in [first, worker] {
+        stage.step(machine, "cgroup v2, with the kubelet's defaults", USUAL)?;
+    }
+    Ok(())
 }
 
 /// The `node prepare` flags for a node whose Pods are reachable without a network plugin. The machines' virtual switch has routes

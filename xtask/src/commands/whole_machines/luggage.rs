@@ -26,7 +26,7 @@ pub enum Item {
     BundleWithNetwork,
     /// `earlier.bundle`: the bundle of the previous minor version.
     EarlierBundle,
-    /// `packages`: a repository of Kubernetes, and one with the distribution's own container runtime.
+    /// `packages`: repositories of both versions of Kubernetes, and one with the distribution's own container runtime.
     Packages(Debian),
     /// `tests.bundle`: a bundle with the conformance tests.
     Tests,
@@ -125,7 +125,8 @@ impl Luggage<'_> {
     fn packages(&self, debian: Debian, luggage: &Path) -> Result<(), Error> {
         let (cache, mut progress) = (&self.lab.dirs().cache, self.progress);
         let tree = components::ensure_debian(cache, debian, &mut progress)?;
-        let target = make_packages(&self.components(DEFAULT_VERSION)?, luggage)?;
+        let sets = [&self.components(EARLIER_VERSION)?, &self.components(DEFAULT_VERSION)?];
+        let target = make_packages(&sets, "deb", None, luggage)?;
         let script = in_tree("xtask/src/commands/whole_machines/distribution.sh");
         let mut download = Command::new("sh");
         download.arg(script).arg(&tree).arg(debian.suite).arg(target.join("distribution"));

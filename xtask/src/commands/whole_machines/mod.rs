@@ -13,6 +13,7 @@ mod life;
 mod luggage;
 mod misfortunes;
 mod objections;
+mod packages;
 mod selinux;
 mod stage;
 mod swap;
@@ -85,10 +86,10 @@ const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "packages",
-        shows: "a machine becomes a node by packages, with the distribution's own container runtime, has a full disk, and is what it \
-                was",
+        shows: "two machines become a cluster by packages, with the distribution's own container runtime, reboot, are upgraded, have a \
+                full disk, and are what they were",
         suites: Suites::All,
-        run: life::from_packages,
+        run: packages::life,
     },
     Scenario {
         name: "certificates",
