@@ -200,7 +200,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .example("--cuts 10"),
     Command::campaign("whole-machines", whole_machines::FLAGS, whole_machines::run)
         .about("virtual machines with their own kernel and cgroup v2 become clusters")
-        .time("15 min for `node`")
+        .time("7 min for `short`, 90 min for `life`")
         .results("Whole machines")
         .takes("[short | node | life | packages | certificates | selinux | guarded | conformance | arm64 | dev-up]...")
         .example("node --suite trixie"),
