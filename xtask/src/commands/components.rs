@@ -2,19 +2,25 @@
 
 use std::process::ExitCode;
 
-use dev::components::{default_cache_dir, ensure, ensure_flannel, ensure_reference};
+use dev::components::{default_cache_dir, ensure, ensure_flannel, ensure_oldest_upgrade, ensure_reference};
 
 use super::{DEFAULT_VERSION, VERSION};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
 use crate::progress::Progress;
 
-pub const FLAGS: &[Flag] = &[VERSION, REFERENCE, FLANNEL];
+pub const FLAGS: &[Flag] = &[VERSION, REFERENCE, FLANNEL, OLDEST];
 
 const REFERENCE: Flag =
     Flag { name: "--reference", value: None, help: "only the reference kubeadm, for comparisons" };
 const FLANNEL: Flag =
     Flag { name: "--flannel", value: None, help: "only the images of the Pod network Flannel" };
+
+const OLDEST: Flag = Flag {
+    name: "--oldest-upgrade",
+    value: None,
+    help: "those of v1.33.4 and v1.34.3, for the oldest upgrade",
+};
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
@@ -23,6 +29,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         println!("{}", ensure_reference(&default_cache_dir(), version, &mut &progress)?.display());
     } else if arguments.has(FLANNEL.name) {
         println!("{:#?}", ensure_flannel(&default_cache_dir(), version, &mut &progress)?);
+    } else if arguments.has(OLDEST.name) {
+        println!("{:#?}", ensure_oldest_upgrade(&default_cache_dir(), &mut &progress)?);
     } else {
         println!("{:#?}", ensure(&default_cache_dir(), version, &mut &progress)?);
     }

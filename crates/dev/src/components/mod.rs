@@ -19,6 +19,7 @@ mod image;
 mod kernel;
 mod news;
 mod node_layer;
+mod packaged;
 mod pause;
 mod processor;
 mod program;
@@ -140,6 +141,25 @@ pub fn ensure(
     news::follow(progress, |reporter| make(&Cache::new(&root, reporter), &go, &release, Debian::USUAL))
 }
 
+/// The components for the oldest upgrade that Kubewright makes: of v1.33.4, and of v1.34.3.
+///
+/// Kubernetes comes from conda-forge if `micromamba` is installed. CoreDNS and agnhost are the programs of the newest
+/// release, under the tags of these.
+pub fn ensure_oldest_upgrade(
+    cache: &Path,
+    progress: &mut dyn Progress,
+) -> Result<[ComponentSet; 2], ComponentsError> {
+    let (newest, go, root) = begin(cache, &releases().next().unwrap_or_default(), &KUBERNETES, progress)?;
+    news::follow(progress, |reporter| {
+        let cache = Cache::new(&root, reporter);
+        let set = |release: Release| {
+            let programs = Programs::ensure(&cache, &go, &newest)?.with_release(&cache, &go, &release)?;
+            assemble(&cache, &go, &release, rootfs::ensure(&cache, Debian::USUAL)?, &programs)
+        };
+        Ok([set(release::FORMER)?, set(Release::find("v1.34.3")?)?])
+    })
+}
+
 /// Like [`ensure`], but for virtual machines with an arm64 processor.
 pub fn ensure_arm64(
     cache: &Path,
@@ -194,9 +214,19 @@ fn make(cache: &Cache, go: &Go, release: &Release, debian: Debian) -> Result<Com
         let programs = Programs::ensure(cache, go, release);
         (rootfs.join().unwrap_or_else(|panic| resume_unwind(panic)), programs)
     });
-    let (rootfs, programs) = (rootfs?, programs?);
-    let images = image::ensure(cache, release, &go.architecture, &programs, &rootfs)?;
-    let node_layer = node_layer::ensure(cache, release, &programs)?;
+    assemble(cache, go, release, rootfs?, &programs?)
+}
+
+/// Puts programs into images and a node layer.
+fn assemble(
+    cache: &Cache,
+    go: &Go,
+    release: &Release,
+    rootfs: PathBuf,
+    programs: &Programs,
+) -> Result<ComponentSet, ComponentsError> {
+    let images = image::ensure(cache, release, &go.architecture, programs, &rootfs)?;
+    let node_layer = node_layer::ensure(cache, release, programs)?;
     Ok(ComponentSet::new(release.tag(), (rootfs, node_layer), images, &programs.of_nodes()))
 }
 

@@ -7,11 +7,11 @@ use super::cache::Cache;
 use super::estimate::Estimate;
 use super::go::Go;
 use super::node_layer::NodePrograms;
-use super::pause;
 use super::program::{
     AGNHOST, Build, CNI_PLUGINS, CONTAINERD, COREDNS, ETCD, FLANNEL, FLANNEL_PLUGIN, KUBERNETES, RUNC,
 };
 use super::release::Release;
+use super::{packaged, pause};
 
 /// The builds that a cluster needs, in build order.
 const BUILDS: &[&Build] = &[&KUBERNETES, &AGNHOST, &ETCD, &CONTAINERD, &RUNC, &CNI_PLUGINS, &COREDNS];
@@ -27,6 +27,8 @@ pub(super) struct Programs {
     pub cni_plugins: PathBuf,
     pub coredns: PathBuf,
     pub pause: PathBuf,
+    /// Whether the programs of Kubernetes need the system's loader in their images.
+    pub need_loader: bool,
 }
 
 impl Programs {
@@ -57,7 +59,20 @@ impl Programs {
             cni_plugins: ensure(&CNI_PLUGINS)?,
             coredns: ensure(&COREDNS)?,
             pause: pause::ensure(cache, go, release)?,
+            need_loader: false,
         })
+    }
+
+    /// These programs, with Kubernetes, etcd and pause of another release. Kubernetes is compiled only if no package can be had.
+    pub fn with_release(self, cache: &Cache, go: &Go, release: &Release) -> Result<Self, ComponentsError> {
+        let is_packaged = packaged::are_available(go);
+        let kubernetes = if is_packaged {
+            packaged::ensure(cache, release)?
+        } else {
+            go.ensure(cache, release, &KUBERNETES)?
+        };
+        let (etcd, pause) = (go.ensure(cache, release, &ETCD)?, pause::ensure(cache, go, release)?);
+        Ok(Self { kubernetes, etcd, pause, need_loader: is_packaged, ..self })
     }
 }
 

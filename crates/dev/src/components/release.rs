@@ -53,6 +53,15 @@ const RELEASES: &[Release] = &[
     },
 ];
 
+/// The release before the oldest row. Kubewright upgrades its clusters, and creates none.
+pub(super) const FORMER: Release = Release {
+    kubernetes: Cow::Borrowed("1.33.4"),
+    etcd: "3.5.21",
+    coredns: "1.12.0",
+    pause: "3.10",
+    agnhost: "2.53",
+};
+
 /// A version whose minor version is not in the table.
 #[derive(Debug, thiserror::Error)]
 #[error("{version:?} can't be built; what can are patch releases of {known}")]

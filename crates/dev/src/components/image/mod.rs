@@ -48,12 +48,17 @@ pub(super) fn ensure(
     rootfs: &Path,
 ) -> Result<Vec<Image>, ComponentsError> {
     let reference = |recipe: &Recipe| release.expand(recipe.reference);
+    let with_loader = |recipe: &Recipe| {
+        let needs_it = programs.need_loader && *(recipe.directory)(programs) == programs.kubernetes;
+        Recipe { tools: recipe.tools.or(needs_it.then_some(&recipe::LOADER)), ..*recipe }
+    };
+    let recipes: Vec<Recipe> = RECIPES.iter().map(with_loader).collect();
     let is_there = |recipe| cache.has(&entry(cache, recipe, &reference(recipe), programs, rootfs));
-    if !RECIPES.iter().all(is_there) {
+    if !recipes.iter().all(is_there) {
         compare_with_reference(cache, release, programs)?;
     }
     let make = |recipe| ensure_image(cache, recipe, reference(recipe), architecture, programs, rootfs);
-    RECIPES.iter().map(make).collect()
+    recipes.iter().map(make).collect()
 }
 
 /// The images that `kubeadm init` installs.

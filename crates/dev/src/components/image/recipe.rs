@@ -45,6 +45,10 @@ const PROXY_TOOLS: Tools = Tools {
     extensions: &["xtables"],
 };
 
+/// What a position-independent program needs, even if it loads no library.
+pub(super) const LOADER: Tools =
+    Tools { programs: &["usr/lib64/ld-linux-x86-64.so.2"], links: &[], extensions: &[] };
+
 /// Tests run these in Pods, to see what Pods see.
 const TEST_TOOLS: Tools = Tools {
     programs: &["usr/bin/dash", "usr/bin/cat", "usr/bin/curl", "usr/bin/sleep"],
