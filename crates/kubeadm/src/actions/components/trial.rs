@@ -116,7 +116,7 @@ pub async fn try_once(
     program: &Program,
     driver: Option<CgroupDriver>,
 ) -> Result<TrialResult, cri::Error> {
-    let mut outcome = TrialResult::Unclear;
+    let mut failures = Vec::new();
     for _ in 0..ATTEMPTS {
         let workbench = runtime.workbench(POD, Path::new(LOGS), driver).await?;
         let ended = workbench.run(program, RUN_TIMEOUT).await;
@@ -125,7 +125,7 @@ pub async fn try_once(
         // The kubelet may have removed the Pod already.
         let _ = workbench.remove().await;
         match ended {
-            Ok(ended) if KILLED.contains(&ended.exit_code) => outcome = TrialResult::Unclear,
+            Ok(ended) if KILLED.contains(&ended.exit_code) => failures.clear(),
             Ok(ended) if ended.exit_code == 0 => return Ok(TrialResult::Done(ended.log)),
             Ok(ended) => {
                 let said = last_words(host, &ended.log).await;
@@ -134,10 +134,12 @@ pub async fn try_once(
                 ));
             }
             Err(_) if is_disturbed => {}
-            Err(e) => outcome = TrialResult::Refused(e.to_string()),
+            Err(e) => failures.push(e.to_string()),
         }
     }
-    Ok(outcome)
+    // A Pod that the kubelet is still stopping looks undisturbed, so a single failure proves nothing on a busy host.
+    let is_certain = failures.len() > ATTEMPTS / 2;
+    Ok(failures.pop().filter(|_| is_certain).map_or(TrialResult::Unclear, TrialResult::Refused))
 }
 
 /// Removes the logs of all trials.
