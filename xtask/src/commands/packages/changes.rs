@@ -44,13 +44,18 @@ impl Changes {
 
     /// The section of a version.
     pub fn of(&self, number: &str) -> Option<&str> {
-        self.0.iter().find(|version| version.number == number).map(|version| version.text.trim())
+        self.find(number).map(|version| version.text.trim())
+    }
+
+    /// A version in development has the section "Unreleased".
+    fn find(&self, number: &str) -> Option<&Version> {
+        let title = if number.ends_with("-dev") { "Unreleased" } else { number };
+        self.0.iter().find(|version| version.number == title)
     }
 
     /// The changelog of a version for packages, in nfpm's format. It is written as JSON, which is valid YAML.
     pub fn for_packages(&self, number: &str, commit: &Commit) -> String {
-        let version = self.0.iter().find(|version| version.number == number);
-        let notes = version.into_iter().flat_map(|version| &version.notes);
+        let notes = self.find(number).into_iter().flat_map(|version| &version.notes);
         let notes = notes.map(|note| serde_json::json!({ "note": fold(&note.replace('`', "")) }));
         serde_json::json!([{
             "semver": number,
