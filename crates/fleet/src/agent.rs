@@ -10,13 +10,16 @@ use std::time::Duration;
 use std::{fmt, thread};
 
 use cluster::artifacts::layout::THIS_PROGRAM;
+use cluster::kube::lease;
 use host::{Diagnostic, Explain, Host, HostError, Lock};
+use kubeadm::actions::unit;
+use kubeadm::situation::{Situation, Summary};
 use kubeadm::{Context, Event, Reporter};
 use lifecycle::endpoint::kubeconfig_for_others;
 use lifecycle::node::addon_sizes::{AddonSizes, compare_addons, size_addons};
 use lifecycle::node::drift::{DriftDecision, Edit, begin, edits, judge, settle};
 use lifecycle::node::facts::HostFacts;
-use lifecycle::node::host_lock::{Reservation, Turn, lock_host, reserve_cluster};
+use lifecycle::node::host_lock::{Turn, lock_host, reserve_cluster};
 use lifecycle::node::labels_and_taints::{MarkRequest, mark_node};
 use lifecycle::node::own_settings::{
     Arguments, BundleContents, OwnSettings, Received, compare_own_settings, compare_prepared, follow_labels,
@@ -41,6 +44,10 @@ use crate::invitation::Invitations;
 pub enum Question {
     /// Reports the state of the host as [`HostFacts`].
     Facts,
+    /// Reports the situation of the host, as a [`Summary`].
+    Situation,
+    /// Lets the timers and the proxy run this release, if they run a copy of an older one.
+    RenewUnits,
     /// Lists the nodes of the host's cluster, as [`lifecycle::node::KnownNode`]s.
     Nodes,
     /// Returns the administrator's kubeconfig in a form that works on other machines.
@@ -183,6 +190,8 @@ impl fmt::Display for Question {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Facts => "looking at the host",
+            Self::Situation => "looking for unfinished operations",
+            Self::RenewUnits => "updating the program that timers run",
             Self::Kubeconfig => "reading the administrator's kubeconfig",
             Self::Nodes => "listing the nodes of its cluster",
             Self::Lock { .. } => "locking the host",
@@ -240,7 +249,7 @@ pub(crate) const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(20);
 #[derive(Default)]
 struct Held {
     host: Option<Lock>,
-    cluster: Option<Reservation>,
+    cluster: Option<lease::Held>,
     invitations: Invitations,
     listeners: Listeners,
 }
@@ -292,6 +301,8 @@ async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Re
     let refuse = |error: &dyn Explain| Refusal::of(error);
     let value = match question {
         Question::Facts => serde_json::to_value(HostFacts::observe(context)),
+        Question::Situation => serde_json::to_value(Summary::from(&Situation::observe(context).await)),
+        Question::RenewUnits => serde_json::to_value(unit::renew(context.host).map_err(|e| refuse(&e))?),
         Question::Nodes => serde_json::to_value(known_nodes(context).await.map_err(|e| refuse(&e))?),
         Question::Kubeconfig => serde_json::to_value(kubeconfig_for_others(context).map_err(|e| refuse(&e))?),
         Question::Lock { holder } => {
@@ -306,7 +317,7 @@ async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Re
             serde_json::to_value(keep(&mut held.cluster, turn))
         }
         Question::Confirm => {
-            let is_lost = held.cluster.as_ref().is_some_and(Reservation::is_lost);
+            let is_lost = held.cluster.as_ref().is_some_and(lease::Held::is_lost);
             serde_json::to_value(is_lost.then_some(SUCCESSOR))
         }
         Question::Invite { is_control_plane } => {

@@ -237,7 +237,10 @@ impl Fleet<'_> {
 
     /// Upgrades the host's control plane, and the cluster-wide configuration, to the version in the cluster file.
     pub(crate) fn upgrade_cluster(&self, site: Site<'_>) -> Result<(), FleetError> {
-        self.upgrade(site, &["apply", &self.file.kubernetes_version, "--yes"], &Phase::ALL)
+        let words = ["apply", &self.file.kubernetes_version, "--yes"]
+            .into_iter()
+            .chain(self.file.options.manifest_edits.flag());
+        self.upgrade(site, &words.collect::<Vec<_>>(), &Phase::ALL)
     }
 
     /// Installs the programs of the bundle on the node and runs these upgrade phases. Drains the node if Pods are still
@@ -250,7 +253,9 @@ impl Fleet<'_> {
     ) -> Result<(), FleetError> {
         let path = site.connection.bring_file(BUNDLE, &bundle.file)?;
         let words = ["node", "--drain", "--bundle", &path, "--digest", &bundle.digest];
-        self.upgrade(site, &words.into_iter().chain(self.file.drain.allowed()).collect::<Vec<_>>(), phases)?;
+        let words =
+            words.into_iter().chain(self.file.drain.allowed()).chain(self.file.options.manifest_edits.flag());
+        self.upgrade(site, &words.collect::<Vec<_>>(), phases)?;
         receive(site.connection, Received::Bundle(bundle.contents.clone()))?;
         site.connection.forget_file(&path)
     }

@@ -337,7 +337,7 @@ impl<'a> Fleet<'a> {
     }
 
     /// Takes the cluster lock through a control-plane node. That also excludes runs whose file lists other hosts.
-    pub(crate) fn reserve(&self, member: &str, holder: &str) -> Result<(), FleetError> {
+    pub fn reserve(&self, member: &str, holder: &str) -> Result<(), FleetError> {
         let Some(connection) = self.connections.get(member) else { return Ok(()) };
         connection.take(&Question::Reserve { holder: holder.into() }, "the cluster")
     }

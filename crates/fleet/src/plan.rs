@@ -24,6 +24,7 @@ pub use crate::step::{Action, Step};
 use changes::Consequences;
 pub use changes::Note;
 pub(crate) use changes::{NEXT_ENDPOINT, remembered_of};
+use kubeadm::situation::Summary;
 pub use overwritten::is_lost_with_upgrades;
 pub use teardown::teardown;
 pub(crate) use teardown::{authority, is_of_cluster, only_own_nodes};
@@ -56,6 +57,8 @@ pub struct FleetState {
     pub own: BTreeMap<String, OwnChanges>,
     /// How the bundle differs from each host that has Kubernetes installed and has yet to become a node.
     pub prepared: BTreeMap<String, BundleChanges>,
+    /// What is on, unfinished or at odds on each node, by host.
+    pub situations: BTreeMap<String, Summary>,
 }
 
 /// The steps to carry out, and the findings to show to the user.
@@ -96,6 +99,9 @@ pub struct Plan {
     /// Other changes in the file that are not applied.
     #[serde(default)]
     pub notes: Vec<Note>,
+    /// What is on, unfinished or at odds on each node, by host.
+    #[serde(skip)]
+    pub situations: BTreeMap<String, Summary>,
     /// The field values that the cluster records as last applied after the steps.
     #[serde(skip)]
     pub remembered: BTreeMap<String, String>,
@@ -273,6 +279,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         edits: seen.edits.clone(),
         fixed: seen.settings.fixed.clone(),
         notes,
+        situations: seen.situations.clone(),
         remembered,
         hosts: seen.hosts.iter().map(|(name, (found, _))| Basis::of(name, found)).collect(),
     })

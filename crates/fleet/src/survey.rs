@@ -38,8 +38,18 @@ impl Fleet<'_> {
                 seen.addons = member.query(&Question::Addons(self.file.addon_sizes()))?;
             }
             seen.own = self.ask_nodes(&seen.hosts, &member.name)?;
+            seen.situations = ask_each(&self.for_each_node(&seen, &Question::Situation))?;
         }
         Ok(seen)
+    }
+
+    /// Lets the timers and proxies of all nodes run this release.
+    pub fn renew_units(&self, seen: &FleetState) -> Result<(), FleetError> {
+        ask_each::<()>(&self.for_each_node(seen, &Question::RenewUnits)).map(drop)
+    }
+
+    fn for_each_node(&self, seen: &FleetState, question: &Question) -> Vec<(&Connection, Question)> {
+        seen.own.keys().filter_map(|name| Some((self.connections.get(name)?, question.clone()))).collect()
     }
 
     /// Returns the cluster's values for the fields outside the kubeadm documents.

@@ -19,6 +19,9 @@ pub enum HostError {
         path: PathBuf,
         source: io::Error,
     },
+    /// The host is not free for an operation, because another one is unfinished.
+    #[error("{reason}")]
+    Unfinished { reason: String, help: String, code: Code, status: crate::diagnostic::ExitStatus },
     /// A path that must not be a symbolic link is one.
     #[error("{path} is a symbolic link, and following it could change a file elsewhere")]
     Link { path: PathBuf },
@@ -99,6 +102,7 @@ impl Explain for HostError {
     fn code(&self) -> Code {
         Code(match self {
             Self::File { .. } => "host.file",
+            Self::Unfinished { code, .. } => code.0,
             Self::Link { .. } => "host.link",
             Self::NoProgram { .. } => "host.no-program",
             Self::Run { .. } => "host.run",
@@ -116,6 +120,7 @@ impl Explain for HostError {
             Self::Link { path } => {
                 Some(format!("replace the link with a real file or directory; to see where it leads: ls -l {}", ShellWord::of(path)))
             }
+            Self::Unfinished { help, .. } => Some(help.clone()),
             Self::NoProgram { program, .. } => Some(format!("install the package that contains {program}")),
             Self::UnitProgram { .. } => Some(
                 "install it in a directory that only root can change, such as /usr/bin or /opt/bin, and run the command from there".into(),
@@ -138,6 +143,7 @@ impl Explain for HostError {
     fn exit_status(&self) -> crate::diagnostic::ExitStatus {
         match self {
             Self::Locked { .. } => crate::diagnostic::ExitStatus::Locked,
+            Self::Unfinished { status, .. } => *status,
             _ => crate::diagnostic::ExitStatus::General,
         }
     }

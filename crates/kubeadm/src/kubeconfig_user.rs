@@ -7,6 +7,7 @@ mod from_files;
 use std::path::{Path, PathBuf};
 
 use cluster::api::endpoint::{EndpointError, control_plane_url};
+use cluster::api::internal::InitConfiguration;
 use cluster::api::schema::GoDuration;
 use cluster::artifacts::kubeconfig::{Credentials, Kubeconfig};
 use host::diagnostic::ExitStatus;
@@ -105,6 +106,15 @@ pub async fn user_kubeconfig(context: Context<'_>, request: &UserRequest) -> Res
     let config =
         load_or_default(context, request.config.as_deref(), Flags::default(), labels, runtimes).await?;
     warn_of_lifetime(context, request.lifetime);
+    kubeconfig_in(context, &config, request)
+}
+
+/// Like [`user_kubeconfig`], for the cluster of this configuration.
+pub(crate) fn kubeconfig_in(
+    context: Context<'_>,
+    config: &InitConfiguration,
+    request: &UserRequest,
+) -> Result<Kubeconfig, UserError> {
     let directory = Path::new(&config.cluster.certificates_dir);
     let (authority, authority_key) = load_authority(context.host, directory, "ca")?;
     PeriodWatch::default().look_at(context, "ca", &authority);

@@ -25,6 +25,7 @@ pub mod plan;
 pub mod preflight;
 pub mod reset;
 pub mod secrets;
+pub mod situation;
 #[cfg(any(test, feature = "testbed"))]
 pub mod testbed;
 pub mod token;

@@ -13,6 +13,7 @@ pub mod etcd;
 pub mod hard_way;
 pub mod kubelet_serving;
 pub mod node;
+pub mod reconcile;
 pub mod renewal;
 pub mod rotation;
 pub mod selfhosting;

@@ -2,7 +2,7 @@
 
 use super::kubeconfig_files::NODES_GROUP;
 use super::object::{KUBE_SYSTEM, Object};
-use super::rbac::{Subject, may_get};
+use super::rbac::{BOOTSTRAP_TOKEN_GROUP, Subject, may_get};
 
 /// The CA certificate and key with which the controller manager signs during a rotation, in the certificate directory.
 /// The controller manager does not start with a `ca.crt` that has several certificates. Both are in one file, so that
@@ -19,7 +19,13 @@ pub const OBJECT_NAME: &str = "kubewright-ca-rotation";
 /// Marks a worker node, or the Pod template of a restarted workload, as having switched to the new keys.
 pub const ANNOTATION: &str = "kubewright.dev/ca-rotation";
 
-/// Returns the Role and RoleBinding that let nodes read the ConfigMap.
+/// Returns the Role and RoleBinding that let nodes and joining hosts read the ConfigMap.
 pub fn readers() -> [Object; 2] {
-    may_get(KUBE_SYSTEM, OBJECT_NAME, "configmaps", OBJECT_NAME, &[Subject::Group(NODES_GROUP)])
+    may_get(
+        KUBE_SYSTEM,
+        OBJECT_NAME,
+        "configmaps",
+        OBJECT_NAME,
+        &[Subject::Group(NODES_GROUP), Subject::Group(BOOTSTRAP_TOKEN_GROUP)],
+    )
 }

@@ -3,6 +3,8 @@
 //! The API server adds health checks for each such etcd. So with kubeadm's probes, the kubelet restarts all API servers when the
 //! etcd for events is lost, although the cluster would work without events.
 
+use std::collections::BTreeSet;
+
 /// The name of the argument.
 pub const ARGUMENT: &str = "etcd-servers-overrides";
 /// `/livez` without the check of the first overridden etcd. An API server without overrides ignores the query.
@@ -37,6 +39,11 @@ impl EtcdOverrides {
     /// The client URLs of the etcd that stores events.
     pub fn events(&self) -> Option<&[String]> {
         self.0.iter().rfind(|(resource, _)| resource == EVENTS[0]).map(|(_, servers)| servers.as_slice())
+    }
+
+    /// The overridden resources other than events.
+    pub fn lasting_resources(&self) -> BTreeSet<&str> {
+        self.0.iter().map(|(resource, _)| resource.as_str()).filter(|it| !EVENTS.contains(it)).collect()
     }
 
     /// Whether there is one overridden etcd, and the cluster loses nothing but events with it.

@@ -23,6 +23,8 @@ pub const ENCRYPTION_FILE: &str = "kubewright-encryption.yaml";
 /// The argument of the API server that names an `EncryptionConfiguration`.
 pub const ENCRYPTION_ARGUMENT: &str = "encryption-provider-config";
 
+/// The argument that lets the API server notice changes of that file.
+pub const ENCRYPTION_RELOAD_ARGUMENT: &str = "encryption-provider-config-automatic-reload";
 const ROLE: &str = "kubeadm:kubeadm-certs";
 /// How long the uploaded certificates are kept.
 const LIFETIME: Duration = Duration::from_secs(2 * 60 * 60);

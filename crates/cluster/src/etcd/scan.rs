@@ -3,14 +3,38 @@
 use std::time::Duration;
 
 use super::messages::{RangeRequest, RangeResponse};
+use super::snapshot::{SYSTEM_NAMESPACE, uid_of};
 use super::{Client, EtcdError, Protection};
 
 const RANGE: &str = "/etcdserverpb.KV/Range";
 /// The number of values per request. Each can be up to 1.5 MB.
 const PAGE: i64 = 200;
+const SAMPLE: i64 = 20;
 const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Client {
+    /// The UID of the namespace `kube-system` below an API server's prefix; `None` if it is missing or encrypted.
+    pub async fn cluster_uid(&self, prefix: &str) -> Result<Option<String>, EtcdError> {
+        let request = RangeRequest {
+            key: format!("{prefix}{SYSTEM_NAMESPACE}").into(),
+            range_end: Vec::new(),
+            limit: 1,
+        };
+        let found: RangeResponse = self.call_within(PAGE_TIMEOUT, RANGE, request).await?;
+        Ok(found.entries.first().and_then(|entry| uid_of(&entry.value)))
+    }
+
+    /// How the first values below a directory are encrypted.
+    pub async fn sample(&self, directory: &str) -> Result<Vec<Protection>, EtcdError> {
+        let request = RangeRequest {
+            key: format!("{directory}/").into(),
+            range_end: format!("{directory}0").into(),
+            limit: SAMPLE,
+        };
+        let page: RangeResponse = self.call_within(PAGE_TIMEOUT, RANGE, request).await?;
+        Ok(page.entries.iter().map(|entry| Protection::of(&entry.value)).collect())
+    }
+
     /// Reports each key below a directory such as `/registry/secrets`.
     ///
     /// Each page is read at the newest revision, so a compaction does not end the scan. A key that exists throughout

@@ -9,6 +9,7 @@ mod error;
 mod exchange;
 mod fetch;
 mod follow;
+pub mod lease;
 mod object;
 mod pages;
 mod patience;

@@ -166,7 +166,7 @@ impl Losses {
 }
 
 described! {
-    /// How many hosts are changed at once, and how many may fail.
+    /// How many hosts are changed at once, how many may fail, and what happens to manual edits.
     #[derive(Copy, Default)]
     pub struct Options {
         /// How many worker nodes are upgraded at once, after the first one has succeeded. By default, 1.
@@ -177,6 +177,39 @@ described! {
         #[changes(ThisRun)]
         #[serde(default)]
         pub failures: Option<u16>,
+        /// What an upgrade to another version does with manifests that were edited by hand: `stop`, `keep` or `drop`. By default, `stop`.
+        #[changes(ThisRun)]
+        #[serde(default)]
+        pub manifest_edits: ManifestEdits,
+    }
+}
+
+/// The values of `--manifest-edits`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Deserialize, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ManifestEdits {
+    /// The upgrade stops before it changes the node.
+    #[default]
+    Stop,
+    /// The node keeps and remembers each edit.
+    Keep,
+    /// The edits are lost.
+    Drop,
+}
+
+impl ManifestEdits {
+    pub(crate) fn flag(self) -> Option<&'static str> {
+        match self {
+            Self::Stop => None,
+            Self::Keep => Some("--manifest-edits=keep"),
+            Self::Drop => Some("--manifest-edits=drop"),
+        }
+    }
+}
+
+impl described::Described for ManifestEdits {
+    fn schema() -> serde_json::Value {
+        described::choice(&[Self::Stop, Self::Keep, Self::Drop])
     }
 }
 

@@ -13,11 +13,13 @@ use jiff::Timestamp;
 use super::certificates::issuer::Issuer;
 use super::certificates::key_forge::KeyForge;
 use super::cluster::api::ApiAccess;
+use super::components::disruption::{Disruption, unproven};
 use super::error::ChangeError;
-use super::etcd::membership_lock::MembershipLock;
+use super::etcd::turn::Turn;
 use crate::observed::certificates::period::PeriodWatch;
 use crate::plan::overlay::Overlay;
 use crate::plan::{Survey, Touch};
+use crate::situation::Permit;
 use crate::{Context, Event};
 
 /// One kind of change.
@@ -88,8 +90,11 @@ pub struct Executor<'a> {
     pub(crate) beginning: Beginning,
     /// When the kubelet was started last.
     pub(crate) kubelet_started: Timestamp,
-    /// The membership lock, which keeps other nodes from joining etcd while it is held.
-    pub(crate) turn: Option<MembershipLock>,
+    /// The turn, which keeps other nodes from joining etcd while it is held.
+    pub(crate) turn: Option<Turn>,
+    permit: Option<Permit>,
+    /// The right to stop components, between the changes that begin and end it.
+    pub(crate) disruption: Option<Disruption>,
 }
 
 impl<'a> Executor<'a> {
@@ -102,7 +107,22 @@ impl<'a> Executor<'a> {
             beginning: Beginning::Anew,
             kubelet_started: context.clock.now(),
             turn: None,
+            permit: None,
+            disruption: None,
         }
+    }
+
+    /// Lets the run stop components, as far as the row of its operation allows.
+    pub fn permitted(self, permit: &Permit) -> Self {
+        Self { permit: Some(permit.clone()), ..self }
+    }
+
+    pub(crate) fn permit(&self) -> Result<&Permit, ChangeError> {
+        self.permit.as_ref().ok_or_else(unproven)
+    }
+
+    pub(crate) fn disruption(&self) -> Result<&Disruption, ChangeError> {
+        self.disruption.as_ref().ok_or_else(unproven)
     }
 
     /// Sets whether the run resumes an earlier one.

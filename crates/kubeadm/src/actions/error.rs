@@ -15,6 +15,8 @@ use crate::actions::bundled::error::PrepareError;
 use crate::actions::certificates::existing_kubeconfig::ExistingKubeconfigError;
 use crate::actions::host::system_users::{Owner, UsersError};
 use crate::observed::certificates::files::FileFault;
+use crate::observed::etcd::events::EventsEtcdLost;
+use crate::observed::etcd::members::GateError;
 use crate::observed::evidence::COMPONENTS_UNHEALTHY;
 use crate::observed::stacked_etcd::EtcdAccessError;
 use crate::preflight::PreflightError;
@@ -135,6 +137,12 @@ pub enum ChangeError {
         /// Why the old Pods are not healthy either, if they are not.
         remaining: Option<String>,
     },
+    /// etcd needs this node's member.
+    #[error(transparent)]
+    Quorum(GateError),
+    /// The API server could not start again.
+    #[error(transparent)]
+    EventsLost(EventsEtcdLost),
     /// The change is refused.
     #[error("{reason}")]
     Refused {
@@ -186,6 +194,8 @@ impl Explain for ChangeError {
             Self::Etcd(e) => e,
             Self::Preflight(e) => e,
             Self::Bundle(e) => e,
+            Self::Quorum(e) => e,
+            Self::EventsLost(e) => e,
             _ => return None,
         })
     }
@@ -213,6 +223,8 @@ impl Explain for ChangeError {
             | Self::Api { .. }
             | Self::Etcd(_)
             | Self::Preflight(_)
+            | Self::Quorum(_)
+            | Self::EventsLost(_)
             | Self::Bundle(_) => self.inner_code(),
         }
     }

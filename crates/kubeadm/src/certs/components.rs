@@ -9,14 +9,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use cluster::api::internal::InitConfiguration;
+use cluster::artifacts::etcd_overrides::EtcdOverrides;
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::layout::{
     ADMIN_KUBECONFIG, CONTROLLER_MANAGER_KUBECONFIG, KUBELET_CONFIG, MANIFESTS_DIR, SCHEDULER_KUBECONFIG,
     SUPER_ADMIN_KUBECONFIG,
 };
 use cluster::artifacts::static_pod::Component;
-use cri::{Container, ContainerState, Limits, PodSandbox, Runtime};
-use host::mutation::{self, Mutation};
+use cri::{Container, ContainerState, Limits, Runtime};
+use host::mutation::{self};
 use host::service::Query;
 use host::{Diagnostic, Observe};
 use jiff::Timestamp;
@@ -27,23 +28,22 @@ use super::error::CertsError;
 use super::successor::Renewal;
 use crate::Context;
 use crate::actions::cluster::api::ApiAccess;
+use crate::actions::components::disruption::{Disruption, Outage};
+use crate::actions::components::stopping::{Removal, containers};
 use crate::actions::components::{api_service, health};
+use crate::actions::error::ChangeError;
 use crate::actions::etcd::member_host::{EtcdMemberHost, stored_members};
-use crate::actions::etcd::membership_lock::MembershipLock;
-use crate::actions::etcd::pause::{require_spare, take_turn};
 use crate::actions::kubelet::service;
 use crate::context::event::Notice;
-use crate::observed::etcd::events;
-use crate::observed::etcd::members::GateError;
 use crate::observed::kubelet_settings::KubeletSettings;
 use crate::observed::this_node::ThisNode;
+use crate::situation::Permit;
 
 /// How long a component may take to stop. An API server uses all of this time: it waits for watches, which never end, and
 /// accepts no requests meanwhile. Controllers give up after ten seconds without it.
 const STOP_GRACE_PERIOD: Duration = Duration::from_secs(5);
 /// How long etcd members may take to find each other and elect a leader.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(60);
-const NAMESPACE: &str = "kube-system";
 
 /// Whether the components that use renewed certificates are restarted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,6 +80,7 @@ struct Stale {
 /// Restarts the kubelet and the components that use new certificates, or returns the ones that need a restart.
 pub(super) async fn put_to_use(
     context: Context<'_>,
+    permit: &Permit,
     config: &InitConfiguration,
     wanted: Components,
     new: &[Renewable],
@@ -96,7 +97,7 @@ pub(super) async fn put_to_use(
         mutation::enter("restart/kubelet");
         service::restart_kubelet(context, config.timeouts.kubelet_health_check).await?;
     }
-    Ok(Aftermath { stale: restart_users(context, config, new).await?, ..Aftermath::default() })
+    Ok(Aftermath { stale: restart_users(context, permit, config, new).await?, ..Aftermath::default() })
 }
 
 /// The components that use any of these certificates, in the order in which they depend on each other.
@@ -115,13 +116,11 @@ pub(super) async fn started_before(
     kubeconfigs: &[(Renewable, Timestamp)],
 ) -> Vec<Renewable> {
     let Ok(runtime) = open(context, &KubeletSettings::observe(context.host)).await else { return Vec::new() };
-    let (Ok(sandboxes), Ok(containers)) = (runtime.pod_sandboxes().await, runtime.containers().await) else {
-        return Vec::new();
-    };
+    let running = containers(&runtime, &Component::ALL).await.unwrap_or_default();
     let is_older = |(renewable, made): &&(Renewable, Timestamp)| {
-        let containers =
-            renewable.component.map(|component| containers_of(component, &sandboxes, &containers));
-        containers.unwrap_or_default().into_iter().any(|container| runs_since_before(container, *made))
+        running.iter().any(|it| {
+            renewable.component.map(Component::name) == Some(&it.name) && runs_since_before(it, *made)
+        })
     };
     kubeconfigs.iter().filter(is_older).map(|(renewable, _)| renewable.clone()).collect()
 }
@@ -134,10 +133,11 @@ fn runs_since_before(container: &Container, time: Timestamp) -> bool {
 /// Restarts the components that use these certificates. Returns those that the user has to restart.
 pub(super) async fn restart_users(
     context: Context<'_>,
+    permit: &Permit,
     config: &InitConfiguration,
     certificates: &[Renewable],
 ) -> Result<Vec<&'static str>, CertsError> {
-    let left = restart(context, config, &using(certificates)).await?;
+    let left = restart(context, permit, config, &using(certificates)).await?;
     Ok(left.into_iter().map(Component::name).collect())
 }
 
@@ -154,6 +154,7 @@ async fn wait_for_kubelet(
 /// Restarts components one at a time. Returns those of this node that the user has to restart.
 async fn restart(
     context: Context<'_>,
+    permit: &Permit,
     config: &InitConfiguration,
     stale: &[Stale],
 ) -> Result<Vec<Component>, CertsError> {
@@ -181,23 +182,25 @@ async fn restart(
     let mut waiting = Vec::new();
     for stale in here {
         let component = stale.component;
-        if component == Component::KubeApiServer
-            && let Err(lost) = events::require(context.host).await
-        {
-            leave(context, stale, &format!("it reads new certificates by itself, and {lost}"));
-            continue;
-        }
-        let pause =
-            if component == Component::Etcd { pause_etcd(context, config).await? } else { Pause::Free };
-        let lock = match pause {
-            Pause::Free => None,
-            Pause::Locked(lock) => Some(lock),
-            Pause::Refused(source) => {
-                let why = Diagnostic::of(&source).one_line();
-                let reason = format!("the cluster needs it, and it reads new certificates by itself ({why})");
-                leave(context, stale, &reason);
+        let outage = Outage::of(&[component]);
+        // The API server keeps running while etcd restarts, so it does not need its other etcds.
+        let outage = if component == Component::Etcd {
+            outage.with_overrides(EtcdOverrides::default())
+        } else {
+            outage
+        };
+        let disruption = match Disruption::begin(context, permit, &outage).await {
+            // Nothing is lost if they keep running: both read their certificates for each new connection.
+            Err(refusal @ (ChangeError::Quorum(_) | ChangeError::EventsLost(_))) => {
+                let why = Diagnostic::of(&refusal).one_line();
+                leave(
+                    context,
+                    stale,
+                    &format!("the cluster needs it, and it reads new certificates by itself ({why})"),
+                );
                 continue;
             }
+            begun => begun?,
         };
         let certificates = stale.certificates.clone();
         context.tell(Notice::RestartingComponent { name: component.name(), certificates }.into());
@@ -208,67 +211,27 @@ async fn restart(
             }
             _ => STOP_GRACE_PERIOD,
         };
-        end(&runtime, component, grace)
-            .await
-            .map_err(|source| CertsError::Restart { component: component.name(), source })?;
+        let failed = |source| CertsError::Restart { component: component.name(), source };
+        let old = containers(&runtime, &[component]).await.map_err(failed)?;
+        disruption.stop(&runtime, old, grace, Removal::Container).await.map_err(failed)?;
         // While etcd has no quorum, the other components cannot become healthy, so do not wait for them.
         if !waiting.is_empty() {
             waiting.push(component.name());
             continue;
         }
         // If the certificates of all members have expired, etcd has a quorum only after a majority was renewed. With the
-        // lock, there was a quorum until now, so an unhealthy member is a real failure.
+        // turn, there was a quorum until now, so an unhealthy member is a real failure.
         let may_lack_others =
-            component == Component::Etcd && lock.is_none() && has_other_members(context.host)?;
+            component == Component::Etcd && !disruption.has_turn() && has_other_members(context.host)?;
         let limit = config.timeouts.control_plane_component_health_check;
         let limit = if may_lack_others { limit.min(ELECTION_TIMEOUT) } else { limit };
         match wait_until_healthy(context, config, component, limit).await {
             Err(_) if may_lack_others => waiting.push(component.name()),
             healthy => healthy?,
         }
-        if let Some(lock) = lock {
-            lock.resume().await;
-        }
+        disruption.end().await;
     }
     if waiting.is_empty() { Ok(Vec::new()) } else { Err(CertsError::NoQuorum { waiting }) }
-}
-
-/// Whether a component may stop for a restart.
-enum Pause {
-    /// The component may stop without a lock: it is not etcd, or no API server can grant the lock.
-    Free,
-    /// The etcd member may stop while this lock keeps the other members from stopping.
-    Locked(Box<MembershipLock>),
-    /// The quorum needs this etcd member: others are down, or accept no new connections because their certificates have expired.
-    /// Nothing is lost if the member keeps running, because etcd reads its certificates for each new connection.
-    Refused(GateError),
-}
-
-/// Takes the membership lock, and checks that etcd keeps its quorum without this node's member.
-async fn pause_etcd(context: Context<'_>, config: &InitConfiguration) -> Result<Pause, CertsError> {
-    let Some(lock) = take_turn(context, &mut api(context, config)).await? else { return Ok(Pause::Free) };
-    match require_spare(context).await {
-        Ok(()) => Ok(Pause::Locked(Box::new(lock))),
-        Err(source) => {
-            lock.resume().await;
-            Ok(Pause::Refused(source))
-        }
-    }
-}
-
-/// Stops a component and removes its containers. Exited containers would make the kubelet back off, for up to five minutes
-/// if the component has been crashing because of an expired certificate.
-async fn end(runtime: &Runtime, component: Component, grace: Duration) -> Result<(), cri::Error> {
-    let (sandboxes, containers) = (runtime.pod_sandboxes().await?, runtime.containers().await?);
-    let _mutation = Mutation::begin("end", component.name());
-    for container in containers_of(component, &sandboxes, &containers) {
-        if container.state == ContainerState::Running {
-            runtime.stop_container(&container.id, grace).await?;
-        }
-        // The kubelet may have removed the container already.
-        let _: Result<(), cri::Error> = runtime.remove_container(&container.id).await;
-    }
-    Ok(())
 }
 
 /// Connects to the container runtime, provided that the kubelet is running and would restart stopped containers.
@@ -296,19 +259,6 @@ async fn open(context: Context<'_>, settings: &KubeletSettings) -> Result<Runtim
 fn leave(context: Context<'_>, stale: &Stale, reason: &str) {
     let name = stale.component.name();
     context.tell(Notice::ComponentNotRestarted { name, reason: reason.to_owned() }.into());
-}
-
-/// The containers in which a component runs or ran.
-fn containers_of<'a>(
-    component: Component,
-    sandboxes: &[PodSandbox],
-    containers: &'a [Container],
-) -> Vec<&'a Container> {
-    let is_ours = |container: &&Container| {
-        let mut sandboxes = sandboxes.iter().filter(|sandbox| sandbox.id == container.sandbox);
-        container.name == component.name() && sandboxes.any(|sandbox| sandbox.namespace == NAMESPACE)
-    };
-    containers.iter().filter(is_ours).collect()
 }
 
 fn has_other_members(host: &dyn Observe) -> Result<bool, CertsError> {
@@ -348,39 +298,4 @@ fn valid_kubeconfig(context: Context<'_>) -> &'static str {
     let known =
         [ADMIN_KUBECONFIG, SUPER_ADMIN_KUBECONFIG, CONTROLLER_MANAGER_KUBECONFIG, SCHEDULER_KUBECONFIG];
     known.into_iter().find(is_valid).unwrap_or(ADMIN_KUBECONFIG)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_containers_of_the_control_plane_are_ended() {
-        let sandbox = |id: &str, namespace: &str| PodSandbox {
-            labels: Default::default(),
-            id: id.into(),
-            namespace: namespace.into(),
-            name: "etcd-cp1".into(),
-            ready: true,
-        };
-        let container = |id: &str, sandbox: &str, name: &str| Container {
-            id: id.into(),
-            sandbox: sandbox.into(),
-            name: name.into(),
-            attempt: 0,
-            image: String::new(),
-            state: ContainerState::Running,
-            created: std::time::UNIX_EPOCH,
-        };
-        let sandboxes = [sandbox("s1", "default"), sandbox("s2", "kube-system")];
-        let containers = [
-            container("a", "s1", "etcd"),
-            container("b", "s2", "etcd"),
-            container("c", "s2", "kube-apiserver"),
-            container("d", "s2", "etcd"),
-            container("e", "gone", "etcd"),
-        ];
-        let found = containers_of(Component::Etcd, &sandboxes, &containers);
-        assert_eq!(found.iter().map(|container| container.id.as_str()).collect::<Vec<_>>(), ["b", "d"]);
-    }
 }

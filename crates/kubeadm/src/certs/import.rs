@@ -28,8 +28,8 @@ use super::stored::{self, load_kubeconfig};
 use crate::Context;
 use crate::actions::host::replacement::replace as replace_file;
 use crate::context::event::Item;
-use crate::context::lock;
 use crate::observed::certificates::files::{PairPaths, load_certificates, load_key};
+use crate::situation::{Operation, Permit};
 
 const PRIVATE_MODE: u32 = 0o600;
 const PUBLIC_MODE: u32 = 0o644;
@@ -160,7 +160,7 @@ struct Delivery {
 pub async fn import(context: Context<'_>, request: &ImportRequest) -> Result<Aftermath, ImportError> {
     let loaded = configuration::load(context, &request.certificates, "import", Story::Told).await;
     let Found { config, .. } = loaded.map_err(CertsError::from)?;
-    let _lock = lock::of_parts(context, "certs import")?;
+    let permit = Permit::for_part(context, Operation::CertsImport)?;
     let Delivery { signed, authorities } = find(context, &config, &request.from)?;
     for Authority { base_name, delivered, .. } in &authorities {
         let Some(content) = delivered else { continue };
@@ -179,7 +179,7 @@ pub async fn import(context: Context<'_>, request: &ImportRequest) -> Result<Aft
     let mut new = renewables(&config.cluster);
     new.retain(|renewable| is_new(renewable.name));
     let kubelet = if is_new(KUBELET_CLIENT) { Kubelet::HasNew } else { Kubelet::HasNone };
-    Ok(components::put_to_use(context, &config, request.components, &new, kubelet).await?)
+    Ok(components::put_to_use(context, &permit, &config, request.components, &new, kubelet).await?)
 }
 
 fn find(context: Context<'_>, config: &InitConfiguration, from: &Path) -> Result<Delivery, ImportError> {

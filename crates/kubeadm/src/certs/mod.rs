@@ -39,7 +39,7 @@ pub use error::CertsError;
 pub use expiration::{Expiration, Expirations, State, check_expiration};
 pub use import::{ImportError, ImportRequest, import};
 pub use plan::{PlanError, plan};
-pub use renew::{Issuer, RenewRequest, Selection, renew};
+pub use renew::{Issuer, RenewRequest, Selection, renew, renew_with};
 pub use renewal_requests::{RenewalCsrRequest, request_renewal};
 pub use requests::{CsrRequest, Requested, RequestsError, generate_requests};
 pub use signer_manifest::{SignerRequest, signer_manifest};

@@ -13,8 +13,8 @@ use super::error::CertsError;
 use super::expiration::KUBELET_CLIENT;
 use super::successor::{Renewal, RenewalOutcome, Successors};
 use super::{copies, kubelet, names, other_nodes, stored, through_api};
-use crate::context::lock;
 use crate::observed::self_hosted;
+use crate::situation::{Operation, Permit};
 use crate::{Context, Difference, Event};
 
 const KUBELET_PURPOSE: &str = "certificate for the kubelet to call the API server";
@@ -51,10 +51,19 @@ pub enum Issuer {
 
 /// Renews certificates whether or not they are about to expire.
 pub async fn renew(context: Context<'_>, request: &RenewRequest) -> Result<Aftermath, CertsError> {
+    renew_with(context, &Permit::for_part(context, Operation::CertsRenew)?, request).await
+}
+
+/// Like [`renew`], within another operation that holds the host lock.
+pub async fn renew_with(
+    context: Context<'_>,
+    permit: &Permit,
+    request: &RenewRequest,
+) -> Result<Aftermath, CertsError> {
     self_hosted::refuse::<CertsError>(context, "certs renew")?;
     let Found { config, origin } =
         configuration::load(context, &request.certificates, "renew", Story::Told).await?;
-    let _lock = lock::of_parts(context, "certs renew")?;
+
     let selection = request.selection;
     let mut renewals = Vec::new();
     let mut tell = |renewal: Renewal| {
@@ -101,7 +110,8 @@ pub async fn renew(context: Context<'_>, request: &RenewRequest) -> Result<After
         tell(Renewal { name: KUBELET_CLIENT, purpose: KUBELET_PURPOSE, outcome });
     }
     let kubelet = if kubelet == Some(RenewalOutcome::Renewed) { Kubelet::HasNew } else { Kubelet::HasNone };
-    let aftermath = components::put_to_use(context, &config, request.components, &renewed, kubelet).await;
+    let aftermath =
+        components::put_to_use(context, permit, &config, request.components, &renewed, kubelet).await;
     let others = other_nodes::left_out(context, &request.certificates.kubeconfig).await;
     others.into_iter().chain(copies::outdated(context)).for_each(|told| context.tell(Event::warning(told)));
     Ok(Aftermath { renewals, ..aftermath? })

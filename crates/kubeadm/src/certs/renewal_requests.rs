@@ -14,8 +14,8 @@ use super::successor::{Renewal, RenewalOutcome};
 use super::{private_place, stored};
 use crate::Context;
 use crate::actions::certificates::key_forge::KeyForge;
-use crate::context::lock;
 use crate::observed::certificates::files::{PairPaths, load_key};
+use crate::situation::{Operation, Permit};
 
 /// Which CSRs to create, and where.
 #[derive(Clone, Debug)]
@@ -30,7 +30,7 @@ pub struct RenewalCsrRequest {
 pub async fn request_renewal(context: Context<'_>, request: &RenewalCsrRequest) -> Result<(), RequestsError> {
     let loaded = configuration::load(context, &request.certificates, "renew", Story::Told).await;
     let Found { config, .. } = loaded?;
-    let _lock = lock::of_parts(context, "certs renew")?;
+    let _permit = Permit::for_part(context, Operation::CertsRenew)?;
     let directory = Path::new(&config.cluster.certificates_dir);
     let tell_missing = |name, purpose| {
         context.tell(Renewal { name, purpose, outcome: RenewalOutcome::Missing }.item().into());

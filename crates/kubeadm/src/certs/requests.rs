@@ -27,7 +27,7 @@ use crate::actions::error::ChangeError;
 use crate::config::load::LoadError;
 use crate::config::settings::{Flags, Labels, Runtimes, load_or_default};
 use crate::context::event::Item;
-use crate::context::lock;
+use crate::situation::{Operation, Permit};
 
 const PRIVATE_MODE: u32 = 0o600;
 const DIRECTORY_MODE: u32 = 0o755;
@@ -185,7 +185,7 @@ pub async fn generate_requests(context: Context<'_>, request: CsrRequest) -> Res
     let all = || of_pki.iter().chain(&of_kubeconfigs);
     all().try_for_each(|wanted| private_place::require_around(context, &wanted.path))?;
     check_absent(context.host, all())?;
-    let _lock = lock::of_parts(context, "certs generate-csr")?;
+    let _permit = Permit::for_part(context, Operation::CertsRequests)?;
     let count = of_pki.len() + of_kubeconfigs.len();
     let keys = KeyForge::ahead(config.cluster.key_algorithm(), count, 2);
     for (directory, group) in groups.into_iter().filter(|(_, group)| !group.is_empty()) {

@@ -20,9 +20,9 @@ use super::expiration::{Expiration, Expirations, KUBELET_CLIENT, State};
 use super::renew::{Selection, renew_kubelet};
 use super::successor::{BACKDATE, RenewalOutcome, Successors};
 use super::{attention, copies, kubelet, stored};
-use crate::context::lock;
 use crate::observed::certificates::files::{PairPaths, load_certificates};
 use crate::observed::self_hosted;
+use crate::situation::{Operation, Permit};
 use crate::{Context, Event};
 
 const COMMAND: &str = "certs renew due";
@@ -116,7 +116,7 @@ impl<'a> Upkeep<'a> {
     /// certificates have expired.
     pub async fn renew(&self) -> Result<Renewed, CertsError> {
         let Self { context, config } = self;
-        let _lock = lock::host_wide(*context, COMMAND)?;
+        let permit = Permit::on_host(*context, Operation::CertsRenewDue)?;
         let Due { own, .. } = self.look();
         let mut renewed = Renewed::default();
         let mut successors = Successors::prepare(*context, &config.cluster, &own);
@@ -134,8 +134,15 @@ impl<'a> Upkeep<'a> {
             match renew_kubelet(*context, &mut successors, Selection::All) {
                 Ok(Some(RenewalOutcome::Renewed)) => {
                     renewed.certificates.push(KUBELET_CLIENT);
-                    components::put_to_use(*context, config, Components::Restarted, &[], Kubelet::HasNew)
-                        .await?;
+                    components::put_to_use(
+                        *context,
+                        &permit,
+                        config,
+                        Components::Restarted,
+                        &[],
+                        Kubelet::HasNew,
+                    )
+                    .await?;
                 }
                 Ok(_) => {}
                 Err(e) => renewed.failures.push((KUBELET_CLIENT, e)),
@@ -167,13 +174,13 @@ impl<'a> Upkeep<'a> {
 
     /// Restarts a component, and waits until it is healthy. Returns whether this node was able to restart it.
     pub async fn restart(&self, component: &str) -> Result<bool, CertsError> {
-        let _lock = lock::host_wide(self.context, COMMAND)?;
+        let permit = Permit::on_host(self.context, Operation::CertsRenewDue)?;
         let mut used = renewables(&self.config.cluster);
         used.retain(|renewable| {
             matches!(renewable.place, Place::Kubeconfig(_))
                 && renewable.component.is_some_and(|user| user.name() == component)
         });
-        Ok(components::restart_users(self.context, &self.config, &used).await?.is_empty())
+        Ok(components::restart_users(self.context, &permit, &self.config, &used).await?.is_empty())
     }
 
     /// Waits until this node's API server is healthy. Returns `false` on timeout.

@@ -3,6 +3,7 @@
 //! Each group of changes is defined beside the code that performs it. A new kind of change therefore affects only its group
 //! and the plans that use it.
 
+mod foresight;
 mod keys;
 mod run;
 mod static_pods;
@@ -10,17 +11,18 @@ mod upgrade;
 
 use host::Observe;
 
+pub use foresight::foresee;
 pub(crate) use keys::forge_for;
 pub use run::Run;
 pub use static_pods::StaticPods;
-pub(crate) use upgrade::REPLACE;
+
 pub use upgrade::UpgradeChange;
 
-use crate::Event;
 use crate::actions::act::{Act, DryRun, Executor, Progress};
 use crate::actions::certificates::change::CertificateChange;
 use crate::actions::cluster::change::ClusterChange;
 use crate::actions::components::change::ComponentChange;
+use crate::actions::components::disruption::Outage;
 use crate::actions::error::ChangeError;
 use crate::actions::etcd::change::EtcdChange;
 use crate::actions::host::change::HostChange;
@@ -28,6 +30,7 @@ use crate::actions::kubelet::change::KubeletChange;
 use crate::actions::node::change::NodeChange;
 use crate::context::event::{Notice, PhaseEvent};
 use crate::plan::{Interpreter, Step, Survey, Touch};
+use crate::{Context, Event};
 
 /// One change to the host or the cluster.
 #[derive(Clone, Debug)]
@@ -75,6 +78,15 @@ impl Change {
     /// Whether the change imports an image, which does not disturb the node.
     pub(crate) fn is_image(&self) -> bool {
         matches!(self, Self::Host(HostChange::Bundled(bundled)) if !bundled.entry.path.starts_with(bundle::ROOT))
+    }
+
+    /// The components that the change is going to stop.
+    pub(crate) fn outage(&self, context: Context<'_>) -> Result<Option<Outage>, ChangeError> {
+        match self {
+            Self::Component(ComponentChange::BeginDisruption(outage)) => Ok(Some(outage.clone())),
+            Self::Upgrade(UpgradeChange::StaticPods(pods)) => pods.outage(context),
+            _ => Ok(None),
+        }
     }
 
     /// What it touches, for the record.

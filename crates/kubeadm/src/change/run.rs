@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use host::Lock;
+use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 
 use super::Change;
 use crate::Context;
 use crate::actions::act::Executor;
 use crate::actions::error::ChangeError;
 use crate::observed::before;
-use crate::plan::{self, Entry, Fold, Plan, Record, RecordError, RunError};
+use crate::plan::{self, Entry, Fold, Plan, Record, RecordError, RunError, RunState};
+use crate::situation::{Permit, records};
 
 /// A run that holds the host lock.
 pub struct Run<'a> {
@@ -18,15 +19,16 @@ pub struct Run<'a> {
     record: Record,
     /// What earlier runs of the operation have recorded.
     pub earlier: Fold,
-    _lock: Lock,
+    /// The host lock, and the right to run.
+    pub permit: Permit,
 }
 
 impl<'a> Run<'a> {
     /// Reads what earlier runs of the operation have recorded.
-    pub fn open(context: Context<'a>, operation: &str, lock: Lock) -> Result<Self, RecordError> {
+    pub fn open(context: Context<'a>, operation: &str, permit: Permit) -> Result<Self, RecordError> {
         let record = Record::of(context.state_directory, operation);
         let earlier = record.load(context.host)?;
-        Ok(Self { context, record, earlier, _lock: lock })
+        Ok(Self { context, record, earlier, permit })
     }
 
     /// Records the current state of these directories, which `undo` restores. The first one is the certificate directory.
@@ -72,6 +74,20 @@ impl<'a> Run<'a> {
         self.record.clear(self.context.host)
     }
 
+    /// Forgets what other operations have left unfinished on a node that no longer exists. kubeadm's `reset` leaves that.
+    pub(crate) fn forget_former_node(&self) -> Result<(), RecordError> {
+        let Context { host, state_directory, .. } = self.context;
+        if host.exists(Path::new(KUBELET_KUBECONFIG)) {
+            return Ok(());
+        }
+        let others = records::ALL.map(|name| Record::of(state_directory, name));
+        let mut others = others.iter().filter(|it| it.path() != self.record.path());
+        others.try_for_each(|other| match other.load(host) {
+            Ok(Fold { state: RunState::Unfinished, .. }) => other.clear(host),
+            _ => Ok(()),
+        })
+    }
+
     /// Records that the run has finished.
     pub fn end(&self) -> Result<(), RecordError> {
         self.append(&Entry::End)
@@ -85,7 +101,7 @@ impl<'a> Run<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::context::lock;
+    use crate::situation::Operation;
     use crate::testbed::Testbed;
     use crate::testbed::fake_host::FakeHost;
 
@@ -101,7 +117,7 @@ mod tests {
         let mut machine = machine;
         machine.file("/var/lib/kubewright/records/init.jsonl", record);
         let (noted, _) = Testbed::new(machine).run(async |context| {
-            let run = Run::open(context, "init", lock::host_wide(context, "init").unwrap()).unwrap();
+            let run = Run::open(context, "init", Permit::on_host(context, Operation::Init).unwrap()).unwrap();
             run.note_before(&[Path::new("/etc/kubernetes/pki")]).unwrap();
             run.recorded().unwrap().before.unwrap()
         });

@@ -7,25 +7,31 @@ use std::path::{Path, PathBuf};
 
 use cluster::api::internal::ClusterConfiguration;
 use cluster::api::version::KubernetesVersion;
+use cluster::artifacts::etcd_overrides::EtcdOverrides;
 use cluster::artifacts::static_pod::Component;
 use host::files::FileSpec;
 use host::{Explain, Host};
 
 use crate::Context;
+use crate::Difference;
 use crate::actions::certificates::kept_pairs;
 use crate::actions::cluster::api::ApiAccess;
+use crate::actions::components::disruption::{Disruption, Outage};
 use crate::actions::components::static_pod_host::{Manifest, StaticPodHost, image_tag};
+use crate::actions::components::witness::Witness;
 use crate::actions::error::ChangeError;
 use crate::actions::etcd::member_host::EtcdMemberHost;
-use crate::actions::etcd::pause::take_turn;
 use crate::actions::etcd::take::take;
 use crate::actions::kubelet::service;
 use crate::certs::renew_of;
+use crate::context::WithoutProgress;
 use crate::context::event::Notice;
 use crate::context::event::upgrade::UpgradeNotice;
 use crate::observed::etcd::status::raised;
 use crate::observed::evidence::{self, COMPONENTS_UNHEALTHY};
+use crate::observed::lifelines::Loss;
 use crate::observed::stacked_etcd::{self, EtcdAccessError};
+use crate::situation::Permit;
 
 /// The file name of the etcd snapshot in the backup directory.
 const SNAPSHOT: &str = "etcd-snapshot.db";
@@ -43,9 +49,20 @@ pub struct StaticPods {
     pub renew_certificates: bool,
     /// The configuration for renewing certificates.
     pub cluster: ClusterConfiguration,
+    /// The losses that the user has accepted by name.
+    pub accepted: Vec<Loss>,
 }
 
 impl StaticPods {
+    /// What stops, also for the rollback of a killed run; `None` if nothing does.
+    pub(crate) fn outage(&self, context: Context<'_>) -> Result<Option<Outage>, ChangeError> {
+        let quiet = Context { reporter: &WithoutProgress(context.reporter), ..context };
+        let mut components = self.site.replaced(context.host, &self.backup)?;
+        components.extend(replacements(quiet, self)?.iter().map(|it| it.user));
+        // The etcd for events has a check of its own, which the user can override.
+        Ok((!components.is_empty()).then(|| Outage::of(&components).with_overrides(EtcdOverrides::default())))
+    }
+
     /// What a dry run shows.
     pub(super) fn would_write(&self) -> Vec<Notice> {
         let file = |(component, content): &(&str, String)| Notice::WouldWriteFile {
@@ -58,6 +75,7 @@ impl StaticPods {
 
 /// A manifest that is to be replaced.
 struct Replacement<'a> {
+    user: Component,
     component: &'static str,
     path: PathBuf,
     old: Vec<u8>,
@@ -66,44 +84,44 @@ struct Replacement<'a> {
 
 impl Replacement<'_> {
     fn is_etcd(&self) -> bool {
-        self.component == Component::Etcd.name()
+        self.user == Component::Etcd
     }
 }
 
 /// Replaces the manifests that differ. If the new Pods do not become healthy, restores the old ones.
 pub(super) async fn perform(
     context: Context<'_>,
+    permit: &Permit,
     wanted: &StaticPods,
     api: &mut ApiAccess,
 ) -> Result<(), ChangeError> {
     let replacements = replacements(context, wanted)?;
-    let turn = if replacements.iter().any(Replacement::is_etcd) {
-        // DIFFERS: etcd members stop one at a time, however many nodes are upgraded at once. With kubeadm, two of three can
-        // stop together, and all writes fail.
-        take_turn(context, api).await?
-    } else {
-        None
-    };
-    let done = replace(context, wanted, api, replacements).await;
-    if let Some(turn) = turn {
-        turn.resume().await;
+    for (component, _) in &wanted.manifests {
+        if !replacements.iter().any(|replacement| replacement.component == *component) {
+            context.tell(Notice::from(UpgradeNotice::ComponentUnchanged(component)).into());
+        }
     }
-    done
+    let Some(outage) = wanted.outage(context)? else {
+        forget_pairs(context.host, wanted);
+        return wanted.site.wait(context, api).await;
+    };
+    // DIFFERS: etcd members stop one at a time, however many nodes are upgraded at once. With kubeadm, two of three can stop
+    // together, and all writes fail.
+    Disruption::during(context, permit, &outage, async |it| {
+        replace(context, it, wanted, api, replacements).await
+    })
+    .await
 }
 
 async fn replace(
     context: Context<'_>,
+    disruption: &Disruption,
     wanted: &StaticPods,
     api: &mut ApiAccess,
     replacements: Vec<Replacement<'_>>,
 ) -> Result<(), ChangeError> {
     let (host, site) = (context.host, &wanted.site);
     let tell = |notice: UpgradeNotice| context.tell(Notice::from(notice).into());
-    for (component, _) in &wanted.manifests {
-        if !replacements.iter().any(|replacement| replacement.component == *component) {
-            tell(UpgradeNotice::ComponentUnchanged(component));
-        }
-    }
     let begun = if replacements.is_empty() {
         // A killed run may have installed the new manifests a moment ago, so still wait for the Pods.
         site.wait(context, api).await
@@ -112,9 +130,16 @@ async fn replace(
             forget_pairs(host, wanted);
             return Err(e);
         }
-        let new: Vec<Manifest<'_>> =
-            replacements.iter().map(|it| (it.component, it.new.as_bytes())).collect();
-        site.put(context, api, &new).await
+        let new: Vec<Manifest<'_>> = replacements.iter().map(|it| (it.user, it.new.as_bytes())).collect();
+        let before = if context.does(Difference::HoldsLifelines) {
+            Witness::observe(host, api, &wanted.accepted).await
+        } else {
+            Witness::default()
+        };
+        match site.put(context, disruption, api, &new).await {
+            Ok(()) => before.confirm(host, api, site.limit).await,
+            failed => failed,
+        }
     };
     let Err(mut failure) = begun else {
         kept_pairs::forget(host, &wanted.backup)?;
@@ -129,7 +154,7 @@ async fn replace(
         // Collect the logs of the new components now, because the rollback removes their containers.
         failures.extend(evidence::gather(host, COMPONENTS_UNHEALTHY));
     }
-    let back = match site.put_back(context, api, &wanted.backup).await {
+    let back = match site.put_back(context, disruption, api, &wanted.backup).await {
         Ok(()) => kept_pairs::forget(host, &wanted.backup).map_err(ChangeError::from),
         failed => failed,
     };
@@ -166,9 +191,7 @@ async fn prepare(
     kept_pairs::keep(host, Path::new(&wanted.cluster.certificates_dir), &wanted.backup)?;
     if wanted.renew_certificates {
         for replacement in replacements {
-            let mut all = Component::ALL.into_iter();
-            let user = all.find(|component| component.name() == replacement.component);
-            renew(context, &wanted.cluster, user)?;
+            renew(context, &wanted.cluster, Some(replacement.user))?;
         }
     }
     for Replacement { component, path, .. } in replacements {
@@ -227,6 +250,7 @@ fn replacements<'a>(
     let host = context.host;
     let mut found = Vec::new();
     for (component, new) in &wanted.manifests {
+        let Some(user) = Component::ALL.into_iter().find(|it| it.name() == *component) else { continue };
         let path = wanted.site.manifest(component);
         let old = host.read(&path)?.ok_or_else(|| ChangeError::Missing {
             path: path.clone(),
@@ -239,7 +263,7 @@ fn replacements<'a>(
             continue;
         }
         if !say_the_same(&String::from_utf8_lossy(&old), new) {
-            found.push(Replacement { component, path, old, new });
+            found.push(Replacement { user, component, path, old, new });
         }
     }
     Ok(found)

@@ -5,10 +5,9 @@ use cluster::api::internal::ClusterConfiguration;
 use super::static_pods::{self, StaticPods};
 use crate::actions::act::{Act, DryRun, Executor};
 use crate::actions::error::ChangeError;
+use crate::observed::manifest_notes::ManifestNotes;
 use crate::plan::Touch;
-
-/// The record's verb for replacing static Pods. Its target is the backup directory.
-pub(crate) const REPLACE: &str = "replace";
+use crate::situation::records::REPLACE;
 
 /// A change to a running control plane.
 #[derive(Clone, Debug)]
@@ -17,12 +16,15 @@ pub enum UpgradeChange {
     StaticPods(Box<StaticPods>),
     /// Renews the certificates that no component uses: those of administrators and tools.
     Renew(Box<ClusterConfiguration>),
+    /// Remembers how the new manifests were made.
+    Note(ManifestNotes),
 }
 
 impl Act for UpgradeChange {
     fn touch(&self) -> Option<Touch> {
         Some(match self {
             Self::StaticPods(pods) => Touch::new(REPLACE, pods.backup.display().to_string()),
+            Self::Note(_) => Touch::new("note", "manifests"),
             Self::Renew(cluster) => Touch::new("renew", &cluster.certificates_dir),
         })
     }
@@ -30,7 +32,7 @@ impl Act for UpgradeChange {
     async fn dry_run(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
         match self {
             Self::StaticPods(pods) => run.progress.tell_all(pods.would_write()),
-            Self::Renew(_) => {}
+            Self::Renew(_) | Self::Note(_) => {}
         }
         Ok(())
     }
@@ -38,7 +40,10 @@ impl Act for UpgradeChange {
     async fn perform(&self, run: &mut Executor<'_>) -> Result<(), ChangeError> {
         let context = run.progress.context;
         match self {
-            Self::StaticPods(pods) => static_pods::perform(context, pods, &mut run.api).await,
+            Self::StaticPods(pods) => {
+                static_pods::perform(context, &run.permit()?.clone(), pods, &mut run.api).await
+            }
+            Self::Note(notes) => Ok(notes.save(context)?),
             Self::Renew(cluster) => static_pods::renew(context, cluster, None),
         }
     }

@@ -81,6 +81,12 @@ impl Selection {
         Self { only: Some(phase.trim_end_matches("/all").to_owned()), skipped: Vec::new() }
     }
 
+    /// The same selection without a phase.
+    pub fn without(mut self, phase: &str) -> Self {
+        self.skipped.push(phase.into());
+        self
+    }
+
     /// Whether a phase runs.
     pub fn includes(&self, phase: &str) -> bool {
         let within =

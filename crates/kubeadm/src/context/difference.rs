@@ -297,6 +297,18 @@ pub enum Difference {
     /// - kubewright: stops, until `--manifest-edits` says what happens to the changes
     /// - why: they would be lost
     AsksAboutManifestEdits,
+    /// - kubeadm: writes a manifest that points etcd at other data, or lacks a key or a CA; under this name, Kubewright adds a warning
+    /// - kubewright: carries these settings over, and rolls back if the cluster has less afterwards
+    /// - why: data would be lost with exit status 0
+    HoldsLifelines,
+    /// - kubeadm: runs beside any unfinished operation; under this name, Kubewright adds a warning
+    /// - kubewright: refuses where the [table of operations](operations.md) says so
+    /// - why: one operation would undo or break the other
+    RefusesConflicts,
+    /// - kubeadm: `upload-config` replaces the stored configuration with the file; under this name, Kubewright adds a warning
+    /// - kubewright: keeps the settings of `encryption` and `--hardened` in it
+    /// - why: your file does not have them, and the next upgrade or join would lack them
+    KeepsSettingsOfFeatures,
     /// - kubeadm: does not know which settings the manifests of a node were made from
     /// - kubewright: remembers them
     /// - why: a changed setting of the cluster is not an edit of the manifest

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use host::{HostError, Lock, Observe};
 use jiff::Timestamp;
 
-use crate::{Context, Difference};
+use crate::Context;
 
 /// The lock file is in /run: it disappears at reboot, as every holder does, and a refused run leaves nothing on disk.
 const PATH: &str = "/run/kubewright.lock";
@@ -44,8 +44,8 @@ pub fn under_way(host: &dyn Observe) -> Option<Holder> {
     runs.then_some(holder)
 }
 
-/// Takes the lock for an operation that changes the whole host.
-pub fn host_wide(context: Context<'_>, operation: &str) -> Result<Lock, HostError> {
+/// Takes the lock. Operations get it with their `Permit`.
+pub(crate) fn host_wide(context: Context<'_>, operation: &str) -> Result<Lock, HostError> {
     let holder =
         Holder { operation: operation.to_owned(), pid: std::process::id(), started: context.clock.now() };
     match context.host.lock(Path::new(PATH), &holder.to_string()) {
@@ -53,13 +53,6 @@ pub fn host_wide(context: Context<'_>, operation: &str) -> Result<Lock, HostErro
         Err(error) if error.is_denied() && context.host.facts()?.uid != 0 => Ok(Lock::none()),
         locked => locked,
     }
-}
-
-/// Takes the lock for a single phase or for certificates, but only under the name `kubewright`. kubeadm lets scripts run
-/// these in parallel, in separate directories.
-pub fn of_parts(context: Context<'_>, operation: &str) -> Result<Option<Lock>, HostError> {
-    let is_locked = context.does(Difference::LocksHostForPhases);
-    is_locked.then(|| host_wide(context, operation)).transpose()
 }
 
 #[cfg(test)]

@@ -19,16 +19,15 @@ use crate::actions::unit::timer::{Timer, end as end_timer, is_there};
 use crate::change::{Change, Run};
 use crate::context::event::{Warning, WarningPrefix};
 use crate::plan::{Plan, RecordError, RunError, Step};
+use crate::situation::names::{APPROVER_TIMER, RENEWAL_TIMER, SERVER_TLS_BOOTSTRAP};
 
-const APPROVER: &str = "kubewright-approver";
-const RENEWAL: &str = "kubewright-certs-renewal";
 /// The interval between renewal checks, suited to certificates that are valid for a year.
 pub const EVERY: Duration = Duration::from_secs(12 * 3600);
 
 /// The timer that approves the kubelets' serving CSRs for the names of their nodes.
 pub(super) fn approver() -> Timer {
     Timer {
-        name: APPROVER,
+        name: APPROVER_TIMER,
         description: "Approves serving certificates that kubelets request for the names of their nodes",
         words: ["certs", "kubelet-serving", "approve"].map(Into::into).into(),
         first: Duration::from_secs(10),
@@ -46,7 +45,7 @@ fn renewal(every: Duration, certificates: &str) -> Timer {
         words.extend(["--cert-dir".into(), certificates.into()]);
     }
     Timer {
-        name: RENEWAL,
+        name: RENEWAL_TIMER,
         description: "Renews certificates that have less than a third of their life left",
         words,
         first: Duration::from_secs(60).min(every),
@@ -80,21 +79,16 @@ pub fn begin_to_approve(host: &dyn Host) -> Result<(), HostError> {
 /// Stops automatic renewal, and returns whether it was on. The approver stays if the kubelet has `serverTLSBootstrap`.
 pub fn end(host: &dyn Host) -> Result<bool, HostError> {
     let config = host.read(Path::new(KUBELET_CONFIG))?.unwrap_or_default();
-    let requests = [("serverTLSBootstrap", true.into())];
+    let requests = [(SERVER_TLS_BOOTSTRAP, true.into())];
     if !matches!(with_fields(&String::from_utf8_lossy(&config), &requests), Ok(None)) {
-        end_timer(host, APPROVER)?;
+        end_timer(host, APPROVER_TIMER)?;
     }
-    end_timer(host, RENEWAL)
-}
-
-/// Removes both timers from a machine that is no longer a node.
-pub fn remove(host: &dyn Host) -> Result<(), HostError> {
-    [APPROVER, RENEWAL].into_iter().try_for_each(|name| end_timer(host, name).map(drop))
+    end_timer(host, RENEWAL_TIMER)
 }
 
 /// Whether certificates of this machine are renewed by a timer.
 pub fn is_renewing(host: &dyn Observe) -> Result<bool, HostError> {
-    is_there(host, RENEWAL)
+    is_there(host, RENEWAL_TIMER)
 }
 
 /// Plans the timers, as the last step on a new control-plane node.
@@ -139,7 +133,7 @@ mod tests {
     fn machine() -> FakeHost {
         let mut machine = FakeHost::ready();
         machine.file("/usr/bin/kubewright", "program").link("/proc/self/exe", "/usr/bin/kubewright");
-        for name in [APPROVER, RENEWAL] {
+        for name in [APPROVER_TIMER, RENEWAL_TIMER] {
             machine.says(&format!("ServiceActive(\"{name}.timer\")"), output(true, "active\n"));
         }
         machine
@@ -169,9 +163,7 @@ mod tests {
             begin(&host, EVERY, "").unwrap();
             assert!(end(&host).unwrap());
             assert!(!end(&host).unwrap());
-            assert_eq!(is_there(&host, APPROVER).unwrap(), is_needed, "{config}");
-            remove(&host).unwrap();
-            assert!(!is_there(&host, APPROVER).unwrap());
+            assert_eq!(is_there(&host, APPROVER_TIMER).unwrap(), is_needed, "{config}");
         };
         check("serverTLSBootstrap: true\n", true);
         check("serverTLSBootstrap: false\n", false);

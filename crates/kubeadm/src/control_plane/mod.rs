@@ -2,5 +2,6 @@
 
 pub(crate) mod artifacts;
 pub mod certificate_timers;
+pub mod edits;
 pub mod hardened;
 pub mod plan;

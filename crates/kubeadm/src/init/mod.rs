@@ -6,6 +6,7 @@
 mod config;
 mod error;
 mod external_ca;
+mod inheritance;
 mod position;
 mod request;
 mod trial;
@@ -32,7 +33,6 @@ use crate::actions::etcd::founding::prevent_empty_etcd_cluster;
 use crate::change::{Change, Run, forge_for};
 use crate::config::selection::{MissingPhases, Selection};
 use crate::context::event::Notice;
-use crate::context::lock;
 use crate::control_plane::artifacts::{self, Artifacts};
 use crate::control_plane::{certificate_timers, hardened};
 use crate::join_command::{ClusterAddress, cluster_address};
@@ -42,6 +42,8 @@ use crate::preflight::{Exemptions, run_checks};
 use crate::{Context, Difference, Event, network};
 
 use crate::config::intent::Intent;
+use crate::observed::manifest_notes::ManifestNotes;
+use crate::situation::{Operation, Permit, records};
 use config::Loaded;
 use position::Position;
 
@@ -92,7 +94,7 @@ pub async fn run(context: Context<'_>, request: &InitRequest) -> Result<InitRepo
     // A dry run sees only the overlay, so no step can change the real host.
     let host = if config.dry_run { &overlay } else { context.host };
     let init = Init::new(Context { host, ..context }, request, config, selection)?;
-    let artifacts = init.render().await?;
+    let (artifacts, notes) = init.render().await?;
     let plan = init.plan(&artifacts, &loaded.generated_tokens)?;
     if request.print_manifest {
         init.print_addons()
@@ -103,7 +105,7 @@ pub async fn run(context: Context<'_>, request: &InitRequest) -> Result<InitRepo
         }
         Ok(report)
     } else if init.selection.is_whole() {
-        init.whole(&plan, &artifacts, &loaded.intent).await
+        init.whole(&plan, &artifacts, &notes, &loaded.intent).await
     } else {
         init.phase(&plan).await
     }
@@ -118,6 +120,9 @@ async fn resolve(context: Context<'_>, request: &InitRequest) -> Result<Loaded, 
     let mut loaded = config::load(context, request).await?;
     if request.hardened {
         hardened::add_settings(&mut loaded.config);
+    }
+    if request.phase.as_deref().is_some_and(|phase| phase.starts_with("upload-config")) {
+        inheritance::of_features(context, &mut loaded.config)?;
     }
     if let Some(network) = &request.network {
         network::require(context, network, &loaded.config.cluster.networking.pod_subnet).await?;
@@ -227,16 +232,19 @@ impl<'a> Init<'a> {
         Ok(Self { context, request, config, layout, selection, authority_keys: owners.cluster, upload })
     }
 
-    /// Renders all files and objects before anything is changed.
-    async fn render(&self) -> Result<Artifacts, InitError> {
+    /// Renders all files and objects before anything is changed, and returns what the node has to note of its manifests.
+    async fn render(&self) -> Result<(Artifacts, ManifestNotes), InitError> {
         let context = self.context;
         let etcd_user = self.request.hardened.then(|| artifacts::plan_etcd_user(context)).transpose()?;
         let mut artifacts =
             artifacts::render(context, self.config, self.authority_keys, &self.selection, etcd_user)?;
+        let notes = inheritance::of_manifests(context, self.config, &self.selection, &mut artifacts).await?;
         if let Some(manifest) = artifacts.etcd.take() {
-            artifacts.etcd = Some(prevent_empty_etcd_cluster(context.host, manifest).await?);
+            let manifest = prevent_empty_etcd_cluster(context.host, manifest).await?;
+            inheritance::check_quorum(context, &self.selection, &manifest).await?;
+            artifacts.etcd = Some(manifest);
         }
-        Ok(artifacts)
+        Ok((artifacts, notes))
     }
 
     fn plan(
@@ -263,10 +271,11 @@ impl<'a> Init<'a> {
         &self,
         plan: &Plan<Change>,
         artifacts: &Artifacts,
+        notes: &ManifestNotes,
         intent: &Intent,
     ) -> Result<InitReport, InitError> {
         let context = self.context;
-        let run = Run::open(context, "init", lock::host_wide(context, "init")?)?;
+        let run = Run::open(context, records::INIT, Permit::on_host(context, Operation::Init)?)?;
         let earlier = &run.earlier;
         let mut api = self.api();
         let position =
@@ -313,6 +322,7 @@ impl<'a> Init<'a> {
         run.begin(intent.recorded())?;
         // No control plane of an earlier cluster may start again at the next boot.
         former_control_plane::forget(context)?;
+        run.forget_former_node()?;
         let mut executor = self.executor(keys).beginning(beginning);
         let outcome = run.carry_out(&mut executor, plan).await;
         // Images and arguments are checked before anything is written. Drop the record, so that the user can retry with
@@ -323,6 +333,7 @@ impl<'a> Init<'a> {
             run.forget_earlier()?;
         }
         outcome?;
+        notes.save(context)?;
         if self.request.certificate_timers {
             certificate_timers::set_up(context, &run, &mut executor, &self.timers()).await?;
         }
@@ -332,7 +343,7 @@ impl<'a> Init<'a> {
 
     /// Runs one phase. The administrator decides the order of single phases, so nothing is resumed or refused.
     async fn phase(&self, plan: &Plan<Change>) -> Result<InitReport, InitError> {
-        let _lock = lock::of_parts(self.context, "init phase")?;
+        let _permit = Permit::for_part(self.context, Operation::InitPhase)?;
         if self.selection.includes("preflight") {
             run_checks::init(self.context, self.config, &Default::default()).await?;
         }

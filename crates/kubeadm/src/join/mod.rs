@@ -40,14 +40,16 @@ use crate::actions::components::former_control_plane;
 use crate::actions::rehearsal;
 use crate::change::{Change, Run, forge_for};
 use crate::config::selection::Selection;
-use crate::context::lock;
 use crate::control_plane::artifacts::kubelet::KubeletArtifacts;
+use crate::control_plane::edits;
 use crate::control_plane::{artifacts, certificate_timers, hardened};
 use crate::observed::administrator_flags;
+use crate::observed::manifest_notes::ManifestNotes;
 use crate::plan::overlay::Overlay;
 use crate::plan::{Plan, Step, dry_run, run as carry_out};
 use crate::preflight::checks::SharedCertificates;
 use crate::preflight::run_checks;
+use crate::situation::{Operation, Permit, records};
 use crate::{Context, Difference, joining_machine};
 
 use control_plane::ControlPlane;
@@ -112,7 +114,9 @@ pub async fn run(context: Context<'_>, request: &JoinRequest) -> Result<JoinRepo
         }
         return Ok(report);
     }
-    let run = Run::open(context, "join", lock::host_wide(context, "join")?)?;
+    let operation =
+        if config.control_plane.is_some() { Operation::JoinControlPlane } else { Operation::Join };
+    let run = Run::open(context, records::JOIN, Permit::on_host(context, operation)?)?;
     // The administrator decides the order of single phases, so nothing is resumed or refused.
     let position = if whole {
         position::observe(context, config, &run.earlier, &loaded.intent)?
@@ -122,20 +126,23 @@ pub async fn run(context: Context<'_>, request: &JoinRequest) -> Result<JoinRepo
     if position == Position::Finished {
         return Ok(JoinReport::AlreadyDone);
     }
-    let Prepared { plan, keys, report, timers } = join.prepare(&position).await?;
+    let Prepared { plan, keys, report, timers, notes } = join.prepare(&position).await?;
     if whole {
         run.note_before(&[directories.authority.parent().unwrap_or(Path::new("/"))])?;
         run.begin(loaded.intent.recorded())?;
         // No control plane of an earlier cluster may start again at the next boot.
         former_control_plane::forget(context)?;
+        run.forget_former_node()?;
     }
     let api = ApiAccess::new(ADMIN_KUBECONFIG.into(), None, config.timeouts.kubernetes_api_call);
-    let mut executor = Executor::new(context, keys, api, config.node_registration.cri_socket.clone());
+    let mut executor =
+        Executor::new(context, keys, api, config.node_registration.cri_socket.clone()).permitted(&run.permit);
     if !whole {
         carry_out(&mut executor, &plan, None).await?;
         return Ok(JoinReport::Phase);
     }
     run.carry_out(&mut executor, &plan).await?;
+    notes.map(|notes| notes.save(context)).transpose()?;
     if let Some(timers) = timers {
         certificate_timers::set_up(context, &run, &mut executor, &timers).await?;
     }
@@ -167,6 +174,8 @@ struct Prepared {
     report: JoinReport,
     /// The plan for the certificate timers, which a control-plane node gets after it has joined.
     timers: Option<Plan<Change>>,
+    /// What a control-plane node notes of its manifests.
+    notes: Option<ManifestNotes>,
 }
 
 /// One run of `join`, with its resolved settings.
@@ -206,11 +215,16 @@ impl<'a> Join<'a> {
             self.check_new_node(&discovered).await?;
         }
         let is_control_plane = config.control_plane.is_some();
-        let hardening = self.hardened.then(|| hardened::plan(context.host, is_control_plane)).transpose()?;
+        // DIFFERS: kubeadm does not write the audit policy, without which the API server of a hardened cluster cannot start.
+        let is_hardened =
+            self.hardened || (is_control_plane && hardened::is_complete_in(&discovered.cluster.cluster));
+        let hardening = is_hardened.then(|| hardened::plan(context.host, is_control_plane)).transpose()?;
         match &config.control_plane {
             Some(node) => {
                 if selection.includes("preflight") {
-                    readiness::check_no_rotation(&discovered.bootstrap)?;
+                    let published =
+                        readiness::published_rotation(&discovered.bootstrap).into_iter().collect();
+                    Operation::JoinControlPlane.check_in(context, &discovered.client, published).await?;
                     self.check_control_plane(node, &discovered.cluster, position).await?;
                 }
                 self.prepare_control_plane(node, &discovered, hardening.as_ref())
@@ -277,7 +291,7 @@ impl<'a> Join<'a> {
         let keys = KeyForge::on_demand(KeyAlgorithm::EcdsaP256);
         if self.phase == "preflight" && !self.selection.is_whole() {
             let plan = Plan { operation: "join", steps: Vec::new() };
-            return Ok(Prepared { plan, keys, report: JoinReport::Phase, timers: None });
+            return Ok(Prepared { plan, keys, report: JoinReport::Phase, timers: None, notes: None });
         }
         let (patches, told) = artifacts::load_patches(*context, self.config.patches_directory.as_deref())?;
         let mut kubelet =
@@ -291,6 +305,7 @@ impl<'a> Join<'a> {
             keys,
             report: JoinReport::Joined,
             timers: None,
+            notes: None,
         })
     }
 
@@ -302,7 +317,7 @@ impl<'a> Join<'a> {
     ) -> Result<Prepared, JoinError> {
         let Join { config, selection, directories, .. } = *self;
         let (context, cluster) = (discovered.context, &discovered.cluster);
-        let etcd_user = self.hardened.then(|| artifacts::plan_etcd_user(context)).transpose()?;
+        let etcd_user = hardening.map(|_| artifacts::plan_etcd_user(context)).transpose()?;
         let control_plane =
             ControlPlane::render(context, config, node, cluster, directories, selection, etcd_user)?;
         let inputs = self.inputs(discovered, &control_plane.artifacts().kubelet, hardening);
@@ -312,7 +327,13 @@ impl<'a> Join<'a> {
         let stacked_etcd = matches!(cluster.cluster.etcd, Etcd::Local(_));
         let report = JoinReport::ControlPlaneJoined { stacked_etcd };
         let timers = || certificate_timers::plan("join", &cluster.cluster.certificates_dir);
-        Ok(Prepared { plan, keys, report, timers: self.certificate_timers.then(timers) })
+        Ok(Prepared {
+            plan,
+            keys,
+            report,
+            timers: self.certificate_timers.then(timers),
+            notes: Some(edits::first_notes(control_plane.artifacts(), cluster)),
+        })
     }
 
     /// The inputs that the plans of both kinds of node share.
@@ -347,6 +368,9 @@ impl<'a> Join<'a> {
             _ => SharedCertificates::Downloaded,
         };
         readiness::check(self.context, cluster, certificates)?;
+        if certificates == SharedCertificates::Copied {
+            readiness::check_keys(self.context, cluster).await?;
+        }
         let exempt = position.exempt_of_control_plane(&cluster.cluster.etcd);
         Ok(run_checks::join_control_plane(self.context, cluster, certificates, &exempt).await?)
     }

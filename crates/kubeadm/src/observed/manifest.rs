@@ -1,9 +1,16 @@
 //! Reads a static Pod's manifest on this host, which the administrator may have edited.
+//!
+//! This is the one place that knows how arguments can be spelled, and where the files that they name are on the host.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cluster::api::image_reference;
+use cluster::api::version::KubernetesVersion;
+use cluster::artifacts::layout::{CERTIFICATES_DIR, MANIFESTS_DIR};
+use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::static_pod::Component;
+use host::FileKind;
 use host::{HostError, Observe};
 use serde_json::Value;
 
@@ -12,29 +19,68 @@ use serde_json::Value;
 pub struct Manifest {
     component: Component,
     pod: Value,
+    arguments: Vec<(String, String)>,
 }
 
 impl Manifest {
     /// Returns `None` if the manifest is missing or cannot be parsed.
     pub fn read(host: &dyn Observe, component: Component) -> Result<Option<Self>, HostError> {
-        let text = host.read(Path::new(&component.manifest()))?;
+        let text = host.read_text(Path::new(&component.manifest()))?;
         Ok(text.and_then(|text| Self::parse(&String::from_utf8_lossy(&text), component)))
     }
 
     /// Parses a manifest from text.
     pub fn parse(text: &str, component: Component) -> Option<Self> {
-        Some(Self { component, pod: yaml::parse(text).ok()?.root.to_json() })
+        Some(Self::of(yaml::parse(text).ok()?.root.to_json(), component))
     }
 
-    /// The value of an argument of the component.
+    /// The manifest of a Pod.
+    pub fn of(mut pod: Value, component: Component) -> Self {
+        component.normalize(&mut pod);
+        Self { component, arguments: component.arguments_in(&pod), pod }
+    }
+
+    /// The component that the Pod runs.
+    pub fn component(&self) -> Component {
+        self.component
+    }
+
+    /// The Pod, with its arguments in their usual spelling.
+    pub fn pod(&self) -> &Value {
+        &self.pod
+    }
+
+    /// The value of an argument. If it is repeated, the last one wins, as in the component.
     pub fn argument(&self, name: &str) -> Option<&str> {
-        argument(&command(&self.pod, self.component)?, name)
+        self.values(name).pop()
     }
 
-    /// Names and values of all arguments of the component that have one.
+    /// All values of an argument that may be repeated.
+    pub fn values(&self, name: &str) -> Vec<&str> {
+        self.arguments.iter().filter(|(known, _)| known == name).map(|(_, value)| value.as_str()).collect()
+    }
+
+    /// Where the file or directory that an argument names is on this host.
+    pub fn file(&self, argument: &str) -> Option<PathBuf> {
+        let path = self.argument(argument).filter(|path| !path.is_empty())?;
+        Some(self.on_host(path).unwrap_or_else(|| path.into()))
+    }
+
+    /// The prefix of an API server's keys in etcd.
+    pub fn etcd_prefix(&self) -> String {
+        let prefix = self.argument("etcd-prefix").unwrap_or("registry");
+        format!("/{}", prefix.trim_matches('/')).trim_end_matches('/').to_owned()
+    }
+
+    /// The version of the component, by the tag of its image.
+    pub fn version(&self) -> Option<KubernetesVersion> {
+        // A tag cannot have a plus sign.
+        image_reference::tag(self.image()?).replace('_', "+").parse().ok()
+    }
+
+    /// Names and values of all arguments of the component.
     pub fn arguments(&self) -> Vec<(&str, &str)> {
-        let words = command(&self.pod, self.component).unwrap_or_default().into_iter();
-        words.filter_map(|word| word.trim_start_matches('-').split_once('=')).collect()
+        self.arguments.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
     }
 
     /// Renders the manifest with these arguments replaced or added. They are inserted in order of name, like the existing ones.
@@ -44,19 +90,44 @@ impl Manifest {
 
     /// Like [`Self::with_arguments`], but returns the Pod as JSON.
     pub fn pod_with_arguments(mut self, arguments: &[(&str, &str)]) -> Value {
-        let containers = self.pod.pointer_mut("/spec/containers").and_then(Value::as_array_mut);
-        let commands =
-            containers.into_iter().flatten().filter_map(|it| it.get_mut("command")?.as_array_mut());
-        for command in commands.filter(|command| command.first() == Some(&self.component.name().into())) {
-            for (name, value) in arguments {
-                let begin = format!("--{name}=");
-                command.retain(|word| !word.as_str().is_some_and(|word| word.starts_with(&begin)));
-                let is_later = |word: &Value| argument_name(word) > Some(*name);
-                let place = command.iter().position(is_later).unwrap_or(command.len());
-                command.insert(place, format!("{begin}{value}").into());
-            }
-        }
+        arguments.iter().for_each(|(name, value)| self.set(name, &[value]));
         self.pod
+    }
+
+    /// Gives an argument these values. Without a value, it is removed.
+    pub(crate) fn set(&mut self, name: &str, values: &[&str]) {
+        let Some(container) = self.container_mut() else { return };
+        let field = if container["command"].is_array() { "command" } else { "args" };
+        let Some(words) = container.get_mut(field).and_then(Value::as_array_mut) else { return };
+        words.retain(|word| argument_name(word) != Some(name));
+        let place = words.iter().position(|word| argument_name(word) > Some(name)).unwrap_or(words.len());
+        words.splice(place..place, values.iter().map(|value| format!("--{name}={value}").into()));
+        self.arguments = self.component.arguments_in(&self.pod);
+    }
+
+    /// Lets a path in the container lead to the same place on the host as in another manifest.
+    pub(crate) fn mount_like(&mut self, other: &Self, path: &str) {
+        let Some((mount, volume)) =
+            other.mount_of(path).filter(|_| self.on_host(path) != other.on_host(path))
+        else {
+            return;
+        };
+        let put = |list: &mut Value, item: &Value, is_replaced: &dyn Fn(&Value) -> bool| {
+            let others = list.as_array().into_iter().flatten().filter(|it| !is_replaced(it));
+            *list = others.chain([item]).cloned().collect();
+        };
+        let has_name = |it: &Value| it["name"] == volume["name"];
+        let keeps_volume = self.pod["spec"]["volumes"].as_array().is_some_and(|all| all.contains(volume));
+        let is_in_the_way =
+            |it: &Value| it["mountPath"] == mount["mountPath"] || (has_name(it) && !keeps_volume);
+        let Some(container) = self.container_mut() else { return };
+        put(&mut container["volumeMounts"], mount, &is_in_the_way);
+        put(&mut self.pod["spec"]["volumes"], volume, &has_name);
+    }
+
+    fn container_mut(&mut self) -> Option<&mut Value> {
+        let place = self.component.container_in(&self.pod)?;
+        self.pod.pointer_mut(&place)
     }
 
     /// The image of the component.
@@ -87,17 +158,22 @@ impl Manifest {
 
     /// Where a path inside the container is on this host.
     pub fn on_host(&self, path: &str) -> Option<PathBuf> {
-        let containers = self.pod.pointer("/spec/containers")?.as_array()?;
-        let mounts =
-            containers.iter().filter_map(|container| container.get("volumeMounts")?.as_array()).flatten();
+        let (mount, volume) = self.mount_of(path)?;
+        let below = Path::new(path).strip_prefix(mount["mountPath"].as_str()?).ok()?;
+        let source = Path::new(volume.pointer("/hostPath/path")?.as_str()?);
+        let part = mount["subPath"].as_str().unwrap_or_default();
+        // Joining an empty path appends a slash, which is wrong for a mounted file.
+        Some(source.join(part).join(below).components().collect())
+    }
+
+    /// The innermost mount that contains a path, and its volume.
+    pub(crate) fn mount_of(&self, path: &str) -> Option<(&Value, &Value)> {
+        let container = self.component.container_in(&self.pod).unwrap_or_else(|| "/spec/containers/0".into());
+        let mounts = self.pod.pointer(&container)?["volumeMounts"].as_array()?.iter();
         let within = |mount: &&Value| Path::new(path).starts_with(mount["mountPath"].as_str().unwrap_or("-"));
         let mount = mounts.filter(within).max_by_key(|mount| mount["mountPath"].as_str().map(str::len))?;
         let volumes = self.pod.pointer("/spec/volumes")?.as_array()?;
-        let volume = volumes.iter().find(|volume| volume["name"] == mount["name"])?;
-        let below = Path::new(path).strip_prefix(mount["mountPath"].as_str()?).ok()?;
-        let source = Path::new(volume.pointer("/hostPath/path")?.as_str()?);
-        // Joining an empty path would append a slash, which is wrong for a mounted file.
-        Some(if below.as_os_str().is_empty() { source.into() } else { source.join(below) })
+        Some((mount, volumes.iter().find(|volume| volume["name"] == mount["name"])?))
     }
 }
 
@@ -106,18 +182,29 @@ fn argument_name(word: &Value) -> Option<&str> {
     word.as_str()?.strip_prefix("--")?.split('=').next()
 }
 
-/// The command line of a component.
-pub(crate) fn command(pod: &Value, component: Component) -> Option<Vec<&str>> {
-    let containers = pod.pointer("/spec/containers")?.as_array()?;
-    let commands = containers.iter().filter_map(|container| container.get("command")?.as_array());
-    commands
-        .map(|command| command.iter().filter_map(Value::as_str).collect::<Vec<_>>())
-        .find(|words| words.first() == Some(&component.name()))
+/// The directory in which this node's API server finds its certificates, or else the default.
+pub fn certificates_dir(host: &dyn Observe) -> PathBuf {
+    let api_server = Manifest::read(host, Component::KubeApiServer).ok().flatten();
+    let authority = api_server.and_then(|manifest| manifest.file("client-ca-file"));
+    authority.as_deref().and_then(Path::parent).unwrap_or(Path::new(CERTIFICATES_DIR)).into()
 }
 
-/// The value of an argument. If it is repeated, the last one wins, as in the component.
-pub(crate) fn argument<'p>(command: &[&'p str], name: &str) -> Option<&'p str> {
-    command.iter().rev().find_map(|word| word.trim_start_matches('-').strip_prefix(name)?.strip_prefix('='))
+/// Second manifests of components, such as backup copies. The kubelet reads files with any extension.
+pub fn copies(host: &dyn Observe) -> Vec<(Component, PathBuf)> {
+    let directory = Path::new(MANIFESTS_DIR);
+    let names = host.list(directory).ok().flatten().unwrap_or_default();
+    let files =
+        names.iter().filter(|name| !name.to_string_lossy().starts_with('.')).map(|name| directory.join(name));
+    let copy = |path: PathBuf| {
+        host.info(&path).ok()?.filter(|info| matches!(info.kind, FileKind::File | FileKind::Link))?;
+        let pod = yaml::parse(&String::from_utf8_lossy(&host.read_text(&path).ok()??)).ok()?.root.to_json();
+        let component = Component::ALL.into_iter().find(|it| pod["metadata"]["name"] == it.name())?;
+        // The only manifest of a component is no copy, whatever its file is called.
+        let usual = PathBuf::from(component.manifest());
+        (path != usual && host.exists(&usual) && pod["metadata"]["namespace"] == KUBE_SYSTEM)
+            .then_some((component, path))
+    };
+    files.filter_map(copy).collect()
 }
 
 #[cfg(test)]
@@ -128,7 +215,7 @@ mod tests {
     #[test]
     fn arguments_take_the_place_of_those_of_the_same_name() {
         let pod = json!({"spec": {"containers": [{"command": ["etcd", "--name=a", "--name-x=b"]}]}});
-        let manifest = Manifest { component: Component::Etcd, pod };
+        let manifest = Manifest::of(pod, Component::Etcd);
         let changed =
             yaml::parse(&manifest.with_arguments(&[("name", "c"), ("new", "d")])).unwrap().root.to_json();
         let command = &changed["spec"]["containers"][0]["command"];
@@ -139,7 +226,7 @@ mod tests {
     fn a_startup_probe_says_how_long_a_start_may_take() {
         let check = |probe: Value, expected: Option<u64>| {
             let pod = json!({"spec": {"containers": [{"name": "etcd", "startupProbe": probe}]}});
-            let manifest = Manifest { component: Component::Etcd, pod };
+            let manifest = Manifest::of(pod, Component::Etcd);
             assert_eq!(manifest.startup_limit(), expected.map(Duration::from_secs));
         };
         check(json!({"initialDelaySeconds": 10, "periodSeconds": 10, "failureThreshold": 24}), Some(250));
@@ -161,7 +248,7 @@ mod tests {
                 {"name": "c", "hostPath": {"path": "/srv/1.yaml"}},
             ],
         }});
-        let manifest = Manifest { component: Component::Etcd, pod };
+        let manifest = Manifest::of(pod, Component::Etcd);
         let check = |path: &str, expected: Option<&str>| {
             assert_eq!(manifest.on_host(path), expected.map(PathBuf::from), "{path}");
         };

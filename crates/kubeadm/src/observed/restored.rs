@@ -1,13 +1,30 @@
 //! Detects a cluster that was restored from a snapshot on this host.
 
 use std::path::Path;
+use std::path::PathBuf;
 
+use cluster::artifacts::static_pod::Component;
 use host::{HostError, Observe};
+
+use crate::Context;
 
 /// Where a restore writes the cluster's configuration.
 pub const CONFIGURATION: &str = "/etc/kubernetes/restored-cluster.yaml";
 
+/// The directory, in the state directory, for the manifests that were saved with the snapshot.
+pub const MANIFESTS: &str = "restored-manifests";
+
 /// Whether this machine's cluster was restored from a snapshot. If so, `init` finds objects that the former members left.
 pub(crate) fn is_restored(host: &dyn Observe) -> Result<bool, HostError> {
     Ok(host.info(Path::new(CONFIGURATION))?.is_some())
+}
+
+/// Where a restore puts the manifest that a component had when the snapshot was saved.
+pub fn manifest(context: Context<'_>, component: Component) -> PathBuf {
+    context.state_directory.join(MANIFESTS).join(format!("{}.yaml", component.name()))
+}
+
+/// Where a restore puts the ClusterConfiguration that belongs to these manifests. Users may edit [`CONFIGURATION`].
+pub fn saved_configuration(context: Context<'_>) -> PathBuf {
+    context.state_directory.join(MANIFESTS).join("cluster.yaml")
 }

@@ -48,6 +48,17 @@ pub fn kept(context: Context<'_>, component: Component) -> PathBuf {
     directory(context).join(format!("{}.yaml", component.name()))
 }
 
+/// The manifest of a component's static Pod, even if the control plane is self-hosted now.
+pub fn static_manifest(context: Context<'_>, component: Component) -> Option<Manifest> {
+    let saved = || {
+        Manifest::parse(
+            &String::from_utf8_lossy(&context.host.read(&kept(context, component)).ok()??),
+            component,
+        )
+    };
+    Manifest::read(context.host, component).ok()?.or_else(saved)
+}
+
 /// The file with the CA hashes of the cluster that the saved manifests belong to.
 pub fn pins(context: Context<'_>) -> PathBuf {
     directory(context).join("ca-cert-hashes")

@@ -3,6 +3,7 @@
 use host::Code;
 
 use super::names::{Kind, kinds};
+use crate::observed::lifelines::Loss;
 
 /// A check of an upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +21,13 @@ pub(crate) enum UpgradeCheck {
     EtcdMembers,
     EtcdVersion,
     FeatureGates,
+    RemovedKubeletFlags,
+    ManifestCopies,
     ManifestEdits,
+    LossOfData,
+    LossOfKeys,
+    LossOfIdentities,
+    Downgrade,
     Nodes,
     Budgets,
     StoredObjects,
@@ -43,9 +50,32 @@ kinds! {
         EtcdVersion: "EtcdVersion", Code("upgrade.etcd-version");
         FeatureGates: "FeatureGates", Code("upgrade.feature-gates");
         ManifestEdits: "ManifestEdits", Code("upgrade.manifest-edits");
+        RemovedKubeletFlags: "RemovedKubeletFlags", Code("upgrade.kubelet-flags");
+        ManifestCopies: "ManifestCopies", Code("upgrade.manifest-copies");
+        LossOfData: "LossOfData", Code("upgrade.loss-of-data");
+        LossOfKeys: "LossOfKeys", Code("upgrade.loss-of-keys");
+        LossOfIdentities: "LossOfIdentities", Code("upgrade.loss-of-identities");
+        Downgrade: "Downgrade", Code("upgrade.downgrade");
         Nodes: "Nodes", Code("upgrade.nodes");
         Budgets: "PodDisruptionBudgets", Code("upgrade.budgets");
         StoredObjects: "StoredObjects", Code("upgrade.stored-objects");
         Webhooks: "Webhooks", Code("upgrade.webhooks");
+    }
+}
+
+impl UpgradeCheck {
+    /// The check that guards against a loss.
+    pub fn against(loss: Loss) -> Self {
+        match loss {
+            Loss::Data => Self::LossOfData,
+            Loss::Keys => Self::LossOfKeys,
+            Loss::Identities => Self::LossOfIdentities,
+        }
+    }
+
+    /// Whether the user has named this check among those to ignore. `all` is no consent to a loss.
+    pub fn is_named_in(self, ignored: &[String]) -> bool {
+        let name = self.kind().finding(String::new()).check.0;
+        ignored.iter().any(|it| it.eq_ignore_ascii_case(&name))
     }
 }

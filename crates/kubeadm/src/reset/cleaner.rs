@@ -11,8 +11,10 @@ use host::{Diagnostic, FileKind, Host, HostError, KeepTop, UnmountFlags};
 use super::change::{ResetChange, ResetError, show};
 use super::cluster_state::ClusterState;
 use super::etcd_member::{self, MemberError, Remaining};
+use super::features;
 use super::unmount::UnmountError;
 use super::{cgroups, ipvs, restore, rules, unmount, warning, windows};
+use crate::actions::components::disruption::Disruption;
 use crate::actions::etcd::founding::found_no_cluster;
 use crate::actions::host::system_users;
 use crate::actions::kubelet::{self, service};
@@ -21,6 +23,7 @@ use crate::context::event::Notice;
 use crate::control_plane::hardened;
 use crate::observed::restored;
 use crate::plan::{Before, Interpreter, Step, Survey, Touch};
+use crate::situation::Permit;
 use crate::{CalledAs, Context, Difference, Event};
 
 /// The source location in log lines that kubeadm does not have.
@@ -37,6 +40,9 @@ const ETCD_NAMES: &[&str] = &["member"];
 /// Executes the changes of a reset, and collects what could not be removed.
 pub(super) struct Cleaner<'a> {
     pub(super) context: Context<'a>,
+    pub(super) permit: Permit,
+    /// The keys that stay.
+    pub(super) spared: Vec<PathBuf>,
     /// The cluster, if its API server responds.
     pub(super) cluster: Option<&'a ClusterState>,
     /// Whether to delete etcd's data even if the other members lose their quorum.
@@ -81,7 +87,13 @@ impl Interpreter for Cleaner<'_> {
             ResetChange::StopKubelet => self.stop_kubelet(host),
             ResetChange::UnmountBelow { directory, flags } => self.unmount_below(directory, *flags)?,
             ResetChange::RemovePods { cri_socket } => {
-                let failure = sandboxes::remove_all(cri_socket, Limits::default(), Needed::End).await.err();
+                let failure = match Disruption::exempt(&self.permit) {
+                    Ok(it) => sandboxes::remove_all(&it, cri_socket, Limits::default(), Needed::End)
+                        .await
+                        .err()
+                        .map(|e| e.to_string()),
+                    Err(e) => Some(e.to_string()),
+                };
                 self.warn_of("cleanupnode.go:105", "Failed to remove containers", failure);
             }
             ResetChange::Empty { directory, only } => {
@@ -111,7 +123,8 @@ impl Interpreter for Cleaner<'_> {
             }
             ResetChange::RemoveAdditions => {
                 let restored = host.remove_file(Path::new(restored::CONFIGURATION)).map(drop);
-                let failure = hardened::remove(host).and(restored.map_err(Into::into)).err();
+                let removed = features::end_timers(self.context).and(restored);
+                let failure = hardened::remove(host).and(removed.map_err(Into::into)).err();
                 self.warn_of(OWN, "Failed to remove something that Kubewright added", failure);
             }
             ResetChange::BringBack => self.restore_host(),
@@ -291,7 +304,7 @@ impl Cleaner<'_> {
             return host.remove_tree(&directory, KeepTop::Keep).map_err(reason);
         };
         let mut left = Vec::new();
-        restore::clear(host, &directory, names, before, &mut left).map_err(reason)?;
+        restore::clear(host, &directory, names, before, &self.spared, &mut left).map_err(reason)?;
         // With a record, everything that is kept is listed at the end instead.
         if !left.is_empty() && self.before.is_none() {
             let left: Vec<_> =

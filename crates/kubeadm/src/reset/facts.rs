@@ -8,10 +8,13 @@ use cluster::api::internal::{Etcd, ResetConfiguration};
 use cluster::artifacts::layout::{
     CERTIFICATES_DIR, ETCD_DATA_DIR, ETCD_MANIFEST, KUBELET_DIR, KUBELET_KUBECONFIG,
 };
+use cluster::artifacts::static_pod::Component;
 use serde_json::Value;
 
 use super::cluster_state::ClusterState;
 use super::{ResetError, ResetRequest};
+use crate::Event;
+use crate::observed::manifest::Manifest;
 use crate::observed::this_node;
 use crate::plan::Fold;
 use crate::{Context, Difference};
@@ -45,6 +48,8 @@ pub(super) enum EtcdData {
     Configured(PathBuf),
     /// The directory from the member's manifest, or the default.
     Guessed(PathBuf),
+    /// The member runs on another directory than the configured one, which may have an older copy.
+    Moved { real: PathBuf, configured: PathBuf },
     /// etcd is external.
     External,
     /// This host never had a member, according to its record or its role.
@@ -100,6 +105,21 @@ fn kubelet_directory(context: Context<'_>, record: Option<&Fold>) -> Result<Opti
     }
 }
 
+/// DIFFERS: kubeadm empties only the configured directory, even if the manifest was pointed at another one.
+fn configured(context: Context<'_>, configured: PathBuf) -> Result<EtcdData, ResetError> {
+    let real = Manifest::read(context.host, Component::Etcd)?.and_then(|etcd| etcd.file("data-dir"));
+    match real.filter(|real| context.host.canonical(real).ok() != context.host.canonical(&configured).ok()) {
+        Some(real) if context.does(Difference::HoldsLifelines) => {
+            return Ok(EtcdData::Moved { real, configured });
+        }
+        Some(real) => {
+            context.tell(Event::warning(format!("etcd has its data in {}, which stays", real.display())))
+        }
+        None => {}
+    }
+    Ok(EtcdData::Configured(configured))
+}
+
 fn etcd_data(
     context: Context<'_>,
     cluster: Option<&ClusterState>,
@@ -112,7 +132,7 @@ fn etcd_data(
         return Ok(EtcdData::None);
     }
     match cluster.map(|cluster| &cluster.config.etcd) {
-        Some(Etcd::Local(etcd)) => return Ok(EtcdData::Configured(PathBuf::from(&etcd.data_dir))),
+        Some(Etcd::Local(etcd)) => return configured(context, etcd.data_dir.clone().into()),
         // DIFFERS: kubeadm looks for etcd Pods for a minute, and then empties /var/lib/etcd.
         Some(Etcd::External(_)) => return Ok(EtcdData::External),
         None => {}

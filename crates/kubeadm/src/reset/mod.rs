@@ -11,6 +11,7 @@ mod cluster_state;
 mod error;
 mod etcd_member;
 mod facts;
+mod features;
 mod ipvs;
 mod plan;
 mod put_aside;
@@ -31,19 +32,21 @@ pub use error::ResetError;
 pub use etcd_member::MemberError;
 pub use request::{ResetReport, ResetRequest};
 
+pub use self::features::end_timers;
 use crate::actions::components::former_control_plane;
-use crate::actions::node::settled_notes;
 use crate::config::load;
 use crate::config::selection::Selection;
 use crate::config::settings::Runtimes;
 use crate::context::event::{Warning, WarningPrefix};
-use crate::context::lock;
 use crate::context::question::{Question, Unconfirmed, confirm};
 use crate::observed::kubelet_settings::KubeletSettings;
+use crate::observed::manifest::certificates_dir;
 use crate::observed::this_node;
 use crate::plan::{Fold, Record, RunError, RunState, run as carry_out};
 use crate::preflight::run_checks;
-use crate::{Context, Difference, upgrade};
+use crate::situation::records::{INIT, JOIN};
+use crate::situation::{Operation, Permit};
+use crate::{Context, Difference};
 
 use change::ResetChange;
 use cleaner::Cleaner;
@@ -51,8 +54,7 @@ use plan::plan_reset;
 use put_aside::Authority;
 
 /// The operations whose records a reset reads.
-const RECORDED: [&str; 2] = ["init", JOIN];
-const JOIN: &str = "join";
+const RECORDED: [&str; 2] = [INIT, JOIN];
 
 const PHASES: &[&str] = &["preflight", "remove-etcd-member", "cleanup-node"];
 
@@ -75,6 +77,9 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
     };
     let recorded = recorded.map(|(_, fold)| fold);
     let cluster = cluster_state::observe(context, &request.kubeconfig, &config.timeouts).await;
+    if selection.includes("cleanup-node") {
+        features::announce(context, &certificates_dir(context.host));
+    }
     if selection.includes("preflight") {
         ask(context, &config, request.answers)?;
         run_checks::reset(context, &config)?;
@@ -99,13 +104,19 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
             node: None,
         });
     }
-    let _lock = lock::host_wide(context, "reset")?;
+    let permit = Permit::on_host(context, Operation::Reset)?;
     let authority = Authority::read(context, &facts.certificates_directory)?;
     let mut cleaner = Cleaner {
         context,
         cluster: cluster.as_ref(),
         allows_quorum_loss: request.allow_quorum_loss,
         has_left: false,
+        permit,
+        spared: if facts.careful {
+            features::keys(context, &facts.certificates_directory)
+        } else {
+            Vec::new()
+        },
         before,
         left: Vec::new(),
         incomplete: false,
@@ -127,11 +138,7 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
     if selection.is_whole() && !(cleaner.incomplete && context.does(Difference::FailsIfIncomplete)) {
         // No control plane of this cluster may start again at the next boot.
         former_control_plane::forget(context)?;
-        settled_notes::forget(context)?;
-        // The records describe a node that no longer exists.
-        for operation in RECORDED.into_iter().chain([upgrade::OPERATION]) {
-            Record::of(context.state_directory, operation).clear(context.host)?;
-        }
+        features::forget(context)?;
     }
     let Cleaner { left, incomplete, .. } = cleaner;
     Ok(ResetReport { whole: selection.is_whole(), left, incomplete, node })

@@ -87,7 +87,7 @@ pub(super) fn plan_reset(
 fn remove_etcd(facts: &ResetFacts) -> Step<ResetChange> {
     let mut changes = Vec::new();
     let directory = match &facts.etcd_data {
-        EtcdData::Configured(directory) => Some(directory),
+        EtcdData::Configured(directory) | EtcdData::Moved { real: directory, .. } => Some(directory),
         EtcdData::External | EtcdData::None => None,
         EtcdData::Guessed(directory) => {
             changes.push(no_configuration());
@@ -106,6 +106,9 @@ fn remove_etcd(facts: &ResetFacts) -> Step<ResetChange> {
             }
             changes.push(ResetChange::EmptyEtcd { directory: directory.clone() });
         }
+    }
+    if let EtcdData::Moved { configured, .. } = &facts.etcd_data {
+        changes.push(ResetChange::EmptyEtcd { directory: configured.clone() });
     }
     Step { id: "remove-etcd-member/member".into(), phase: "remove-etcd-member", changes }
 }

@@ -11,13 +11,14 @@ use super::unmount;
 use crate::observed::before::{CNI_STATE, is_noted_inside};
 use crate::plan::Before;
 
-/// Removes the entries of a directory that match `names` and did not exist before. A name may begin with `*`. Other new
-/// entries are kept and added to `foreign`. A failure does not stop the removal of the remaining entries.
+/// Removes the entries of a directory that match `names` and did not exist before, except `spared`. A name may begin with `*`.
+/// Other new entries are kept and added to `foreign`. A failure does not stop the removal of the remaining entries.
 pub(super) fn clear(
     host: &dyn Host,
     directory: &Path,
     names: &[&str],
     before: &Before,
+    spared: &[PathBuf],
     foreign: &mut Vec<PathBuf>,
 ) -> Result<(), HostError> {
     let mut outcome = Ok(());
@@ -26,10 +27,14 @@ pub(super) fn clear(
         let is_directory = host.info(&path)?.is_some_and(|info| info.kind == FileKind::Directory);
         let is_ours = is_temporary(&name) || names.iter().any(|pattern| fits(&name, pattern));
         let done = match (is_ours, existed(&path, before)) {
+            _ if spared.contains(&path) => Ok(()),
+            (true, false) if is_directory && spared.iter().any(|it| it.starts_with(&path)) => {
+                clear(host, &path, &["*"], before, spared, foreign)
+            }
             (true, false) if is_directory => host.remove_tree(&path, KeepTop::Remove),
             (true, false) => host.remove_file(&path).map(drop),
             (true, true) if is_directory && is_noted_inside(before, &path) => {
-                clear(host, &path, &["*"], before, foreign)
+                clear(host, &path, &["*"], before, spared, foreign)
             }
             (_, true) => Ok(()),
             (false, false) => {
@@ -155,7 +160,7 @@ mod tests {
         let host = Overlay::over(&machine);
         let names = ["ca.crt", "ca.key", "etcd"];
         let mut foreign = Vec::new();
-        clear(&host, Path::new("/etc/kubernetes/pki"), &names, &before, &mut foreign).unwrap();
+        clear(&host, Path::new("/etc/kubernetes/pki"), &names, &before, &[], &mut foreign).unwrap();
         assert_eq!(foreign, [Path::new("/etc/kubernetes/pki/notes.txt")]);
         let is_there = |path: &str| host.info(Path::new(path)).unwrap().is_some();
         assert!(is_there("/etc/kubernetes/pki/ca.crt") && !is_there("/etc/kubernetes/pki/ca.key"));
@@ -202,7 +207,7 @@ mod tests {
         machine.file("/srv/kubelet/config.yaml", "").file("/srv/kubelet/late", "");
         let host = Overlay::over(&machine);
         let mut foreign = Vec::new();
-        clear(&host, Path::new("/srv/kubelet"), &["config.yaml"], &before, &mut foreign).unwrap();
+        clear(&host, Path::new("/srv/kubelet"), &["config.yaml"], &before, &[], &mut foreign).unwrap();
         assert_eq!(foreign, [Path::new("/srv/kubelet/late")]);
         let mut kept = BTreeSet::new();
         prune(&host, &before, &mut kept).unwrap();

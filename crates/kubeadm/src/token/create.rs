@@ -9,9 +9,9 @@ use host::Secret;
 use super::secrets::Secrets;
 use super::{Access, TokenError};
 use crate::config::settings::{Flags, Labels, Runtimes, load_or_default};
-use crate::control_plane::hardened;
 use crate::join_command::{ClusterAddress, cluster_address};
 use crate::observed::node_limit;
+use crate::situation::Feature;
 use crate::{Context, Event};
 
 /// The options of `token create`.
@@ -75,6 +75,6 @@ pub async fn create(context: Context<'_>, request: CreateRequest) -> Result<Crea
     {
         context.tell(Event::warning(warning));
     }
-    let hardened = hardened::is_in_force(context)?;
+    let hardened = Feature::Hardened.is_on(context);
     Ok(Created { token: Secret::new(first.token.expose()), cluster, hardened })
 }

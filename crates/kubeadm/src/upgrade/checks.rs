@@ -1,9 +1,10 @@
 //! The checks that run before an upgrade changes anything.
 
 use cluster::api::version::KubernetesVersion;
+use cluster::artifacts::static_pod::Component;
 
 use super::corefile;
-use super::edits::{self, Edits};
+
 use super::error::UpgradeError;
 use super::gates::{self, Scene};
 use super::health::{self, Proof};
@@ -15,8 +16,12 @@ use super::versions::Versions;
 use crate::context::event::Notice;
 use crate::context::event::upgrade::{Scope, UpgradeNotice};
 use crate::context::question::{Question, confirm};
+use crate::control_plane::edits::{self, Edits, Inherited, Succession};
+use crate::observed::manifest::Manifest;
 use crate::observed::this_node;
+use crate::preflight::upgrade_check::UpgradeCheck;
 use crate::preflight::{PreflightError, run_checks};
+use crate::situation::is_stored_version_stale;
 use crate::{Difference, Event};
 
 impl Upgrade<'_> {
@@ -26,13 +31,14 @@ impl Upgrade<'_> {
         self.tell(UpgradeNotice::Preflight(request.scope));
         run_checks::upgrade(*context, config).await?;
         if request.scope == Scope::Node {
-            let mut findings = if self.loses(request.edits) {
-                edits::findings(*context, config, self.former.as_ref())?
-            } else {
-                Vec::new()
-            };
-            if context.does(Difference::ChecksBeforeUpgrade) && self.selection.includes("control-plane") {
-                findings.extend(gates::etcd::check_events(*context, &config.cluster).await);
+            let mut findings = Vec::new();
+            if context.does(Difference::ChecksBeforeUpgrade) {
+                findings.extend(self.inherit(request.edits).await?.findings);
+                findings.extend(gates::this_host::check(context.host, config));
+                findings.extend(gates::this_host::check_waiting_kubelet(*context, client, config).await);
+                if self.selection.includes("control-plane") {
+                    findings.extend(gates::etcd::check_events(*context, &config.cluster).await);
+                }
             }
             return health::report_findings(*context, findings, &settings.ignored).map_err(Into::into);
         }
@@ -65,26 +71,46 @@ impl Upgrade<'_> {
     ) -> Result<(), UpgradeError> {
         let Self { context, client, settings, config, .. } = self;
         let to = config.cluster.kubernetes_version.parse()?;
-        let scene = Scene {
-            context: *context,
-            client,
-            config,
-            versions,
-            from,
-            to,
-            etcd: settings.etcd,
-            former: self.former.as_ref(),
-            keeps_edits: !self.loses(edits),
-        };
-        let findings = gates::look(&scene).await?;
+        let scene = Scene { context: *context, client, config, versions, from, to, etcd: settings.etcd };
+        let mut findings = gates::look(&scene).await;
+        findings.extend(self.inherit(edits).await?.findings);
         Ok(health::report_findings(*context, findings, &settings.ignored)?)
     }
 
-    /// Whether the upgrade would overwrite manual edits of this node's manifests without a decision by the user.
-    fn loses(&self, edits: Edits) -> bool {
-        let replaced =
-            self.selection.includes("control-plane") && this_node::has_control_plane(self.context.host);
-        edits == Edits::Stop && self.context.does(Difference::AsksAboutManifestEdits) && replaced
+    /// What the new manifests inherit from those that this run replaces.
+    pub async fn inherit(&self, edits: Edits) -> Result<Inherited, UpgradeError> {
+        let Self { context, config, settings, .. } = self;
+        let replaces = self.selection.includes("control-plane") && this_node::has_control_plane(context.host);
+        let old = edits::present(*context, |component| {
+            replaces && (settings.etcd || component != Component::Etcd)
+        })?;
+        let is_ignored = edits == Edits::Stop && UpgradeCheck::ManifestEdits.is_named_in(&settings.ignored);
+        let edits =
+            if is_ignored || !context.does(Difference::AsksAboutManifestEdits) { Edits::Drop } else { edits };
+        Ok(Succession { context: *context, old, config, former: self.former.as_ref() }.inherit(edits).await?)
+    }
+
+    /// Keeps `upgrade node` from following a stored version that a restore or an old file has set back.
+    pub async fn check_direction(&self, scope: Scope) -> Result<(), UpgradeError> {
+        let (context, stored) = (self.context, &self.config.cluster.kubernetes_version);
+        let Some(own) = Manifest::read(context.host, Component::KubeApiServer)?.and_then(|it| it.version())
+        else {
+            return Ok(());
+        };
+        let is_older = stored.parse::<KubernetesVersion>().is_ok_and(|stored| stored.is_older_than(&own));
+        let follows = scope == Scope::Node && self.selection.includes("control-plane");
+        if !follows || !is_older || !is_stored_version_stale(context.host, &self.client, stored).await {
+            return Ok(());
+        }
+        let refuses = context.does(Difference::ChecksBeforeUpgrade)
+            && !UpgradeCheck::Downgrade.is_named_in(&self.settings.ignored);
+        let found = if refuses { gates::error } else { gates::warning };
+        let message = format!(
+            "this node runs v{own}, and the cluster configuration takes it back to {stored}, which no API server runs"
+        );
+        let finding =
+            found(UpgradeCheck::Downgrade, message, "store the running version: kubewright etcd reconcile");
+        Ok(health::report_findings(context, vec![finding], &[])?)
     }
 
     /// Checks that the cluster can go to the target version, and returns what runs in it, and its current version.

@@ -9,6 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bundle::ROOT;
+use cluster::artifacts::etcd_overrides::EtcdOverrides;
+use cluster::artifacts::static_pod::Component;
 use cri::{Limits, Runtime};
 use host::facts::architecture;
 use host::service::ServiceAction;
@@ -20,6 +22,7 @@ use crate::Context;
 use crate::actions::bundled::error::PrepareError;
 use crate::actions::bundled::{BundleRelease, Bundled, Package, Pin};
 use crate::actions::components::change::ComponentChange;
+use crate::actions::components::disruption::Outage;
 use crate::actions::components::static_pod_host::StaticPodHost;
 use crate::actions::host::change::HostChange;
 use crate::actions::kubelet::change::KubeletChange;
@@ -119,7 +122,12 @@ pub(super) async fn plan(
     if let Some(pods) =
         pods.filter(|_| (is_replaced && changes_release()) || resumed.is_some_and(owes_hand_over))
     {
-        after.push(Step::one(HAND_OVER, PHASE, Change::Component(ComponentChange::HandOver(pods))));
+        // The new kubelet stops every static Pod. The etcd for events has a check of its own, which the user can override.
+        let outage = Outage::of(&Component::ALL).with_overrides(EtcdOverrides::default());
+        after.insert(0, step("turn", vec![Change::Component(ComponentChange::BeginDisruption(outage))]));
+        let changes =
+            [ComponentChange::HandOver(pods), ComponentChange::EndDisruption].map(Change::Component).into();
+        after.push(Step { id: HAND_OVER.into(), phase: PHASE, changes });
     }
     if is_replaced || drain.is_some() {
         after.push(step("ready", vec![Change::Node(NodeChange::Ready { node: node.clone(), limit })]));
@@ -236,7 +244,7 @@ mod tests {
 
     #[test]
     fn only_a_kubelet_of_another_release_restarts_the_control_plane() {
-        assert_eq!(steps("v1.36.3", true, None), ["programs", "control-plane", "ready"]);
+        assert_eq!(steps("v1.36.3", true, None), ["turn", "programs", "control-plane", "ready"]);
         assert_eq!(steps("v1.37.0", true, None), ["programs", "ready"]);
         assert_eq!(steps("v1.36.3", false, None), ["programs", "ready"]);
     }
@@ -254,7 +262,7 @@ mod tests {
             };
             steps("v1.37.1", true, Some(&run))
         };
-        assert_eq!(resume(KUBELET, STANDSTILL), ["control-plane"]);
+        assert_eq!(resume(KUBELET, STANDSTILL), ["turn", "control-plane"]);
         assert!(resume(KUBELET, HAND_OVER).is_empty());
         assert!(resume("root/usr/bin/kubectl", STANDSTILL).is_empty());
     }

@@ -8,16 +8,15 @@ use std::path::{Component, Path, PathBuf};
 use host::action::Action;
 use host::files::FileSpec;
 use host::service::{ServiceAction, ServiceManager};
-use host::{HostError, Lock, Observe};
+use host::{HostError, Observe};
 
 use super::given;
 use crate::actions::unit::{self, Unit};
-use crate::context::lock::{self, Holder};
+use crate::context::lock::Holder;
+use crate::situation::{Operation, Permit};
 use crate::{Context, Difference, Environment};
 
 const FILE: &str = "/etc/systemd/system/kubewright-upgrade.service";
-/// The operation name under which the guard holds the lock.
-pub(super) const SETTLING: &str = "upgrade settle";
 const UNIT: &str = "kubewright-upgrade.service";
 
 /// Removes the service on drop. An upgrade that returns, with success or not, has reported its result and needs no guard.
@@ -27,13 +26,14 @@ pub(super) struct Guard<'a> {
 }
 
 /// Takes the host lock for a user's command. If the guard holds the lock, it is stopped: the user's decision has priority.
-pub(super) fn take_over(context: Context<'_>, operation: &str) -> Result<Lock, HostError> {
-    match lock::host_wide(context, operation) {
+pub(super) async fn take_over(context: Context<'_>, operation: Operation) -> Result<Permit, HostError> {
+    match Permit::take(context, operation).await {
         Err(HostError::Locked { holder, .. })
-            if Holder::parse(&holder).is_some_and(|holder| holder.operation == SETTLING) =>
+            if Holder::parse(&holder)
+                .is_some_and(|holder| holder.operation == Operation::UpgradeSettle.row().command) =>
         {
             context.host.service(ServiceAction::Stop, UNIT)?;
-            lock::host_wide(context, operation)
+            Permit::take(context, operation).await
         }
         taken => taken,
     }
@@ -63,6 +63,7 @@ pub(super) fn post<'a>(
     if !context.does(Difference::GuardsUpgrades) || !is_systemd || is_self(host) {
         return Ok(None);
     }
+    host.create_directories(context.state_directory, 0o700)?;
     given::keep(context, config, patches)?;
     // Manifests inherit the proxy variables of the process that renders them. The values may contain passwords, and units
     // are world-readable, so they go into a private file.

@@ -11,7 +11,7 @@ use cluster::api::internal::Timeouts;
 use cluster::artifacts::layout;
 use host::diagnostic::ExitStatus;
 use host::service::ServiceAction;
-use host::{Code, Explain, Host, HostError, Lock, ShellWord};
+use host::{Code, Explain, Host, HostError, ShellWord};
 use thiserror::Error;
 use tokio::time::sleep;
 
@@ -19,24 +19,24 @@ use super::guard;
 use crate::Context;
 use crate::actions::certificates::kept_pairs;
 use crate::actions::cluster::api::ApiAccess;
+use crate::actions::components::disruption::Disruption;
 use crate::actions::components::static_pod_host::StaticPodHost;
 use crate::actions::error::ChangeError;
 use crate::actions::kubelet::new_settings::bring_back;
 use crate::actions::kubelet::service::perform;
-use crate::change::REPLACE;
 use crate::context::event::Notice;
 use crate::context::event::upgrade::UpgradeNotice;
-use crate::context::lock;
 use crate::observed::this_node;
 use crate::plan::{Entry, Fold, Record, RecordError, RunState};
+use crate::situation::records::{NO_RETURN, REPLACE, UPGRADE};
+use crate::situation::{Operation, Permit};
 
-pub(crate) const OPERATION: &str = "upgrade";
 /// The keys of an upgrade's recorded intent: the version, the command line, and the certificate directory.
 pub(super) const VERSION: &str = "version";
 pub(super) const WORDS: &str = "words";
 pub(super) const CERTIFICATES: &str = "certificates";
-/// The step whose completion is the point of no return.
-pub(super) const NO_RETURN: &str = "control-plane/static-pods";
+/// The key of [`kubelet_backups`] at the start.
+pub(super) const BACKUPS: &str = "backups";
 /// How often the guard tries to take the lock.
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -142,7 +142,7 @@ pub(super) fn goes_on(fold: &Fold, version: &str) -> bool {
 /// The version and state of the last upgrade, unless an `init` or `join` has run since.
 pub fn latest(context: Context<'_>) -> Result<Option<(String, RunState)>, RecordError> {
     let fold = |operation| Record::of(context.state_directory, operation).load(context.host);
-    let upgrade = fold(OPERATION)?;
+    let upgrade = fold(UPGRADE)?;
     let is_latest = ["init", "join"]
         .into_iter()
         .all(|operation| fold(operation).map_or(true, |made| made.began < upgrade.began));
@@ -152,16 +152,16 @@ pub fn latest(context: Context<'_>) -> Result<Option<(String, RunState)>, Record
 
 /// Rolls back an interrupted upgrade, if that is still possible.
 pub async fn roll_back(context: Context<'_>) -> Result<Settled, SettleError> {
-    let _lock = guard::take_over(context, "undo")?;
-    let settled = undo(context).await?;
+    let permit = guard::take_over(context, Operation::Undo).await?;
+    let settled = undo(context, &permit).await?;
     guard::remove(context)?;
     Ok(settled)
 }
 
 /// The guard's job: waits until no upgrade is running, then rolls back an interrupted one or returns how to finish it.
 pub async fn settle(context: Context<'_>) -> Result<Settled, SettleError> {
-    let _lock = wait_for_lock(context).await?;
-    match undo(context).await {
+    let permit = wait_for_lock(context).await?;
+    match undo(context, &permit).await {
         Err(SettleError::Passed { words, .. }) => Ok(Settled::GoOn(words)),
         settled => {
             let settled = settled?;
@@ -176,18 +176,18 @@ pub fn relieve(context: Context<'_>) -> Result<(), SettleError> {
     Ok(guard::remove(context)?)
 }
 
-async fn wait_for_lock(context: Context<'_>) -> Result<Lock, HostError> {
+async fn wait_for_lock(context: Context<'_>) -> Result<Permit, HostError> {
     loop {
-        match lock::host_wide(context, guard::SETTLING) {
+        match Permit::on_host(context, Operation::UpgradeSettle) {
             Err(HostError::Locked { .. }) => sleep(LOCK_RETRY_INTERVAL).await,
             locked => return locked,
         }
     }
 }
 
-async fn undo(context: Context<'_>) -> Result<Settled, SettleError> {
+async fn undo(context: Context<'_>, permit: &Permit) -> Result<Settled, SettleError> {
     let host = context.host;
-    let record = Record::of(context.state_directory, OPERATION);
+    let record = Record::of(context.state_directory, UPGRADE);
     let fold = record.load(host)?;
     if fold.state != RunState::Unfinished {
         return Ok(Settled::Nothing);
@@ -195,6 +195,12 @@ async fn undo(context: Context<'_>) -> Result<Settled, SettleError> {
     let intent = |name: &str| fold.intent.get(name).cloned().unwrap_or_default();
     let version = intent(VERSION);
     let has_control_plane = this_node::has_control_plane(host);
+    if kept(&fold).is_some() && intent(BACKUPS).parse().is_ok_and(|then: usize| kubelet_backups(host) > then)
+    {
+        // kubeadm has finished the upgrade since, so a rollback would be a downgrade.
+        record.append(host, &Entry::End)?;
+        return Ok(Settled::Nothing);
+    }
     // The upgrade of a worker node can always be finished, so it is never rolled back.
     if !has_control_plane || has_passed(&fold) {
         let words = serde_json::from_str(&intent(WORDS)).unwrap_or_default();
@@ -208,7 +214,7 @@ async fn undo(context: Context<'_>) -> Result<Settled, SettleError> {
         if let Some(certificates) = fold.intent.get(CERTIFICATES) {
             kept_pairs::mend(host, Path::new(certificates), &kept)?;
         }
-        site.put_back(context, &api, &kept).await?;
+        site.put_back(context, &Disruption::exempt(permit)?, &api, &kept).await?;
         kept_pairs::forget(host, &kept)?;
     }
     // The kubelet may not start with the new configuration.
@@ -219,6 +225,12 @@ async fn undo(context: Context<'_>) -> Result<Settled, SettleError> {
     }
     record.append(host, &Entry::End)?;
     Ok(Settled::TakenBack(version))
+}
+
+/// The number of backups of the kubelet's configuration. Every upgrade that gets past its control plane adds one.
+pub(super) fn kubelet_backups(host: &dyn Host) -> usize {
+    let backups = host.list(Path::new(layout::TEMP_DIR)).ok().flatten().unwrap_or_default();
+    backups.iter().filter(|name| name.to_string_lossy().starts_with("kubeadm-kubelet-config")).count()
 }
 
 #[cfg(test)]
@@ -249,7 +261,7 @@ mod tests {
     #[test]
     fn an_upgrade_that_version_1_has_not_finished_is_rolled_back_or_finished() {
         let (fold, _) = machine(r#""verb":"replace""#)
-            .run(async |context| Record::of(context.state_directory, OPERATION).load(context.host));
+            .run(async |context| Record::of(context.state_directory, UPGRADE).load(context.host));
         let expected = "/etc/kubernetes/tmp/kubeadm-backup-manifests-2026-12-20-15-19-10";
         assert_eq!(kept(&fold.unwrap()), Some(expected.into()));
 

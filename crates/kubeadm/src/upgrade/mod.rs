@@ -9,7 +9,7 @@ mod cluster_config;
 mod corefile;
 mod diff;
 mod drain_and_replace;
-mod edits;
+
 mod error;
 mod gates;
 mod given;
@@ -32,12 +32,12 @@ mod versions;
 mod windows_proxy;
 
 pub use crate::context::event::upgrade::Scope;
+pub use crate::control_plane::edits::Edits;
 pub use diff::{DiffRequest, ManifestDiff, diff};
 pub use drain_and_replace::Care;
-pub use edits::Edits;
 pub use error::{ClusterError, UpgradeError};
 pub use gates::etcd::check_etcd_versions;
-pub(crate) use interrupted::OPERATION;
+
 pub use interrupted::{SettleError, Settled, latest, relieve, roll_back, settle};
 pub use plan::{ConfigState, Target, UpgradePlan, plan};
 pub use possible::{ComponentStep, PossibleUpgrade};

@@ -3,6 +3,7 @@
 use cluster::api::internal::{ClusterConfiguration, InitConfiguration};
 use cluster::api::version::{KubernetesVersion, VersionRequest};
 use cluster::api::{ignored_checks, render_cluster_configuration};
+use cluster::artifacts::static_pod::Component;
 use cluster::kube::Client;
 use cluster::release::Release;
 use host::Explain;
@@ -22,6 +23,7 @@ use crate::config::load::{self, LoadError};
 use crate::context::event::upgrade::UpgradeNotice;
 use crate::context::event::{Notice, Warning, WarningPrefix};
 use crate::context::finding::Finding;
+use crate::control_plane::edits::{self, Edits, Succession};
 use crate::observed::self_hosted;
 use crate::preflight::names::Kind;
 use crate::preflight::run_checks;
@@ -167,18 +169,12 @@ async fn gates(
     let context = Context { release: config.cluster.release, ..context };
     let former = former(context, client, &config.node_registration.name).await;
     let former = former.map_err(|source| UpgradeError::Cluster { stage: "[upgrade/plan] FATAL", source })?;
-    let scene = Scene {
-        context,
-        client,
-        config: &config,
-        versions,
-        from: from.clone(),
-        to: version.parse()?,
-        etcd,
-        former: former.as_ref(),
-        keeps_edits: false,
-    };
-    let gates = gates::look(&scene).await?;
+    let scene =
+        Scene { context, client, config: &config, versions, from: from.clone(), to: version.parse()?, etcd };
+    let mut gates = gates::look(&scene).await;
+    let old = edits::present(context, |component| etcd || component != Component::Etcd)?;
+    let succession = Succession { context, old, config: &config, former: former.as_ref() };
+    gates.extend(succession.inherit(Edits::Stop).await?.findings);
     Ok(Target { version, from: format!("v{from}"), gates })
 }
 

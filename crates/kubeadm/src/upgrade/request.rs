@@ -4,8 +4,8 @@ use std::io::BufRead;
 use std::path::PathBuf;
 
 use super::drain_and_replace::Care;
-use super::edits::Edits;
 use crate::context::event::upgrade::Scope;
+use crate::control_plane::edits::Edits;
 
 /// Boolean flags from the command line. For a flag that is `None`, the configuration file decides.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -4,12 +4,12 @@ use std::path::Path;
 
 use cluster::artifacts::kubelet::TaintedBy;
 use cluster::artifacts::patches::Patches;
-use host::{Diagnostic, Lock};
+use host::Diagnostic;
 
 use super::drain_and_replace;
-use super::edits::{self, Edits};
+
 use super::error::UpgradeError;
-use super::interrupted::{self, CERTIFICATES, OPERATION, VERSION, WORDS};
+use super::interrupted::{self, BACKUPS, CERTIFICATES, VERSION, WORDS};
 use super::kubelet_files::KubeletFiles;
 use super::request::UpgradeRequest;
 use super::resolve::{Upgrade, resolve, stage};
@@ -24,16 +24,18 @@ use crate::actions::error::ChangeError;
 use crate::actions::etcd::founding::prevent_empty_etcd_cluster;
 use crate::actions::host::etcd_user;
 use crate::actions::unit;
-use crate::change::{Change, Run};
+use crate::change::{Change, Run, foresee};
 use crate::config::remembered::Remembered;
 use crate::config::selection::Selection;
 use crate::context::event::upgrade::Scope;
 use crate::context::event::{Warning, WarningPrefix};
 use crate::control_plane::artifacts::{self, Artifacts};
+use crate::control_plane::edits::Inherited;
 use crate::control_plane::plan::{AuthorityKeys, InitInputs, Layout, PHASES, Planner, Upload};
 use crate::observed::{self_hosted, this_node};
 use crate::plan::overlay::Overlay;
 use crate::plan::{Plan, RunError, run as carry_out};
+use crate::situation::{Operation, records};
 use crate::{Context, Difference};
 
 /// The result of an upgrade.
@@ -64,6 +66,8 @@ pub async fn upgrade(
     let run_context = if settings.dry_run { dry_context } else { context };
     drain_and_replace::revive_runtime(run_context)?;
     let upgrade = resolve(run_context, request, settings).await?;
+    Operation::Upgrade.check(run_context).await?;
+    upgrade.check_direction(request.scope).await?;
     if upgrade.selection.includes("preflight") {
         upgrade.check(request).await?;
     }
@@ -87,12 +91,9 @@ impl<'a> Upgrade<'a> {
         let kubelet =
             artifacts::kubelet_artifacts_with(context, config, instance, &host_name, tainted_by, &patches)
                 .map_err(|source| UpgradeError::Unrendered { phase: "kubelet-config", source })?;
-        let lock = if settings.dry_run { Lock::none() } else { guard::take_over(context, OPERATION)? };
-        let run = Run::open(context, OPERATION, lock)?;
+        let run = Run::open(context, records::UPGRADE, guard::take_over(context, Operation::Upgrade).await?)?;
         let goes_on = interrupted::goes_on(&run.earlier, &config.cluster.kubernetes_version);
-        if selection.is_whole() && !goes_on {
-            run.forget_earlier()?;
-        }
+
         let kept = interrupted::kept(&run.earlier).filter(|_| goes_on);
         let kept_settings = interrupted::kept_settings(&run.earlier).filter(|_| goes_on);
         let time = context.clock.now().strftime("%Y-%m-%d-%H-%M-%S").to_string();
@@ -121,7 +122,11 @@ impl<'a> Upgrade<'a> {
             return Ok((run, plan(&inputs(None))));
         }
         let keys = AuthorityKeys::observe(context.host, Path::new(&config.cluster.certificates_dir))?;
-        let mut rendered = self.render(keys, request.edits).await?;
+        let inherited = self.inherit(request.edits).await?;
+        if !selection.includes("preflight") || !context.does(Difference::ChecksBeforeUpgrade) {
+            inherited.warn(context);
+        }
+        let mut rendered = self.render(keys, &inherited).await?;
         let behind = self.prepare_addons(&mut rendered, &patches).await?;
         let layout = Layout {
             certificates: (&config.cluster.certificates_dir).into(),
@@ -140,19 +145,18 @@ impl<'a> Upgrade<'a> {
             hardened: None,
         };
         let planner = Planner::new(config, &planning);
-        let control_plane = ControlPlane { artifacts: &rendered, planner: &planner, behind };
+        let control_plane =
+            ControlPlane { artifacts: &rendered, planner: &planner, behind, notes: inherited.notes };
         let steps = plan(&inputs(Some(control_plane)));
         Ok((run, steps))
     }
 
     /// Renders this node's control plane for the target version.
-    async fn render(&self, keys: AuthorityKeys, edits: Edits) -> Result<Artifacts, UpgradeError> {
+    async fn render(&self, keys: AuthorityKeys, inherited: &Inherited) -> Result<Artifacts, UpgradeError> {
         let (context, config) = (self.context, &self.config);
         let etcd_user = etcd_user::observe(context.host)?;
         let mut rendered = artifacts::render(context, config, keys, &as_init(&self.selection)?, etcd_user)?;
-        if edits == Edits::Keep {
-            edits::keep(edits::find(context, config, self.former.as_ref())?, &mut rendered);
-        }
+        inherited.apply_to(&mut rendered);
         if let Some(manifest) = rendered.etcd.take() {
             rendered.etcd = Some(prevent_empty_etcd_cluster(context.host, manifest).await?);
         }
@@ -209,7 +213,13 @@ impl<'a> Upgrade<'a> {
             let overlay = Overlay::over(context.host);
             return Ok(carry_out(&mut DryRun::new(context, &overlay, keys), &plan, None).await?);
         }
+        let mut api =
+            ApiAccess::new(self.kubeconfig.clone(), None, self.settings.timeouts.kubernetes_api_call);
+        foresee(context, &mut api, &plan).await?;
         let is_whole = self.selection.is_whole();
+        if is_whole && !interrupted::goes_on(&run.earlier, &self.config.cluster.kubernetes_version) {
+            run.forget_earlier()?;
+        }
         // Outdated timer units are no reason to stop the upgrade.
         if is_whole && let Err(e) = unit::renew(context.host) {
             let reason = Diagnostic::of(&e).one_line();
@@ -228,13 +238,14 @@ impl<'a> Upgrade<'a> {
                 (VERSION, cluster.kubernetes_version.clone()),
                 (WORDS, serde_json::to_string(&care.words(words, self.package.as_ref())).unwrap_or_default()),
                 (CERTIFICATES, cluster.certificates_dir.clone()),
+                (BACKUPS, interrupted::kubelet_backups(context.host).to_string()),
             ];
             let intent = intent.map(|(name, value)| (name.to_owned(), value));
             run.begin(intent.into())?;
         }
-        let api = ApiAccess::new(self.kubeconfig.clone(), None, self.settings.timeouts.kubernetes_api_call);
+
         let socket = self.config.node_registration.cri_socket.clone();
-        let mut executor = Executor::new(context, keys, api, socket);
+        let mut executor = Executor::new(context, keys, api, socket).permitted(&run.permit);
         let outcome = if is_whole {
             run.carry_out(&mut executor, &plan).await
         } else {

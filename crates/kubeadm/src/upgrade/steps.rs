@@ -9,7 +9,6 @@ use cluster::artifacts::{cluster_info, layout};
 use cluster::release::Practice;
 
 use super::drain_and_replace::Around;
-use super::interrupted::NO_RETURN;
 use super::kubelet_files::{KubeletFiles, PAUSE_IMAGE};
 use super::settings::Settings;
 use crate::actions::cluster::change::ClusterChange;
@@ -28,8 +27,12 @@ use crate::control_plane::artifacts::Artifacts;
 use crate::control_plane::artifacts::kubelet::KubeletArtifacts;
 use crate::control_plane::plan::Planner;
 use crate::control_plane::plan::in_cluster::apply;
+use crate::observed::lifelines::Loss;
+use crate::observed::manifest_notes::ManifestNotes;
 use crate::plan::{Plan, Step};
 use crate::preflight::IgnoredChecks;
+use crate::preflight::upgrade_check::UpgradeCheck;
+use crate::situation::records::NO_RETURN;
 use crate::{CalledAs, Difference};
 
 /// The phases of `upgrade apply`, parents before their children, in the order of their execution.
@@ -87,6 +90,8 @@ pub(super) struct ControlPlane<'a> {
     pub planner: &'a Planner<'a>,
     /// The other control-plane nodes that still run the old version. Addons wait for them.
     pub behind: Vec<String>,
+    /// What the node remembers of the new manifests.
+    pub notes: ManifestNotes,
 }
 
 /// Plans the upgrade of a node.
@@ -243,10 +248,14 @@ impl Inputs<'_> {
             backup: self.kept.clone().unwrap_or_else(|| self.backup("backup-manifests")),
             renew_certificates: settings.renew_certificates,
             cluster: config.cluster.clone(),
+            accepted: Loss::ALL
+                .into_iter()
+                .filter(|it| UpgradeCheck::against(*it).is_named_in(&settings.ignored))
+                .collect(),
         };
         let begin =
             UpgradeNotice::UpgradingControlPlane { version, limit: settings.timeouts.upgrade_manifests };
-        let mut rest = Vec::new();
+        let mut rest = vec![Change::Upgrade(UpgradeChange::Note(control_plane.notes.clone()))];
         if settings.renew_certificates {
             rest.push(Change::Upgrade(UpgradeChange::Renew(Box::new(config.cluster.clone()))));
         }

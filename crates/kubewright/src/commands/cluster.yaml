@@ -57,8 +57,9 @@ hosts:
 # What may be lost when a node is drained, and how long its Pods may take to leave it.
 drain: {deleteEmptydirData: false, deleteUnmanaged: false, timeout: 10m}
 
-# How many worker nodes are upgraded at once, and how many hosts may fail before the run ends.
-options: {maxUnavailable: 1, failures: 1}
+# How many worker nodes are upgraded at once, how many hosts may fail before the run ends, and what an upgrade
+# does with manifests that were edited by hand: stop, keep or drop.
+options: {maxUnavailable: 1, failures: 1, manifestEdits: stop}
 
 # Preflight checks whose errors count as warnings, such as HostPorts.
 ignorePreflightErrors: []

@@ -7,7 +7,7 @@ use host::Code;
 use kubeadm::Event;
 use lifecycle::encryption::{
     ChangeRequest, Cipher, EncryptionGoal, EncryptionOutcome, Limits, ProviderChoice, ResourceStatus,
-    ServerState, ServerStatus, Status, begin, resume, status,
+    ServerState, ServerStatus, Status, abort, begin, resume, status,
 };
 use lifecycle::etcd::snapshot::schedule;
 use serde_json::json;
@@ -22,6 +22,7 @@ use crate::render::{self, table};
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let outcome = match command.invocation.command.as_slice() {
         ["encryption", "status"] => return run_status(command),
+        ["encryption", "abort"] => return run_abort(command),
         ["encryption", "enable"] => change(command, enable(command)?)?,
         ["encryption", "rotate"] => change(command, EncryptionGoal::Rotate)?,
         ["encryption", "disable"] => change(command, EncryptionGoal::Disable)?,
@@ -48,6 +49,20 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         }
     };
     command.report(&text, report);
+    Ok(())
+}
+
+fn run_abort(command: &Command<'_>) -> Result<(), Failure> {
+    let (text, result) = if wait(abort(command.context))?.map_err(|e| Failure::of(&e))? {
+        (
+            "The change is given up, and every node keeps its keys. To give all nodes the same single key, \
+             run `kubewright encryption enable` or `disable` later.\n",
+            "done",
+        )
+    } else {
+        ("No change is unfinished.\n", "already-done")
+    };
+    command.report(text, json!({ "result": result }));
     Ok(())
 }
 

@@ -85,7 +85,8 @@ fn run_forget(command: &Command<'_>) -> Result<(String, Value), Failure> {
         let help = "add the address: kubewright endpoint forget old.example.org";
         return Err(Failure::invalid(Code("endpoint.address"), "no address was given", Some(help.into())));
     };
-    let forgotten = wait(forget(command.context, name))?.map_err(|e| Failure::of(&e))?;
+    let forgotten = wait(forget(command.context, name, command.invocation.flags.bool(names::FORCE)))?
+        .map_err(|e| Failure::of(&e))?;
     let others = match forgotten.others.as_slice() {
         [] => String::new(),
         others => format!(" Run the same command on other control-plane nodes: {}", others.join(" ")),

@@ -8,6 +8,7 @@ use host::Code;
 use jiff::Timestamp;
 use kubeadm::network::Kubelet;
 use kubeadm::observed::etcd::status::ClusterStatus;
+use kubeadm::situation::{Remark, Summary};
 use kubeadm::token::find_kubeconfig;
 use lifecycle::doctor::{Cause, Diagnosis};
 use lifecycle::status::{ClusterView, Node, Status, StatusRequest};
@@ -96,6 +97,10 @@ fn text(diagnosis: &Diagnosis, now: Timestamp, detail: Detail) -> String {
     }
     if found.has_control_plane {
         lines.push(("Snapshots", snapshots(found, now)));
+    }
+    let Summary { features, under_way, .. } = (&found.situation).into();
+    for (name, list) in [("Features", features), ("Under way", under_way)] {
+        lines.extend((!list.is_empty()).then(|| (name, table::cell(&list.join(", ")))));
     }
     let rows: String = lines.iter().map(|(name, text)| format!("{name}\t{text}\n")).collect();
     let gap = if nodes.is_empty() { "" } else { "\n" };
@@ -298,10 +303,24 @@ fn document(diagnosis: &Diagnosis) -> Document {
         ("firstCertificate", optional(certificate.map(|(name, _)| name))),
         ("firstCertificateExpires", time(certificate.map(|(_, end)| end))),
         ("newestSnapshot", time(found.backups.as_ref().and_then(|backups| backups.newest))),
+        ("situation", Document::Object(situation(&(&found.situation).into()))),
         ("attention", Document::List(diagnosis.causes.iter().map(attention).collect())),
         ("unseen", Document::texts(diagnosis.unseen.iter().map(String::as_str))),
     ];
     Document::own_kind("ClusterStatus", fields)
+}
+
+/// The fields of a node's situation.
+pub(super) fn situation(summary: &Summary) -> Vec<(&'static str, Document)> {
+    let remark = |it: &Remark| {
+        Document::Object(vec![("message", Document::text(&it.message)), ("help", Document::text(&it.help))])
+    };
+    vec![
+        ("features", Document::texts(&summary.features)),
+        ("underWay", Document::texts(&summary.under_way)),
+        ("unfinished", Document::List(summary.unfinished.iter().map(remark).collect())),
+        ("disagreements", Document::List(summary.disagreements.iter().map(remark).collect())),
+    ]
 }
 
 fn number(count: usize) -> Document {

@@ -97,6 +97,8 @@ while read -r question; do
     case $question in
     '') continue ;;
     '"facts"') echo "{\"Ok\":$(facts)}"; continue ;;
+    '"situation"') echo '{"Ok":{}}'; continue ;;
+    '"renewUnits"') echo '{"Ok":null}'; continue ;;
     '"nodes"')
         if [ -e "$host/mute" ]; then
             echo '{"Err":{"reason":"the API server does not respond","help":null}}'

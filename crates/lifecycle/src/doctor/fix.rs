@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use cluster::api::internal::Timeouts;
+use cluster::artifacts::etcd_overrides::EtcdOverrides;
 use cluster::artifacts::layout::{ADMIN_KUBECONFIG, CERTIFICATES_DIR, KUBERNETES_DIR};
 use cluster::artifacts::static_pod::Component;
 use host::action::Action;
@@ -11,13 +12,14 @@ use host::service::ServiceAction;
 use host::{Code, Explain, HostError, ShellWord};
 use kubeadm::Context;
 use kubeadm::actions::cluster::api::ApiAccess;
+use kubeadm::actions::components::disruption::{Disruption, Outage};
 use kubeadm::actions::components::static_pod_host::StaticPodHost;
 use kubeadm::actions::error::ChangeError;
 use kubeadm::actions::host::replacement::in_place_of;
 use kubeadm::certs::{self, CertsError, CertsRequest, Components, Issuer, RenewRequest, Selection};
-use kubeadm::context::lock;
 use kubeadm::observed::certificates::rotation::cluster_pins;
 use kubeadm::observed::etcd::events::{self, EventsEtcdLost};
+use kubeadm::situation::{Operation, Permit};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -134,11 +136,18 @@ impl Fix {
 
 /// Applies the fixes, and records before each one how to undo it.
 pub async fn apply(context: Context<'_>, fixes: &[Fix]) -> Result<(), FixError> {
-    let _lock = lock::host_wide(context, "doctor --fix")?;
+    let permit = Permit::on_host(context, Operation::DoctorFix)?;
     let mut notes = Notes::load(context)?;
     notes.runs.push(Run { cluster: notes.cluster.first().cloned(), done: Vec::new() });
     for fix in fixes {
         context.say(format!("{} ...", fix.sentence()));
+        // The kubelet stops the API server as soon as its manifest changes.
+        let outage = Outage::of(&[Component::KubeApiServer]).with_overrides(EtcdOverrides::default());
+        let disruption = if *fix == Fix::TakeOutEventsEtcd {
+            Some(Disruption::begin(context, &permit, &outage).await?)
+        } else {
+            None
+        };
         notes.perform(context, fix)?;
         if *fix == Fix::RenewCertificates {
             let request = RenewRequest {
@@ -151,13 +160,14 @@ pub async fn apply(context: Context<'_>, fixes: &[Fix]) -> Result<(), FixError> 
                 issuer: Issuer::Authorities,
                 components: Components::Restarted,
             };
-            certs::renew(context, &request).await?;
+            certs::renew_with(context, &permit, &request).await?;
         }
-        if *fix == Fix::TakeOutEventsEtcd {
+        if let Some(disruption) = disruption {
             let limits = Timeouts::default();
             let api = ApiAccess::new(ADMIN_KUBECONFIG.into(), None, limits.kubernetes_api_call);
             let pods = StaticPodHost::observe(context.host, limits.upgrade_manifests);
-            pods.restart_pods(context, &api, &[Component::KubeApiServer.name()]).await?;
+            pods.restart_pods(context, &disruption, &api, &[Component::KubeApiServer]).await?;
+            disruption.end().await;
         }
     }
     Ok(())
@@ -183,7 +193,7 @@ pub async fn check_roll_back(context: Context<'_>) -> Result<(), FixError> {
 
 /// Undoes the last run's changes in reverse order, and returns a line for each.
 pub fn roll_back(context: Context<'_>, node: NodeState) -> Result<Vec<String>, FixError> {
-    let _lock = lock::host_wide(context, "doctor undo")?;
+    let _permit = Permit::on_host(context, Operation::DoctorUndo)?;
     let mut notes = Notes::load(context)?;
     let mut told = Vec::new();
     let Some(last) = notes.last() else { return Ok(told) };

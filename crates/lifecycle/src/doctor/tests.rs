@@ -85,7 +85,7 @@ fn healthy() -> Case {
             certificates: Certificates::default(),
             backups: None,
             under_way: None,
-            unfinished: Vec::new(),
+            situation: Default::default(),
             has_control_plane: false,
             missing: Vec::new(),
             kubelet_runs: Some(true),
@@ -442,7 +442,7 @@ fn one_member_without_snapshots_is_told() {
         case.status.backups = backups;
         case
     };
-    let backups = Backups { directory: "/backups".into(), newest: Some(now()) };
+    let backups = Backups { directory: "/backups".into(), newest: Some(now()), foreign: Default::default() };
     assert!(has_note(case(1, None)));
     assert!(!has_note(case(1, Some(backups))) && !has_note(case(3, None)));
 }

@@ -4,17 +4,18 @@ use std::io::BufRead;
 
 use cluster::api::image_reference;
 use cluster::api::version::KubernetesVersion;
-use cluster::artifacts::ca_rotation::STATE_FILE;
+use cluster::artifacts::static_pod::Component;
 use cluster::etcd::kms::Socket;
 use jiff::Timestamp;
-use kubeadm::context::lock;
+use kubeadm::actions::components::disruption::Outage;
 use kubeadm::context::question::{Question, confirm};
+use kubeadm::observed::encryption::{Cipher, Provider, ProviderChoice, hash};
+use kubeadm::situation::{Operation, Permit};
 use kubeadm::{Context, Event};
 
 use super::EncryptionError;
 use super::keyring::{Keyring, SECRETS};
-use super::plan::{EncryptionGoal, Plan, Step, hash};
-use super::provider::{Cipher, Provider, ProviderChoice};
+use super::plan::{EncryptionGoal, Plan, Step};
 use super::resources::{Storage, refuse_elsewhere};
 use super::resume::{EncryptionOutcome, Limits, carry_out};
 use super::servers::survey;
@@ -45,22 +46,29 @@ pub async fn begin(
         return Err(EncryptionError::Endpoint { endpoint: endpoint.clone() });
     }
     let site = Site::observe(context, limits.server).await?;
-    let _lock = lock::host_wide(context, &format!("encryption {}", wanted.verb()))?;
+    let permit = Permit::take(context, Operation::EncryptionChange).await?;
     let unfinished = Plan::load(&site).await?;
     if unfinished.as_ref().is_some_and(|plan| plan.wanted == wanted) {
-        return carry_out(&site, limits).await;
+        return carry_out(&site, &permit, limits).await;
     }
-    // The plan is sealed with the service account key, which a CA rotation may replace one node at a time.
-    if context.host.exists(&site.path.with_file_name(STATE_FILE)) {
-        return Err(EncryptionError::Unsupported(
-            "a rotation of CAs is under way; finish or abort it first".into(),
-        ));
-    }
+
     let used = site.used_file()?;
     let before = match (&unfinished, &used) {
         (Some(plan), _) => plan.in_use().map_err(|fault| site.unusable(fault))?,
         (None, Some(used)) => used.keyring()?,
         (None, None) => Keyring::default(),
+    };
+    let before = match site.stranded_file().await?.filter(|_| unfinished.is_none()) {
+        Some(stranded) => {
+            context.say(format!(
+                "The API server has lost {}, which values in etcd need. It gets these keys again.",
+                stranded.path.display()
+            ));
+            let mut keyring = stranded.keyring()?;
+            keyring.merge(&before).map_err(|fault| stranded.unusable(fault))?;
+            keyring
+        }
+        None => before,
     };
     let (target, resources) = target(&wanted, &before, context.clock.now())?;
     let plan = Plan::new(wanted, &before, (&target, &resources), unfinished.as_ref());
@@ -74,6 +82,10 @@ pub async fn begin(
     let loaded = used.as_ref().map(|used| hash(used.content.expose()));
     let all_agree = servers.iter().all(|it| it.report.as_ref().is_ok_and(|report| report.file == loaded));
     if unfinished.is_none() && all_agree && is_settled(&plan.wanted, (&before, &first), used.as_ref()) {
+        // Another program may have replaced the stored configuration.
+        if used.as_ref().is_some_and(UsedFile::is_managed) {
+            Wiring::new(&site.path, &first).store(&site).await?;
+        }
         return Ok(EncryptionOutcome::NothingToDo);
     }
     let restarts = check(&site, &first, &resources).await?;
@@ -83,7 +95,7 @@ pub async fn begin(
     if !plan.store(&site).await? {
         return Err(EncryptionError::Overtaken);
     }
-    carry_out(&site, limits).await
+    carry_out(&site, &permit, limits).await
 }
 
 /// Returns the provider that remains after the change, and the additional resources to encrypt.
@@ -146,6 +158,9 @@ async fn check(site: &Site<'_>, first: &Keyring, named: &[String]) -> Result<boo
     }
     refuse_elsewhere(&manifest, |resource| first.covers(resource))?;
     let restarts = Wiring::new(&site.path, first).manifest(&manifest)?.is_some();
+    if restarts {
+        Outage::of(&[Component::KubeApiServer]).check(site.context).await?;
+    }
     site.check_plugins(first).await?;
     site.sealing_key()?;
     let storage = Storage::observe(site, named).await?;
@@ -166,11 +181,15 @@ async fn warn(
         let (own, managed) = (own.path.display(), site.path.display());
         site.context
             .say(format!("The keys of {own} are copied to {managed}. The API servers no longer read {own}."));
-        if !is_configured {
-            warn(format!(
-                "if a patch sets --encryption-provider-config, remove that from the patch: the next upgrade would go back to {own}"
-            ));
-        }
+        let source = if is_configured {
+            "an installer such as Kubespray, or a configuration file of yours,"
+        } else {
+            "a patch or an installer"
+        };
+        warn(format!(
+            "if {source} sets --encryption-provider-config, change it to {managed}. Otherwise its next run \
+             goes back to {own}, and Secrets are unreadable until you run: kubewright encryption enable"
+        ));
     }
     if matches!(target, Provider::Static { cipher: Cipher::AesGcm, .. }) {
         warn("an aesgcm key must be rotated after 200,000 writes; secretbox has no such limit".into());

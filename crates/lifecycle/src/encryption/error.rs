@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use aws_lc_rs::error::Unspecified;
 use cluster::etcd::kms::KmsError;
 use cluster::etcd::{EtcdError, Protection};
 use cluster::kube::ApiError;
@@ -10,7 +11,6 @@ use host::diagnostic::ExitStatus;
 use host::{Code, Explain, HostError};
 use kubeadm::actions::error::ChangeError;
 use kubeadm::context::question::Unconfirmed;
-use kubeadm::observed::etcd::events::EventsEtcdLost;
 use kubeadm::observed::self_hosted::SelfHosted;
 use kubeadm::observed::stacked_etcd::EtcdAccessError;
 use thiserror::Error;
@@ -25,8 +25,7 @@ pub enum EncryptionError {
     Host(#[from] HostError),
     #[error(transparent)]
     SelfHosted(#[from] SelfHosted),
-    #[error(transparent)]
-    EventsLost(#[from] EventsEtcdLost),
+
     #[error(transparent)]
     Api(#[from] ApiError),
     #[error(transparent)]
@@ -65,6 +64,8 @@ pub enum EncryptionError {
     Sealed { key_file: PathBuf },
     #[error("another node has just changed the plan, so nothing was changed here")]
     Overtaken,
+    #[error("the change was given up on another node")]
+    Aborted,
     #[error("the API server of {node} does not respond: {reason}")]
     ServerDown { node: String, reason: String },
     #[error("the API server of {node} has not loaded {path} after {} s: {seen}", limit.as_secs())]
@@ -93,7 +94,7 @@ impl Explain for EncryptionError {
         Some(match self {
             Self::Host(e) => e,
             Self::SelfHosted(e) => e,
-            Self::EventsLost(e) => e,
+
             Self::Api(e) => e,
             Self::Change(e) => e,
             Self::Access(e) => e,
@@ -113,14 +114,13 @@ impl Explain for EncryptionError {
             | Self::Endpoint { .. }
             | Self::SharedDirectory { .. } => "encryption.usage",
             Self::Kms { .. } | Self::OtherKmsKey { .. } => "encryption.kms",
-            Self::Sealed { .. } | Self::Overtaken => "encryption.plan",
+            Self::Sealed { .. } | Self::Overtaken | Self::Aborted => "encryption.plan",
             Self::ServerDown { .. } => "encryption.server-down",
             Self::NotLoaded { .. } | Self::OthersBehind { .. } => "encryption.not-loaded",
             Self::NotRewritten { .. } => "encryption.not-rewritten",
             Self::SnapshotUnreadable { .. } => "encryption.snapshot-unreadable",
             Self::Host(_)
             | Self::SelfHosted(_)
-            | Self::EventsLost(_)
             | Self::Api(_)
             | Self::Change(_)
             | Self::Access(_)
@@ -147,13 +147,13 @@ impl Explain for EncryptionError {
                 "all control-plane nodes need the same file. If it was replaced on all of them, delete the plan and start the change \
                  again: kubectl -n kube-system delete configmap {CONFIG_MAP}"
             ),
-            Self::Overtaken => "see what is being changed: kubewright encryption status".into(),
+            Self::Overtaken | Self::Aborted => "see what is being changed: kubewright encryption status".into(),
             Self::ServerDown { node, .. } => format!("start it or, if its machine is gone: kubewright node remove {node}"),
             Self::NotLoaded { .. } => format!("look for the cause in the log of kube-apiserver, fix it, then run: {RESUME}"),
             Self::OthersBehind { .. } => format!("run this on those nodes, then here again: {RESUME}"),
             Self::NotRewritten { .. } => format!("fix the cause or delete these objects, then run: {RESUME}"),
             Self::SnapshotUnreadable { .. } => {
-                "if the snapshot was saved with --with-pki, add --key-file FILE. Otherwise, or if you manage the EncryptionConfiguration \
+                "if the snapshot was saved with --with-pki, add --key-file FILE, and --pki FILE unless that is beside the snapshot. Otherwise, or if you manage the EncryptionConfiguration \
                  yourself, add the missing keys to it on every control-plane node"
                     .into()
             }
@@ -180,5 +180,11 @@ impl Explain for EncryptionError {
             }
             _ => self.inner().map_or(ExitStatus::General, Explain::exit_status),
         }
+    }
+}
+
+impl From<Unspecified> for EncryptionError {
+    fn from(_: Unspecified) -> Self {
+        Self::NoRandomness
     }
 }

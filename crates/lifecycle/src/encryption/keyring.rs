@@ -4,11 +4,10 @@
 
 use cluster::etcd::KeyName;
 use host::Secret;
+use kubeadm::observed::encryption::Provider;
+use kubeadm::observed::encryption::{KIND, includes, is_wildcard, providers_by_resource};
 use serde_json::{Value, json};
 
-use super::provider::Provider;
-
-const KIND: &str = "EncryptionConfiguration";
 const HEAD: &str = "# Written by `kubewright encryption`. Without this file, nobody can read what the cluster has encrypted.\n";
 /// The resource that is encrypted if a user names none.
 pub(super) const SECRETS: &str = "secrets";
@@ -39,31 +38,6 @@ impl Default for Keyring {
         let (exempt, resources, readers, other_writers) = Default::default();
         Self { exempt, resources, writer: Provider::Identity, readers, other_writers }
     }
-}
-
-/// The providers of each resource that a file names. The API server joins the lists of a resource that is named twice.
-pub(super) fn providers_by_resource(file: &[u8]) -> Result<Vec<(String, Vec<Provider>)>, Fault> {
-    let text = Secret::new(String::from_utf8_lossy(file).into_owned());
-    let document = yaml::parse(text.expose()).map_err(|_| "it is not valid YAML")?.root.to_json();
-    let entries = document["resources"].as_array().filter(|_| document["kind"] == KIND);
-    let mut found: Vec<(String, Vec<Provider>)> = Vec::new();
-    for entry in entries.ok_or("it is not an EncryptionConfiguration")? {
-        let list = |field: &str| entry[field].as_array().filter(|list| !list.is_empty());
-        let mut providers = Vec::new();
-        for element in list("providers").ok_or("an entry has no providers")? {
-            providers.extend(Provider::parse(element)?);
-        }
-        for resource in list("resources").ok_or("an entry has no resources")? {
-            let resource = resource.as_str().ok_or("the name of a resource is not a string")?;
-            // `secrets.` is `secrets` in the core group.
-            let resource = if is_wildcard(resource) { resource } else { resource.trim_end_matches('.') };
-            match found.iter_mut().find(|(known, _)| known == resource) {
-                Some((_, known)) => known.extend(providers.clone()),
-                None => found.push((resource.to_owned(), providers.clone())),
-            }
-        }
-    }
-    Ok(found)
 }
 
 impl Keyring {
@@ -191,16 +165,6 @@ impl Keyring {
         self.providers().for_each(|provider| writing.read_with(provider));
         [reading, writing, alone]
     }
-}
-
-fn is_wildcard(resource: &str) -> bool {
-    resource.starts_with('*')
-}
-
-/// Whether a name or a wildcard includes another: `*.` is the core group, `*.apps` a group, and `*.*` everything.
-pub(super) fn includes(pattern: &str, resource: &str) -> bool {
-    let group = resource.split_once('.').map_or("", |(_, group)| group);
-    pattern == resource || pattern.strip_prefix("*.").is_some_and(|it| it == "*" || it == group)
 }
 
 #[cfg(test)]

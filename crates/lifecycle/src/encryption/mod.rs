@@ -5,11 +5,11 @@
 //! there. To change a whole cluster, call [`begin`] on one node, then [`resume`] on the nodes that [`EncryptionOutcome::Awaited`] names, until
 //! none is named.
 
+mod abort;
 mod begin;
 mod error;
 mod keyring;
 mod plan;
-mod provider;
 mod resources;
 pub(crate) mod restore;
 mod resume;
@@ -19,10 +19,11 @@ mod site;
 mod status;
 mod wiring;
 
+pub use abort::abort;
 pub use begin::{ChangeRequest, begin};
 pub use error::EncryptionError;
-pub(crate) use plan::CONFIG_MAP as PLAN;
+
+pub use kubeadm::observed::encryption::{Cipher, ProviderChoice};
 pub use plan::{EncryptionGoal, Step};
-pub use provider::{Cipher, ProviderChoice};
 pub use resume::{EncryptionOutcome, Limits, resume};
 pub use status::{ResourceStatus, ServerState, ServerStatus, Status, status};

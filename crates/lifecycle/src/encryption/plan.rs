@@ -4,22 +4,22 @@
 //! is derived from a file that is on every control-plane node but not in etcd. The plan is not a Secret, because an API
 //! server that lacks a key must still be able to read it.
 
-use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::ApiError;
 use host::Secret;
+use kubeadm::observed::encryption::hash;
+use kubeadm::observed::encryption::{Provider, ProviderChoice};
 use pki::CertificateKey;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::EncryptionError;
 use super::keyring::{Fault, Keyring};
-use super::provider::{Provider, ProviderChoice};
 use super::site::{Site, system_object};
 
-pub(crate) const CONFIG_MAP: &str = "kubewright-encryption";
+pub(super) const CONFIG_MAP: &str = kubeadm::situation::ENCRYPTION_PLAN;
 /// The ConfigMap key of the plan. A future format will use another key.
 const ENTRY: &str = "plan-v1";
 
@@ -102,15 +102,6 @@ pub(super) struct Plan {
     version: Option<Value>,
 }
 
-/// The hash by which API servers name a file or a KMS key in their metrics.
-pub(super) fn hash(content: &[u8]) -> String {
-    format!("sha256:{}", hex(digest(&SHA256, content).as_ref()))
-}
-
-pub(super) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 impl Plan {
     /// Plans the change to `target`, with additional resources to encrypt. The new plan replaces `unfinished`.
     pub fn new(
@@ -143,12 +134,17 @@ impl Plan {
 
     /// Returns the file that every API server must have in the current step.
     pub fn file(&self) -> &[u8] {
-        self.files[self.step as usize].as_bytes()
+        self.file_of(self.step)
+    }
+
+    /// The file of a step.
+    pub fn file_of(&self, step: Step) -> &[u8] {
+        self.files[step as usize].as_bytes()
     }
 
     /// The keyring of a step.
     pub fn keyring(&self, step: Step) -> Result<Keyring, Fault> {
-        Keyring::parse(self.files[step as usize].as_bytes())
+        Keyring::parse(self.file_of(step))
     }
 
     /// The keys under which etcd may have values now. In the first step, nothing has been written with the new key.

@@ -3,11 +3,11 @@
 use cluster::artifacts::static_pod::Component;
 use cluster::etcd;
 use cluster::kube::{ApiError, ObjectPath, ServedKind};
+use kubeadm::observed::encryption::includes;
 use kubeadm::observed::etcd::access;
 use kubeadm::observed::manifest::Manifest;
 
 use super::EncryptionError;
-use super::keyring::includes;
 use super::site::Site;
 
 const REGISTRATION: &str = "apiregistration.k8s.io";
@@ -51,18 +51,11 @@ pub(super) struct Storage {
     pub resources: Vec<Resource>,
 }
 
-/// Returns the etcd key prefix of all objects.
-pub(super) fn root(manifest: &Manifest) -> String {
-    format!("/{}", manifest.argument("etcd-prefix").unwrap_or("registry").trim_matches('/'))
-        .trim_end_matches('/')
-        .to_owned()
-}
-
 impl Storage {
     /// Connects to etcd, and finds the resources that match `names`, which may contain wildcards.
     pub async fn observe(site: &Site<'_>, names: &[String]) -> Result<Self, EncryptionError> {
         let manifest = site.manifest()?;
-        let root = root(&manifest);
+        let root = manifest.etcd_prefix();
         let resources = site.ask(async || discover(site, &root, names).await).await?;
         Ok(Self { etcd: access::connect(site.context).await?, root, resources })
     }
@@ -150,9 +143,9 @@ mod tests {
             let text = format!("spec: {{containers: [{{command: [kube-apiserver, '{argument}']}}]}}");
             Manifest::parse(&text, Component::KubeApiServer).unwrap()
         };
-        assert_eq!(root(&manifest("--v=2")), "/registry");
-        assert_eq!(root(&manifest("--etcd-prefix=one/two/")), "/one/two");
-        assert_eq!(root(&manifest("--etcd-prefix=/")), "");
+        assert_eq!(manifest("--v=2").etcd_prefix(), "/registry");
+        assert_eq!(manifest("--etcd-prefix=one/two/").etcd_prefix(), "/one/two");
+        assert_eq!(manifest("--etcd-prefix=/").etcd_prefix(), "");
         let split =
             manifest("--etcd-servers-overrides=/events#https://a:1;https://b:1,apps/deployments#https://c:1");
         assert!(refuse_elsewhere(&split, |name| name == "secrets").is_ok());

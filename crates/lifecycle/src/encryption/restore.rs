@@ -6,21 +6,27 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cluster::artifacts::static_pod::Component;
+use cluster::etcd::KeyName;
 use cluster::etcd::Protection;
 use cluster::etcd::kms::{KmsError, Socket};
 use cluster::etcd::snapshot::Protections;
 use host::files::FileSpec;
-use host::{Diagnostic, HostError, Secret};
+use host::{HostError, Secret};
+use kubeadm::actions::components::disruption::Disruption;
+use kubeadm::actions::components::static_pod_host::StaticPodHost;
+use kubeadm::observed::encryption::{Provider, providers_by_resource};
 use kubeadm::observed::manifest::Manifest;
+use kubeadm::situation::Permit;
+use kubeadm::situation::names::OWN_KEYS;
 use kubeadm::{Context, Event};
 
 use super::EncryptionError;
-use super::keyring::{Keyring, SECRETS, providers_by_resource};
-use super::plan::CONFIG_MAP;
-use super::provider::Provider;
-use super::resources::root;
+use super::abort::remove_plan;
+use super::keyring::{Keyring, SECRETS};
+use super::resources::Storage;
 use super::rewrite::rewrite;
-use super::site::{Site, UsedFile, on_host, system_object};
+use super::site::{Site, UsedFile, on_host};
 use super::wiring::Wiring;
 
 /// The timeout for the API server to serve the restored cluster.
@@ -68,7 +74,8 @@ pub(crate) async fn check_node(
         Some(own) if own.is_managed() => {
             let mut wider = own.keyring()?;
             let borrowed =
-                borrow(&mut wider, manifest, snapshot, saved).map_err(|fault| own.unusable(fault))?;
+                borrow(&mut wider, manifest, |key| snapshot.values().any(|(_, it)| it.key == *key), saved)
+                    .map_err(|fault| own.unusable(fault))?;
             available.extend(borrowed);
             Some(Loan { wider: wider.render().map_err(|fault| own.unusable(fault))?, own })
         }
@@ -83,7 +90,7 @@ pub(crate) async fn check_node(
 fn borrow(
     keyring: &mut Keyring,
     manifest: &Manifest,
-    snapshot: &Protections,
+    is_in_data: impl Fn(&KeyName) -> bool,
     saved: &Saved,
 ) -> Result<Vec<Provider>, &'static str> {
     let mut borrowed = Vec::new();
@@ -92,7 +99,7 @@ fn borrow(
             Some(Socket::File(path)) => manifest.on_host(&path.to_string_lossy()).is_some(),
             _ => true,
         };
-        let is_needed = |key| !keyring.has(&key) && snapshot.values().any(|(_, it)| it.key == key);
+        let is_needed = |key| !keyring.has(&key) && is_in_data(&key);
         let needed =
             earlier.providers().filter(|it| it.key().encrypts() && is_needed(it.key()) && is_mounted(it));
         let needed: Vec<Provider> = needed.cloned().collect();
@@ -113,7 +120,7 @@ fn refuse_plain(own: &UsedFile, manifest: &Manifest, snapshot: &Protections) -> 
     if own.keyring().ok().is_none_or(reads_plain) {
         return Ok(());
     }
-    let directory = format!("{}/{SECRETS}/", root(manifest));
+    let directory = format!("{}/{SECRETS}/", manifest.etcd_prefix());
     let plain: Vec<_> =
         snapshot.values().filter(|(key, it)| key.starts_with(&directory) && !it.key.encrypts()).collect();
     match plain.first() {
@@ -161,45 +168,106 @@ async fn check(
 }
 
 impl Loan {
-    /// Writes the extended configuration for the API server.
+    /// Writes the extended configuration for the API server. [`reconcile`] ends the loan.
     pub fn begin(&self, context: Context<'_>) -> Result<(), HostError> {
-        context.host.write_file(&FileSpec::new(&self.own.path, 0o600, self.wider.expose().as_bytes()))
+        let host = context.host;
+        if before_loan(context, &self.own).is_none() {
+            host.create_directories(context.state_directory, 0o700)?;
+            host.write_file(&FileSpec::new(
+                &context.state_directory.join(OWN_KEYS),
+                0o600,
+                self.own.content.expose(),
+            ))?;
+        }
+        host.write_file(&FileSpec::new(&self.own.path, 0o600, self.wider.expose().as_bytes()))
     }
+}
 
-    /// Rewrites the restored objects with the current key, then drops the borrowed keys. If rewriting fails, the keys
-    /// stay.
-    pub async fn end(&self, context: Context<'_>) {
-        if let Err(e) = self.settle(context).await {
-            context.tell(Event::warning(format!(
-                "the restored objects were not all rewritten with the current key: {}. Copy {} to the other control-plane nodes before \
-                 they rejoin; afterwards run: kubewright encryption enable",
-                Diagnostic::of(&e).one_line(),
-                self.own.path.display()
-            )));
+/// The node's own file, if the one in use is that file with borrowed keys.
+fn before_loan(context: Context<'_>, used: &UsedFile) -> Option<UsedFile> {
+    let content = Secret::new(context.host.read(&context.state_directory.join(OWN_KEYS)).ok()??);
+    let (own, wider) = (Keyring::parse(content.expose()).ok()?, used.keyring().ok()?);
+    let is_within = own.writer == wider.writer && own.providers().all(|it| wider.has(&it.key()));
+    is_within.then(|| UsedFile { path: used.path.clone(), content })
+}
+
+/// Rewrites the restored objects with this node's key, and then drops the borrowed keys. If that fails, the keys stay.
+pub(crate) async fn reconcile(
+    context: Context<'_>,
+    permit: &Permit,
+    saved: &Saved,
+) -> Result<(), EncryptionError> {
+    let site = Site::observe(context, API_SERVER_TIMEOUT).await?;
+    let managed = || Ok::<_, EncryptionError>(site.used_file()?.filter(UsedFile::is_managed));
+    if let Some(used) = managed()?
+        && let Some(loan) = loan_for_etcd(&site, used, saved).await?
+    {
+        loan.begin(context)?;
+        context.say(format!("Restarting the API server of {} with the keys of the snapshot.", site.node));
+        let pods = StaticPodHost::observe(context.host, API_SERVER_TIMEOUT);
+        pods.restart_pods(context, &Disruption::exempt(permit)?, &site.api, &[Component::KubeApiServer])
+            .await?;
+    }
+    if remove_plan(&site).await? {
+        context.tell(Event::warning(
+            "an unfinished change of encryption was given up, and every key stays; \
+             start it again if you want it",
+        ));
+    }
+    let Some(used) = managed()? else { return check_users_keys(&site).await };
+    let wider = used.keyring()?;
+    let own = before_loan(context, &used).unwrap_or(used);
+    Wiring::new(&site.path, &own.keyring()?).store(&site).await?;
+    let kms_key_id = match wider.writer.plugin() {
+        Some(plugin) => Some(site.kms_key_id(&plugin).await?),
+        None => None,
+    };
+    rewrite(&site, (&wider, &own.keyring()?), kms_key_id).await?;
+    context.host.write_file(&FileSpec::new(&own.path, 0o600, own.content.expose()))?;
+    Ok(context.host.remove_file(&context.state_directory.join(OWN_KEYS)).map(drop)?)
+}
+
+/// Fails if etcd's data needs keys that the API server lacks. A file that the user manages is never changed.
+async fn check_users_keys(site: &Site<'_>) -> Result<(), EncryptionError> {
+    let known = site.used_file()?.map(|used| providers(used.content.expose())).unwrap_or_default();
+    let mut missing = Vec::from_iter(site.needed_keys().await?);
+    missing.retain(|(needed, _)| known.iter().all(|it| it.key() != needed.key));
+    if missing.is_empty() { Ok(()) } else { Err(EncryptionError::SnapshotUnreadable { missing }) }
+}
+
+/// The keys that etcd's data needs beyond this node's, if it was restored on another host or by hand.
+async fn loan_for_etcd(
+    site: &Site<'_>,
+    own: UsedFile,
+    saved: &Saved,
+) -> Result<Option<Loan>, EncryptionError> {
+    let (present, needed) = (own.keyring()?, site.needed_keys().await?);
+    let mut wider = present.clone();
+    let borrowed = borrow(&mut wider, &site.manifest()?, |key| needed.keys().any(|it| it.key == *key), saved);
+    let mut is_needed = !borrowed.map_err(|fault| own.unusable(fault))?.is_empty();
+    let missing: Vec<_> = needed.into_iter().filter(|(it, _)| !wider.has(&it.key)).collect();
+    if !missing.is_empty() {
+        return Err(EncryptionError::SnapshotUnreadable { missing });
+    }
+    if !is_needed && !present.has(&KeyName::identity()) {
+        let storage = Storage::observe(site, &present.resources).await?;
+        for resource in storage.resources.iter().filter(|it| present.covers(&it.name)) {
+            storage.etcd.scan(&resource.directory, |_, found| is_needed |= !found.key.encrypts()).await?;
         }
     }
+    let wider = wider.render().map_err(|fault| own.unusable(fault))?;
+    Ok(is_needed.then_some(Loan { own, wider }))
+}
 
-    async fn settle(&self, context: Context<'_>) -> Result<(), EncryptionError> {
-        let site = Site::observe(context, API_SERVER_TIMEOUT).await?;
-        // A plan in the snapshot belongs to a change that has since ended.
-        let plan = system_object("ConfigMap", CONFIG_MAP)?;
-        site.ask(async || site.client.delete(&plan).await).await?;
-        let own = self.own.keyring()?;
-        Wiring::new(&site.path, &own).store(&site).await?;
-        let wider =
-            Keyring::parse(self.wider.expose().as_bytes()).map_err(|fault| self.own.unusable(fault))?;
-        let kms_key_id = match wider.writer.plugin() {
-            Some(plugin) => Some(site.kms_key_id(&plugin).await?),
-            None => None,
-        };
-        rewrite(&site, (&wider, &own), kms_key_id).await?;
-        Ok(context.host.write_file(&FileSpec::new(&self.own.path, 0o600, self.own.content.expose()))?)
-    }
+/// Whether a file has all keys that a snapshot needs, and the snapshot needs any.
+pub(crate) fn opens(file: &[u8], snapshot: &Protections) -> bool {
+    let keys: Vec<KeyName> = providers(file).iter().map(Provider::key).collect();
+    let mut needed = snapshot.values().filter(|(_, it)| it.key.encrypts()).peekable();
+    needed.peek().is_some() && needed.all(|(_, it)| keys.contains(&it.key))
 }
 
 #[cfg(test)]
 mod tests {
-    use cluster::artifacts::static_pod::Component;
     use kubeadm::testbed::Testbed;
     use kubeadm::testbed::fake_host::FakeHost;
 

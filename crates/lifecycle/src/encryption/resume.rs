@@ -10,16 +10,19 @@ use cluster::etcd::KeyName;
 use cluster::kube::Deadline;
 use host::files::FileSpec;
 use host::{Diagnostic, Secret};
+use kubeadm::actions::components::disruption::{Disruption, Outage};
 use kubeadm::actions::components::static_pod_host::StaticPodHost;
+use kubeadm::actions::host::former_copy;
 use kubeadm::context::event::Item;
-use kubeadm::context::lock;
-use kubeadm::observed::etcd::events;
+use kubeadm::observed::encryption::hash;
+use kubeadm::situation::names::OWN_KEYS;
+use kubeadm::situation::{Operation, Permit};
 use kubeadm::{Context, Event};
 use tokio::time::sleep;
 
 use super::EncryptionError;
 use super::keyring::Keyring;
-use super::plan::{Plan, Step, hash};
+use super::plan::{Plan, Step};
 use super::rewrite::rewrite;
 use super::servers::{Server, report, survey};
 use super::site::{Site, system_object};
@@ -55,23 +58,29 @@ pub enum EncryptionOutcome {
 /// Resumes the unfinished change on this node, if there is one.
 pub async fn resume(context: Context<'_>, limits: Limits) -> Result<EncryptionOutcome, EncryptionError> {
     let site = Site::observe(context, limits.server).await?;
-    let _lock = lock::host_wide(context, "encryption continue")?;
-    carry_out(&site, limits).await
+    let permit = Permit::take(context, Operation::EncryptionContinue).await?;
+    carry_out(&site, &permit, limits).await
 }
 
 /// Carries out the stored plan. Each round reads the plan again, because other nodes change it too.
-pub(super) async fn carry_out(site: &Site<'_>, limits: Limits) -> Result<EncryptionOutcome, EncryptionError> {
+pub(super) async fn carry_out(
+    site: &Site<'_>,
+    permit: &Permit,
+    limits: Limits,
+) -> Result<EncryptionOutcome, EncryptionError> {
     let (mut target, mut rewritten, mut announced) = (None, 0, None);
+    let mut last_file = None;
     let mut waiting: Option<(Step, Vec<String>, Deadline<'_>)> = None;
     while let Some(plan) = Plan::load(site).await? {
         let step = plan.step;
         let keyring = |step| plan.keyring(step).map_err(|fault| site.unusable(fault));
         let (now, last) = (keyring(step)?, keyring(Step::Drop)?);
         target = Some(last.writer.key());
+        last_file = Some(hash(plan.file_of(Step::Drop)));
         if announced.replace(step) != Some(step) {
             site.context.say(format!("encryption {}, {}.", plan.wanted.verb(), step.title()));
         }
-        let nodes = match take_step(site, &plan, &now).await? {
+        let nodes = match take_step(site, permit, &plan, &now).await? {
             StepResult::PlanChanged => continue,
             StepResult::After(node) => vec![node],
             StepResult::Here => {
@@ -96,6 +105,10 @@ pub(super) async fn carry_out(site: &Site<'_>, limits: Limits) -> Result<Encrypt
         waiting = Some((step, nodes, deadline));
         sleep(SERVER_POLL_INTERVAL).await;
     }
+    // The plan also disappears if another node gives the change up.
+    if last_file.is_some() && last_file != site.context.host.read(&site.path)?.map(|it| hash(&it)) {
+        return Err(EncryptionError::Aborted);
+    }
     Ok(target.map_or(EncryptionOutcome::NothingToDo, |key| EncryptionOutcome::Finished { key, rewritten }))
 }
 
@@ -109,11 +122,17 @@ enum StepResult {
     PlanChanged,
 }
 
-async fn take_step(site: &Site<'_>, plan: &Plan, now: &Keyring) -> Result<StepResult, EncryptionError> {
+async fn take_step(
+    site: &Site<'_>,
+    permit: &Permit,
+    plan: &Plan,
+    now: &Keyring,
+) -> Result<StepResult, EncryptionError> {
     let (context, used) = (site.context, site.used_file()?);
-    if let Some(used) = &used
-        && let Some(wider) = plan.including(used.content.expose()).map_err(|fault| used.unusable(fault))?
-    {
+    for used in used.iter().chain(&site.stranded_file().await?) {
+        let Some(wider) = plan.including(used.content.expose()).map_err(|fault| used.unusable(fault))? else {
+            continue;
+        };
         context.say(format!(
             "{} has further keys. They are added, and the change starts again.",
             used.path.display()
@@ -128,19 +147,32 @@ async fn take_step(site: &Site<'_>, plan: &Plan, now: &Keyring) -> Result<StepRe
     if manifest.is_some() || !is_written {
         site.check_plugins(now).await?;
     }
+    let outage = Outage::of(&[Component::KubeApiServer]);
     if manifest.is_some() {
-        events::require(context.host).await?;
+        outage.check(context).await?;
     }
     if manifest.is_some() && plan.restarting.as_ref() != Some(&site.node) {
-        return take_turn(site, plan).await;
+        return enter_in_plan(site, plan).await;
+    }
+    // In the first step other nodes may lack the file, and could not start with a manifest that names it.
+    if plan.step != Step::Read {
+        wiring.store(site).await?;
     }
     if !is_written {
-        forget_uploaded(site).await?;
+        if used.is_none_or(|used| used.path != site.path) {
+            former_copy::keep(context.host, context.reporter, &site.path, plan.file())?;
+        } else {
+            forget_uploaded(site).await?;
+        }
+        // Keys that a restore has borrowed are the plan's from now on.
+        context.host.remove_file(&context.state_directory.join(OWN_KEYS))?;
         context.host.write_file(&FileSpec::new(&site.path, 0o600, plan.file()))?;
     }
-    wiring.store(site).await?;
     if let Some(manifest) = manifest {
-        restart(site, &manifest, former).await?;
+        Disruption::during(context, permit, &outage, async |it| restart(site, it, &manifest, former).await)
+            .await?;
+        // Before the restart, the API server may have been unable to read the Secret.
+        forget_uploaded(site).await?;
     }
     wait_until_loaded(site, plan).await?;
     Ok(StepResult::Here)
@@ -156,8 +188,9 @@ async fn forget_uploaded(site: &Site<'_>) -> Result<(), EncryptionError> {
     Ok(())
 }
 
-/// API servers restart one at a time. The turn of a node ends when its API server is ready with the file, or when the node is removed.
-async fn take_turn(site: &Site<'_>, plan: &Plan) -> Result<StepResult, EncryptionError> {
+/// Names this node in the plan as the one that restarts. Nodes with an older release look there, and not at the Lease.
+/// The entry of a node counts no longer when its API server is ready with the file, or when the node is removed.
+async fn enter_in_plan(site: &Site<'_>, plan: &Plan) -> Result<StepResult, EncryptionError> {
     let wanted = hash(plan.file());
     let restarts =
         |it: &Server| plan.restarting.as_ref() == Some(&it.name) && !(it.has(&wanted) && it.is_ready());
@@ -173,15 +206,16 @@ async fn take_turn(site: &Site<'_>, plan: &Plan) -> Result<StepResult, Encryptio
 /// Restarts the API server with a new manifest. If it does not become healthy, restores the previous manifest and file.
 async fn restart(
     site: &Site<'_>,
+    disruption: &Disruption,
     manifest: &str,
     former: Option<Secret<Vec<u8>>>,
 ) -> Result<(), EncryptionError> {
-    let (context, name) = (site.context, Component::KubeApiServer.name());
+    let (context, name) = (site.context, Component::KubeApiServer);
     let pods = StaticPodHost::observe(context.host, site.limit);
     pods.runtime().await?;
     let old = context.host.read(Path::new(API_SERVER_MANIFEST))?.ok_or(EncryptionError::NoControlPlane)?;
     context.say(format!("Restarting the API server of {}.", site.node));
-    let Err(failure) = pods.put(context, &site.api, &[(name, manifest.as_bytes())]).await else {
+    let Err(failure) = pods.put(context, disruption, &site.api, &[(name, manifest.as_bytes())]).await else {
         let message = format!("The API server of {} has restarted.", site.node);
         context.tell(Item::new("api-server", &site.node, "restarted", message).into());
         return Ok(());
@@ -190,7 +224,7 @@ async fn restart(
     if let Some(former) = former {
         context.host.write_file(&FileSpec::new(&site.path, 0o600, former.expose()))?;
     }
-    if let Err(e) = pods.put(context, &site.api, &[(name, &old)]).await {
+    if let Err(e) = pods.put(context, disruption, &site.api, &[(name, &old)]).await {
         let reason = Diagnostic::of(&e).one_line();
         context.tell(Event::warning(format!(
             "the API server is not healthy with its former manifest either: {reason}"

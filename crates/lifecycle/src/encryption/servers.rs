@@ -8,6 +8,8 @@ use cluster::api::ip::parse_ip;
 use cluster::artifacts::etcd_overrides::READYZ;
 use cluster::kube::{ApiError, Client, ObjectPath};
 use kubeadm::observed::control_plane_nodes;
+use kubeadm::observed::encryption::loaded_file;
+use kubeadm::observed::metrics::{label, samples};
 use kubeadm::observed::node_object::is_control_plane;
 use serde_json::Value;
 
@@ -15,8 +17,6 @@ use super::EncryptionError;
 use super::site::Site;
 use crate::endpoint::api_servers;
 
-/// Kubernetes has this metric since 1.34.
-const FILE_METRIC: &str = "apiserver_encryption_config_controller_last_config_info";
 const KMS_METRIC: &str = "apiserver_envelope_encryption_key_id_hash_status_last_timestamp_seconds";
 
 pub(super) struct Server {
@@ -102,24 +102,11 @@ fn parse(metrics: &str) -> Report {
         .collect();
     seen.sort_by(|a, b| a.0.total_cmp(&b.0));
     Report {
-        file: samples(metrics, FILE_METRIC).find_map(|(labels, _)| label(labels, "hash")).map(str::to_owned),
+        file: loaded_file(metrics).map(str::to_owned),
         // A later entry replaces an earlier one.
         kms_keys: seen.into_iter().map(|(_, provider, key)| (provider.to_owned(), key.to_owned())).collect(),
         is_ready: false,
     }
-}
-
-/// Labels and value of each sample of a metric.
-fn samples<'a>(metrics: &'a str, name: &'a str) -> impl Iterator<Item = (&'a str, f64)> {
-    metrics.lines().filter_map(move |line| {
-        let (labels, value) = line.strip_prefix(name)?.strip_prefix('{')?.rsplit_once("} ")?;
-        Some((labels, value.parse().ok()?))
-    })
-}
-
-fn label<'a>(labels: &'a str, name: &str) -> Option<&'a str> {
-    let value = labels.split("\",").find_map(|pair| pair.strip_prefix(name)?.strip_prefix("=\""))?;
-    Some(value.trim_end_matches('"'))
 }
 
 #[cfg(test)]
@@ -127,6 +114,8 @@ mod tests {
     use cluster::artifacts::node::CONTROL_PLANE_LABEL;
     use kubeadm::testbed::api::Api;
     use serde_json::json;
+
+    use kubeadm::observed::encryption::FILE_METRIC;
 
     use super::*;
 

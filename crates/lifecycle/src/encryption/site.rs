@@ -1,5 +1,6 @@
 //! The control-plane node on which a command runs.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -9,19 +10,20 @@ use cluster::artifacts::layout::{ADMIN_KUBECONFIG, API_SERVER_MANIFEST};
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::static_pod::Component;
 use cluster::artifacts::upload_certs::{ENCRYPTION_ARGUMENT, ENCRYPTION_FILE};
+use cluster::etcd::Protection;
 use cluster::etcd::kms::Socket;
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
 use host::{Observe, Secret};
 use kubeadm::Context;
 use kubeadm::actions::cluster::api::ApiAccess;
+use kubeadm::observed::encryption::{Plugin, hex};
+use kubeadm::observed::etcd::access;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::{self_hosted, this_node};
 use pki::{CertificateKey, PrivateKey};
 
 use super::EncryptionError;
 use super::keyring::{Fault, Keyring};
-use super::plan::hex;
-use super::provider::Plugin;
 
 /// The private keys that all control-plane nodes share. The first that exists seals the plan.
 const SHARED_KEYS: [&str; 2] = ["sa.key", "ca.key"];
@@ -49,10 +51,7 @@ pub(super) struct UsedFile {
 impl UsedFile {
     /// Reads the file that a manifest names, if it names one.
     pub fn read(host: &dyn Observe, manifest: &Manifest) -> Result<Option<Self>, EncryptionError> {
-        let Some(path) = manifest.argument(ENCRYPTION_ARGUMENT).filter(|path| !path.is_empty()) else {
-            return Ok(None);
-        };
-        let path = manifest.on_host(path).unwrap_or_else(|| path.into());
+        let Some(path) = manifest.file(ENCRYPTION_ARGUMENT) else { return Ok(None) };
         match host.read_text(&path)? {
             Some(content) => Ok(Some(Self { path, content: Secret::new(content) })),
             None => Err(EncryptionError::Missing { path }),
@@ -104,6 +103,27 @@ impl<'a> Site<'a> {
     /// The file that the API server uses.
     pub fn used_file(&self) -> Result<Option<UsedFile>, EncryptionError> {
         UsedFile::read(self.context.host, &self.manifest()?)
+    }
+
+    /// The managed file, if the API server does not use it although values in etcd need its keys. That happens when another
+    /// program writes the manifest.
+    pub async fn stranded_file(&self) -> Result<Option<UsedFile>, EncryptionError> {
+        let is_used = self.used_file()?.is_some_and(|used| used.path == self.path);
+        let Some(content) = self.context.host.read_text(&self.path)?.filter(|_| !is_used) else {
+            return Ok(None);
+        };
+        let file = UsedFile { path: self.path.clone(), content: Secret::new(content) };
+        let (keyring, needed) = (file.keyring()?, self.needed_keys().await?);
+        Ok(needed.keys().any(|it| keyring.has(&it.key)).then_some(file))
+    }
+
+    /// The keys that encrypt values in etcd, each with the number of these values.
+    pub async fn needed_keys(&self) -> Result<BTreeMap<Protection, usize>, EncryptionError> {
+        let mut needed = BTreeMap::new();
+        let count = |_, found| *needed.entry(found).or_default() += 1;
+        access::connect(self.context).await?.scan(&self.manifest()?.etcd_prefix(), count).await?;
+        needed.retain(|found: &Protection, _| found.key.encrypts());
+        Ok(needed)
     }
 
     /// The error for keys that cannot be written as a file.

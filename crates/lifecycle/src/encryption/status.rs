@@ -7,10 +7,11 @@ use std::time::Duration;
 use cluster::etcd::{KeyName, Protection};
 use host::Diagnostic;
 use kubeadm::Context;
+use kubeadm::observed::encryption::hash;
 
 use super::EncryptionError;
 use super::keyring::{Keyring, SECRETS};
-use super::plan::{EncryptionGoal, Plan, Step, hash};
+use super::plan::{EncryptionGoal, Plan, Step};
 use super::resources::Storage;
 use super::servers::survey;
 use super::site::{Site, UsedFile};

@@ -5,16 +5,16 @@ use std::path::{Component as Part, Path};
 
 use cluster::artifacts::upload::{CLUSTER_CONFIGURATION_KEY, KUBEADM_CONFIG};
 use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
+use cluster::artifacts::upload_certs::ENCRYPTION_RELOAD_ARGUMENT;
 use cluster::etcd::kms::Socket;
+use kubeadm::observed::encryption::hash;
 use kubeadm::observed::manifest::Manifest;
 use serde_json::{Value, json};
 
 use super::EncryptionError;
 use super::keyring::Keyring;
-use super::plan::hash;
 use super::site::{Site, system_object};
 
-const RELOAD_ARGUMENT: &str = "encryption-provider-config-automatic-reload";
 const VOLUME_TYPE: &str = "DirectoryOrCreate";
 /// Directories that many programs share. Mounting one would hide the API server's own files, or expose other programs'
 /// sockets to it.
@@ -39,7 +39,7 @@ impl Wiring {
     }
 
     fn arguments(&self) -> [(&str, &str); 2] {
-        [(ENCRYPTION_ARGUMENT, &self.file), (RELOAD_ARGUMENT, "true")]
+        [(ENCRYPTION_ARGUMENT, &self.file), (ENCRYPTION_RELOAD_ARGUMENT, "true")]
     }
 
     /// Returns the manifest with the arguments and volumes added, or `None` if it already has them.
@@ -227,7 +227,7 @@ mod tests {
 
         let mut old = json!({ "apiVersion": "kubeadm.k8s.io/v1beta3", "apiServer": null });
         wiring.configure(&mut old, &parse(POD));
-        assert_eq!(old["apiServer"]["extraArgs"][RELOAD_ARGUMENT], "true");
+        assert_eq!(old["apiServer"]["extraArgs"][ENCRYPTION_RELOAD_ARGUMENT], "true");
 
         let mut patched = json!({});
         self::wiring("/pki/kms/kms.sock").configure(&mut patched, &parse(POD));

@@ -73,6 +73,9 @@ pub enum EndpointError {
     /// The address is in use.
     #[error("{name} is still in use: {reason}")]
     InUse { name: String, reason: &'static str },
+    /// Workers are not known to have left the address.
+    #[error("{name} may still be in use on these nodes: {}", .nodes.join(", "))]
+    Followers { name: String, nodes: Vec<String> },
     /// The kubelet cannot be restarted.
     #[error("the kubelet does not start with its new kubeconfig")]
     Kubelet(#[from] ChangeError),
@@ -112,7 +115,7 @@ impl Explain for EndpointError {
             Self::Address(_) | Self::Unnamed => Code("endpoint.address"),
             Self::SignedElsewhere { .. } | Self::NotServed { .. } => Code("endpoint.certificate"),
             Self::Astray { .. } => Code("endpoint.astray"),
-            Self::InUse { .. } => Code("endpoint.in-use"),
+            Self::InUse { .. } | Self::Followers { .. } => Code("endpoint.in-use"),
             Self::PortTaken { .. } => Code("endpoint.port-taken"),
             Self::NoSocket(_) => Code("endpoint.no-socket"),
             Self::NoInterface { .. } => Code("endpoint.no-interface"),
@@ -145,6 +148,8 @@ impl Explain for EndpointError {
                  the command again. Until then {keeps} its current endpoint",
                 servers.join(" ")
             ),
+            Self::Followers { .. } => "run `kubewright endpoint set` on each; on Windows, change the \
+                 server in kubelet.conf. If you know that none uses the address, add --force".into(),
             Self::InUse { .. } => "switch the cluster to another address first: kubewright endpoint set".into(),
             Self::PortTaken { port } => {
                 format!("choose another port with --port, or find the program: ss -ltnp sport = :{port}")
@@ -169,7 +174,7 @@ impl Explain for EndpointError {
             Self::Address(_) | Self::Unnamed | Self::NoInterface { .. } | Self::NoServers => {
                 ExitStatus::Validation
             }
-            Self::InUse { .. } => ExitStatus::Unsafe,
+            Self::InUse { .. } | Self::Followers { .. } => ExitStatus::Unsafe,
             _ => self.inner().map_or(ExitStatus::General, Explain::exit_status),
         }
     }

@@ -6,11 +6,12 @@ use cluster::api::endpoint::parse_host_port;
 use cluster::api::ip::parse_ip;
 use cluster::artifacts::certificates::CERTIFICATES;
 use kubeadm::Context;
-use kubeadm::context::lock;
 use kubeadm::observed::self_hosted;
+use kubeadm::situation::{Operation, Permit};
 use serde_json::Value;
 
 use super::endpoint_host::EndpointHost;
+use super::followers;
 use super::{EndpointError, certificate, kubeconfigs, proxy, published, servers};
 
 /// The result of `endpoint forget`.
@@ -21,9 +22,9 @@ pub struct Forgotten {
 }
 
 /// Removes a name or an address. From then on, clients that still use it cannot connect to this node's API server.
-pub async fn forget(context: Context<'_>, name: &str) -> Result<Forgotten, EndpointError> {
+pub async fn forget(context: Context<'_>, name: &str, force: bool) -> Result<Forgotten, EndpointError> {
     self_hosted::refuse::<EndpointError>(context, "endpoint forget")?;
-    let _lock = lock::host_wide(context, "endpoint forget")?;
+    let _permit = Permit::on_host(context, Operation::EndpointForget)?;
     let site = EndpointHost::observe(context).await?;
     let (name, _) = parse_host_port(name)?;
     let in_use = |reason| Err(EndpointError::InUse { name: name.clone(), reason });
@@ -35,6 +36,12 @@ pub async fn forget(context: Context<'_>, name: &str) -> Result<Forgotten, Endpo
     }
     if kubeconfigs::lead_to(context, &name)? {
         return in_use("kubeconfig files on this node use it");
+    }
+    let nodes = followers::behind(&site.client, &name)
+        .await
+        .map_err(|source| EndpointError::Api { context: "cannot list the nodes", source })?;
+    if !nodes.is_empty() && !force {
+        return Err(EndpointError::Followers { name, nodes });
     }
     published::store_configuration(&site.client, |text| without(text, &name)).await?;
     certificate::remove(&site, &name)?;

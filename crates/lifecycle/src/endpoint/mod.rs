@@ -7,12 +7,14 @@
 mod certificate;
 mod endpoint_host;
 mod error;
+mod followers;
 mod forget;
 mod kubeconfigs;
 mod outside;
 pub mod proxy;
 mod published;
 mod reached;
+mod restored;
 mod servers;
 mod set;
 
@@ -20,5 +22,6 @@ pub use error::EndpointError;
 pub use forget::{Forgotten, forget};
 pub use outside::kubeconfig_for_others;
 pub(crate) use reached::reaches;
+pub(crate) use restored::reconcile;
 pub(crate) use servers::list as api_servers;
 pub use set::{Settled, set};

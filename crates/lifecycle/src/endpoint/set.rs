@@ -13,11 +13,12 @@ use cluster::ports::API_SERVER_PORT;
 use kubeadm::Context;
 use kubeadm::config::load;
 use kubeadm::config::stored_config::StoredMaps;
-use kubeadm::context::lock;
 use kubeadm::observed::{control_plane_nodes, self_hosted, this_node};
+use kubeadm::situation::{Operation, Permit};
 use serde_json::{Value, json};
 
 use super::endpoint_host::{EndpointHost, read};
+use super::followers;
 use super::servers::{answers, host_port};
 use super::{EndpointError, certificate, kubeconfigs, published};
 
@@ -46,7 +47,7 @@ pub enum Settled {
 /// adopts the cluster's current endpoint.
 pub async fn set(context: Context<'_>, address: Option<&str>) -> Result<Settled, EndpointError> {
     self_hosted::refuse::<EndpointError>(context, "endpoint set")?;
-    let _lock = lock::host_wide(context, "endpoint set")?;
+    let _permit = Permit::on_host(context, Operation::EndpointSet)?;
     if this_node::has_control_plane(context.host) {
         set_everywhere(context, address).await
     } else {
@@ -91,13 +92,27 @@ async fn set_everywhere(context: Context<'_>, address: Option<&str>) -> Result<S
         *former != host && control_plane.iter().all(|node| node.server.advertise_address != *former)
     };
     let former = parse_host_port(&former).ok().map(|(host, _)| host).filter(is_shared);
-    published::store_configuration(&site.client, |text| edited(text, &address, former.as_deref())).await?;
+    if let Some(former) = &former {
+        followers::note_left(&site.client, former, context.clock.now()).await.map_err(failed)?;
+    }
+    publish(&site.client, &address, former.as_deref()).await?;
     site.cluster.control_plane_endpoint = address;
-    published::publish(&site.client, &url).await?;
-    published::point_kube_proxy(&site.client, &url).await?;
     kubeconfigs::point_all(&site).await?;
     others.retain(|name| *name != site.node);
     Ok(Settled::Used { url, others })
+}
+
+/// Gives the cluster's objects an endpoint, `host:port`.
+pub(super) async fn publish(
+    client: &Client,
+    address: &str,
+    former: Option<&str>,
+) -> Result<(), EndpointError> {
+    let url = format!("https://{address}");
+    published::publish(client, &url).await?;
+    published::point_kube_proxy(client, &url).await?;
+    // The configuration comes last: it tells a later run whether anything is left to do.
+    published::store_configuration(client, |text| edited(text, address, former)).await
 }
 
 /// The configuration with a new endpoint. The old one is added to `certSANs`, so future certificates keep it.
@@ -145,7 +160,14 @@ async fn follow(context: Context<'_>, address: Option<&str>) -> Result<Settled, 
         return Err(EndpointError::Astray { url, servers, source, keeps: "the kubelet of this node keeps" });
     }
     kubeconfigs::point_kubelet(context, &url).await?;
-    Ok(Settled::Followed { url })
+    match followers::note_follower(&client, &this_node::name(context).await, &parse_host_port(&address)?.0)
+        .await
+    {
+        Err(source) if !source.is_not_found() => {
+            Err(EndpointError::Api { context: "cannot note the endpoint on the Node", source })
+        }
+        _ => Ok(Settled::Followed { url }),
+    }
 }
 
 async fn stored_endpoint(context: Context<'_>, kubeconfig: &str) -> Result<String, EndpointError> {

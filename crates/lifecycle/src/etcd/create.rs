@@ -24,13 +24,13 @@ use kubeadm::actions::remote::{self, Former, RemoteFile};
 use kubeadm::certs::issue_elsewhere;
 use kubeadm::config::settings::{Flags, Labels, Runtimes, load_or_default};
 use kubeadm::context::event::Item;
-use kubeadm::context::lock;
 use kubeadm::control_plane::certificate_timers;
 use kubeadm::control_plane::plan::on_host::issue;
 use kubeadm::observed::certificates::files::load_certificates;
 use kubeadm::observed::certificates::rotation::bridge;
 use kubeadm::observed::etcd::access::EtcdPurpose;
 use kubeadm::plan::{Plan, Step, run as carry_out};
+use kubeadm::situation::{Operation, Permit};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -119,7 +119,7 @@ pub async fn create(context: Context<'_>, request: &CreateRequest) -> Result<Cre
     if request.hosts.iter().any(|host| http_url(host).is_some_and(|url| taken(host).contains(&url))) {
         return Err(CreateError::HttpPort);
     }
-    let _lock = lock::host_wide(context, "etcd create")?;
+    let _permit = Permit::on_host(context, Operation::EtcdCreate)?;
     if request.purpose == EtcdPurpose::Events {
         events::check_authority(context.host, Path::new(&config.cluster.certificates_dir))?;
         events::check_hosts(context.host, &request.hosts).await?;

@@ -23,6 +23,9 @@ pub enum CreateError {
     /// This host or another one cannot be changed.
     #[error(transparent)]
     Host(#[from] HostError),
+    /// A member cannot be stopped now.
+    #[error(transparent)]
+    Stop(#[from] ChangeError),
     #[error(transparent)]
     Load(#[from] LoadError),
     #[error(
@@ -101,6 +104,7 @@ impl Explain for CreateError {
     fn inner(&self) -> Option<&dyn Explain> {
         Some(match self {
             Self::Host(e) => e,
+            Self::Stop(e) => e,
             Self::Load(e) => e,
             Self::Certificate(e) => e,
             Self::Change { source, .. } => source,
@@ -128,7 +132,8 @@ impl Explain for CreateError {
             | Self::Rotating => Code("etcd.ca"),
             Self::Key(_) => Code("host.randomness"),
             Self::Notes { .. } | Self::Unreached { .. } => Code("etcd.hosts"),
-            Self::Host(_)
+            Self::Stop(_)
+            | Self::Host(_)
             | Self::Load(_)
             | Self::Certificate(_)
             | Self::Change { .. }

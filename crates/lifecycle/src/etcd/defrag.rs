@@ -2,19 +2,16 @@
 
 use std::time::{Duration, Instant};
 
-use cluster::api::internal::Timeouts;
-use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::etcd::{Client, Member};
 use kubeadm::Context;
-use kubeadm::actions::cluster::api::ApiAccess;
+use kubeadm::actions::components::disruption::{Disruption, Outage};
 use kubeadm::actions::etcd::error::CareError;
-use kubeadm::actions::etcd::pause::take_turn;
 use kubeadm::context::event::Notice;
 use kubeadm::context::event::etcd::EtcdNotice;
-use kubeadm::context::lock;
 use kubeadm::observed::etcd::access::{self, EtcdPurpose};
 use kubeadm::observed::etcd::members;
 use kubeadm::observed::etcd::status::{ClusterStatus, Role};
+use kubeadm::situation::{Operation, Permit};
 
 /// Whether old revisions are compacted first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,15 +34,12 @@ pub async fn defragment(
     purpose: EtcdPurpose,
     history: History,
 ) -> Result<(), CareError> {
-    let _lock = lock::host_wide(context, "etcd defrag")?;
+    let permit = Permit::on_host(context, Operation::EtcdDefrag)?;
     let client = access::connect_to(context, purpose).await?;
-    let limit = Timeouts::default().kubernetes_api_call;
-    let turn = take_turn(context, &mut ApiAccess::new(ADMIN_KUBECONFIG.into(), None, limit)).await?;
-    let done = defragment_all(context, &client, history).await;
-    if let Some(turn) = turn {
-        turn.resume().await;
-    }
-    done
+    Disruption::during(context, &permit, &Outage::of_members(), async |_| {
+        defragment_all(context, &client, history).await
+    })
+    .await
 }
 
 async fn defragment_all(context: Context<'_>, client: &Client, history: History) -> Result<(), CareError> {

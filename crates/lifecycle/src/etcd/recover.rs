@@ -12,11 +12,11 @@ use host::service::ServiceAction;
 use kubeadm::Context;
 use kubeadm::actions::etcd::member_host::{EtcdMemberHost, SAVED, all_beside, kubelet};
 use kubeadm::actions::etcd::take::take;
-use kubeadm::context::lock;
 use kubeadm::context::question::{Question, confirm};
 use kubeadm::observed::etcd::access;
 use kubeadm::observed::etcd::status::{ClusterStatus, await_quorum, survey};
 use kubeadm::observed::self_hosted;
+use kubeadm::situation::{Operation, Permit};
 
 use super::restore::{ControlPlane, Making, QUORUM_LIMIT, RestoreError, Restored, rebuild};
 use super::returned::look_again;
@@ -53,7 +53,7 @@ pub async fn recover(context: Context<'_>, request: RecoverRequest<'_>) -> Resul
     let question = Question { word: Some("recover"), ..Question::new(&consequence) };
     super::restore::warn_of_events(context).await;
     confirm(context, &question, request.is_confirmed, request.answers)?;
-    let _lock = lock::host_wide(context, "etcd recover")?;
+    let permit = Permit::on_host(context, Operation::EtcdRecover)?;
     // Ask all members: one that has returned may respond while the local member is too busy.
     let urls = status.members.iter().flat_map(|found| found.member.client_urls.clone());
     let everybody = client.at(&[site.client_url.clone()].into_iter().chain(urls).collect::<Vec<_>>());
@@ -73,7 +73,7 @@ pub async fn recover(context: Context<'_>, request: RecoverRequest<'_>) -> Resul
         Ok(())
     };
     let rebuilt = match encrypted::source::<RestoreError>(host, &snapshot, None) {
-        Ok(source) => rebuild(context, &site, &source, ControlPlane::Here, made, alone).await,
+        Ok(source) => rebuild(context, &permit, &site, &source, ControlPlane::Here, made, alone).await,
         Err(e) => Err(e),
     };
     if !is_needed {

@@ -6,24 +6,26 @@ use std::time::Duration;
 
 use cluster::api::internal::Timeouts;
 use cluster::artifacts::layout::MANIFESTS_DIR;
+use cluster::artifacts::static_pod::Component;
 use cluster::etcd::{Client, Member};
 use cri::Runtime;
 use host::service::ServiceAction;
 use host::{Host, Observe};
 use kubeadm::Context;
+use kubeadm::actions::components::disruption::Disruption;
 use kubeadm::actions::etcd::idle_learner::Learner;
 use kubeadm::actions::etcd::join_etcd::{Newcomer, announce, initial_cluster, promote};
 use kubeadm::actions::etcd::member_host::{
-    self, EtcdMemberHost, end_control_plane, kubelet, start_control_plane, stored_members,
+    self, EtcdMemberHost, kubelet, start_control_plane, stored_members,
 };
 use kubeadm::actions::etcd::space::{self, SpaceError};
 use kubeadm::context::event::Notice;
 use kubeadm::context::event::etcd::EtcdNotice;
-use kubeadm::context::lock;
 use kubeadm::context::question::{Question, confirm};
 use kubeadm::observed::etcd::status::{ClusterStatus, ask_each, survey};
 use kubeadm::observed::etcd::{access, members};
 use kubeadm::observed::self_hosted;
+use kubeadm::situation::{Operation, Permit};
 
 use super::restore::RestoreError;
 use super::returned::look_again;
@@ -78,18 +80,18 @@ pub async fn rejoin(
                        the cluster at the given endpoint.";
     let question = Question { word: Some("rejoin"), ..Question::new(consequence) };
     confirm(context, &question, request.is_confirmed, request.answers)?;
-    let _lock = lock::host_wide(context, "etcd rejoin")?;
+    let permit = Permit::on_host(context, Operation::EtcdRejoin)?;
     // Check again: the old members may have returned in the meantime.
     is_lost().await?;
-    let runtime = site.runtime().await?;
+    let (runtime, disruption) = (site.runtime().await?, Disruption::exempt(&permit)?);
     kubelet(context, ServiceAction::Stop)?;
-    let prepared = prepare(context, &client, &site, &runtime, progress).await;
+    let prepared = prepare(context, &disruption, &client, &site, &runtime, progress).await;
     // Start the kubelet even after a failure: the node must not be left without it.
     let started = kubelet(context, ServiceAction::Start);
     let former = prepared?;
     started?;
     context.tell(Notice::from(EtcdNotice::CatchingUp).into());
-    let mut learner = Learner::new(host, Path::new(MANIFESTS_DIR), runtime);
+    let mut learner = Learner::new(host, &disruption, Path::new(MANIFESTS_DIR), runtime);
     promote(&client, &site.peer_url, &mut learner, CATCH_UP_LIMIT).await?;
     start_control_plane(context).await?;
     Ok(former)
@@ -112,13 +114,14 @@ fn require_space(
 /// Prepares the member to join when the kubelet next starts it. Returns where its old data was moved.
 async fn prepare(
     context: Context<'_>,
+    disruption: &Disruption,
     client: &Client,
     site: &EtcdMemberHost,
     runtime: &Runtime,
     progress: Progress,
 ) -> Result<Option<PathBuf>, RestoreError> {
     let host = context.host;
-    end_control_plane(runtime).await?;
+    disruption.end_pods(runtime, &Component::ALL).await?;
     let has_data = progress == Progress::CatchesUp;
     let newcomer = Newcomer { name: &site.name, url: &site.peer_url, has_data };
     let members = announce(client, &newcomer, Timeouts::default().etcd_api_call).await?;

@@ -6,14 +6,16 @@ use std::path::PathBuf;
 
 use cluster::api::image_reference;
 use cluster::api::internal::Etcd;
+use cluster::api::internal::InitConfiguration;
 use cluster::artifacts::images::etcd_image;
 use cluster::artifacts::static_pod::Component;
 use host::ShellWord;
 use kubeadm::Context;
+use kubeadm::actions::components::disruption::{Disruption, Outage};
 use kubeadm::actions::remote;
 use kubeadm::config::settings::{Flags, Labels, Runtimes, load_or_default};
 use kubeadm::context::event::Item;
-use kubeadm::context::lock;
+use kubeadm::situation::{Operation, Permit};
 use kubeadm::upgrade::check_etcd_versions;
 
 use super::CreateError;
@@ -36,7 +38,18 @@ pub async fn upgrade(context: Context<'_>, request: &UpgradeRequest) -> Result<S
     let (file, runtimes) = (request.config.as_deref(), Runtimes::OfNoConsequence);
     let config = load_or_default(context, file, Flags::default(), labels, runtimes).await?;
     let Etcd::Local(_) = &config.cluster.etcd else { return Err(CreateError::External) };
-    let _lock = lock::host_wide(context, "etcd upgrade")?;
+    let permit = Permit::on_host(context, Operation::EtcdUpgrade)?;
+    Disruption::during(context, &permit, &Outage::of_members(), async |_| {
+        upgrade_members(context, request, &config).await
+    })
+    .await
+}
+
+async fn upgrade_members(
+    context: Context<'_>,
+    request: &UpgradeRequest,
+    config: &InitConfiguration,
+) -> Result<String, CreateError> {
     let image = etcd_image(&config.cluster);
     let files = files_of_client(&config.cluster);
     let client = connect(context, &endpoints_of(&request.hosts), &files)?;

@@ -6,6 +6,7 @@ use cluster::kube::{ApiError, ConnectError};
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain, HostError};
 use kubeadm::actions::bundled::error::PrepareError;
+use kubeadm::actions::error::ChangeError;
 use kubeadm::actions::node::sandboxes::SandboxError;
 use kubeadm::certs::KubeconfigFault;
 use kubeadm::config::load::LoadError;
@@ -18,6 +19,8 @@ use thiserror::Error;
 pub enum HardWayError {
     #[error(transparent)]
     Host(#[from] HostError),
+    #[error(transparent)]
+    Stop(#[from] ChangeError),
     /// The user's configuration file cannot be read.
     #[error(transparent)]
     Load(#[from] LoadError),
@@ -109,6 +112,7 @@ impl Explain for HardWayError {
     fn inner(&self) -> Option<&dyn Explain> {
         Some(match self {
             Self::Host(e) => e,
+            Self::Stop(e) => e,
             Self::Load(e) => e,
             Self::Runtime(e) => e,
             Self::Bundle(e) => e,
@@ -141,7 +145,8 @@ impl Explain for HardWayError {
             Self::Unregistered { .. } => Code("hard-way.unregistered"),
             Self::SilentKubelet(_) => Code("hard-way.silent-kubelet"),
             Self::OpenKubelet => Code("hard-way.open-kubelet"),
-            Self::Host(_)
+            Self::Stop(_)
+            | Self::Host(_)
             | Self::Load(_)
             | Self::Runtime(_)
             | Self::Bundle(_)

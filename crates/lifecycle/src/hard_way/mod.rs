@@ -20,12 +20,12 @@ use cluster::artifacts::layout;
 use host::ShellWord;
 use kubeadm::Context;
 use kubeadm::context::event::Item;
-use kubeadm::context::lock;
 
 pub use error::HardWayError;
 pub use steps::{STEPS, Step};
 pub use worker::WorkerRequest;
 
+use kubeadm::situation::{Operation, Permit};
 use steps::{Place, REMOVE};
 use worker::Worker;
 
@@ -64,7 +64,7 @@ pub async fn run(
     chosen: Chosen,
 ) -> Result<Arrival, HardWayError> {
     let worker = Worker::resolve(context, request)?;
-    let _lock = lock::host_wide(context, "hard-way worker")?;
+    let permit = Permit::on_host(context, Operation::HardWay)?;
     let tell = |step: &Step, outcome, message| {
         context.tell(Item::new("step", step.name, outcome, message).into());
     };
@@ -86,7 +86,7 @@ pub async fn run(
         }
         tell(step, "started", step.title.to_owned());
         for action in (step.actions)(&worker)? {
-            if let Some(found) = action.perform(context).await? {
+            if let Some(found) = action.perform(context, &permit).await? {
                 context.say(format!("  {found}"));
             }
         }

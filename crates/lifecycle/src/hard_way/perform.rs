@@ -9,16 +9,22 @@ use host::files::FileSpec;
 use host::service::{ServiceAction, ServiceManager};
 use host::{FileKind, Host, HostError, KeepTop, Observe, UnmountFlags};
 use kubeadm::Context;
+use kubeadm::actions::components::disruption::Disruption;
 use kubeadm::actions::node::sandboxes::{self, Needed};
 use kubeadm::kubeconfig_user::make_kubeconfig;
 use kubeadm::reset::{cgroups, rules, unmount};
+use kubeadm::situation::Permit;
 
 use super::action::{Action, NOTE};
 use super::error::HardWayError;
 
 impl Action {
     /// Performs the action. A check returns what it found.
-    pub async fn perform(&self, context: Context<'_>) -> Result<Option<String>, HardWayError> {
+    pub async fn perform(
+        &self,
+        context: Context<'_>,
+        permit: &Permit,
+    ) -> Result<Option<String>, HardWayError> {
         let host = context.host;
         match self {
             Self::Directory { path, mode } => host.create_directories(path, *mode)?,
@@ -47,7 +53,13 @@ impl Action {
             }
             Self::Stop { service, .. } => host.service(ServiceAction::Stop, service)?,
             Self::EndPods { cri_socket } => {
-                let removed = sandboxes::remove_all(cri_socket, Limits::default(), Needed::End).await;
+                let removed = sandboxes::remove_all(
+                    &Disruption::exempt(permit)?,
+                    cri_socket,
+                    Limits::default(),
+                    Needed::End,
+                )
+                .await;
                 removed.map_err(HardWayError::Pods)?;
             }
             Self::Unmount(directory) => {

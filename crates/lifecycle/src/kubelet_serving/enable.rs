@@ -14,11 +14,13 @@ use host::{Diagnostic, Explain};
 use kubeadm::actions::kubelet::fields::with_fields;
 use kubeadm::actions::kubelet::service::restart_kubelet;
 use kubeadm::actions::remote;
-use kubeadm::context::{WithoutProgress, lock};
+use kubeadm::context::WithoutProgress;
 use kubeadm::control_plane::certificate_timers;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::observed::node_object::is_windows;
 use kubeadm::observed::this_node;
+use kubeadm::situation::names::SERVER_TLS_BOOTSTRAP;
+use kubeadm::situation::{Operation, Permit};
 use kubeadm::{Context, Event};
 use serde_json::{Value, json};
 
@@ -26,7 +28,6 @@ use super::{CsrSelection, ServingError, approve, open};
 
 const CONFIG_MAP: &str = "kubelet-config";
 const MODE: u32 = 0o644;
-const SERVER_TLS_BOOTSTRAP: &str = "serverTLSBootstrap";
 /// How often an update of the ConfigMap is tried if it conflicts with another writer.
 const ATTEMPTS: usize = 5;
 
@@ -70,7 +71,7 @@ fn fields() -> [(&'static str, Value); 2] {
 ///
 /// A node that cannot be changed causes a warning, and does not keep the others from getting their certificates.
 pub async fn enable(context: Context<'_>, request: &EnableRequest) -> Result<Vec<NodeServing>, ServingError> {
-    let _lock = lock::host_wide(context, "certs kubelet-serving enable")?;
+    let _permit = Permit::on_host(context, Operation::KubeletServing)?;
     let client = open(context, &request.kubeconfig).await?;
     let config = config_of_this_node(context)?;
     change_cluster(&client).await?;

@@ -10,7 +10,6 @@ use kubeadm::actions::node::containerd::Unfit;
 use kubeadm::certs::CertsError;
 use kubeadm::config::load::LoadError;
 use kubeadm::config::stored_config::StoredError;
-use kubeadm::observed::etcd::events::EventsEtcdLost;
 use kubeadm::observed::self_hosted::SelfHosted;
 use kubeadm::plan::{RecordError, RunError};
 use kubeadm::reset::MemberError;
@@ -23,8 +22,7 @@ pub enum NodeError {
     Host(#[from] HostError),
     #[error(transparent)]
     SelfHosted(#[from] SelfHosted),
-    #[error(transparent)]
-    EventsLost(#[from] EventsEtcdLost),
+
     #[error("this host is not a node of a cluster: {path} does not exist")]
     NoNode { path: PathBuf },
     #[error("{path} does not exist")]
@@ -131,7 +129,7 @@ impl Explain for NodeError {
         Some(match self {
             Self::Host(e) => e,
             Self::SelfHosted(e) => e,
-            Self::EventsLost(e) => e,
+
             Self::Connect(e) => e,
             Self::Api { source, .. } => source,
             Self::Change { source, .. } => source,
@@ -165,7 +163,6 @@ impl Explain for NodeError {
             Self::Record(_) | Self::Notes { .. } => Code("record.unusable"),
             Self::Host(_)
             | Self::SelfHosted(_)
-            | Self::EventsLost(_)
             | Self::Connect(_)
             | Self::Api { .. }
             | Self::Member(_)

@@ -15,7 +15,6 @@ pub mod prepare;
 pub mod reach;
 mod remove;
 pub mod shared_settings;
-pub(crate) mod unfinished;
 
 pub use cgroup_driver::{MigrateRequest, Migration, migrate_cgroup_driver};
 pub use error::NodeError;

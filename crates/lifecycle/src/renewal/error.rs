@@ -15,9 +15,6 @@ pub enum RenewalError {
     /// This is not a control-plane node. Its kubelet renews its own certificates.
     #[error("this host has no control plane whose certificates could be renewed")]
     NoControlPlane,
-    /// Another operation is unfinished, and resuming or rolling it back relies on the current files.
-    #[error("certificates are due, but `{operation}`, begun {began}, is not finished on this host")]
-    Unfinished { operation: &'static str, began: String },
 }
 
 impl Explain for RenewalError {
@@ -25,14 +22,14 @@ impl Explain for RenewalError {
         match self {
             Self::Certs(e) => Some(e),
             Self::Host(e) => Some(e),
-            Self::NoControlPlane | Self::Unfinished { .. } => None,
+            Self::NoControlPlane => None,
         }
     }
 
     fn code(&self) -> Code {
         match self {
             Self::NoControlPlane => Code("certs.no-control-plane"),
-            Self::Unfinished { .. } => Code("certs.unfinished-operation"),
+
             Self::Certs(e) => e.code(),
             Self::Host(e) => e.code(),
         }
@@ -43,11 +40,7 @@ impl Explain for RenewalError {
             Self::NoControlPlane => {
                 Some("run the command on control-plane nodes; kubelets of worker nodes renew their certificates themselves".into())
             }
-            Self::Unfinished { .. } => Some(
-                "run the same command again to finish it; the timer then renews the certificates, or you do at once: kubewright certs \
-                 renew due"
-                    .into(),
-            ),
+
             _ => self.inner()?.help(),
         }
     }

@@ -8,17 +8,16 @@ mod error;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cluster::kube::lease;
 use cluster::kube::{Deadline, Poll};
 use host::HostError;
 use kubeadm::Context;
 use kubeadm::certs::{CertsError, CertsRequest, Renewed, Upkeep};
-use kubeadm::context::lock;
 use kubeadm::control_plane::certificate_timers;
 use kubeadm::observed::this_node::has_control_plane;
 
 use crate::etcd::{CreateError, hosts};
-use crate::node::host_lock::{Reservation, Turn, reserve_cluster};
-use crate::node::unfinished::unfinished;
+use crate::node::host_lock::{Turn, reserve_cluster};
 
 pub use error::RenewalError;
 
@@ -63,12 +62,7 @@ async fn renew_own(context: Context<'_>, upkeep: &Upkeep<'_>) -> Result<Upkept, 
     if !upkeep.is_due() && upkeep.outdated().await.is_empty() {
         return Ok(Upkept::default());
     }
-    // Check the lock first: a command that is still running would otherwise be reported as unfinished.
-    drop(lock::host_wide(context, "certs renew due")?);
-    // A record describes the files as they were, and resuming or rolling back its run relies on that.
-    if let Some(operation) = unfinished(context).into_iter().next() {
-        return Err(RenewalError::Unfinished { operation: operation.name, began: operation.began });
-    }
+
     let mut turn = take_turn(context).await?;
     // Renew even without the turn: it disturbs nothing, and certificates must not expire because other nodes are slow.
     let Renewed { certificates: renewed, copies, failures } = upkeep.renew().await?;
@@ -125,7 +119,7 @@ async fn restart(upkeep: &Upkeep<'_>, upkept: &mut Upkept) {
 
 /// Waits until no other node is renewing and no other operation has reserved the cluster. Returns `None` on timeout, or if no
 /// API server responds.
-async fn take_turn(context: Context<'_>) -> Result<Option<Reservation>, HostError> {
+async fn take_turn(context: Context<'_>) -> Result<Option<lease::Held>, HostError> {
     let holder = format!("certs renew due on {}", context.host.facts()?.host_name);
     let (deadline, mut poll) = (Deadline::after(WAIT_LIMIT), Poll::patient());
     loop {
@@ -141,7 +135,7 @@ async fn take_turn(context: Context<'_>) -> Result<Option<Reservation>, HostErro
 mod tests {
     use std::path::Path;
 
-    use host::{Explain, Observe};
+    use host::Observe;
     use jiff::SignedDuration;
     use kubeadm::CalledAs;
     use kubeadm::testbed::fake_host::FakeHost;
@@ -197,13 +191,13 @@ mod tests {
     }
 
     #[test]
-    fn an_interrupted_upgrade_comes_first() {
+    fn an_interrupted_upgrade_does_not_let_certificates_expire() {
         let record = stored("records/upgrade.jsonl");
         let begun: Vec<u8> =
             record.split_inclusive(|byte| *byte == b'\n').take(2).flatten().copied().collect();
         let mut interrupted = machine();
         interrupted.file("/var/lib/kubewright/records/upgrade.jsonl", begun);
-        let (refused, is_new) = run(interrupted);
-        assert_eq!((refused.unwrap_err().code().0, is_new), ("certs.unfinished-operation", false));
+        let (upkept, is_new) = run(interrupted);
+        assert_eq!((upkept.unwrap().renewed, is_new), (vec!["apiserver"], true));
     }
 }

@@ -12,7 +12,6 @@ use kubeadm::config::load::LoadError;
 use kubeadm::config::stored_config::StoredError;
 use kubeadm::context::question::Unconfirmed;
 use kubeadm::observed::certificates::files::FileFault;
-use kubeadm::observed::etcd::events::EventsEtcdLost;
 use kubeadm::observed::etcd::members::GateError;
 use kubeadm::observed::self_hosted::SelfHosted;
 use pki::{IssueError, SealError};
@@ -32,8 +31,7 @@ pub enum RotationError {
     Change(#[from] ChangeError),
     #[error(transparent)]
     Quorum(#[from] GateError),
-    #[error(transparent)]
-    EventsLost(#[from] EventsEtcdLost),
+
     #[error(transparent)]
     SelfHosted(#[from] SelfHosted),
     #[error(transparent)]
@@ -62,8 +60,6 @@ pub enum RotationError {
     EtcdHosts { reason: String, help: String },
     #[error("the CA {path} expired at {end}")]
     Expired { path: PathBuf, end: Timestamp },
-    #[error("`{operation}`, begun {began}, is not finished on this node")]
-    Unfinished { operation: &'static str, began: String },
     #[error("no rotation is under way")]
     NotUnderWay,
     #[error("another rotation is under way since {began}")]
@@ -116,7 +112,7 @@ impl Explain for RotationError {
             Self::Connect(e) => e,
             Self::Change(e) => e,
             Self::Quorum(e) => e,
-            Self::EventsLost(e) => e,
+
             Self::SelfHosted(e) => e,
             Self::Stored(e) => e,
             Self::Load(e) => e,
@@ -131,7 +127,6 @@ impl Explain for RotationError {
             | Self::Connect(_)
             | Self::Change(_)
             | Self::Quorum(_)
-            | Self::EventsLost(_)
             | Self::SelfHosted(_)
             | Self::Stored(_)
             | Self::Load(_) => return self.inner_code(),
@@ -145,7 +140,6 @@ impl Explain for RotationError {
             Self::Unsupported { .. } => "rotation.unsupported",
             Self::EtcdHosts { .. } => "rotation.etcd-hosts",
             Self::Expired { .. } => "certs.expired-authority",
-            Self::Unfinished { .. } => "certs.unfinished-operation",
             Self::NotUnderWay => "rotation.none",
             Self::Other { .. } | Self::Overtaken => "rotation.other",
             Self::NeedsKey | Self::CertificateKey(_) => "rotation.needs-key",
@@ -170,7 +164,6 @@ impl Explain for RotationError {
             }
             Self::EtcdHosts { help, .. } => help.clone(),
             Self::Expired { .. } => "see: kubewright explain certs.expired-authority".into(),
-            Self::Unfinished { .. } => "run that command again to finish it".into(),
             Self::NotUnderWay => "to start one: kubewright certs rotate-ca start".into(),
             Self::Other { .. } => "finish or abort it first; see: kubewright certs rotate-ca status".into(),
             Self::Overtaken | Self::Final => format!("run: {CONTINUE}"),
@@ -209,8 +202,7 @@ impl Explain for RotationError {
             }
             Self::CertificateKey(_) | Self::Unverified { .. } => ExitStatus::Trust,
             Self::NotInForce { .. } => ExitStatus::Deadline,
-            Self::Unfinished { .. }
-            | Self::Other { .. }
+            Self::Other { .. }
             | Self::EtcdHosts { .. }
             | Self::NotSigning { .. }
             | Self::StillNeeded { .. }

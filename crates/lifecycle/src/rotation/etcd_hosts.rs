@@ -18,6 +18,7 @@ use cluster::etcd::{self, Member};
 use cluster::kube::{Deadline, Handshake, Poll};
 use host::{Diagnostic, Explain, ShellWord};
 use kubeadm::Event;
+use kubeadm::actions::components::disruption::Outage;
 use kubeadm::observed::etcd::{access, members};
 use kubeadm::observed::manifest::Manifest;
 use pki::Certificate;
@@ -85,11 +86,9 @@ pub(super) async fn follow(run: &Run<'_>, phase: Phase) -> Result<(), RotationEr
                 continue;
             }
             // Another node may have the same notes, and two members must not restart at once.
-            let turn = node.take_turn().await?;
+            let disruption = node.disrupt(&Outage::of_members()).await?;
             let replaced = replace(node, &mut notes, index, ca, phase).await;
-            if let Some(turn) = turn {
-                turn.resume().await;
-            }
+            disruption.end().await;
             replaced?;
         }
     }

@@ -5,15 +5,14 @@ use std::io::BufRead;
 use std::time::{Duration, Instant};
 
 use host::Diagnostic;
-use kubeadm::actions::etcd::pause::require_spare;
 use kubeadm::context::question::{Question, confirm};
-use kubeadm::observed::etcd::events;
+use kubeadm::situation::Operation;
 use kubeadm::{Context, Event};
 use tokio::time::sleep;
 
 use super::dependents::Dependents;
 use super::members::Members;
-use super::node::{ControlPlaneNode, RESTART_TIMEOUT};
+use super::node::RESTART_TIMEOUT;
 use super::record::Record;
 use super::run::{Run, begin};
 use super::trial::{Baseline, Watch};
@@ -41,8 +40,8 @@ pub async fn finish(
     request: &FinishRequest,
     answers: &mut dyn BufRead,
 ) -> Result<RotationOutcome, RotationError> {
-    let _lock = begin(context)?;
-    let node = ControlPlaneNode::observe(context)?.ok_or(RotationError::NoControlPlane)?;
+    let (_permit, node) = begin(context, Operation::Rotation).await?;
+    let node = node.ok_or(RotationError::NoControlPlane)?;
     node.complete_interrupted_step().await?;
     let Some(mut run) = Run::open(node, None).await? else { return Ok(RotationOutcome::NotUnderWay) };
     let outcome = run.advance().await?;
@@ -84,11 +83,10 @@ async fn clear_the_way(
     let mut dependents = Dependents::observe(client, record, &members, context.clock.now()).await?;
     let restarted = dependents.take_workloads(request.restarts_workloads);
     check(dependents.blocking())?;
-    events::require(context.host).await?;
+    node.outage(&record.roots).check(context).await?;
     if record.cas.contains_key(&Root::Etcd) {
         node.check_etcd_members(&record.roots, &members).await?;
         etcd_hosts::check_followed(node, record).await?;
-        require_spare(context).await?;
     }
     for line in dependents.blocking().into_iter().chain(dependents.possible()) {
         context.say(format!("May lose access: {line}"));
@@ -143,15 +141,13 @@ async fn begin_to_refuse(run: &mut Run<'_>, trial: Duration) -> Result<(), Rotat
     if let Some(state) = &mut run.state {
         state.baseline = baseline;
     }
-    let turn = run.node.take_turn().await?;
+    let disruption = run.node.disrupt(&run.node.outage(&run.record.roots)).await?;
     let entered = async {
         run.record.update(&run.client, |record| record.report_trial(&name, false)).await?;
         run.move_to(Phase::Refuse).await
     };
     let entered = entered.await;
-    if let Some(turn) = turn {
-        turn.resume().await;
-    }
+    disruption.end().await;
     entered
 }
 

@@ -9,7 +9,7 @@
 
 mod credential;
 mod dependents;
-mod drift;
+
 mod error;
 mod etcd_hosts;
 mod files;
@@ -46,6 +46,7 @@ pub use error::RotationError;
 pub use finish::{FinishRequest, finish};
 pub use progress::{Next, NodeProgress, Progress, RotationOutcome, Step, reminder, status};
 pub use root::Root;
+pub(crate) use run::reconcile;
 pub use run::{abort, resume};
 pub use start::{StartRequest, start};
 

@@ -11,24 +11,24 @@ use cluster::artifacts::static_pod::Component;
 use cluster::kube::{Client, Connection};
 use host::{Diagnostic, HostError, mutation};
 use kubeadm::actions::cluster::api::ApiAccess;
+use kubeadm::actions::components::disruption::{Disruption, Outage, unproven};
 use kubeadm::actions::components::static_pod_host::StaticPodHost;
-use kubeadm::actions::etcd::member_host::EtcdMemberHost;
-use kubeadm::actions::etcd::membership_lock::MembershipLock;
-use kubeadm::actions::etcd::pause::require_spare;
 use kubeadm::actions::host::etcd_user;
 use kubeadm::actions::kubelet::service::restart_kubelet;
 use kubeadm::certs::copies;
 use kubeadm::context::WithoutProgress;
 use kubeadm::context::event::Item;
-use kubeadm::observed::etcd::{access, events};
+use kubeadm::observed::etcd::access;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::this_node;
+use kubeadm::situation::Permit;
 use kubeadm::{Context, Event};
 
 use super::files::{self, Changes};
 use super::members::Members;
 use super::state::{NodeState, Process};
-use super::{Phase, Root, RotationError, drift, new_file, proof};
+use super::{Phase, Root, RotationError, new_file, proof};
+use crate::node::drift::own_changes;
 
 /// Timeout for restarted components to be healthy, as kubeadm has it.
 pub(super) const RESTART_TIMEOUT: Duration = Duration::from_secs(240);
@@ -40,6 +40,8 @@ pub(super) struct ControlPlaneNode<'a> {
     /// Its directory of certificates.
     pub directory: PathBuf,
     pub api_server: ApiEndpoint,
+    /// `None` for a command that only looks.
+    pub permit: Option<Permit>,
 }
 
 impl<'a> ControlPlaneNode<'a> {
@@ -52,17 +54,14 @@ impl<'a> ControlPlaneNode<'a> {
         let (Some(directory), Some(name), Some(api_server)) = found else {
             return Err(RotationError::NoNode);
         };
-        Ok(Some(Self { context, name, directory: directory.into(), api_server }))
+        Ok(Some(Self { context, name, directory: directory.into(), api_server, permit: None }))
     }
 
     /// A client of this node's API server, with the credentials that `admin.conf` has now.
     pub async fn client(&self) -> Result<Client, RotationError> {
-        self.client_of(Some(&local_url(&self.api_server))).await
-    }
-
-    async fn client_of(&self, server: Option<&str>) -> Result<Client, RotationError> {
+        let server = local_url(&self.api_server);
         let text = self.context.host.read_text(Path::new(ADMIN_KUBECONFIG))?.ok_or(RotationError::NoNode)?;
-        let connection = Connection { server, ..Connection::default() };
+        let connection = Connection { server: Some(&server), ..Connection::default() };
         Ok(Client::from_kubeconfig(&String::from_utf8_lossy(&text), &connection).await?)
     }
 
@@ -145,8 +144,14 @@ impl<'a> ControlPlaneNode<'a> {
             etcd_user::follow(self.context.host, &self.directory.join("etcd"))?;
             return proof::wait_for_api_server(self, &state.keys, phase).await;
         }
+        // Going back to accepting the old keys is never held up.
+        if phase > state.phase {
+            let stopping: Vec<Component> =
+                restarts.iter().filter_map(|process| process.component()).collect();
+            Outage::of(&stopping).check(self.context).await?;
+        }
         mutation::enter(&format!("rotate/{phase}"));
-        let edits_of_others = drift::begin(self.context).await;
+        let edits_of_others = own_changes::begin(self.context).await;
         state.phase = phase;
         state
             .restarts
@@ -155,7 +160,7 @@ impl<'a> ControlPlaneNode<'a> {
         self.write(&files)?;
         self.restart(state).await?;
         proof::wait_for_api_server(self, &state.keys, phase).await?;
-        drift::end(self.context, edits_of_others).await;
+        own_changes::end(self.context, edits_of_others).await;
         let message = format!("{}: {}", self.name, phase.describe(state.keys.is_aborted));
         self.context.tell(Item::new("node", &self.name, phase.name(), message).into());
         Ok(())
@@ -192,48 +197,39 @@ impl<'a> ControlPlaneNode<'a> {
             return Ok(());
         }
         let context = self.context;
-        if state.restarts.contains(&Process::ApiServer) {
-            events::require(context.host).await?;
-        }
-        let turn = self.take_turn().await?;
-        if state.restarts.contains(&Process::Etcd) {
-            require_spare(context).await?;
-        }
+        let components: Vec<Component> =
+            state.restarts.iter().filter_map(|process| process.component()).collect();
+        let disruption = self.disrupt(&Outage::of(&components)).await?;
         let names: Vec<&str> = state.restarts.iter().map(|process| process.name()).collect();
         context.say(format!("{}: restarting {}", self.name, names.join(", ")));
         let quiet = Context { reporter: &WithoutProgress(context.reporter), ..context };
-        let components = state.restarts.iter().filter_map(|process| process.component());
-        let components: Vec<&str> = components.map(Component::name).collect();
+
         if components.is_empty() {
             restart_kubelet(quiet, RESTART_TIMEOUT).await?;
         } else {
             let api = ApiAccess::new(ADMIN_KUBECONFIG.into(), None, RESTART_TIMEOUT);
             let mut pods = StaticPodHost::observe(context.host, RESTART_TIMEOUT);
             pods.api_server_address.clone_from(&self.api_server.advertise_address);
-            pods.restart_pods(quiet, &api, &components).await?;
+            pods.restart_pods(quiet, &disruption, &api, &components).await?;
             proof::wait_until_serving(self).await?;
         }
         state.restarts.clear();
         self.save(state)?;
-        if let Some(turn) = turn {
-            turn.resume().await;
-        }
+        disruption.end().await;
         Ok(())
     }
 
-    /// Takes the turn that etcd members take to pause. It is renewed through the control-plane endpoint, since this node's API server
-    /// is about to stop. `None`: this API server is down already, and no other one responds.
-    pub async fn take_turn(&self) -> Result<Option<MembershipLock>, RotationError> {
-        let member = EtcdMemberHost::observe(self.context.host)?;
-        let own = member.map_or_else(|| local_url(&self.api_server), |member| member.peer_url);
-        let waits =
-            |other: &str| self.context.say(format!("{}: waiting until {other} has restarted", self.name));
-        let (endpoint, is_up) =
-            (self.client_of(None).await?, self.client().await?.health("/livez").await.is_ok());
-        // The endpoint may fail because the node that it leads to is having its turn.
-        if is_up {
-            return Ok(MembershipLock::take(&endpoint, &own, waits).await?);
-        }
-        Ok(MembershipLock::take_to_pause(&endpoint, &own, waits).await?)
+    /// What stops on this node while these roots are replaced.
+    pub fn outage(&self, roots: &[Root]) -> Outage {
+        Outage::of(if roots.contains(&Root::Etcd) && self.has_etcd() {
+            &Component::ALL
+        } else {
+            &Component::CONTROL_PLANE
+        })
+    }
+
+    /// Waits until this node may have an outage.
+    pub async fn disrupt(&self, outage: &Outage) -> Result<Disruption, RotationError> {
+        Ok(Disruption::begin(self.context, self.permit.as_ref().ok_or_else(unproven)?, outage).await?)
     }
 }

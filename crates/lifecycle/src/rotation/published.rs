@@ -9,14 +9,15 @@ use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::object::{KUBE_PUBLIC, KUBE_SYSTEM};
 use cluster::artifacts::upload_certs::KUBEADM_CERTS;
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
-use host::Observe;
-use kubeadm::observed::certificates::rotation::{bridge, cluster_cas};
+use kubeadm::Context;
+use kubeadm::observed::certificates::files::load_certificates;
+use kubeadm::observed::certificates::rotation::bridge;
 use pki::Certificate;
 use serde_json::{Value, json};
 
 use super::Root;
 use super::credential::{Trusted, trust};
-use super::record::{API_TIMEOUT, Record, accepted_key_ids, patiently};
+use super::record::{API_TIMEOUT, Record, key_ids_of_api_server, patiently};
 
 /// The ConfigMap from which aggregated API servers read their CAs. API servers only ever add to it
 /// (kubernetes/kubernetes#82429).
@@ -34,27 +35,64 @@ pub(super) async fn cluster_info(client: &Client, trusted: &Trusted<'_>) -> Resu
     edit_config_map(client, KUBE_PUBLIC, CLUSTER_INFO, KUBECONFIG_KEY, edit).await
 }
 
-/// Repairs the objects from before a rotation that a snapshot has restored. Does nothing unless `cluster-info` has a
-/// replaced CA.
-pub(super) async fn repair(client: &Client, host: &dyn Observe, directory: &Path) -> Result<(), ApiError> {
-    let cas = cluster_cas(host, directory);
-    let Some((current, former)) = cas.split_first().filter(|_| bridge(&cas).is_none()) else { return Ok(()) };
-    let edit = |text: &str| {
-        let mut kubeconfig = Kubeconfig::parse(text).ok()?;
-        let cluster = kubeconfig.clusters.values_mut().next()?;
-        let published = Certificate::parse_all_pem(&cluster.ca_data()).ok()?;
-        published.iter().any(|ca| former.contains(ca) && ca != current).then_some(())?;
-        cluster.embed_ca(current.to_pem().as_bytes());
-        Some(kubeconfig.render())
-    };
-    let found =
-        client.find(&ObjectPath::collection("v1", "ConfigMap", KUBE_PUBLIC)?.named(CLUSTER_INFO)).await?;
-    if found.and_then(|object| edit(object["data"][KUBECONFIG_KEY].as_str()?)).is_none() {
+/// Repairs the objects from before a rotation that a snapshot has restored. Each is compared with this node's files, so a node
+/// that joined after the rotation can do it too.
+pub(super) async fn repair(context: Context<'_>, client: &Client, directory: &Path) -> Result<(), ApiError> {
+    let host = context.host;
+    let load = |name: &str| load_certificates(host, &directory.join(name)).unwrap_or_default();
+    let (cas, of_proxy) = (load("ca.crt"), load("front-proxy-ca.crt"));
+    if cas.is_empty() || bridge(&cas).is_some() {
         return Ok(());
     }
-    // API servers recreate this ConfigMap at once, with the CAs that they have loaded.
-    client.delete(&ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM)?.named(AUTHENTICATION)).await?;
-    renew_tokens(client, &accepted_key_ids(host, directory)).await?;
+    let parse = |pem: &[u8]| Certificate::parse_all_pem(pem).unwrap_or_default();
+    let is_outdated = |pem: &[u8]| {
+        let (published, is_own) =
+            (parse(pem), |ca: &Certificate| cas.iter().any(|it| it == ca || it.is_signed_by(ca)));
+        bridge(&published).is_some() || !(published.is_empty() || published.iter().any(is_own))
+    };
+    let maps = |namespace| ObjectPath::collection("v1", "ConfigMap", namespace);
+    let entry = async |path: &ObjectPath, key: &str| {
+        let found = patiently(async || client.find(path).await).await?.unwrap_or_default();
+        Ok::<_, ApiError>(found["data"][key].as_str().unwrap_or_default().to_owned())
+    };
+    let authentication = maps(KUBE_SYSTEM)?.named(AUTHENTICATION);
+    for ((_, key), own) in AUTHENTICATION_KEYS.into_iter().zip([&cas, &of_proxy]) {
+        if parse(entry(&authentication, key).await?.as_bytes()).iter().any(|ca| !own.contains(ca)) {
+            // API servers recreate this ConfigMap at once, with the CAs that they have loaded.
+            client.delete(&authentication).await?;
+        }
+    }
+
+    let edit = |text: &str| {
+        let mut kubeconfig = Kubeconfig::parse(text).ok()?;
+        let cluster =
+            kubeconfig.clusters.values_mut().next().filter(|cluster| is_outdated(&cluster.ca_data()))?;
+        cluster.embed_ca(Certificate::bundle_to_pem(&cas).as_bytes());
+        Some(kubeconfig.render())
+    };
+    let has_own_ca = edit(&entry(&maps(KUBE_PUBLIC)?.named(CLUSTER_INFO), KUBECONFIG_KEY).await?).is_none();
+    let mut key_ids = key_ids_of_api_server(host);
+    // The tokens of very old clusters name no key, and may well be valid.
+    key_ids.extend((has_own_ca && !key_ids.is_empty()).then(String::new));
+    renew_tokens(client, &key_ids).await?;
+    if has_own_ca {
+        return Ok(());
+    }
+    remove_uploaded_certificates(client).await?;
+    // Pods read the CA once, and the restored ones may have started before the controller manager has published it.
+    let (root, deadline, mut poll) =
+        (maps(KUBE_SYSTEM)?.named("kube-root-ca.crt"), Deadline::after(API_TIMEOUT), Poll::shared());
+    while is_outdated(entry(&root, "ca.crt").await?.as_bytes()) && poll.pause(deadline).await {}
+    let pods = ObjectPath::collection("v1", "Pod", KUBE_SYSTEM)?;
+    for app in ["kube-proxy", "kube-dns"] {
+        for pod in client.list(&pods, Some(&format!("labelSelector=k8s-app={app}"))).await? {
+            client.delete(&pods.clone().named(pod["metadata"]["name"].as_str().unwrap_or_default())).await?;
+        }
+    }
+    context.say(
+        "The cluster publishes this node's CA again. kube-proxy and CoreDNS restart; restart other \
+         Pods that report x509 errors.",
+    );
     edit_config_map(client, KUBE_PUBLIC, CLUSTER_INFO, KUBECONFIG_KEY, edit).await
 }
 
@@ -113,7 +151,8 @@ pub(super) fn has_token_of_another_key(secret: &Value, key_id: &str) -> bool {
         let header = URL_SAFE_NO_PAD.decode(token.split(|byte| *byte == b'.').next()?).ok()?;
         serde_json::from_slice::<Value>(&header).ok()
     };
-    secret["type"] == TOKEN_TYPE && header().is_some_and(|header| header["kid"] != key_id)
+    secret["type"] == TOKEN_TYPE
+        && header().is_some_and(|header| header["kid"].as_str().unwrap_or_default() != key_id)
 }
 
 /// Changes one entry of a ConfigMap, if it exists and `edit` returns a new text.

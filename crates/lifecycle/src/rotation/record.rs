@@ -12,10 +12,12 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use cluster::artifacts::ca_rotation::{ANNOTATION, OBJECT_NAME, readers};
 use cluster::artifacts::object::KUBE_SYSTEM;
+use cluster::artifacts::static_pod::Component;
 use cluster::kube::{self, ApiError, Client, Deadline, ObjectPath, Poll};
 use host::Observe;
 use jiff::Timestamp;
 use kubeadm::observed::certificates::files::{PairPaths, load_certificates};
+use kubeadm::observed::manifest::Manifest;
 use pki::{PrivateKey, PublicKey};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -305,7 +307,19 @@ pub(super) fn key_id(key: &PublicKey) -> String {
 }
 
 /// The IDs of the keys whose tokens a node accepts.
-pub(super) fn accepted_key_ids(host: &dyn Observe, directory: &Path) -> Vec<String> {
-    let content = host.read(&directory.join(TOKEN_PUBLIC_KEYS)).ok().flatten().unwrap_or_default();
+fn accepted_key_ids(host: &dyn Observe, directory: &Path) -> Vec<String> {
+    key_ids_in(host, &directory.join(TOKEN_PUBLIC_KEYS))
+}
+
+/// The same, with the keys in files that an administrator has added.
+pub(super) fn key_ids_of_api_server(host: &dyn Observe) -> Vec<String> {
+    let Ok(Some(manifest)) = Manifest::read(host, Component::KubeApiServer) else { return Vec::new() };
+    let files =
+        manifest.values("service-account-key-file").into_iter().filter_map(|path| manifest.on_host(path));
+    files.flat_map(|file| key_ids_in(host, &file)).collect()
+}
+
+fn key_ids_in(host: &dyn Observe, file: &Path) -> Vec<String> {
+    let content = host.read(file).ok().flatten().unwrap_or_default();
     PublicKey::parse_all_pem(&content).unwrap_or_default().iter().map(key_id).collect()
 }

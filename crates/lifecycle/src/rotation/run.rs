@@ -4,10 +4,9 @@
 use std::io::BufRead;
 
 use cluster::kube::Client;
-use host::Lock;
-use kubeadm::context::lock;
 use kubeadm::context::question::{Question, confirm};
 use kubeadm::observed::self_hosted;
+use kubeadm::situation::{Operation, Permit};
 use kubeadm::{Context, Event};
 use pki::CertificateKey;
 
@@ -20,7 +19,6 @@ use super::{
     Phase, Progress, Root, RotationError, RotationOutcome, etcd_hosts, old_copies, published, transfer,
     worker,
 };
-use crate::node::unfinished::unfinished;
 
 /// Advances this node as far as possible without `finish`. A control-plane node needs the certificate key the first
 /// time.
@@ -28,8 +26,8 @@ pub async fn resume(
     context: Context<'_>,
     key: Option<&CertificateKey>,
 ) -> Result<RotationOutcome, RotationError> {
-    let _lock = begin(context)?;
-    let Some(node) = ControlPlaneNode::observe(context)? else { return worker::follow(context).await };
+    let (_permit, node) = begin(context, Operation::Rotation).await?;
+    let Some(node) = node else { return worker::follow(context).await };
     node.complete_interrupted_step().await?;
     match Run::open(node, key).await? {
         Some(mut run) => run.advance().await,
@@ -43,8 +41,8 @@ pub async fn abort(
     is_agreed: bool,
     answers: &mut dyn BufRead,
 ) -> Result<RotationOutcome, RotationError> {
-    let _lock = begin(context)?;
-    let node = ControlPlaneNode::observe(context)?.ok_or(RotationError::NoControlPlane)?;
+    let (_permit, node) = begin(context, Operation::Rotation).await?;
+    let node = node.ok_or(RotationError::NoControlPlane)?;
     let mut run = Run::find(node).await?.ok_or(RotationError::NotUnderWay)?;
     if !run.record.is_aborted {
         if run.record.is_final {
@@ -59,17 +57,22 @@ pub async fn abort(
     run.advance().await
 }
 
-/// Takes the host lock. Refuses a self-hosted control plane, and a node with an unfinished operation.
-pub(super) fn begin(context: Context<'_>) -> Result<Lock, RotationError> {
+/// Takes the host lock, and looks at this machine. Refuses a self-hosted control plane.
+pub(super) async fn begin(
+    context: Context<'_>,
+    operation: Operation,
+) -> Result<(Permit, Option<ControlPlaneNode<'_>>), RotationError> {
     self_hosted::refuse::<RotationError>(context, "certs rotate-ca")?;
-    let lock = lock::host_wide(context, "certs rotate-ca")?;
-    // Finishing or undoing that operation would restore manifests and certificates from another phase.
-    match unfinished(context).into_iter().next() {
-        Some(operation) => {
-            Err(RotationError::Unfinished { operation: operation.name, began: operation.began })
-        }
-        None => Ok(lock),
-    }
+    let permit = Permit::take(context, operation).await?;
+    let node = ControlPlaneNode::observe(context)?
+        .map(|node| ControlPlaneNode { permit: Some(permit.clone()), ..node });
+    Ok((permit, node))
+}
+
+/// Gives the objects of a restored cluster this node's CAs. Returns whether a rotation is under way, whose next step does that.
+pub(crate) async fn reconcile(context: Context<'_>) -> Result<bool, RotationError> {
+    let node = ControlPlaneNode::observe(context)?.ok_or(RotationError::NoControlPlane)?;
+    Ok(Run::find(node).await?.is_some())
 }
 
 /// A control-plane node in a rotation.
@@ -112,7 +115,7 @@ impl<'a> Run<'a> {
             }
             (None, _) => {
                 node.forget()?;
-                published::repair(&client, host, &node.directory).await?;
+                published::repair(node.context, &client, &node.directory).await?;
                 return Ok(None);
             }
         };

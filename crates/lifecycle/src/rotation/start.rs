@@ -3,14 +3,13 @@
 use std::io::BufRead;
 
 use cluster::api::internal::{ClusterConfiguration, Timeouts};
-use cluster::artifacts::object::KUBE_SYSTEM;
-use cluster::kube::{ApiError, Client, ObjectPath};
+use cluster::kube::Client;
 use kubeadm::Context;
 use kubeadm::config::load;
 use kubeadm::config::stored_config::StoredMaps;
 use kubeadm::context::question::{Question, confirm};
 use kubeadm::observed::etcd::access::EtcdPurpose;
-use kubeadm::observed::etcd::events;
+use kubeadm::situation::Operation;
 use pki::CertificateKey;
 
 use super::dependents::about_windows;
@@ -21,7 +20,6 @@ use super::record::Record;
 use super::run::{Run, begin};
 use super::state::NodeState;
 use super::{Phase, Root, RotationError, RotationOutcome, etcd_hosts, published, transfer};
-use crate::encryption;
 use crate::etcd::hosts::notes_path;
 
 /// The options of `start`.
@@ -40,15 +38,15 @@ pub async fn start(
     request: &StartRequest,
     answers: &mut dyn BufRead,
 ) -> Result<RotationOutcome, RotationError> {
-    let _lock = begin(context)?;
-    let node = ControlPlaneNode::observe(context)?.ok_or(RotationError::NoControlPlane)?;
+    let (_permit, node) = begin(context, Operation::RotationStart).await?;
+    let node = node.ok_or(RotationError::NoControlPlane)?;
     node.complete_interrupted_step().await?;
     let client = node.client().await?;
     let is_new = node.state()?.is_none_or(|state| state.phase == Phase::Done);
     if is_new && Record::read(&client).await?.is_none() {
         let state = prepare(&node, &client, &request.roots).await?;
         let members = Members::observe(&client, &Record::of(&state, &node.name)).await?;
-        events::require(context.host).await?;
+        node.outage(&state.keys.roots()).check(context).await?;
         node.check_etcd_members(&state.keys.roots(), &members).await?;
         let separate = etcd_hosts::check_start(&node, &state.keys).await?;
         context.say(announcement(&state.keys.roots(), &members, &separate));
@@ -85,14 +83,7 @@ async fn prepare(
     };
     let roots: Vec<Root> = Root::ALL.into_iter().filter(is_wanted).collect();
     node.check_arguments(&roots)?;
-    let plan = ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM)
-        .map_err(ApiError::from)?
-        .named(encryption::PLAN);
-    if roots.contains(&Root::ServiceAccounts) && client.find(&plan).await?.is_some() {
-        let reason =
-            "an unfinished change of encryption needs it; run: kubewright encryption continue".into();
-        return Err(RotationError::Unsupported { root: Root::ServiceAccounts, reason });
-    }
+
     let (context, cluster) = (node.context, configuration(node.context, client).await?);
     let state =
         NodeState::new(Keys::generate(context.host, &node.directory, &roots, &cluster, context.clock.now())?);
@@ -132,11 +123,8 @@ fn announcement(roots: &[Root], members: &Members, etcd_hosts: &[String]) -> Str
             )
         }),
         has(Root::ServiceAccounts).then(|| "Programs outside the cluster that verify tokens need the new key at once.".into()),
-        has(Root::Cluster).then(|| {
-            "Until the rotation has ended, no control-plane node can join, and only Kubewright may upgrade nodes or renew \
-             certificates, not kubeadm."
-                .into()
-        }),
+        Some("Until the rotation has ended, no control-plane node can join.".into()),
+        has(Root::Cluster).then(|| "Meanwhile only Kubewright may upgrade nodes or renew certificates, not kubeadm.".into()),
         Some("Until `finish`, old certificates, kubeconfigs, tokens and join commands keep working.".into()),
     ];
     lines.into_iter().flatten().collect::<Vec<_>>().join("\n")

@@ -27,7 +27,8 @@ use super::keys::Succession;
 use super::new_file::{self, NewFile};
 use super::node::RESTART_TIMEOUT;
 use super::record::{API_TIMEOUT, Record, patiently};
-use super::{Root, RotationError, RotationOutcome, drift, old_copies};
+use super::{Root, RotationError, RotationOutcome, old_copies};
+use crate::node::drift::own_changes;
 
 /// Timeout for a certificate to be approved and signed. The approver of serving certificates runs every 20 s.
 const SIGNING_TIMEOUT: Duration = Duration::from_secs(120);
@@ -89,12 +90,12 @@ async fn catch_up(context: Context<'_>, client: &Client) -> Result<RotationOutco
 }
 
 async fn install(context: Context<'_>, files: &[NewFile]) -> Result<(), RotationError> {
-    let edits_of_others = drift::begin(context).await;
+    let edits_of_others = own_changes::begin(context).await;
     new_file::write(context.host, files)?;
     context.say("Restarting the kubelet");
     restart_kubelet(Context { reporter: &WithoutProgress(context.reporter), ..context }, RESTART_TIMEOUT)
         .await?;
-    drift::end(context, edits_of_others).await;
+    own_changes::end(context, edits_of_others).await;
     Ok(())
 }
 

@@ -13,16 +13,17 @@ use host::files::{FileSpec, Staging};
 use host::service::ServiceAction;
 use kubeadm::Context;
 use kubeadm::actions::cluster::api::ApiAccess;
+use kubeadm::actions::components::disruption::{Disruption, Outage};
 use kubeadm::actions::components::{former_control_plane, health};
 use kubeadm::actions::kubelet::service;
 use kubeadm::config::settings::{Flags, Labels, Runtimes, load_or_default};
 use kubeadm::context::event::Item;
-use kubeadm::context::lock;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::node_object::{condition, internal_addresses, is_control_plane};
 use kubeadm::observed::self_hosted::{self, sharing};
 use kubeadm::observed::this_node;
+use kubeadm::situation::{Operation, Permit};
 use serde_json::Value;
 
 use super::site::{Site, is_static, manifest};
@@ -79,7 +80,7 @@ pub async fn pivot(context: Context<'_>, request: &PivotRequest) -> Result<(), S
         told.into_iter().for_each(|event| context.tell(event));
     }
     wait_for(context, request, &found, request.limit).await?;
-    let _lock = lock::host_wide(context, "alpha selfhosting pivot")?;
+    let permit = Permit::take(context, Operation::Pivot).await?;
     if was_kept && !is_kept()? {
         // The node was unpivoted in the meantime.
         return Err(SelfHostingError::NotSelfHosted);
@@ -90,7 +91,7 @@ pub async fn pivot(context: Context<'_>, request: &PivotRequest) -> Result<(), S
     check(&site, request).await?;
     let secrets = [IN_SECRETS, "--cert-dir", &certificates];
     boot::begin(context, &[&PIVOT[..], if request.in_secrets { &secrets } else { &[] }].concat())?;
-    share(&site).await?;
+    share(&site, &permit).await?;
     let tell = |component: Component, outcome, what: &str| {
         let name = component.name();
         context.tell(Item::new("component", name, outcome, format!("{name}: {what}")).into());
@@ -107,7 +108,7 @@ pub async fn pivot(context: Context<'_>, request: &PivotRequest) -> Result<(), S
 
 /// Restores the static Pod of each component whose DaemonSet Pod is not running. Returns their names.
 pub async fn recover(context: Context<'_>) -> Result<Vec<&'static str>, SelfHostingError> {
-    let _lock = lock::host_wide(context, "alpha selfhosting recover")?;
+    let _permit = Permit::on_host(context, Operation::SelfHostingRecover)?;
     let host = context.host;
     if host.info(&self_hosted::directory(context))?.is_none() {
         return Err(SelfHostingError::NotSelfHosted);
@@ -234,13 +235,13 @@ async fn check(site: &Site<'_>, request: &PivotRequest) -> Result<(), SelfHostin
 }
 
 /// Restarts the static Pods once with port sharing, so that the DaemonSet Pods can listen next to them.
-async fn share(site: &Site<'_>) -> Result<(), SelfHostingError> {
+async fn share(site: &Site<'_>, permit: &Permit) -> Result<(), SelfHostingError> {
     let (mut wanted, mut is_shared) = (Vec::new(), true);
     for component in ORDER {
         let shared = sharing(component, site.manifest(component)?);
         let present = site.context.host.read(Path::new(&component.manifest()))?;
         is_shared &= present.is_none_or(|present| present == shared.as_bytes());
-        wanted.push((component.name(), shared));
+        wanted.push((component, shared));
     }
     let host = site.context.host;
     // This marker covers a run that was killed after it wrote the manifests, when the kubelet may still be
@@ -251,9 +252,11 @@ async fn share(site: &Site<'_>) -> Result<(), SelfHostingError> {
     }
     site.context.say("Restarting the static Pods, so that others can listen on their ports");
     host.write_file(&FileSpec::new(&pending, 0o600, b""))?;
-    let present: Vec<_> = wanted.iter().filter(|(name, _)| host.exists(&site.pods.manifest(name))).collect();
+    let present: Vec<_> =
+        wanted.iter().filter(|(it, _)| host.exists(&site.pods.manifest(it.name()))).collect();
     let manifests: Vec<_> = present.iter().map(|(name, text)| (*name, text.as_bytes())).collect();
-    site.pods.put(site.context, &site.api, &manifests).await?;
+    let put = async |it: &Disruption| site.pods.put(site.context, it, &site.api, &manifests).await;
+    Disruption::during(site.context, permit, &Outage::of(&ORDER), put).await?;
     host.remove_file(&pending)?;
     Ok(())
 }

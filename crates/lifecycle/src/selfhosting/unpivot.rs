@@ -6,9 +6,10 @@ use std::time::Duration;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Deadline, ObjectPath, Poll};
 use host::Diagnostic;
+use kubeadm::actions::components::disruption::Disruption;
 use kubeadm::actions::components::former_control_plane;
-use kubeadm::context::lock;
 use kubeadm::observed::self_hosted;
+use kubeadm::situation::{Operation, Permit};
 use kubeadm::{Context, Event};
 
 use super::site::Site;
@@ -25,12 +26,12 @@ pub async fn unpivot(
     kubeconfig: &Path,
     limit: Duration,
 ) -> Result<(), SelfHostingError> {
-    let _lock = lock::host_wide(context, "alpha selfhosting unpivot")?;
+    let permit = Permit::on_host(context, Operation::Unpivot)?;
     require_own_cluster(context)?;
     let mut manifests = Vec::new();
     for component in ORDER {
         let kept = context.host.read(&self_hosted::kept(context, component))?;
-        manifests.push((component.name(), kept.ok_or(SelfHostingError::NotSelfHosted)?));
+        manifests.push((component, kept.ok_or(SelfHostingError::NotSelfHosted)?));
     }
     let site = Site::open(context, kubeconfig, limit).await?;
     boot::begin(context, &UNPIVOT)?;
@@ -41,7 +42,7 @@ pub async fn unpivot(
         context.say("The API server does not respond; it will be updated later");
     }
     let manifests: Vec<_> = manifests.iter().map(|(name, text)| (*name, text.as_slice())).collect();
-    site.pods.put(context, &site.api, &manifests).await?;
+    site.pods.put(context, &Disruption::exempt(&permit)?, &site.api, &manifests).await?;
     let failed = |source| SelfHostingError::Api { context: "cannot remove the DaemonSets", source };
     // Delete again: the first attempt may not have reached the API server, and new Pods may have been created since.
     Poll::shared()

@@ -15,6 +15,7 @@ use kubeadm::context::lock;
 use kubeadm::network::{self, NetworkStatus};
 use kubeadm::observed::etcd;
 use kubeadm::observed::etcd::status::ClusterStatus;
+use kubeadm::situation::Situation;
 use serde_json::Value;
 use tokio::time::timeout;
 
@@ -23,9 +24,6 @@ use crate::etcd::snapshot::schedule::Backups;
 pub use kubeadm::context::lock::Holder;
 pub use members::{Component, Node};
 pub use this_host::Certificates;
-
-pub use crate::node::unfinished::Operation;
-use crate::node::unfinished::unfinished;
 
 /// The options of `status`.
 #[derive(Clone, Debug)]
@@ -53,8 +51,8 @@ pub struct Status {
     pub backups: Option<Backups>,
     /// The command that is changing this machine now.
     pub under_way: Option<Holder>,
-    /// The operations that were started on this machine and not finished.
-    pub unfinished: Vec<Operation>,
+    /// The features that are on, and what is unfinished or does not fit.
+    pub situation: Situation,
     /// Whether this machine has a control plane.
     pub has_control_plane: bool,
     /// The control-plane components that have no manifest on this machine.
@@ -79,7 +77,8 @@ pub async fn status(context: Context<'_>, request: &StatusRequest) -> Status {
     let (has_control_plane, missing) = this_host::control_plane(context.host);
     let client = client(context, request).await;
     let server = client.as_ref().ok().map(|client| client.address());
-    let (cluster, (etcd, etcd_unseen), certificates) = tokio::join!(
+    let (situation, cluster, (etcd, etcd_unseen), certificates) = tokio::join!(
+        Situation::observe(context),
         async {
             match client {
                 Ok(client) => within(request.patience, view(&client)).await,
@@ -102,7 +101,7 @@ pub async fn status(context: Context<'_>, request: &StatusRequest) -> Status {
         certificates,
         backups: this_host::backups(context),
         under_way: lock::under_way(context.host),
-        unfinished: unfinished(context),
+        situation,
         has_control_plane,
         missing,
         kubelet_runs: this_host::kubelet_runs(context.host),

@@ -29,6 +29,7 @@ facts="{$facts,\"unfinished\":null,\"underWay\":null}"
 while read -r question; do
     case $question in
     '') ;;
+    '"situation"') echo '{"Ok":{}}' ;;
     '"facts"') echo "{\"Ok\":$facts}" ;;
     '"nodes"') printf '{"Ok":'; cat "$here/nodes.json"; echo '}' ;;
     '"edits"') echo '{"Ok":[]}' ;;

@@ -6,6 +6,7 @@
 
 mod authorization;
 mod certificate_signer;
+mod command_line;
 mod component;
 mod edits;
 mod etcd;
@@ -34,7 +35,7 @@ use crate::api::internal::{ApiEndpoint, ClusterConfiguration};
 pub use authorization::AuthorizationWarning;
 pub use certificate_signer::{CERTIFICATE_SIGNER, certificate_signer};
 pub use component::Component;
-pub use edits::{Edit, Merged, keep_edits};
+pub use edits::{Edit, merge_edits};
 pub use etcd::{ETCD_CLIENT_URLS, EtcdMember, EtcdPodInput, client_url, etcd, peer_url};
 pub use etcd_user::{ETCD_CERTIFICATES, EtcdUser, plan_etcd_user, without_etcd_user};
 pub use kube_apiserver::{API_SERVER_ENDPOINT, KubeApiServerWarning, kube_apiserver};

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::api::internal::Arg;
 use crate::artifacts::arguments;
 
-const PORT_NAME: &str = "probe-port";
+pub(super) const PORT_NAME: &str = "probe-port";
 const STARTUP_PERIOD_SECONDS: u32 = 10;
 
 /// The endpoints that the kubelet probes.

@@ -269,12 +269,9 @@ fn probes_leave_out_only_an_etcd_for_events() {
 fn the_probes_of_kubeadm_are_no_manual_edit() {
     let mut found = with_overrides(Some("/events#https://a:1"));
     let made = found.clone().surviving_loss_of_events().document;
-    assert_eq!(
-        keep_edits(&made, &found.document, &made),
-        Merged { document: made.clone(), edits: Vec::new() }
-    );
+    assert_eq!(merge_edits(&made, &found.document, &made, |_| true), made);
     found.document["spec"]["containers"][0]["livenessProbe"]["httpGet"]["path"] =
         "/livez?exclude=etcd".into();
-    let edits = keep_edits(&made, &found.document, &made).edits;
-    assert_eq!(edits.iter().map(|edit| edit.found.as_str()).collect::<Vec<_>>(), ["/livez?exclude=etcd"]);
+    let merged = merge_edits(&made, &found.document, &made, |_| true);
+    assert_eq!(merged["spec"]["containers"][0]["livenessProbe"]["httpGet"]["path"], "/livez?exclude=etcd");
 }

@@ -19,6 +19,9 @@ const ENTRIES: [(&str, &str); 4] = [
     ("kube-proxy", "config.conf"),
     (AUTHORITY, "ca.crt"),
 ];
+/// The ends of other etcd paths.
+pub(crate) const SYSTEM_NAMESPACE: &str = "/namespaces/kube-system";
+const NODES: &str = "/minions/";
 const AUTHORITY: &str = "kube-root-ca.crt";
 /// The number of bytes read to identify a record. It begins with its key, which is shorter than this for [`ENTRIES`].
 const BEGINNING: usize = 256;
@@ -40,6 +43,8 @@ pub struct Contents {
     pub client_urls: Vec<String>,
     /// The extracted [`ENTRIES`], by ConfigMap name.
     entries: BTreeMap<&'static str, Entry>,
+    /// The keys that may be those of Nodes or of the namespace `kube-system`, the latter with its UID.
+    objects: BTreeMap<String, Entry>,
 }
 
 /// A ConfigMap entry at its newest revision.
@@ -62,6 +67,18 @@ struct Stored {
 struct ConfigMap {
     #[prost(btree_map = "string, string", tag = "2")]
     data: BTreeMap<String, String>,
+}
+
+#[derive(Clone, PartialEq, Eq, Message)]
+struct AnyObject {
+    #[prost(message, tag = "1")]
+    metadata: Option<Metadata>,
+}
+
+#[derive(Clone, PartialEq, Eq, Message)]
+struct Metadata {
+    #[prost(string, tag = "5")]
+    uid: String,
 }
 
 const PROTOBUF: &[u8] = b"k8s\0";
@@ -93,8 +110,16 @@ impl Contents {
         database.each(b"key", |revision, record| {
             contents.count(revision);
             // Most records are not these ConfigMaps, and need not be read in full.
-            if is_config_map(&record.start(BEGINNING)?) {
-                contents.add(revision, &record.whole()?);
+            let start = record.start(BEGINNING)?;
+            match key_of(&start) {
+                Some(key) if key.ends_with(SYSTEM_NAMESPACE) => {
+                    let uid =
+                        KeyValue::decode(&*record.whole()?).ok().and_then(|record| uid_of(&record.value));
+                    contents.add_object(key, revision, uid);
+                }
+                Some(key) if key.contains(NODES) => contents.add_object(key, revision, Some(String::new())),
+                _ if is_config_map(&start) => contents.add(revision, &record.whole()?),
+                _ => {}
             }
             Ok(())
         })?;
@@ -128,6 +153,35 @@ impl Contents {
             let value = config_map_entry(&record.value, entry).filter(|_| !is_deletion(revision));
             *known = Entry { revision: revision.to_vec(), value };
         }
+    }
+
+    fn add_object(&mut self, key: &str, revision: &[u8], value: Option<String>) {
+        let known = self.objects.entry(key.to_owned()).or_default();
+        if known.revision.as_slice() <= revision {
+            *known = Entry { revision: revision.to_vec(), value: value.filter(|_| !is_deletion(revision)) };
+        }
+    }
+
+    /// The API server's prefix, and the namespace `kube-system`. Objects in a namespace `namespaces` have longer keys.
+    fn system_namespace(&self) -> Option<(&str, &Entry)> {
+        let found =
+            self.objects.iter().filter_map(|(key, entry)| Some((key.strip_suffix(SYSTEM_NAMESPACE)?, entry)));
+        found.min_by_key(|(prefix, _)| prefix.len())
+    }
+
+    /// The UID of the namespace `kube-system`, which identifies a cluster for all its life.
+    pub fn cluster_uid(&self) -> Option<&str> {
+        self.system_namespace()?.1.value.as_deref()
+    }
+
+    /// The names of the Nodes.
+    pub fn nodes(&self) -> Vec<&str> {
+        let prefix = format!("{}{NODES}", self.system_namespace().map_or("", |(prefix, _)| prefix));
+        self.objects
+            .iter()
+            .filter(|(_, it)| it.value.is_some())
+            .filter_map(|(key, _)| key.strip_prefix(&prefix))
+            .collect()
     }
 
     fn entry(&self, name: &str) -> Option<&str> {
@@ -180,6 +234,23 @@ fn config_map_entry(value: &[u8], name: &str) -> Option<String> {
             let object: Value = serde_json::from_slice(value).ok()?;
             object.get("data")?.get(name)?.as_str().map(str::to_owned)
         }
+    }
+}
+
+/// The key of a record with this beginning. It is the first field.
+fn key_of(start: &[u8]) -> Option<&str> {
+    let mut rest = start.strip_prefix(b"\n")?;
+    let length = prost::decode_length_delimiter(&mut rest).ok()?;
+    str::from_utf8(rest.get(..length)?).ok()
+}
+
+/// The UID of a stored object, or `None` if the object is encrypted.
+pub(crate) fn uid_of(value: &[u8]) -> Option<String> {
+    match value.strip_prefix(PROTOBUF) {
+        Some(stored) => {
+            Some(AnyObject::decode(Stored::decode(stored).ok()?.raw.as_slice()).ok()?.metadata?.uid)
+        }
+        None => serde_json::from_slice::<Value>(value).ok()?["metadata"]["uid"].as_str().map(str::to_owned),
     }
 }
 

@@ -15,6 +15,7 @@ use std::path::Path;
 use host::Observe;
 
 pub use contents::Contents;
+pub(super) use contents::{SYSTEM_NAMESPACE, uid_of};
 pub use error::SnapshotError;
 pub use hash::{HASH_LENGTH, TrailingHash};
 pub use protections::Protections;
@@ -47,6 +48,11 @@ pub async fn verify(source: &Source<'_>) -> Result<Snapshot, SnapshotError> {
 /// Returns the members listed in the database of a stopped member.
 pub fn members_in(host: &dyn Observe, database: &Path) -> Result<Vec<Member>, SnapshotError> {
     contents::members(&Database::open_of_member(&Source::plain(host, database)?)?)
+}
+
+/// Reads the database of a member. If the member is running, this may fail.
+pub fn contents_of(host: &dyn Observe, database: &Path) -> Result<Contents, SnapshotError> {
+    Contents::read(&Database::open_of_member(&Source::plain(host, database)?)?)
 }
 
 /// Reads a snapshot.

@@ -19,8 +19,8 @@ use crate::actions::host::replacement::in_place_of;
 use crate::actions::node::known_runtime::{CONTAINERD, KnownRuntime};
 use crate::context::event::node::NodeNotice;
 use crate::context::event::{Notice, Warning, WarningPrefix};
-use crate::context::lock;
 use crate::observed::kubelet_settings::KubeletSettings;
+use crate::situation::{Operation, Permit};
 use crate::{Context, Event};
 
 /// The paths of Kubewright in a bundle, under both of its names.
@@ -283,7 +283,7 @@ pub async fn import_images(context: Context<'_>, package: Package) -> Result<usi
     // An unknown runtime is treated as containerd, and the import then reports the error.
     let runtime = KnownRuntime::on(&endpoint).await.ok().flatten().unwrap_or(&CONTAINERD);
     let package = package.with_runtime(runtime);
-    let _lock = lock::host_wide(context, "bundle load")?;
+    let _permit = Permit::on_host(context, Operation::BundleLoad)?;
     for entry in package.all_images() {
         context.tell(doing(&format!("import {}", entry.path)));
         import(context.host, &package, entry)?;

@@ -38,7 +38,7 @@ impl ApiAccess {
     }
 
     /// The client, which is created on first use.
-    pub(crate) async fn client(&mut self, host: &dyn Observe) -> Result<Client, ChangeError> {
+    pub async fn client(&mut self, host: &dyn Observe) -> Result<Client, ChangeError> {
         if let Some(client) = &self.client {
             return Ok(client.clone());
         }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cluster::artifacts::kubeconfig::Kubeconfig;
+use cluster::artifacts::upload_certs::ENCRYPTION_FILE;
 use cluster::artifacts::upload_certs::{KUBEADM_CERTS, Transfer};
 use cluster::kube::{ApiError, Connection, Deadline, ObjectPath, Reader};
 use host::Host;
@@ -17,6 +18,7 @@ use serde_json::Value;
 
 use crate::Reporter;
 use crate::actions::error::ChangeError;
+use crate::actions::host::former_copy;
 use crate::context::event::Notice;
 
 /// Which files to download, and how to decrypt them.
@@ -64,6 +66,9 @@ pub(crate) async fn perform(
         let path = Path::new(&file.path);
         if let Some(parent) = path.parent() {
             host.create_directories(parent, 0o755)?;
+        }
+        if file.key == ENCRYPTION_FILE {
+            former_copy::keep(host, reporter, path, content)?;
         }
         host.write_file(&FileSpec::new(path, if is_public(content) { 0o644 } else { 0o600 }, content))?;
     }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::disruption::{Disruption, Outage};
 use super::images::{self, PullImages};
 use super::static_pod_host::StaticPodHost;
 use super::trial::{self, Trial};
@@ -22,6 +23,10 @@ pub enum ComponentChange {
     PullImages(PullImages),
     /// Checks that components accept their arguments.
     Trial(Trial),
+    /// Waits until the following changes may stop components.
+    BeginDisruption(Outage),
+    /// Lets the next node have its turn.
+    EndDisruption,
     /// Hands the components over to a kubelet of another release that has just started.
     ///
     /// A static Pod's ID is a hash of the kubelet's own data types, so such a kubelet usually replaces all static Pods, some
@@ -42,7 +47,7 @@ impl Act for ComponentChange {
         match self {
             Self::PullImages(pull) => Some(Touch::new("pull", pull.images.join(" "))),
             Self::HandOver(_) => Some(Touch::new("restart", "control plane")),
-            Self::Trial(_) | Self::Healthy { .. } => None,
+            Self::BeginDisruption(_) | Self::EndDisruption | Self::Trial(_) | Self::Healthy { .. } => None,
         }
     }
 
@@ -50,7 +55,11 @@ impl Act for ComponentChange {
         match self {
             Self::HandOver(_) => run.would("Would restart the control plane for the new kubelet"),
             // The plan of a dry run has its own notices for these changes, in kubeadm's words.
-            Self::PullImages(_) | Self::Trial(_) | Self::Healthy { .. } => {}
+            Self::PullImages(_)
+            | Self::BeginDisruption(_)
+            | Self::EndDisruption
+            | Self::Trial(_)
+            | Self::Healthy { .. } => {}
         }
         Ok(())
     }
@@ -61,9 +70,25 @@ impl Act for ComponentChange {
         match self {
             Self::PullImages(pull) => images::perform(pull, context.reporter).await,
             Self::Trial(wanted) => trial::perform(host, wanted, context.reporter).await,
+            Self::BeginDisruption(outage) => {
+                run.disruption = Some(Disruption::begin(context, run.permit()?, outage).await?);
+                Ok(())
+            }
+            Self::EndDisruption => {
+                if let Some(disruption) = run.disruption.take() {
+                    disruption.end().await;
+                }
+                Ok(())
+            }
             Self::HandOver(pods) => {
                 context.tell(Notice::from(NodeNotice::RestartingControlPlane).into());
-                pods.replace_pods_from_before(context, &run.api, run.kubelet_started.into()).await
+                pods.replace_pods_from_before(
+                    context,
+                    run.disruption()?,
+                    &run.api,
+                    run.kubelet_started.into(),
+                )
+                .await
             }
             Self::Healthy { manifests, api_server_address, limit } => {
                 let targets = health::targets(host, manifests, api_server_address)?;

@@ -16,7 +16,7 @@ use crate::actions::cluster::api::ApiAccess;
 use crate::actions::error::ChangeError;
 use crate::context::event::Notice;
 use crate::context::told::Told;
-use crate::observed::manifest;
+use crate::observed::manifest::Manifest;
 use crate::{Event, Reporter};
 
 /// The timeout of one health request.
@@ -104,8 +104,9 @@ pub fn target(
 
 fn by_arguments(endpoint: &Endpoint, pod: &Value, api_server_address: &str) -> Option<HealthTarget> {
     let name = endpoint.component.name();
-    let command = manifest::command(pod, endpoint.component)?;
-    let value = |name: &str| manifest::argument(&command, name);
+    endpoint.component.container_in(pod)?;
+    let manifest = Manifest::of(pod.clone(), endpoint.component);
+    let value = |name: &str| manifest.argument(name);
     let address = value(endpoint.address_argument).or(endpoint.default_address).unwrap_or(api_server_address);
     let port = value("secure-port").map_or_else(|| endpoint.default_port.to_string(), str::to_owned);
     // A lost etcd for events does not count if the kubelet ignores it too.

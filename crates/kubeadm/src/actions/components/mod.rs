@@ -3,8 +3,11 @@
 pub(crate) mod api_service;
 pub mod change;
 pub(crate) mod crashes;
+pub mod disruption;
 pub mod former_control_plane;
 pub mod health;
 pub(crate) mod images;
 pub mod static_pod_host;
+pub(crate) mod stopping;
 pub mod trial;
+pub(crate) mod witness;

@@ -13,24 +13,23 @@ use std::time::{Duration, SystemTime};
 use cluster::api::image_reference;
 use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::layout::MANIFESTS_DIR;
-use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::static_pod::Component;
-use cri::{Container, ContainerState, Limits, Runtime};
+use cri::{Limits, Runtime};
 use host::Observe;
 use host::files::{FileSpec, Staging};
-use host::mutation::Mutation;
 use host::service::ServiceAction;
 use tokio::time::timeout;
 
+use super::disruption::{Disruption, Outage};
+use super::stopping::{GRACE, Removal, containers};
 use super::{api_service, crashes, health};
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::error::ChangeError;
 use crate::actions::kubelet::service;
 use crate::observed::kubelet_settings::KubeletSettings;
+use crate::observed::manifest;
 use crate::{Context, Difference};
 
-/// How long a component may take to stop. An API server uses all of this time, because it waits for watches.
-pub(crate) const GRACE: Duration = Duration::from_secs(3);
 /// The backup of the newer etcd manifest during a rollback, in case the older etcd does not start.
 const NEWER_ETCD: &str = "etcd-newer.yaml";
 /// How long a rollback waits for the new etcd to become healthy.
@@ -49,7 +48,7 @@ pub struct StaticPodHost {
 }
 
 /// A component and its manifest.
-pub type Manifest<'a> = (&'a str, &'a [u8]);
+pub type Manifest<'a> = (Component, &'a [u8]);
 
 impl StaticPodHost {
     /// The static Pods of this machine. The API server listens on all addresses, unless its manifest says otherwise.
@@ -79,22 +78,25 @@ impl StaticPodHost {
     pub async fn put(
         &self,
         context: Context<'_>,
+        disruption: &Disruption,
         api: &ApiAccess,
         manifests: &[Manifest<'_>],
     ) -> Result<(), ChangeError> {
-        let paths: Vec<PathBuf> = manifests.iter().map(|(component, _)| self.manifest(component)).collect();
+        let paths: Vec<PathBuf> =
+            manifests.iter().map(|(component, _)| self.manifest(component.name())).collect();
         // Stage the files elsewhere, because the kubelet reads every file in the manifest directory.
         let staging = self.manifests.parent().map_or(Staging::Beside, Staging::In);
         let files = paths.iter().zip(manifests);
         let files =
             files.map(|(path, (_, content))| FileSpec { staging, ..FileSpec::new(path, 0o600, content) });
-        let components: Vec<&str> = manifests.iter().map(|(component, _)| *component).collect();
+        let components: Vec<Component> = manifests.iter().map(|(component, _)| *component).collect();
+        disruption.require(&components)?;
         // The kubelet stops the API server as soon as it sees the new manifest.
-        if components.contains(&Component::KubeApiServer.name()) {
+        if components.contains(&Component::KubeApiServer) {
             api_service::prepare_stop(api, context.host, GRACE).await;
         }
         context.host.write_files(&files.collect::<Vec<_>>())?;
-        self.restart_pods(context, api, &components).await
+        self.restart_pods(context, disruption, api, &components).await
     }
 
     /// Moves the manifests back from the backup directory, which needs no free space, and waits until the control plane is
@@ -105,6 +107,7 @@ impl StaticPodHost {
     pub(crate) async fn put_back(
         &self,
         context: Context<'_>,
+        disruption: &Disruption,
         api: &ApiAccess,
         kept: &Path,
     ) -> Result<(), ChangeError> {
@@ -112,48 +115,55 @@ impl StaticPodHost {
         let newer_etcd = self.newer_etcd(host, kept)?;
         let keeps_etcd = newer_etcd.is_some() && self.etcd_works(api, host).await;
         let mut components = self.replaced(host, kept)?;
-        components.retain(|component| *component != Component::Etcd.name() || !keeps_etcd);
+        components.retain(|component| *component != Component::Etcd || !keeps_etcd);
         let aside = kept.join(NEWER_ETCD);
         if let Some(newer) = newer_etcd.filter(|_| !keeps_etcd) {
             host.write_file(&FileSpec::new(&aside, 0o600, &newer))?;
         }
-        for component in &components {
+        for component in components.iter().map(|component| component.name()) {
             host.replace_file(&kept.join(format!("{component}.yaml")), &self.manifest(component))?;
         }
         let begun = match components.as_slice() {
             // A killed run may have restored the manifests, but not finished waiting.
             [] => self.wait(context, api).await,
-            _ => self.restart_pods(context, api, &components).await,
+            _ => self.restart_pods(context, disruption, api, &components).await,
         };
         match host.read(&aside)? {
             // The old etcd does not start, so the newer one had led the cluster after all.
             Some(newer) if begun.is_err() => {
-                self.put(context, api, &[(Component::Etcd.name(), &newer)]).await
+                self.put(context, disruption, api, &[(Component::Etcd, &newer)]).await
             }
             _ => begun,
         }
     }
 
     /// The components whose current manifest differs from the backup.
-    pub(crate) fn replaced(&self, host: &dyn Observe, kept: &Path) -> Result<Vec<&'static str>, ChangeError> {
+    pub(crate) fn replaced(&self, host: &dyn Observe, kept: &Path) -> Result<Vec<Component>, ChangeError> {
         let mut replaced = Vec::new();
-        for name in Component::ALL.map(Component::name) {
+        for component in Component::ALL {
+            let name = component.name();
             let old = host.read(&kept.join(format!("{name}.yaml")))?;
             if old.is_some() && old != host.read(&self.manifest(name))? {
-                replaced.push(name);
+                replaced.push(component);
             }
         }
         Ok(replaced)
     }
 
-    /// The current etcd manifest, if it has a later minor version than the backup.
+    /// The current etcd manifest, if it has a later minor version than the backup, and the same data.
     fn newer_etcd(&self, host: &dyn Observe, kept: &Path) -> Result<Option<Vec<u8>>, ChangeError> {
         let name = Component::Etcd.name();
         let (there, kept) =
             (host.read(&self.manifest(name))?, host.read(&kept.join(format!("{name}.yaml")))?);
         let version = |manifest: &Option<Vec<u8>>| manifest.as_deref().and_then(image_version);
         let is_newer = version(&there).zip(version(&kept)).is_some_and(|(there, kept)| there > kept);
-        Ok(there.filter(|_| is_newer))
+        let data = |text: &Option<Vec<u8>>| {
+            let etcd =
+                manifest::Manifest::parse(&String::from_utf8_lossy(text.as_deref()?), Component::Etcd)?;
+            host.canonical(&etcd.file("data-dir")?).ok()?
+        };
+        let has_same_data = data(&there) == data(&kept);
+        Ok(there.filter(|_| is_newer && has_same_data))
     }
 
     async fn etcd_works(&self, api: &ApiAccess, host: &dyn Observe) -> bool {
@@ -171,23 +181,22 @@ impl StaticPodHost {
     pub async fn restart_pods(
         &self,
         context: Context<'_>,
+        disruption: &Disruption,
         api: &ApiAccess,
-        components: &[&str],
+        components: &[Component],
     ) -> Result<(), ChangeError> {
         let host = context.host;
         let runtime = self.runtime().await?;
-        let mut components = components.to_vec();
-        // An API server without its etcd does not respond, and a starting kubelet would wait two minutes for it.
-        let (etcd, api_server) = (Component::Etcd.name(), Component::KubeApiServer.name());
-        if components.contains(&etcd) && !components.contains(&api_server) {
-            components.push(api_server);
-        }
-        let grace = if components.contains(&api_server) {
+        let outage = Outage::of(components);
+        let components = outage.components();
+        disruption.require(components)?;
+        let grace = if components.contains(&Component::KubeApiServer) {
             api_service::prepare_stop(api, host, GRACE).await
         } else {
             GRACE
         };
-        end_all(&runtime, containers(&runtime, &components).await.map_err(not_stopped)?, grace).await;
+        let old = containers(&runtime, components).await.map_err(not_stopped)?;
+        disruption.stop(&runtime, old, grace, Removal::Pod).await.map_err(not_stopped)?;
         service::perform(host, ServiceAction::Restart, context.called_as)?
             .into_iter()
             .for_each(|event| context.tell(event));
@@ -198,15 +207,16 @@ impl StaticPodHost {
     pub(crate) async fn replace_pods_from_before(
         &self,
         context: Context<'_>,
+        disruption: &Disruption,
         api: &ApiAccess,
         started: SystemTime,
     ) -> Result<(), ChangeError> {
         let runtime = self.runtime().await?;
         let grace = api_service::prepare_stop(api, context.host, GRACE).await;
-        let mut old =
-            containers(&runtime, &Component::ALL.map(Component::name)).await.map_err(not_stopped)?;
+        let mut old = containers(&runtime, &Component::ALL).await.map_err(not_stopped)?;
         old.retain(|container| container.created < started);
-        end_all(&runtime, old, grace).await;
+        disruption.require(&Component::ALL)?;
+        disruption.stop(&runtime, old, grace, Removal::Pod).await.map_err(not_stopped)?;
         self.wait(context, api).await
     }
 
@@ -238,77 +248,13 @@ pub(crate) fn image_tag(manifest: &[u8]) -> Option<String> {
     Some(image_reference::tag(pod.pointer("/spec/containers/0/image")?.as_str()?).to_owned())
 }
 
-/// Stops components and removes their Pods. Errors are ignored, because the kubelet may do the same first.
-pub(crate) async fn end(runtime: &Runtime, components: &[&str]) -> Result<(), cri::Error> {
-    end_all(runtime, containers(runtime, components).await?, GRACE).await;
-    Ok(())
-}
-
-/// Like [`end`], for these containers, and with another grace period for the API server.
-async fn end_all(runtime: &Runtime, mut containers: Vec<Container>, of_api_server: Duration) {
-    containers.sort_by_key(|container| stop_order(&container.name, container.state));
-    let names: Vec<&str> = containers.iter().map(|container| container.name.as_str()).collect();
-    let _mutation = Mutation::begin("end", names.join(" "));
-    for container in containers {
-        if container.state == ContainerState::Running {
-            let grace = if container.name == Component::KubeApiServer.name() { of_api_server } else { GRACE };
-            let _: Result<(), cri::Error> = runtime.stop_container(&container.id, grace).await;
-        }
-        let _: Result<(), cri::Error> = runtime.remove_pod(&container.sandbox).await;
-    }
-}
-
 fn not_stopped(source: cri::Error) -> ChangeError {
     ChangeError::Runtime { context: "the old components cannot be stopped".into(), source }
-}
-
-/// etcd stops last, so that the API server can answer the requests that it has accepted. Running containers come before those that
-/// have exited, because removing their common Pod kills without a grace period.
-fn stop_order(name: &str, state: ContainerState) -> (bool, bool) {
-    (name == Component::Etcd.name(), state != ContainerState::Running)
-}
-
-/// Stops a component's container, so that the kubelet starts a new one. Does nothing if a container of the Pod has exited
-/// before, because the kubelet would then back off for 10 s.
-pub(crate) async fn restart(runtime: &Runtime, component: &str) -> Result<(), cri::Error> {
-    let containers = containers(runtime, &[component]).await?;
-    let ended = |sandbox: &str| {
-        containers.iter().any(|it| it.sandbox == sandbox && it.state == ContainerState::Exited)
-    };
-    let _mutation = Mutation::begin("restart", component);
-    for container in containers.iter().filter(|container| container.state == ContainerState::Running) {
-        if !ended(&container.sandbox) {
-            runtime.stop_container(&container.id, GRACE).await?;
-        }
-    }
-    Ok(())
-}
-
-pub(crate) async fn containers(runtime: &Runtime, components: &[&str]) -> Result<Vec<Container>, cri::Error> {
-    let (sandboxes, mut containers) = (runtime.pod_sandboxes().await?, runtime.containers().await?);
-    let in_control_plane =
-        |id: &str| sandboxes.iter().any(|sandbox| sandbox.id == id && sandbox.namespace == KUBE_SYSTEM);
-    containers.retain(|container| {
-        components.contains(&container.name.as_str()) && in_control_plane(&container.sandbox)
-    });
-    Ok(containers)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_pod_is_removed_only_after_its_running_container_has_stopped() {
-        use ContainerState::{Exited, Running};
-        let mut found =
-            [("etcd", Exited), ("etcd", Running), ("kube-apiserver", Exited), ("kube-apiserver", Running)];
-        found.sort_by_key(|(name, state)| stop_order(name, *state));
-        assert_eq!(
-            found,
-            [("kube-apiserver", Running), ("kube-apiserver", Exited), ("etcd", Running), ("etcd", Exited)]
-        );
-    }
 
     #[test]
     fn the_image_tells_the_version() {

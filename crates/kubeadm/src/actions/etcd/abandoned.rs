@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use cluster::etcd::{Client, EtcdError};
 
 use super::join_etcd::{is_at, retry};
-use super::membership_lock::MembershipLock;
+use super::turn::Turn;
 use crate::actions::error::ChangeError;
 
 /// How long a learner that has caught up may wait for its promotion before its `join` counts as dead.
@@ -16,7 +16,7 @@ const PROMOTION_TIMEOUT: Duration = Duration::from_secs(10);
 /// lost the API server, so the member gets time to be promoted, which takes a moment once it has caught up.
 pub(super) async fn remove_abandoned(
     client: &Client,
-    turn: Option<&MembershipLock>,
+    turn: Option<&Turn>,
     limit: Duration,
 ) -> Result<(), ChangeError> {
     for abandoned in turn.iter().flat_map(|turn| &turn.abandoned) {

@@ -2,6 +2,7 @@
 
 use super::join_etcd::{self, CheckEtcd, JoinEtcd};
 use crate::actions::act::{Act, DryRun, Executor};
+use crate::actions::components::disruption::Disruption;
 use crate::actions::error::ChangeError;
 use crate::context::event::Notice;
 use crate::plan::Touch;
@@ -9,7 +10,7 @@ use crate::plan::Touch;
 /// A change of etcd's members.
 #[derive(Clone, Debug)]
 pub enum EtcdChange {
-    /// Takes the membership lock, and checks that a majority of members is healthy.
+    /// Takes the turn, and checks that a majority of members is healthy.
     Check(CheckEtcd),
     /// Removes the learner of the next holder of the lock, if that node has disappeared.
     Tidy(CheckEtcd),
@@ -49,7 +50,10 @@ impl Act for EtcdChange {
                 // Errors are ignored: this node has joined, and the next `join` removes the learner too.
                 let _: Result<(), ChangeError> = join_etcd::tidy(context, &client, wanted).await;
             }
-            Self::Join(wanted) => join_etcd::perform(context, &client, wanted, run.turn.take()).await?,
+            Self::Join(wanted) => {
+                let disruption = Disruption::exempt(run.permit()?)?;
+                join_etcd::perform(context, &client, wanted, run.turn.take(), &disruption).await?;
+            }
         }
         Ok(())
     }

@@ -10,33 +10,46 @@ use std::time::Duration;
 
 use cluster::artifacts::static_pod::Component;
 use cluster::etcd::{Client, EtcdError, Member};
+use cri::ContainerState;
 use cri::Runtime;
 use host::Observe;
 use tokio::time::timeout;
 
+use crate::actions::components::disruption::Disruption;
 use crate::actions::components::health::{self, HealthTarget};
-use crate::actions::components::static_pod_host::restart;
+use crate::actions::components::stopping::{GRACE, Removal, containers};
 
 /// The timeout for the learner's status. A member that serves clients responds within milliseconds.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// This node's new member, until it serves clients.
-pub struct Learner {
+pub struct Learner<'a> {
+    disruption: &'a Disruption,
     runtime: Runtime,
     /// The endpoint that reports whether the member has caught up, even while it does not serve clients.
     readiness: Option<HealthTarget>,
     was_restarted: bool,
 }
 
-impl Learner {
+impl<'a> Learner<'a> {
     /// The member whose manifest is in this directory.
-    pub fn new(host: &dyn Observe, manifests: &Path, runtime: Runtime) -> Self {
+    pub fn new(host: &dyn Observe, disruption: &'a Disruption, manifests: &Path, runtime: Runtime) -> Self {
         // Only an etcd whose manifest probes `/readyz` has that endpoint.
         let readiness = health::target(host, manifests, Component::Etcd, "").ok();
         let readiness = readiness.filter(|target| target.path == "/readyz");
         let readiness =
             readiness.map(|target| HealthTarget { path: "/readyz?exclude=non_learner".into(), ..target });
-        Self { runtime, readiness, was_restarted: false }
+        Self { disruption, runtime, readiness, was_restarted: false }
+    }
+
+    /// Does nothing if a container of the Pod has exited before, because the kubelet would then back off for 10 s.
+    async fn restart(&self) -> Result<(), cri::Error> {
+        let (mut running, exited): (Vec<_>, Vec<_>) = containers(&self.runtime, &[Component::Etcd])
+            .await?
+            .into_iter()
+            .partition(|it| it.state != ContainerState::Exited);
+        running.retain(|it| exited.iter().all(|other| other.sandbox != it.sandbox));
+        self.disruption.stop(&self.runtime, running, GRACE, Removal::Nothing).await
     }
 
     /// Fails while the member does not serve clients. Restarts it once if it has caught up and still does not.
@@ -53,7 +66,7 @@ impl Learner {
         if is_idle {
             self.was_restarted = true;
             // If the restart fails, the member still starts serving, only later.
-            let _: Result<(), cri::Error> = restart(&self.runtime, Component::Etcd.name()).await;
+            let _: Result<(), cri::Error> = self.restart().await;
         }
         let message = format!("etcd member {} is not ready yet", member.title());
         Err(EtcdError::Refused { message })

@@ -4,13 +4,13 @@
 //! promoted once it has caught up. A resumed run derives its progress from the member list, not from a record. Corresponds
 //! to upstream's `CreateStackedEtcdStaticPodManifestFile`.
 
-use std::cell::Cell;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster::api::internal::{ApiEndpoint, ClusterConfiguration, LocalEtcd};
 use cluster::artifacts::layout;
 use cluster::artifacts::patches::Patches;
+use cluster::artifacts::static_pod::Component;
 use cluster::artifacts::static_pod::{self, EtcdMember, EtcdPodInput, StaticPodError, peer_url};
 use cluster::etcd::{self, Client, EtcdError, Member, Quorum};
 use cluster::kube::{self, Deadline, Poll};
@@ -19,8 +19,8 @@ use host::Host;
 
 use super::abandoned::remove_abandoned;
 use super::idle_learner::Learner;
-use super::membership_lock::MembershipLock;
-use crate::actions::components::static_pod_host::end;
+use super::turn::{Purpose, Turn};
+use crate::actions::components::disruption::Disruption;
 use crate::actions::error::ChangeError;
 use crate::actions::etcd::member_host::{DATA, move_aside};
 use crate::actions::host::etcd_user::RunAs;
@@ -66,7 +66,7 @@ pub struct JoinEtcd {
 /// The inputs for checking the health of a stacked etcd.
 #[derive(Clone, Debug)]
 pub struct CheckEtcd {
-    /// The peer URL of the member that this run will add, for which the membership lock is taken.
+    /// The peer URL of the member that this run will add, for which the turn is taken.
     ///
     /// The lock is taken before the kubelet starts. Otherwise the API server would crash while it waits for its etcd, with
     /// a growing back-off.
@@ -79,12 +79,12 @@ pub struct CheckEtcd {
     pub etcd_limit: Duration,
 }
 
-/// Waits for the membership lock, and checks that a majority of the members is healthy.
+/// Waits for the turn, and checks that a majority of the members is healthy.
 pub(crate) async fn check(
     context: Context<'_>,
     administrator: &kube::Client,
     wanted: &CheckEtcd,
-) -> Result<Option<MembershipLock>, ChangeError> {
+) -> Result<Option<Turn>, ChangeError> {
     let client =
         stacked_etcd::connect(context.host, &wanted.certificates, administrator, wanted.api_limit).await?;
     let turn = match &wanted.next {
@@ -109,16 +109,16 @@ fn require_health(members: &[Member], healthy: &[u64]) -> Result<(), EtcdError> 
     }
 }
 
-/// Waits for the membership lock, and removes the learners of earlier holders that have disappeared.
+/// Waits for the turn, and removes the learners of earlier holders that have disappeared.
 async fn take_turn(
     context: Context<'_>,
     administrator: &kube::Client,
     client: &Client,
     url: &str,
     limit: Duration,
-) -> Result<Option<MembershipLock>, ChangeError> {
+) -> Result<Option<Turn>, ChangeError> {
     let tell = |member: &str| context.tell(Notice::WaitingForOtherEtcdMember(member.to_owned()).into());
-    let turn = MembershipLock::take(administrator, url, tell).await;
+    let turn = Turn::take((administrator, &[]), url, Purpose::Join, tell).await;
     let turn = turn.map_err(ChangeError::api("other etcd members keep joining"))?;
     remove_abandoned(client, turn.as_ref(), limit).await?;
     Ok(turn)
@@ -131,13 +131,8 @@ pub(crate) async fn tidy(
     wanted: &CheckEtcd,
 ) -> Result<(), ChangeError> {
     let Some(url) = &wanted.next else { return Ok(()) };
-    let told = Cell::new(false);
-    let tell = |member: &str| {
-        if !told.replace(true) {
-            context.tell(Notice::WaitingForOtherEtcdMember(member.to_owned()).into());
-        }
-    };
-    let turn = MembershipLock::take_over(administrator, url, tell).await;
+    let tell = |member: &str| context.tell(Notice::WaitingForOtherEtcdMember(member.to_owned()).into());
+    let turn = Turn::take_over(administrator, url, tell).await;
     let Some(turn) = turn.map_err(ChangeError::api("cannot check whether other etcd members are joining"))?
     else {
         return Ok(());
@@ -154,7 +149,8 @@ pub(crate) async fn perform(
     context: Context<'_>,
     administrator: &kube::Client,
     wanted: &JoinEtcd,
-    turn: Option<MembershipLock>,
+    turn: Option<Turn>,
+    disruption: &Disruption,
 ) -> Result<(), ChangeError> {
     let Context { host, reporter, .. } = context;
     let client = stacked_etcd::connect(host, &wanted.certificates, administrator, wanted.api_limit).await?;
@@ -163,13 +159,16 @@ pub(crate) async fn perform(
         Some(turn) => Some(turn),
         None => take_turn(context, administrator, &client, &url, wanted.etcd_limit).await?,
     };
-    let newcomer =
-        Newcomer { name: &wanted.node, url: &url, has_data: keep_own_data(context, &client, wanted).await? };
+    let newcomer = Newcomer {
+        name: &wanted.node,
+        url: &url,
+        has_data: keep_own_data(context, disruption, &client, wanted).await?,
+    };
     let members = announce(&client, &newcomer, wanted.etcd_limit).await?;
     reporter.event(&Notice::AnnouncedEtcdMember.into());
     reporter.event(&Notice::JoiningEtcdManifest.into());
     write_manifest(host, wanted, &members, reporter)?;
-    let mut learner = Learner::new(host, &wanted.manifests, runtime(&wanted.cri_socket).await?);
+    let mut learner = Learner::new(host, disruption, &wanted.manifests, runtime(&wanted.cri_socket).await?);
     promote(&client, &url, &mut learner, wanted.etcd_limit).await?;
     reporter.event(&Notice::WaitingForEtcdMember(HEALTHY_TIMEOUT).into());
     wait_until_healthy(&client, &url).await?;
@@ -183,6 +182,7 @@ pub(crate) async fn perform(
 /// removed, after an earlier run was killed, is useless and is moved aside.
 async fn keep_own_data(
     context: Context<'_>,
+    disruption: &Disruption,
     client: &Client,
     wanted: &JoinEtcd,
 ) -> Result<bool, ChangeError> {
@@ -196,7 +196,7 @@ async fn keep_own_data(
     }
     host.remove_file(&wanted.manifests.join("etcd.yaml"))?;
     let failed = |source| ChangeError::Runtime { context: "cannot stop the old etcd member".into(), source };
-    end(&runtime(&wanted.cri_socket).await?, &["etcd"]).await.map_err(failed)?;
+    disruption.end_pods(&runtime(&wanted.cri_socket).await?, &[Component::Etcd]).await.map_err(failed)?;
     if let Some(former) = move_aside(host, directory, context.clock.now())? {
         context.tell(Notice::from(EtcdNotice::MovedAside(former)).into());
     }
@@ -338,7 +338,7 @@ pub fn initial_cluster(members: &[Member], own_url: &str, node: &str) -> Vec<Etc
 pub async fn promote(
     client: &Client,
     url: &str,
-    learner: &mut Learner,
+    learner: &mut Learner<'_>,
     limit: Duration,
 ) -> Result<(), ChangeError> {
     retry(limit, async || {

@@ -10,7 +10,7 @@ use cluster::artifacts::images::etcd_image;
 use cluster::artifacts::layout::{ADMIN_KUBECONFIG, KUBERNETES_DIR, MANIFESTS_DIR};
 use cluster::artifacts::static_pod::{Component, client_url, peer_url};
 use cluster::etcd::{Member, snapshot};
-use cri::{CgroupDriver, ContainerState, Limits, Runtime};
+use cri::{CgroupDriver, Limits, Runtime};
 use host::files::{FileSpec, Staging};
 use host::service::ServiceAction;
 use host::{FileKind, Host, HostError, Observe};
@@ -19,7 +19,6 @@ use jiff::Timestamp;
 use crate::Context;
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::components::health;
-use crate::actions::components::static_pod_host::{GRACE, containers, end};
 use crate::actions::error::ChangeError;
 use crate::actions::kubelet::service;
 use crate::observed::kubelet_settings::KubeletSettings;
@@ -57,12 +56,12 @@ impl EtcdMemberHost {
         let cri_socket = settings.cri_socket(host);
         Ok((|| {
             let argument = |name: &str| manifest.argument(name).map(str::to_owned);
-            let directory = argument("data-dir")?;
+
             Some(Self {
                 name: argument("name")?,
                 peer_url: argument("initial-advertise-peer-urls")?,
                 client_url: argument("advertise-client-urls")?,
-                directory: manifest.on_host(&directory).unwrap_or_else(|| directory.into()),
+                directory: manifest.file("data-dir")?,
                 image: manifest.image()?.to_owned(),
                 cri_socket,
                 cgroup_driver: settings.cgroup_driver,
@@ -99,6 +98,17 @@ impl EtcdMemberHost {
     /// Moves the data aside, and returns its new directory. Does nothing if there is no data.
     pub fn move_aside(&self, host: &dyn Host, now: Timestamp) -> Result<Option<PathBuf>, HostError> {
         move_aside(host, &self.directory, now)
+    }
+
+    /// What the member's database holds, if it can be read.
+    pub fn contents(&self, host: &dyn Observe) -> Option<snapshot::Contents> {
+        snapshot::contents_of(host, &self.data().join(DATABASE)).ok()
+    }
+
+    /// What the data holds that was last moved aside.
+    pub fn former_contents(&self, host: &dyn Observe) -> Option<snapshot::Contents> {
+        Self { directory: all_beside(host, &self.directory, FORMER).ok()?.pop()?, ..self.clone() }
+            .contents(host)
     }
 
     /// Moves new data into place, and gives it to the owner of the data directory.
@@ -204,18 +214,6 @@ pub fn set_arguments(host: &dyn Host, arguments: &[(&str, &str)]) -> Result<(), 
 pub fn kubelet(context: Context<'_>, action: ServiceAction) -> Result<(), ChangeError> {
     let told = service::perform(context.host, action, context.called_as)?;
     told.into_iter().for_each(|event| context.tell(event));
-    Ok(())
-}
-
-/// Stops this node's control plane. The kubelet must be stopped, or it would start the components again.
-pub async fn end_control_plane(runtime: &Runtime) -> Result<(), cri::Error> {
-    end(runtime, &Component::ALL.map(Component::name)).await?;
-    // Make sure that etcd has stopped: its data must not be replaced while it writes.
-    for container in containers(runtime, &[Component::Etcd.name()]).await? {
-        if container.state == ContainerState::Running {
-            runtime.stop_container(&container.id, GRACE).await?;
-        }
-    }
     Ok(())
 }
 

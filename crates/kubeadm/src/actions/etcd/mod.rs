@@ -1,4 +1,4 @@
-//! etcd members: joining, pausing, alarms, disk space and snapshots.
+//! etcd members: joining, taking turns, alarms, disk space and snapshots.
 
 mod abandoned;
 pub mod alarm;
@@ -8,7 +8,7 @@ pub mod founding;
 pub mod idle_learner;
 pub mod join_etcd;
 pub mod member_host;
-pub mod membership_lock;
-pub mod pause;
+
 pub mod space;
 pub mod take;
+pub(crate) mod turn;

@@ -68,7 +68,7 @@ impl Act for NodeChange {
                 context.tell(Notice::from(NodeNotice::EndingPods).into());
                 // A network plugin may need remote calls to release an address.
                 let limits = Limits { call: Duration::from_secs(10), ..Limits::default() };
-                let ended = sandboxes::remove_all(cri_socket, limits, Needed::Stay).await;
+                let ended = sandboxes::remove_all(run.disruption()?, cri_socket, limits, Needed::Stay).await;
                 ended.map_err(|e| ChangeError::Refused {
                     reason: format!("some Pods cannot be stopped: {e}"),
                     help:

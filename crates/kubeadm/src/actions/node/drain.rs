@@ -54,12 +54,9 @@ enum Fate {
     Loses(String),
 }
 
-/// Cordons the node, evicts its Pods, and waits until they are gone. Changes nothing if an eviction would destroy something
-/// that is not allowed.
-pub async fn perform(client: &Client, wanted: &Drain, reporter: &dyn Reporter) -> Result<(), ChangeError> {
-    let tell = |notice: NodeNotice| reporter.event(&Notice::from(notice).into());
-    let asked = || Deadline::after(API_TIMEOUT).told_to(&reporter);
-    let pods = pods_of(client, &wanted.node, asked()).await?;
+/// Fails if an eviction would destroy something that is not allowed. Changes nothing.
+pub async fn check(client: &Client, wanted: &Drain, reporter: &dyn Reporter) -> Result<(), ChangeError> {
+    let pods = pods_of(client, &wanted.node, Deadline::after(API_TIMEOUT).told_to(&reporter)).await?;
     let lost: Vec<String> = pods
         .iter()
         .filter_map(|pod| match fate(pod, wanted.losses) {
@@ -75,6 +72,15 @@ pub async fn perform(client: &Client, wanted: &Drain, reporter: &dyn Reporter) -
                 .into(),
         });
     }
+    Ok(())
+}
+
+/// Cordons the node, evicts its Pods, and waits until they are gone. Changes nothing if an eviction would destroy something
+/// that is not allowed.
+pub async fn perform(client: &Client, wanted: &Drain, reporter: &dyn Reporter) -> Result<(), ChangeError> {
+    let tell = |notice: NodeNotice| reporter.event(&Notice::from(notice).into());
+    let asked = || Deadline::after(API_TIMEOUT).told_to(&reporter);
+    check(client, wanted, reporter).await?;
     tell(if close(client, wanted, asked()).await? {
         NodeNotice::Closed(wanted.node.clone())
     } else {

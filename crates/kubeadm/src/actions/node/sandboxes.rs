@@ -2,6 +2,8 @@
 
 use cri::{Limits, PodSandbox, Runtime};
 
+use crate::actions::components::disruption::Disruption;
+
 /// Why not all Pods were removed.
 #[derive(Debug, thiserror::Error)]
 pub enum SandboxError {
@@ -35,7 +37,12 @@ enum Turn {
 
 /// Stops and removes all Pods, ending with those that others depend on. Each call has a timeout, so a hanging runtime
 /// cannot block the caller.
-pub async fn remove_all(cri_socket: &str, limits: Limits, needed: Needed) -> Result<(), SandboxError> {
+pub async fn remove_all(
+    _: &Disruption,
+    cri_socket: &str,
+    limits: Limits,
+    needed: Needed,
+) -> Result<(), SandboxError> {
     let runtime = Runtime::connect(cri_socket, limits).await?;
     let mut sandboxes = Vec::new();
     for sandbox in runtime.pod_sandboxes().await? {

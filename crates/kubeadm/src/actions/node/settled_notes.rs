@@ -2,16 +2,10 @@
 
 use std::path::PathBuf;
 
-use host::HostError;
-
 use crate::Context;
+use crate::situation::names::BASELINE;
 
 /// The path of the file.
 pub fn path(context: Context<'_>) -> PathBuf {
-    context.state_directory.join("settled.json")
-}
-
-/// Removes the file.
-pub(crate) fn forget(context: Context<'_>) -> Result<(), HostError> {
-    context.host.remove_file(&path(context)).map(drop)
+    context.state_directory.join(BASELINE)
 }

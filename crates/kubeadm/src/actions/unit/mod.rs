@@ -15,7 +15,7 @@ pub use program::{exposed, install as install_program};
 pub use renew::renew;
 
 /// The directory for units that do not come from a package.
-pub const DIRECTORY: &str = "/etc/systemd/system";
+pub const DIRECTORY: &str = cluster::artifacts::layout::SYSTEMD_UNITS_DIR;
 
 /// Builds the text of a unit. Values from users are escaped or omitted, so that systemd never interprets them.
 pub struct Unit(String);

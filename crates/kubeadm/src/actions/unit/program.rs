@@ -7,6 +7,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::layout::THIS_PROGRAM;
 use host::files::FileSpec;
 use host::{FileKind, Host, HostError, KeepTop, Observe};
@@ -82,12 +83,24 @@ fn copy(host: &dyn Host) -> Result<Option<PathBuf>, HostError> {
         return Ok(Some(exposed));
     }
     let program = host.read(Path::new(THIS_PROGRAM))?.unwrap_or_default();
-    let is_same =
-        host.info(copy)?.is_some_and(|info| info.size == program.len() as u64 && info.mode == 0o755);
-    if !is_same || host.read(copy)?.as_ref() != Some(&program) {
+    let present =
+        if host.info(copy)?.is_some_and(|info| info.mode == 0o755) { host.read(copy)? } else { None };
+    // All units share the copy, and a newer release may have given them commands that this one lacks.
+    if !present.is_some_and(|present| present == program || is_newer(&present)) {
         host.write_file(&FileSpec::new(copy, 0o755, &program).owned_by(0, 0))?;
     }
     Ok(None)
+}
+
+/// Whether a build of this program is of a later release, by the mark that every build has.
+fn is_newer(program: &[u8]) -> bool {
+    const MARK: &[u8] = b"kubewright-release";
+    let Ok(own) = env!("CARGO_PKG_VERSION").parse::<KubernetesVersion>() else { return false };
+    let parts = || program.split(|byte| *byte == b'(');
+    let marked = parts().zip(parts().skip(1)).filter(|(before, _)| before.ends_with(MARK));
+    let mut versions = marked
+        .filter_map(|(_, rest)| str::from_utf8(rest.split(|byte| *byte == b')').next()?).ok()?.parse().ok());
+    versions.any(|version| own.is_older_than(&version))
 }
 
 /// The first component of a path that is missing, is a symbolic link, or can be changed by users other than root.
@@ -175,5 +188,15 @@ mod tests {
         host.remove_file(Path::new(unit)).unwrap();
         forget(&host).unwrap();
         assert!(host.info(Path::new(COPY)).unwrap().is_none());
+    }
+
+    #[test]
+    fn the_copy_of_a_later_release_stays() {
+        let build =
+            |version: &str| format!("code(kubewright-release(kubewright-release({version})code").into_bytes();
+        assert_eq!(
+            ["0.2.0", env!("CARGO_PKG_VERSION"), "99.0.0"].map(|it| is_newer(&build(it))),
+            [false, false, true]
+        );
     }
 }

@@ -10,26 +10,19 @@ use std::path::Path;
 use cluster::api::internal::{
     Arg, ClusterConfiguration, ControlPlaneComponent, HostPathMount, InitConfiguration,
 };
-use cluster::artifacts::static_pod::Component;
 use host::{FileKind, Host, HostError, Observe};
 
-use settings::AUDIT_POLICY;
-
-use super::certificate_timers::{self, approver};
-use crate::Context;
+use super::certificate_timers::approver;
 use crate::actions::host::change::HostChange;
 use crate::actions::host::etcd_user;
 use crate::actions::host::files::FileContent;
 use crate::actions::host::system_users::{Owner, UsersError};
 use crate::change::Change;
 use crate::observed::before::KUBELET_UNITS;
-use crate::observed::manifest::Manifest;
-use crate::observed::self_hosted;
 use crate::plan::Step;
+use crate::situation::names::{AUDIT_LOGS, AUDIT_POLICY};
 
 const POLICY: &str = include_str!("audit-policy.yaml");
-/// Only the API server writes to this directory, and only root can read it.
-const AUDIT_LOGS: &str = "/var/log/kubernetes/audit";
 /// The kubelet's files are for root alone.
 pub(crate) const KUBELET_FILE_MODE: u32 = 0o600;
 
@@ -69,6 +62,13 @@ pub fn is_in(cluster: &ClusterConfiguration) -> bool {
     let volumes = &cluster.api_server.component.extra_volumes;
     let has = |name, path| volumes.iter().any(|volume| volume.name == name && volume.host_path == path);
     has("audit-policy", AUDIT_POLICY) && has("audit-logs", AUDIT_LOGS)
+}
+
+/// Like [`is_in`], but not for a cluster whose administrator has only chosen the same paths for auditing.
+pub(crate) fn is_complete_in(cluster: &ClusterConfiguration) -> bool {
+    let has =
+        |name: &str| cluster.api_server.component.extra_args.iter().any(|argument| argument.name == name);
+    is_in(cluster) && has("kubelet-certificate-authority") && has("tls-cipher-suites")
 }
 
 /// Whether `--hardened` creates this file on every control-plane node.
@@ -116,24 +116,9 @@ pub(crate) fn plan(host: &dyn Observe, has_control_plane: bool) -> Result<Step<C
     Ok(Step { id: format!("{phase}/hardened"), phase, changes })
 }
 
-/// Whether this host's control plane was created with `--hardened`, even if it is self-hosted now.
-pub(crate) fn is_in_force(context: Context<'_>) -> Result<bool, HostError> {
-    let component = Component::KubeApiServer;
-    let manifest = match Manifest::read(context.host, component)? {
-        None => {
-            let kept = context.host.read(&self_hosted::kept(context, component))?;
-            kept.and_then(|text| Manifest::parse(&String::from_utf8_lossy(&text), component))
-        }
-        manifest => manifest,
-    };
-    let has = |path: &str| manifest.as_ref().is_some_and(|it| it.host_paths().contains(&Path::new(path)));
-    Ok(has(AUDIT_POLICY) && has(AUDIT_LOGS))
-}
-
-/// Removes what `--hardened` and the timers added to a host. One failure does not stop the other removals.
+/// Removes what `--hardened` added to a host. One failure does not stop the other removals.
 pub(crate) fn remove(host: &dyn Host) -> Result<(), UsersError> {
     let removed = [
-        certificate_timers::remove(host).map_err(UsersError::from),
         host.remove_file(Path::new(AUDIT_POLICY)).map(drop).map_err(UsersError::from),
         etcd_user::remove(host),
     ];
@@ -142,6 +127,8 @@ pub(crate) fn remove(host: &dyn Host) -> Result<(), UsersError> {
 
 #[cfg(test)]
 mod tests {
+    use cluster::artifacts::static_pod::Component;
+
     use super::*;
     use crate::testbed::Testbed;
     use crate::testbed::fake_host::FakeHost;
@@ -153,8 +140,9 @@ mod tests {
                 paths.iter().map(|path| format!("{{hostPath: {{path: {path}}}}},")).collect();
             let mut machine = FakeHost::ready();
             machine.file(&Component::KubeApiServer.manifest(), format!("spec: {{volumes: [{volumes}]}}"));
-            let (found, _) = Testbed::new(machine).run(async |context| is_in_force(context));
-            assert_eq!(found.unwrap(), expected, "{paths:?}");
+            let (found, _) =
+                Testbed::new(machine).run(async |context| crate::situation::Feature::Hardened.is_on(context));
+            assert_eq!(found, expected, "{paths:?}");
         };
         check(&["/etc/kubernetes/pki", AUDIT_POLICY, AUDIT_LOGS], true);
         check(&["/etc/kubernetes/pki", AUDIT_POLICY], false);

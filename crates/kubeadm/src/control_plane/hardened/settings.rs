@@ -2,8 +2,7 @@
 
 use serde_json::{Value, json};
 
-/// The path of the API server's audit policy.
-pub const AUDIT_POLICY: &str = "/etc/kubernetes/audit-policy.yaml";
+use crate::situation::names::AUDIT_POLICY;
 
 /// Suites with forward secrecy and authenticated encryption. Those of TLS 1.3 are always allowed.
 const SUITES: &str = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,\

@@ -2,7 +2,7 @@
 //!
 //! Endpoints and credentials come from the API server's manifest, which is readable even if the API server is down.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use cluster::artifacts::etcd_overrides::EtcdOverrides;
@@ -89,23 +89,32 @@ pub fn use_tls(servers: &[String]) -> bool {
 /// A client for the endpoints in this node's manifests.
 pub fn client(host: &dyn Observe) -> Result<Client, EtcdAccessError> {
     for source in SOURCES {
-        let Some(manifest) = Manifest::read(host, source.component)? else { continue };
-        let Some(endpoints) = manifest.argument(source.endpoints) else { continue };
-        let read = |argument: &str| {
-            let path = PathBuf::from(manifest.argument(argument).unwrap_or_default());
-            // The argument is absent if etcd runs without TLS or without client authentication.
-            if path.as_os_str().is_empty() {
-                let (component, endpoints) = (source.component.name(), endpoints.to_owned());
-                return Err(EtcdAccessError::Anonymous { component, endpoints });
-            }
-            host.read(&path)?.ok_or(EtcdAccessError::Missing { path })
-        };
-        let (authority, certificate) = (read(source.authority)?, read(source.certificate)?);
-        let key = Secret::new(read(source.key)?);
-        let identity = Identity { authority: &authority, certificate: &certificate, key: key.expose() };
-        return Ok(Client::new(endpoints.split(',').map(str::to_owned).collect(), identity)?);
+        match Manifest::read(host, source.component)?.map(|manifest| client_of(host, &manifest)) {
+            None | Some(Err(EtcdAccessError::NotHere)) => {}
+            Some(found) => return found,
+        }
     }
     Err(EtcdAccessError::NotHere)
+}
+
+/// A client for the endpoints in a manifest, with the credentials that it names.
+pub fn client_of(host: &dyn Observe, manifest: &Manifest) -> Result<Client, EtcdAccessError> {
+    let source =
+        SOURCES.iter().find(|it| it.component == manifest.component()).ok_or(EtcdAccessError::NotHere)?;
+    let endpoints = manifest.argument(source.endpoints).ok_or(EtcdAccessError::NotHere)?;
+    let read = |argument: &str| {
+        // The argument is absent if etcd runs without TLS or without client authentication.
+        let anonymous = || EtcdAccessError::Anonymous {
+            component: source.component.name(),
+            endpoints: endpoints.to_owned(),
+        };
+        let path = manifest.file(argument).ok_or_else(anonymous)?;
+        host.read(&path)?.ok_or(EtcdAccessError::Missing { path })
+    };
+    let (authority, certificate) = (read(source.authority)?, read(source.certificate)?);
+    let key = Secret::new(read(source.key)?);
+    let identity = Identity { authority: &authority, certificate: &certificate, key: key.expose() };
+    Ok(Client::new(endpoints.split(',').map(str::to_owned).collect(), identity)?)
 }
 
 /// The endpoints of the members, if an API server is available to list them.

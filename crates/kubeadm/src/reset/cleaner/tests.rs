@@ -15,6 +15,8 @@ fn cleaner(context: Context<'_>) -> Cleaner<'_> {
     Cleaner {
         context,
         cluster: None,
+        permit: Permit::on_host(context, crate::situation::Operation::Reset).unwrap(),
+        spared: Vec::new(),
         allows_quorum_loss: false,
         has_left: false,
         before: None,

@@ -13,15 +13,14 @@ mod features;
 mod nodes;
 mod selector;
 mod space;
+pub(super) mod this_host;
 mod webhooks;
 
-use cluster::api::internal::{ClusterConfiguration, InitConfiguration};
+use cluster::api::internal::InitConfiguration;
 use cluster::api::version::KubernetesVersion;
 use cluster::kube::{ApiError, Client};
 use host::Diagnostic;
 
-use super::edits;
-use super::error::UpgradeError;
 use super::versions::Versions;
 use crate::Context;
 use crate::context::finding::{Finding, Severity};
@@ -40,17 +39,13 @@ pub(super) struct Scene<'a> {
     pub to: KubernetesVersion,
     /// Whether etcd is upgraded as well.
     pub etcd: bool,
-    /// The configuration that rendered this node's manifests, if the cluster's has changed since.
-    pub former: Option<&'a ClusterConfiguration>,
-    /// Manual edits of the manifests need no check: they are kept, or the user has agreed to drop them.
-    pub keeps_edits: bool,
 }
 
 /// The findings of a gate, or the error that kept it from running.
 type GateResult = Result<Vec<Finding>, ApiError>;
 
 /// Runs all gates. The gates that query the cluster run concurrently.
-pub(super) async fn look(scene: &Scene<'_>) -> Result<Vec<Finding>, UpgradeError> {
+pub(super) async fn look(scene: &Scene<'_>) -> Vec<Finding> {
     let (budgets, webhooks, stored, requested, endpoint, etcd) = tokio::join!(
         budgets::check(scene),
         webhooks::check(scene),
@@ -78,10 +73,8 @@ pub(super) async fn look(scene: &Scene<'_>) -> Result<Vec<Finding>, UpgradeError
             vec![warning(check, format!("could not run this check: {reason}"), "")]
         }));
     }
-    if !scene.keeps_edits {
-        findings.extend(edits::findings(scene.context, scene.config, scene.former)?);
-    }
-    Ok(findings)
+    findings.extend(this_host::check(scene.context.host, scene.config));
+    findings
 }
 
 /// A finding that stops the upgrade.

@@ -10,7 +10,7 @@ use crate::cli::flag::Flag;
 pub const ENCRYPTION: Command = Command::group(
     "encryption",
     "Encrypt Secrets in etcd, and rotate the key",
-    &[ENABLE, CONTINUE, ROTATE, STATUS, DISABLE],
+    &[ENABLE, CONTINUE, ABORT, ROTATE, STATUS, DISABLE],
 )
 .long(
     r#"Encrypts Secrets and other resources in etcd, with a key on the control-plane nodes or through a KMS v2 plugin. Run these commands
@@ -67,6 +67,14 @@ With several control-plane nodes, run 'encryption continue' on the others."#,
   {program} encryption enable --kms unix:///run/kms/kms.sock
   {program} encryption enable --resources secrets,widgets.example.com"#,
 );
+
+const ABORT: Command = Command::run(
+    "abort",
+    "Give up an unfinished change, and keep every key",
+    &[EVENT_OUTPUT],
+)
+.long("Removes the plan of the change from the cluster. No node loses a key, and all objects stay readable.")
+.example("  {program} encryption abort");
 
 const CONTINUE: Command =
     Command::run("continue", "Do this node's part of an unfinished change", &[LIMITS, EVENT_OUTPUT])

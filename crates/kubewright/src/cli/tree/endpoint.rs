@@ -37,14 +37,16 @@ on all nodes."#,
 );
 
 const FORGET: Command =
-    Command::run("forget HOST", "Remove an old address from the certificates and the configuration", &[EVENT_OUTPUT])
+    Command::run("forget HOST", "Remove an old address from the certificates and the configuration", &[&[FORGET_FORCE], EVENT_OUTPUT])
         .takes(Positionals::AtMost(1))
         .long(
             r#"Removes an old address from the cluster configuration and from the certificate of this node's API server. Run it on each
-control-plane node. Refuses to remove an address that the cluster or this node uses. It cannot see which worker nodes still use it:
+control-plane node. Refuses to remove an address that the cluster or this node uses, or that worker nodes may still use:
 first run 'endpoint set' on all of them."#,
         )
         .example("  {program} endpoint forget old.example.org");
+
+const FORGET_FORCE: Flag = Flag::switch("force", "Remove the address even if worker nodes may still use it.");
 
 const IF_DUE: Flag = Flag::switch(
     "if-due",

@@ -8,7 +8,7 @@ use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 
 pub const ETCD: Command =
-    Command::group("etcd", "Check, back up, restore and repair etcd", &[CREATE, STATUS, SNAPSHOT, RESTORE, RECOVER, REJOIN, DEFRAG, ALARM, UPGRADE])
+    Command::group("etcd", "Check, back up, restore and repair etcd", &[CREATE, STATUS, SNAPSHOT, RESTORE, RECOVER, REJOIN, RECONCILE, DEFRAG, ALARM, UPGRADE])
         .long(
             r#"Checks, backs up, restores and repairs etcd, which stores all data of a cluster. Run these commands on a control-plane node: they
 use the same etcd as its API server, stacked or external, and work even if all API servers are down."#,
@@ -229,6 +229,26 @@ const REJOIN: Command = Command::run(
 data. 'etcd recover' and 'etcd restore' print the endpoint."#,
 )
 .example("  {program} etcd rejoin https://10.0.0.11:2379");
+
+const RECONCILE: Command = Command::run(
+    "reconcile",
+    "Bring a restored cluster and this node together again",
+    &[
+        &[
+            Flag::text("pki", "", "File with the certificates and keys that were saved with the snapshot."),
+            Flag::text("key-file", "", "File with the key that decrypts them."),
+        ],
+        EVENT_OUTPUT,
+    ],
+)
+.long(
+    r#"A snapshot sets the cluster back, but not its nodes. On a control-plane node, this command gives the cluster the node's encryption
+key, version, endpoint and CAs, and names the nodes that must still do something. On any node that joined after the snapshot, it
+brings back the Node and its role.
+
+'etcd restore' runs it. Run it yourself after a restore by hand or of an external etcd. It can be repeated."#,
+)
+.example("  {program} etcd reconcile --pki /srv/etcd.db.pki --key-file /root/backup.key");
 
 const DEFRAG: Command = Command::run(
     "defrag",

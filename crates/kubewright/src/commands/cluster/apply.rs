@@ -84,6 +84,15 @@ pub(super) fn carry_out(
     story.planned(file, &shown);
     let holder = holder(command, path);
     let failed = |e: FleetError| Failure::of(&e);
+    // Outdated units are no reason to stop.
+    let renew_units = |seen: &FleetState| {
+        if let Err(e) = fleet.renew_units(seen) {
+            let reason = host::Diagnostic::of(&e).one_line();
+            command.context.tell(kubeadm::Event::warning(format!(
+                "timers still run an older release of this program: {reason}"
+            )));
+        }
+    };
     if shown.steps.is_empty() {
         // An earlier run was interrupted after its last step, before it recorded the baselines.
         let is_unsettled = seen.hosts.values().any(|(facts, _)| facts.is_unsettled);
@@ -96,6 +105,7 @@ pub(super) fn carry_out(
         if has_news {
             fleet.remember(&seen, &shown).map_err(failed)?;
         }
+        renew_units(&seen);
         identify(command, path, file, &fleet, shown.member.as_ref());
         return story.end(file, &shown, RunSummary::default(), "");
     }
@@ -112,6 +122,7 @@ pub(super) fn carry_out(
     if !hosts.is_empty() {
         return Err(failed(FleetError::Stale { hosts }));
     }
+    renew_units(&seen);
     let is_init = |step: &&Step| step.action == Action::Init;
     if current.steps.iter().any(|step| is_init(&step)) && file.ca_cert_hash.is_some() {
         forget_identity(command, path)?;

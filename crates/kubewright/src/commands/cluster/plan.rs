@@ -3,6 +3,7 @@
 use fleet::drift::Difference;
 use fleet::file::ClusterFile;
 use fleet::plan::{Action, Basis, Edited, Foreign, Note, Plan, Step};
+use kubeadm::situation::Summary;
 use lifecycle::node::KnownNode;
 use lifecycle::node::drift::Edit;
 
@@ -67,8 +68,18 @@ fn document(plan: &Plan) -> Document {
             ("overwritten", Document::List(plan.overwritten().iter().map(edited).collect())),
             ("fixed", Document::List(plan.fixed.iter().map(edit).collect())),
             ("notes", Document::List(plan.notes.iter().map(note).collect())),
+            ("situations", Document::List(plan.situations.iter().map(situation).collect())),
             ("hosts", Document::List(plan.hosts.iter().map(host).collect())),
         ],
+    )
+}
+
+fn situation((host, summary): (&String, &Summary)) -> Document {
+    Document::Object(
+        [("host", Document::text(host))]
+            .into_iter()
+            .chain(crate::commands::status::situation(summary))
+            .collect(),
     )
 }
 
@@ -157,6 +168,19 @@ pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
             let host = host.as_ref().map(|host| format!("{host:width$}  ")).unwrap_or_default();
             text.push_str(&format!("  {host}{field} {}\n    help: {help}\n", table::cell(message)));
         }
+    }
+    let remarks = plan.situations.iter().flat_map(|(host, it)| {
+        it.unfinished.iter().chain(&it.disagreements).map(move |remark| (host, remark))
+    });
+    let remarks: String = remarks
+        .map(|(host, it)| {
+            format!("  {host:width$}  {}\n    help: {}\n", table::cell(&it.message), table::cell(&it.help))
+        })
+        .collect();
+    if !remarks.is_empty() {
+        text.push_str(&format!(
+            "\nnote: this is unfinished, or does not fit the cluster's configuration\n{remarks}"
+        ));
     }
     let (windows, unlisted): (Vec<String>, Vec<String>) =
         plan.unlisted.iter().cloned().partition(|name| plan.windows.contains(name));

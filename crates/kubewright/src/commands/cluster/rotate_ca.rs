@@ -47,7 +47,14 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         .map_err(failed);
     };
     command.confirm(Code("cluster.not-confirmed"), question)?;
-    let _hold = fleet.hold(&seen, &holder(command, &path)).map_err(failed)?;
+    let holder = holder(command, &path);
+    let _hold = fleet.hold(&seen, &holder).map_err(failed)?;
+    // A step that was killed may have left no API server to grant the Lease, and the next one repairs that.
+    if let Some(Err(busy @ FleetError::Busy { .. })) =
+        member(&file, &seen.hosts).map(|host| fleet.reserve(&host.name, &holder))
+    {
+        return Err(failed(busy));
+    }
     let output = command.output;
     let end = rotation.carry_out(order, &|host, event| show(output, host, event)).map_err(failed)?;
     if end == RotationEnd::Ended

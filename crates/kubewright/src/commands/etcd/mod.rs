@@ -24,6 +24,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         ["etcd", "restore"] => restore::run(command),
         ["etcd", "recover"] => restore::run_recover(command),
         ["etcd", "rejoin"] => restore::run_rejoin(command),
+        ["etcd", "reconcile"] => restore::run_reconcile(command),
         ["etcd", "defrag"] => run_defrag(command),
         ["etcd", "alarm", "list"] => alarm::run_list(command),
         ["etcd", "alarm", "disarm"] => alarm::run_disarm(command),

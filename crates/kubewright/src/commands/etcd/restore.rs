@@ -3,15 +3,22 @@
 use std::io;
 use std::path::Path;
 
+use host::Diagnostic;
+use kubeadm::Event;
+use kubeadm::observed::this_node::{has_control_plane, name_on_disk};
 use lifecycle::etcd::recover::{RecoverRequest, recover};
 use lifecycle::etcd::rejoin::{RejoinRequest, rejoin};
 use lifecycle::etcd::restore::{KeptKeys, RestoreRequest, Restored, restore};
 use lifecycle::etcd::snapshot::sealed_path;
+use lifecycle::reconcile::{Task, reconcile, register};
 use serde_json::{Value, json};
 
 use super::snapshot::{full, usage};
 use crate::cli::names;
 use crate::commands::{Command, Failure, wait};
+use crate::render::table;
+
+const RECONCILE: &str = "kubewright etcd reconcile";
 
 /// Creates an etcd cluster from a snapshot.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
@@ -34,8 +41,56 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let restored = wait(restore(command.context, request))?.map_err(|e| Failure::of(&e))?;
     // After a forced restore, the other members may still hold the discarded data, so `etcd rejoin` needs `--force` too.
     let force = if flags.bool(names::FORCE) { " --force" } else { "" };
-    command.report(&text(&restored, force), report(&restored));
+    let hosts = if has_control_plane(command.context.host) { "control-plane node" } else { "etcd host" };
+    let (mut text, mut report) = (text(&restored, force, hosts), report(&restored));
+    if has_control_plane(command.context.host) {
+        // The data is restored whatever happens now, and the other members have to rejoin it.
+        let tasks = wait(reconcile(command.context, None))?.unwrap_or_else(|e| {
+            let reason = Diagnostic::of(&e).one_line();
+            command.context.tell(Event::warning(format!(
+                "the cluster and this node do not fit each other yet: {reason}"
+            )));
+            let node = name_on_disk(command.context.host).unwrap_or_default();
+            vec![Task { node, reason: "the restore is not finished", command: RECONCILE.into() }]
+        });
+        text += &text_of_tasks(&tasks);
+        report["tasks"] = report_of_tasks(&tasks);
+    } else if restored.next.is_none() {
+        text += &format!("Then, on one control-plane node:\n  {RECONCILE}\n");
+        report["then"] = RECONCILE.into();
+    }
+    command.report(&text, report);
     Ok(())
+}
+
+/// Brings a restored cluster and this node together.
+pub fn run_reconcile(command: &Command<'_>) -> Result<(), Failure> {
+    let flags = &command.invocation.flags;
+    let keys = match (flags.string(names::KEY_FILE), flags.string(names::PKI)) {
+        ("", "") => None,
+        ("", _) | (_, "") => return Err(usage("--pki and --key-file require each other")),
+        (key, sealed) => Some(KeptKeys { sealed: full(sealed)?, key: full(key)? }),
+    };
+    let tasks = wait(reconcile(command.context, keys.as_ref()))?.map_err(|e| Failure::of(&e))?;
+    let text = format!("The cluster and this node fit each other.\n{}", text_of_tasks(&tasks));
+    command.report(&text, json!({ "result": "done", "tasks": report_of_tasks(&tasks) }));
+    Ok(())
+}
+
+fn text_of_tasks(tasks: &[Task]) -> String {
+    let lines: String = tasks
+        .iter()
+        .map(|it| format!("  {}: {}\n    {}\n", table::cell(&it.node), it.reason, it.command))
+        .collect();
+    if lines.is_empty() {
+        lines
+    } else {
+        format!("\nThese nodes must still do something, in this order:\n{lines}")
+    }
+}
+
+fn report_of_tasks(tasks: &[Task]) -> Value {
+    tasks.iter().map(|it| json!({ "node": it.node, "reason": it.reason, "command": it.command })).collect()
 }
 
 /// Creates an etcd cluster from the surviving member.
@@ -43,7 +98,7 @@ pub fn run_recover(command: &Command<'_>) -> Result<(), Failure> {
     let is_confirmed = command.invocation.flags.bool(names::YES);
     let request = RecoverRequest { is_confirmed, answers: &mut io::stdin().lock() };
     let restored = wait(recover(command.context, request))?.map_err(|e| Failure::of(&e))?;
-    command.report(&text(&restored, ""), report(&restored));
+    command.report(&text(&restored, "", "control-plane node"), report(&restored));
     Ok(())
 }
 
@@ -57,6 +112,9 @@ pub fn run_rejoin(command: &Command<'_>) -> Result<(), Failure> {
         answers: &mut io::stdin().lock(),
     };
     let former = wait(rejoin(command.context, request))?.map_err(|e| Failure::of(&e))?;
+    if has_control_plane(command.context.host) {
+        wait(register(command.context))?.map_err(|e| Failure::of(&e))?;
+    }
     let text = format!(
         "\nThis node's etcd member has joined the cluster and votes again.\n{}",
         text_of_former(former.as_deref())
@@ -84,13 +142,13 @@ fn name(path: &Path) -> String {
     path.display().to_string()
 }
 
-fn text(restored: &Restored, force: &str) -> String {
+fn text(restored: &Restored, force: &str, hosts: &str) -> String {
     let Restored { revision, former, client_url, next } = restored;
     let former = text_of_former(former.as_deref());
     match next {
         None => format!(
             "\netcd is running again with the data of revision {revision}. This node has its only member.\n{former}\n\
-             Now run this on every other control-plane node, one at a time:\n  kubewright etcd rejoin {client_url}{force}\n"
+             Now run this on every other {hosts}, one at a time:\n  kubewright etcd rejoin {client_url}{force}\n"
         ),
         Some(next) => {
             let missing: String = next.missing.iter().map(|path| format!("  {}\n", path.display())).collect();
@@ -100,8 +158,14 @@ fn text(restored: &Restored, force: &str) -> String {
                     "\nThe control plane also needs these files, which were not saved with the snapshot. Restore them first:\n{missing}"
                 ),
             };
+            let restored = match next.ignored {
+                Some(_) => format!("The etcd data of revision {revision} was restored."),
+                None => "The certificates, keys and settings were restored. etcd is external: \
+                         if its data is lost too, restore it on its own hosts."
+                    .into(),
+            };
             format!(
-                "\nThe etcd data of revision {revision} was restored.\n{former}{missing}\nTo start the control plane:\n  {}\n\
+                "\n{restored}\n{former}{missing}\nTo start the control plane:\n  {}\n\
                  Then remove nodes that no longer exist: kubectl delete node NAME\n",
                 next.command()
             )

@@ -1,14 +1,17 @@
 //! Rules for unfinished commands, missing backups, and the user's credentials.
 
+use cluster::artifacts::ca_rotation::STATE_FILE;
 use host::Code;
 use jiff::SignedDuration;
+use kubeadm::observed::manifest::certificates_dir;
+use kubeadm::situation::{Condition, Disagreement, Unfinished};
 
 use super::Rule;
 use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
 
-pub(super) const RULES: &[Rule] = &[under_way, unfinished, backups, refused];
+pub(super) const RULES: &[Rule] = &[under_way, unfinished, disagreements, backups, foreign_backups, refused];
 
 /// If the newest snapshot is older than this, the schedule is not working.
 const OLDEST_BACKUP: SignedDuration = SignedDuration::from_hours(7 * 24);
@@ -23,14 +26,44 @@ fn under_way(look: &Look<'_>) -> Vec<Fault> {
 }
 
 fn unfinished(look: &Look<'_>) -> Vec<Fault> {
-    let all = look.status.unfinished.iter().filter(|_| look.status.under_way.is_none());
-    let fault = |operation: &crate::status::Operation| {
-        let message =
-            format!("'{}', begun at {}, was not finished on this machine", operation.name, operation.began);
-        Fault::cause(Part::Administration, Code("doctor.unfinished"), message)
-            .fixed_by("run the same command again: it resumes where it stopped")
+    // A node that takes part in a rotation has a reminder among the warnings about its certificates.
+    let is_told = |it: &Unfinished| {
+        it.condition == Condition::Rotation && look.host.exists(&certificates_dir(look.host).join(STATE_FILE))
+    };
+    let all =
+        look.status.situation.unfinished.iter().filter(|it| look.status.under_way.is_none() && !is_told(it));
+    let fault = |it: &Unfinished| {
+        let fault = if it.condition.is_of_cluster() { Fault::note } else { Fault::cause };
+        fault(Part::Administration, Code("doctor.unfinished"), it.sentence()).fixed_by(it.condition.advice())
     };
     all.map(fault).collect()
+}
+
+fn disagreements(look: &Look<'_>) -> Vec<Fault> {
+    let fault = |it: &Disagreement| {
+        let fault = if it.is_failure { Fault::cause } else { Fault::note };
+        fault(Part::Administration, Code("doctor.disagreement"), it.message.clone()).fixed_by(&it.help)
+    };
+    look.status
+        .situation
+        .disagreements
+        .iter()
+        .filter(|_| look.status.under_way.is_none())
+        .map(fault)
+        .collect()
+}
+
+fn foreign_backups(look: &Look<'_>) -> Vec<Fault> {
+    let Some(backups) = look.status.backups.as_ref().filter(|it| !it.foreign.is_empty()) else {
+        return Vec::new();
+    };
+    let message = format!(
+        "snapshots in {} are of another cluster or cannot be read, so --keep never deletes them",
+        backups.directory.display()
+    );
+    let fault = Fault::note(Part::Administration, Code("doctor.foreign-snapshots"), message)
+        .fixed_by("move or delete them yourself");
+    vec![backups.foreign.iter().fold(fault, |fault, path| fault.seen(path.display().to_string()))]
 }
 
 fn backups(look: &Look<'_>) -> Vec<Fault> {

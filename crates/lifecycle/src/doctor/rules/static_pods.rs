@@ -6,14 +6,13 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use cluster::artifacts::layout::MANIFESTS_DIR;
-use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::static_pod::Component;
 use cluster::ports::{API_SERVER_PORT, CONTROLLER_MANAGER_PORT, SCHEDULER_PORT};
 use cri::ContainerState;
-use host::{Code, FileKind, HostError, Observe, ShellWord};
+use host::{Code, HostError, Observe, ShellWord};
 use kubeadm::config::load::own_addresses;
+use kubeadm::observed::manifest;
 use kubeadm::preflight;
-use serde_json::Value;
 
 use super::Rule;
 use crate::doctor::fault::Fault;
@@ -107,31 +106,18 @@ fn broken(look: &Look<'_>) -> Vec<Fault> {
     broken.map(fault).collect()
 }
 
-/// Reports a second manifest of a component, such as a backup copy. The kubelet reads files with any extension.
+/// Reports a second manifest of a component, such as a backup copy.
 fn twice(look: &Look<'_>) -> Vec<Fault> {
-    let directory = Path::new(MANIFESTS_DIR);
-    let names = look.host.list(directory).ok().flatten().unwrap_or_default();
-    let files =
-        names.iter().filter(|name| !name.to_string_lossy().starts_with('.')).map(|name| directory.join(name));
-    let is_file = |path: &PathBuf| matches!(look.host.info(path), Ok(Some(info)) if matches!(info.kind, FileKind::File | FileKind::Link));
-    let fault = |path: PathBuf| {
-        let pod = yaml::parse(&look.text(&path)?).ok()?.root.to_json();
-        let name = pod.pointer("/metadata/name").and_then(Value::as_str)?;
-        let component = Component::ALL.into_iter().find(|component| component.name() == name)?;
-        // The only manifest of a component is no copy, whatever its file is called. Moving it away would stop the component.
-        let usual = PathBuf::from(component.manifest());
-        if path == usual || !look.host.exists(&usual) || pod["metadata"]["namespace"] != KUBE_SYSTEM {
-            return None;
-        }
-        let fix = Fix::MoveAway(path.clone());
-        let path = path.display();
+    let fault = |(component, path): (Component, PathBuf)| {
+        let (name, shown) = (component.name(), path.display());
         let message =
-            format!("{path} also describes the Pod {name}: the kubelet runs one of the two, at random");
-        let word = ShellWord::new(&path.to_string());
-        let help = format!("move it out of {MANIFESTS_DIR}: mv {word} /root/");
-        Some(cause(look, component, Code("doctor.manifest-twice"), message).fixed_by(help).repaired_by(fix))
+            format!("{shown} also describes the Pod {name}: the kubelet runs one of the two, at random");
+        let help = format!("move it out of {MANIFESTS_DIR}: mv {} /root/", ShellWord::of(&path));
+        cause(look, component, Code("doctor.manifest-twice"), message)
+            .fixed_by(help)
+            .repaired_by(Fix::MoveAway(path))
     };
-    files.filter(is_file).filter_map(fault).collect()
+    manifest::copies(look.host).into_iter().map(fault).collect()
 }
 
 /// An empty file or a directory counts as missing, because mounting a missing file into a container leaves one in its place.

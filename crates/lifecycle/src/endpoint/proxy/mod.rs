@@ -26,7 +26,6 @@ use cluster::api::endpoint::join_host_port;
 use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use host::Observe;
 use kubeadm::Context;
-use kubeadm::context::lock;
 
 pub(super) use handover::port_here;
 pub(super) use refresh::forget_server;
@@ -38,6 +37,7 @@ pub use virtual_address::VirtualAddress;
 use super::EndpointError;
 use super::endpoint_host::read;
 use super::reached::server;
+use kubeadm::situation::{Operation, Permit};
 use server::ApiServer;
 use settings::{Listener, Settings};
 
@@ -61,7 +61,7 @@ pub struct ProxyRequest {
 
 /// Installs the proxy and starts it. Returns the address for `controlPlaneEndpoint`.
 pub async fn start(context: Context<'_>, request: &ProxyRequest) -> Result<String, EndpointError> {
-    let _lock = lock::host_wide(context, "endpoint proxy start")?;
+    let _permit = Permit::on_host(context, Operation::ProxyStart)?;
     let mut servers = Vec::new();
     for server in &request.servers {
         servers.push(ApiServer::parse(server)?);
@@ -130,7 +130,7 @@ pub async fn renew(context: Context<'_>) -> Result<(), EndpointError> {
 
 /// Removes the proxy, and returns whether there was one.
 pub async fn stop(context: Context<'_>) -> Result<bool, EndpointError> {
-    let _lock = lock::host_wide(context, "endpoint proxy stop")?;
+    let _permit = Permit::on_host(context, Operation::ProxyStop)?;
     if let Some(installed) = units::installed(context.host)? {
         handover::prepare(context, &installed, None, None).await?;
     }

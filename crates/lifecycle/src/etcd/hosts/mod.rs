@@ -18,6 +18,7 @@ use host::files::FileSpec;
 use host::{Host, HostError, Observe};
 use jiff::{SignedDuration, Timestamp};
 use kubeadm::observed::etcd::access::EtcdPurpose;
+use kubeadm::situation::names::{ETCD_HOSTS, EVENTS_ETCD_HOSTS};
 use kubeadm::{Context, Event};
 use pki::{Certificate, Identity};
 use serde::{Deserialize, Serialize};
@@ -70,8 +71,8 @@ struct Subject {
 /// The file with the notes on an etcd.
 pub(crate) fn notes_path(directory: &Path, purpose: EtcdPurpose) -> PathBuf {
     directory.join(match purpose {
-        EtcdPurpose::Main => "etcd/hosts.json",
-        EtcdPurpose::Events => "etcd/events-hosts.json",
+        EtcdPurpose::Main => ETCD_HOSTS,
+        EtcdPurpose::Events => EVENTS_ETCD_HOSTS,
     })
 }
 

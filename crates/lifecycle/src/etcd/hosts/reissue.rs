@@ -9,9 +9,9 @@ use host::{HostError, ShellWord};
 use jiff::{SignedDuration, Timestamp};
 use kubeadm::Context;
 use kubeadm::actions::remote::{self, Former, RemoteFile};
-use kubeadm::context::lock;
 use kubeadm::observed::certificates::files::{PairPaths, load_chain, load_key};
 use kubeadm::observed::certificates::rotation::bridge;
+use kubeadm::situation::{Operation, Permit};
 use pki::{Certificate, LeafSpec, PrivateKey, Validity};
 
 use super::{EtcdHosts, NotedMember};
@@ -51,7 +51,7 @@ fn try_to_renew(
         return Ok(results);
     }
     // Read the CA and the notes with the lock, because a rotation changes them.
-    let _lock = lock::host_wide(context, "certs renew due")?;
+    let _permit = Permit::on_host(context, Operation::CertsRenewDue)?;
     let paths = PairPaths::of(directory, ETCD_CA.base_name);
     let ((ca, mut known), key) = (load_chain(host, &paths.certificate)?, load_key(host, &paths.key)?);
     known.insert(0, ca.clone());

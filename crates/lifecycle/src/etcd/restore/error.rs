@@ -14,6 +14,7 @@ use kubeadm::context::question::Unconfirmed;
 use kubeadm::observed::etcd::members::GateError;
 use kubeadm::observed::self_hosted::SelfHosted;
 use kubeadm::observed::stacked_etcd::EtcdAccessError;
+use kubeadm::plan::RecordError;
 use thiserror::Error;
 
 use crate::encryption::EncryptionError;
@@ -23,6 +24,8 @@ use crate::etcd::snapshot::SealError;
 pub enum RestoreError {
     #[error(transparent)]
     Host(#[from] HostError),
+    #[error(transparent)]
+    Record(#[from] RecordError),
     #[error(transparent)]
     SelfHosted(#[from] SelfHosted),
     #[error(transparent)]
@@ -136,6 +139,7 @@ impl Explain for RestoreError {
 
     fn code(&self) -> Code {
         Code(match self {
+            Self::Record(_) => "record.unusable",
             Self::NoMember => "etcd.no-member",
             Self::NoData { .. } => "etcd.no-data",
             Self::Silent => "etcd.member-down",
@@ -167,7 +171,8 @@ impl Explain for RestoreError {
 
     fn help(&self) -> Option<String> {
         Some(match self {
-            Self::NoMember => "run the command on a control-plane node that runs one; restore an external etcd on its own hosts".into(),
+            Self::NoMember => "run the command on a control-plane node that runs one; restore an external \
+                 etcd on its own hosts, and then run this here: kubewright etcd reconcile".into(),
             Self::NoData { saved: Some(saved) } => format!(
                 "an earlier recovery saved the data in a snapshot: kubewright etcd restore {}",
                 ShellWord::of(saved)
@@ -181,7 +186,8 @@ impl Explain for RestoreError {
             Self::NoKeys => "add --key-file FILE, and --pki FILE if the encrypted certificates are not beside the snapshot".into(),
             Self::NoConfiguration => "it may be encrypted, or the cluster was not made by kubeadm; restore the \
                                       snapshot on an existing control-plane node instead".into(),
-            Self::OtherFile { .. } => "if nothing on this machine is needed any more, clean it up first: kubewright reset".into(),
+            Self::OtherFile { .. } => "if nothing on this machine is needed any more, clean it up first: \
+                 kubewright reset. If that keeps the file, move it away".into(),
             Self::NoCluster => "choose a snapshot that was saved without --events; to restore events, add --force on a host of their etcd".into(),
             Self::OtherCluster { .. } => "if the CA was replaced after the snapshot was taken, add --force".into(),
             Self::Newer { .. } => "upgrade this node first, or use a snapshot from its etcd version".into(),

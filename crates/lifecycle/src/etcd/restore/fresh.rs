@@ -7,19 +7,29 @@ use std::path::{Path, PathBuf};
 
 use cluster::api::StoredConfiguration;
 use cluster::api::internal::ClusterConfiguration;
+use cluster::api::internal::Etcd;
+use cluster::api::render_cluster_configuration;
 use cluster::artifacts::certificates::CERTIFICATES;
+use cluster::artifacts::layout::KUBELET_KUBECONFIG;
+use cluster::artifacts::static_pod::Component;
+use cluster::etcd::snapshot::Protections;
 use cluster::etcd::snapshot::{Source, Unverified};
+use host::KeepTop;
 use host::files::FileSpec;
 use host::{HostError, Observe, ShellWord};
 use kubeadm::Context;
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
+use kubeadm::actions::host::former_copy;
 use kubeadm::config::load;
 use kubeadm::context::finding::CheckName;
-use kubeadm::context::lock;
 use kubeadm::control_plane::hardened;
+use kubeadm::observed::manifest::Manifest;
+use kubeadm::observed::restored;
 use kubeadm::observed::restored::CONFIGURATION;
 use kubeadm::preflight::Check;
+use kubeadm::situation::{Operation, Permit};
 
+use super::fresh_keys;
 use super::{ControlPlane, Making, RestoreError, RestoreRequest, Restored, belongs, rebuild};
 use crate::etcd::snapshot::{Kept, sealed};
 
@@ -39,8 +49,8 @@ pub struct Next {
     pub configuration: PathBuf,
     /// Whether the cluster was created with `--hardened`.
     pub hardened: bool,
-    /// The preflight check that would reject the existing etcd data.
-    pub ignored: CheckName,
+    /// The preflight check that would reject the existing etcd data; `None` if etcd is external.
+    pub ignored: Option<CheckName>,
     /// Files that components read but that are missing on this machine.
     pub missing: Vec<PathBuf>,
 }
@@ -49,8 +59,13 @@ impl Next {
     /// Returns the `init` command for the user to copy.
     pub fn command(&self) -> String {
         let hardened = if self.hardened { " --hardened" } else { "" };
-        let (configuration, ignored) = (ShellWord::of(&self.configuration), ShellWord::new(&self.ignored.0));
-        format!("kubewright init --config {configuration}{hardened} --ignore-preflight-errors {ignored}")
+        let ignored =
+            self.ignored.as_ref().map(|it| format!(" --ignore-preflight-errors {}", ShellWord::new(&it.0)));
+        format!(
+            "kubewright init --config {}{hardened}{}",
+            ShellWord::of(&self.configuration),
+            ignored.unwrap_or_default()
+        )
     }
 }
 
@@ -67,46 +82,100 @@ pub(super) async fn restore(
     let configuration = snapshot.contents.configuration().ok_or(RestoreError::NoConfiguration)?;
     let stored = StoredConfiguration { cluster, ..StoredConfiguration::default() };
     let config = load::stored(context, &stored, &mut Vec::new()).map_err(RestoreError::Configuration)?;
-    let site = EtcdMemberHost::planned(host, &config).ok_or(RestoreError::NoMember)?;
-    belongs::readable(snapshot.contents.storage_version.as_deref(), &site.image)?;
+    let saved = |component| {
+        let file = kept.iter().find(|file| file.path == restored::manifest(context, component))?;
+        Manifest::parse(&String::from_utf8_lossy(file.content().expose()), component)
+    };
+    // With an external etcd, only the files are restored here.
+    let mut site = EtcdMemberHost::planned(host, &config);
+    let configured = site.as_ref().map(|site| site.directory.clone());
+    if let Some(site) = &mut site {
+        belongs::readable(snapshot.contents.storage_version.as_deref(), &site.image)?;
+        if let Some(directory) = saved(Component::Etcd).and_then(|etcd| etcd.file("data-dir")) {
+            site.directory = directory;
+        }
+    }
 
     let certificates = Path::new(&config.cluster.certificates_dir);
-    let needed: Vec<&Kept> = kept.iter().filter(|file| !is_made_anew(&file.path, certificates)).collect();
+    let is_client = |path: &Path| match &config.cluster.etcd {
+        Etcd::External(it) => [&it.cert_file, &it.key_file].map(Path::new).contains(&path),
+        Etcd::Local(_) => false,
+    };
+    let needed: Vec<&Kept> =
+        kept.iter().filter(|file| is_client(&file.path) || !is_made_anew(&file.path, certificates)).collect();
     if let Some(authority) = needed.iter().find(|file| file.path == certificates.join("ca.crt")) {
         belongs::same_cluster(&snapshot.contents, &authority.path, authority.content().expose())?;
     }
-    for file in &needed {
+    // What a reset keeps, such as newer keys, is set aside. A CA or a node belongs to a cluster that may still live.
+    let is_node = host.exists(Path::new(KUBELET_KUBECONFIG));
+    for file in needed.iter().filter(|file| is_node || file.path == certificates.join("ca.crt")) {
         if host.read(&file.path)?.is_some_and(|found| found != *file.content().expose()) {
             return Err(RestoreError::OtherFile { path: file.path.clone() });
         }
     }
     super::keys::check_saved(context, source, &kept).await?;
-    let _lock = lock::host_wide(context, "etcd restore")?;
-    let (revision, configuration) = (snapshot.contents.revision, configuration.to_owned());
-    // Verify the hash while the data is being restored.
-    let made = async |made: Making<'_>| {
-        let (made, verified) = tokio::join!(made, snapshot.verify());
-        verified?;
-        made
+    let named = match saved(Component::KubeApiServer) {
+        None => fresh_keys::named_in(&config.cluster, &kept, &Protections::read(source)?),
+        Some(_) => None,
     };
-    let former = rebuild(context, &site, source, ControlPlane::Planned, made, async || Ok(())).await?;
+    let configuration = match named {
+        Some(named) => configuration.replacen(
+            stored.cluster.trim_end(),
+            render_cluster_configuration(&named).trim_end(),
+            1,
+        ),
+        None => configuration,
+    };
+    let (permit, revision) = (Permit::on_host(context, Operation::EtcdRestore)?, snapshot.contents.revision);
+    let former = match &site {
+        None => snapshot.verify().await.map(|_| None)?,
+        Some(site) => {
+            // Verify the hash while the data is being restored.
+            let made = async |made: Making<'_>| {
+                let (made, verified) = tokio::join!(made, snapshot.verify());
+                verified?;
+                made
+            };
+            rebuild(context, &permit, site, source, ControlPlane::Planned, made, async || Ok(())).await?
+        }
+    };
+    host.create_directories(context.state_directory, 0o700)?;
+    host.remove_tree(&context.state_directory.join(restored::MANIFESTS), KeepTop::Remove)?;
     for file in needed {
         if let Some(directory) = file.path.parent() {
             host.create_directories(directory, 0o755)?;
         }
+        former_copy::keep(host, context.reporter, &file.path, file.content().expose())?;
         host.write_file(&FileSpec::new(&file.path, file.mode(), file.content().expose()))?;
     }
     host.write_file(&FileSpec::new(Path::new(CONFIGURATION), 0o600, configuration.as_bytes()))?;
-    let next = next(host, &config.cluster, &site.directory)?;
-    Ok(Restored { revision, former, client_url: site.client_url, next: Some(next) })
+    if saved(Component::KubeApiServer).is_some() {
+        host.write_file(&FileSpec::new(
+            &restored::saved_configuration(context),
+            0o600,
+            stored.cluster.as_bytes(),
+        ))?;
+    }
+    let mut next = next(host, &config.cluster, configured.as_deref())?;
+    for manifest in Component::CONTROL_PLANE.into_iter().filter_map(saved) {
+        next.missing.extend(
+            missing_for(host, &manifest).filter(|path| !next.missing.contains(path)).collect::<Vec<_>>(),
+        );
+    }
+    Ok(Restored {
+        revision,
+        former,
+        client_url: site.map(|site| site.client_url).unwrap_or_default(),
+        next: Some(next),
+    })
 }
 
-fn next(host: &dyn Observe, cluster: &ClusterConfiguration, data: &Path) -> Result<Next, HostError> {
+fn next(host: &dyn Observe, cluster: &ClusterConfiguration, data: Option<&Path>) -> Result<Next, HostError> {
     let hardened = hardened::is_in(cluster);
     Ok(Next {
         configuration: CONFIGURATION.into(),
         hardened,
-        ignored: Check::DirectoryFree { path: data.display().to_string() }.name(),
+        ignored: data.map(|data| Check::DirectoryFree { path: data.display().to_string() }.name()),
         missing: missing(host, cluster, hardened)?,
     })
 }
@@ -134,6 +203,15 @@ fn missing(
         }
     }
     Ok(missing)
+}
+
+/// The same for the volumes of a saved manifest, which may have been added by hand.
+fn missing_for(host: &dyn Observe, manifest: &Manifest) -> impl Iterator<Item = PathBuf> {
+    let volumes =
+        manifest.pod()["spec"]["volumes"].as_array().into_iter().flatten().map(|volume| &volume["hostPath"]);
+    let required = volumes
+        .filter(|it| it["type"].as_str().is_some_and(|kind| !kind.is_empty() && !kind.ends_with("OrCreate")));
+    required.filter_map(|it| it["path"].as_str()).map(PathBuf::from).filter(|path| !host.exists(path))
 }
 
 #[cfg(test)]
@@ -167,7 +245,7 @@ mod tests {
         assert!(!hardened::is_in(&config.cluster));
         hardened::add_settings(&mut config);
         assert!(hardened::is_in(&config.cluster));
-        let next = next(&FakeHost::ready(), &config.cluster, Path::new("/srv/my etcd")).unwrap();
+        let next = next(&FakeHost::ready(), &config.cluster, Some(Path::new("/srv/my etcd"))).unwrap();
         assert_eq!(next.missing, [] as [PathBuf; 0]);
         assert_eq!(
             next.command(),
@@ -189,7 +267,7 @@ mod tests {
         config.cluster.scheduler.extra_volumes = vec![volume("/srv/a", "File")];
         let mut machine = FakeHost::ready();
         machine.file("/srv/c", "");
-        let next = next(&machine, &config.cluster, Path::new("/var/lib/etcd")).unwrap();
+        let next = next(&machine, &config.cluster, Some(Path::new("/var/lib/etcd"))).unwrap();
         assert_eq!(next.missing, [Path::new("/srv/a")]);
     }
 }

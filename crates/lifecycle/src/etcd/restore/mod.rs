@@ -6,24 +6,27 @@
 mod belongs;
 pub(crate) mod error;
 mod fresh;
+mod fresh_keys;
 mod keys;
 mod rebuild;
 
+use std::collections::BTreeMap;
 use std::io::BufRead;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use cluster::artifacts::ca_rotation::FORMER_ROOTS_FILE;
 use cluster::artifacts::static_pod::Component;
 use cluster::etcd::{Client, snapshot};
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
-use kubeadm::context::lock;
+use kubeadm::change::Run;
 use kubeadm::context::question::{Question, confirm};
 use kubeadm::observed::etcd::status::{ClusterStatus, find_quorum, status, survey};
 use kubeadm::observed::etcd::{access, events};
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::self_hosted;
 use kubeadm::observed::stacked_etcd::EtcdAccessError;
+use kubeadm::situation::{Operation, Permit, records};
 use kubeadm::{Context, Event};
 
 use super::returned::look_again;
@@ -31,6 +34,7 @@ use crate::etcd::snapshot::encrypted;
 
 pub use error::RestoreError;
 pub use fresh::{KeptKeys, Next};
+pub(crate) use keys::open_saved;
 pub(crate) use rebuild::{ControlPlane, Making, rebuild};
 
 /// How long to look for a quorum before it counts as lost.
@@ -84,12 +88,18 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
         }
         // An external etcd host has no cluster CA to compare with.
         if let Some(api_server) = &api_server {
-            let authority = Path::new(api_server.argument("client-ca-file").unwrap_or_default());
+            let authority = &api_server.file("client-ca-file").unwrap_or_default();
             let mut content = context.host.read(authority)?.unwrap_or_default();
             // A snapshot from before a rotation has the CA that was replaced.
             content
                 .extend(context.host.read(&authority.with_file_name(FORMER_ROOTS_FILE))?.unwrap_or_default());
-            belongs::same_cluster(&snapshot.contents, authority, &content)?;
+            // A node that joined after the rotation has never seen that CA.
+            let has_same_uid = || {
+                let uid = snapshot.contents.cluster_uid();
+                uid.is_some() && site.contents(context.host).is_some_and(|own| own.cluster_uid() == uid)
+            };
+            belongs::same_cluster(&snapshot.contents, authority, &content)
+                .or_else(|e| if has_same_uid() { Ok(()) } else { Err(e) })?;
         }
         // An unreachable cluster loses nothing, because its previous data is kept.
         let working = find_quorum(&look, QUORUM_LIMIT).await;
@@ -97,7 +107,7 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
     }
     let loan = match &api_server {
         Some(api_server) => keys::check_node(context, api_server, &source, request.keys.as_ref()).await?,
-        None => None,
+        None => keys::check_etcd_host(context, &source, request.keys.as_ref()).await.map(|()| None)?,
     };
     let revision = snapshot.contents.revision;
     let consequence = format!(
@@ -107,7 +117,7 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
     warn_of_events(context).await;
     let question = Question { word: Some("restore"), ..Question::new(&consequence) };
     confirm(context, &question, request.is_confirmed, request.answers)?;
-    let _lock = lock::host_wide(context, "etcd restore")?;
+    let run = Run::open(context, records::RESTORE, Permit::take(context, Operation::EtcdRestore).await?)?;
     // Check again, because unreachable members may have come back.
     let still_lost = async || match look_again(&look).await {
         Some(status) if !request.force => refuse_quorum(&status, &site.name),
@@ -120,12 +130,14 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
     };
     let last_word = async || {
         still_lost().await?;
+        // `etcd reconcile` ends the record.
+        if api_server.is_some() {
+            run.begin(BTreeMap::new())?;
+        }
         Ok(loan.iter().try_for_each(|loan| loan.begin(context))?)
     };
-    let former = rebuild(context, &site, &source, ControlPlane::Here, made, last_word).await?;
-    if let Some(loan) = &loan {
-        loan.end(context).await;
-    }
+    let former = rebuild(context, &run.permit, &site, &source, ControlPlane::Here, made, last_word).await?;
+
     Ok(Restored { revision, former, client_url: site.client_url, next: None })
 }
 
@@ -166,7 +178,8 @@ fn refuse_quorum(status: &ClusterStatus, own: &str) -> Result<(), RestoreError> 
 /// Warns that the API server will not start with the restored data, if the etcd for events is lost too.
 pub(super) async fn warn_of_events(context: Context<'_>) {
     if let Err(lost) = events::require(context.host).await {
-        let help = "The data will be restored all the same; afterwards, start its members or run: kubewright doctor --fix";
+        let help = "The data will be restored all the same; afterwards, start its members or run \
+             `kubewright doctor --fix`, and then: kubewright etcd reconcile";
         context.tell(Event::warning(format!("{lost}. {help}")));
     }
 }

@@ -4,19 +4,20 @@ use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::time::Duration;
 
+use cluster::artifacts::static_pod::Component;
 use cluster::etcd::snapshot::Source;
 use cri::Runtime;
 use host::service::ServiceAction;
 use host::{Host, HostError, KeepTop};
 use jiff::Timestamp;
 use kubeadm::Context;
+use kubeadm::actions::components::disruption::Disruption;
 use kubeadm::actions::etcd::founding::found_no_cluster;
-use kubeadm::actions::etcd::member_host::{
-    DATA, EtcdMemberHost, STAGE, end_control_plane, kubelet, start_control_plane,
-};
+use kubeadm::actions::etcd::member_host::{DATA, EtcdMemberHost, STAGE, kubelet, start_control_plane};
 use kubeadm::actions::etcd::{alarm, space};
 use kubeadm::context::event::Notice;
 use kubeadm::context::event::etcd::EtcdNotice;
+use kubeadm::situation::Permit;
 
 use super::RestoreError;
 use crate::etcd::snapshot::encrypted::write_plain;
@@ -41,6 +42,7 @@ pub(crate) type Making<'a> = Pin<Box<dyn Future<Output = Result<(), RestoreError
 /// has stopped. The data is replaced only if that check passes.
 pub(crate) async fn rebuild(
     context: Context<'_>,
+    permit: &Permit,
     site: &EtcdMemberHost,
     snapshot: &Source<'_>,
     control_plane: ControlPlane,
@@ -62,7 +64,7 @@ pub(crate) async fn rebuild(
         context.tell(Notice::from(EtcdNotice::Restoring(snapshot.path().into())).into());
         let making = make(host, &runtime, (site, &utility), &plain, &stage, context.clock.now());
         made(Box::pin(making)).await?;
-        end_control_plane(&runtime).await?;
+        Disruption::exempt(permit)?.end_pods(&runtime, &Component::ALL).await?;
         still_lost().await?;
         place(context, site, &stage)
     };

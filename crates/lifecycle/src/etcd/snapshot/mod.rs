@@ -4,6 +4,7 @@ mod attempt;
 pub(crate) mod encrypted;
 mod error;
 mod kept;
+mod owners;
 mod retention;
 pub mod schedule;
 pub(crate) mod sealed;
@@ -13,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use cluster::etcd::snapshot::{self, Snapshot};
 use host::Diagnostic;
+use host::HostError;
 use host::files::FileSpec;
 use kubeadm::Context;
 use kubeadm::actions::etcd::space::SpaceError;
@@ -22,6 +24,7 @@ use kubeadm::context::event::{Notice, Warning};
 use kubeadm::observed::etcd::access::EtcdPurpose;
 use pki::CertificateKey;
 
+use self::owners::Owners;
 use crate::etcd::utility;
 pub use encrypted::{Decrypted, ReadError, decrypt};
 pub use error::SaveError;
@@ -121,17 +124,29 @@ pub async fn save(context: Context<'_>, request: &SaveRequest) -> Result<Saved, 
         Some((_, KeySource::File(path))) => Some(sealed::read_key(host, path)?),
     };
     let key_if = |is_wanted: fn(Encrypted) -> bool| key.as_ref().filter(|_| encrypted.is_some_and(is_wanted));
-    let keys = key_if(Encrypted::has_pki).map(|key| sealed::seal(host, key)).transpose()?;
+    let keys = key_if(Encrypted::has_pki).map(|key| sealed::seal(context, key)).transpose()?;
     let snapshot_key = key_if(Encrypted::has_snapshot);
     for path in keys.iter().flat_map(|keys| &keys.left) {
         context.tell(Notice::from(EtcdNotice::NotKept(path.clone())).into());
     }
     let mut taken = attempt::take_within(context, request, &file, snapshot_key).await;
     let mut removed = Vec::new();
+    let own_snapshots = async |directory: &Path| {
+        let Some(owners) = Owners::observe(context, request.etcd, directory, key.as_ref(), &file).await
+        else {
+            context.tell(
+                Warning::new("older snapshots stay, because etcd does not say which cluster it holds").into(),
+            );
+            return Vec::new();
+        };
+        // On a full disk the notes cannot be written, and room has to be made all the same.
+        let _: Result<(), HostError> = owners.note(context, directory);
+        owners.sort(host, directory).unwrap_or_default().0
+    };
     if let Place::Directory { path, keep } = &request.place
         && let Err(SaveError::Take(TakeError::Space(SpaceError::Full { free, needed, .. }))) = &taken
     {
-        removed = retention::make_room(host, path, *keep, &file, needed - free)?;
+        removed = retention::make_room(host, &own_snapshots(path).await, *keep, &file, needed - free)?;
         if !removed.is_empty() {
             taken = attempt::take_within(context, request, &file, snapshot_key).await;
         }
@@ -153,7 +168,7 @@ pub async fn save(context: Context<'_>, request: &SaveRequest) -> Result<Saved, 
     let sealed = sealed.transpose()?;
     if let Place::Directory { path, keep } = &request.place {
         // The snapshot is complete, so a failure to prune is only a warning.
-        match retention::prune(host, path, *keep, &file) {
+        match retention::prune(host, &own_snapshots(path).await, *keep, &file) {
             Ok(pruned) => removed.extend(pruned),
             Err(e) => {
                 let reason = Diagnostic::of(&e).one_line();

@@ -19,6 +19,16 @@ pub(super) fn name(now: Timestamp) -> String {
     format!("{BEGIN}{}{END}", now.strftime(TIME))
 }
 
+/// The files in a directory that are named like snapshots, the oldest first.
+pub(super) fn all(host: &dyn Observe, directory: &Path) -> Result<Vec<PathBuf>, HostError> {
+    let names = host.list(directory)?.unwrap_or_default();
+    Ok(names
+        .iter()
+        .filter(|name| name.to_str().is_some_and(is_ours))
+        .map(|name| directory.join(name))
+        .collect())
+}
+
 /// Removes the temporary files of interrupted runs, which may be as large as a snapshot.
 pub(super) fn clean(host: &dyn Host, directory: &Path) -> Result<(), HostError> {
     let names = host.list(directory)?.unwrap_or_default();
@@ -34,18 +44,16 @@ pub(super) fn clean(host: &dyn Host, directory: &Path) -> Result<(), HostError> 
     Ok(())
 }
 
-/// Removes all but the newest `keep` snapshots, with their key files. The snapshot just taken and unrelated files
-/// always stay.
+/// Removes all but the newest `keep` of this cluster's snapshots, with their key files. The snapshot just taken always stays.
 pub(super) fn prune(
     host: &dyn Host,
-    directory: &Path,
+    own: &[PathBuf],
     keep: usize,
     taken: &Path,
 ) -> Result<Vec<PathBuf>, HostError> {
-    let names = host.list(directory)?.unwrap_or_default();
-    let names: Vec<&str> = names.iter().filter_map(|name| name.to_str()).collect();
-    let taken = taken.file_name().unwrap_or_default().to_string_lossy();
-    let removed = outdated(&names, keep, &taken).into_iter().map(|name| directory.join(name)).collect();
+    let names: Vec<&str> = own.iter().filter_map(|path| path.file_name()?.to_str()).collect();
+    let new = taken.file_name().unwrap_or_default().to_string_lossy();
+    let removed = outdated(&names, keep, &new).into_iter().map(|name| taken.with_file_name(name)).collect();
     remove(host, removed)
 }
 
@@ -56,21 +64,20 @@ pub(super) fn prune(
 /// new one is complete.
 pub(super) fn make_room(
     host: &dyn Host,
-    directory: &Path,
+    own: &[PathBuf],
     keep: usize,
     file: &Path,
     missing: u64,
 ) -> Result<Vec<PathBuf>, HostError> {
     let size = |path: &Path| Ok(host.info(path)?.map_or(0, |info| info.size));
-    let names = host.list(directory)?.unwrap_or_default();
-    let names: Vec<&str> = names.iter().filter_map(|name| name.to_str()).collect();
-    let file = file.file_name().unwrap_or_default().to_string_lossy();
+    let names: Vec<&str> = own.iter().filter_map(|path| path.file_name()?.to_str()).collect();
+    let new = file.file_name().unwrap_or_default().to_string_lossy();
     let (mut room, mut chosen) = (0, Vec::new());
-    for name in outdated(&names, keep.max(2), &file) {
+    for name in outdated(&names, keep.max(2), &new) {
         if room >= missing {
             break;
         }
-        let path = directory.join(name);
+        let path = file.with_file_name(name);
         room += size(&path)? + size(&sealed_path(&path))?;
         chosen.push(path);
     }
@@ -195,7 +202,7 @@ mod tests {
             for name in &names[..count] {
                 host.write_file(&FileSpec::new(&directory.join(name), 0o600, &[0; 100])).unwrap();
             }
-            let removed = make_room(&host, directory, keep, &new, missing).unwrap();
+            let removed = make_room(&host, &all(&host, directory).unwrap(), keep, &new, missing).unwrap();
             let expected: Vec<_> = expected.iter().map(|name| directory.join(name)).collect();
             assert_eq!(removed, expected, "{count} {keep} {missing}");
             assert_eq!(host.list(directory).unwrap().unwrap().len(), count - expected.len());

@@ -9,10 +9,11 @@ use jiff::Timestamp;
 use kubeadm::Context;
 use kubeadm::actions::unit;
 use kubeadm::actions::unit::timer::{Timer, end as end_timer};
+use kubeadm::situation::names::SNAPSHOT_TIMER;
 
+use super::owners::Owners;
 use super::{Encrypted, retention};
 
-const NAME: &str = "kubewright-etcd-snapshot";
 /// How long a scheduled run waits for etcd. The first run is due 30 s after a boot, before etcd is up. A failed run
 /// still counts for the timer, so the next would come a whole interval later.
 const ETCD_WAIT_TIMEOUT: &str = "15m";
@@ -32,7 +33,7 @@ pub struct Schedule {
 /// Installs the timer. The first snapshot is taken within a minute, which shows whether the schedule works.
 pub fn begin(context: Context<'_>, schedule: &Schedule) -> Result<(), HostError> {
     let timer = Timer {
-        name: NAME,
+        name: SNAPSHOT_TIMER,
         description: "Saves a snapshot of etcd",
         words: words(schedule),
         first: Duration::from_secs(30),
@@ -45,7 +46,7 @@ pub fn begin(context: Context<'_>, schedule: &Schedule) -> Result<(), HostError>
 
 /// Removes the timer, and returns whether there was one. Existing snapshots are kept.
 pub fn end(context: Context<'_>) -> Result<bool, HostError> {
-    end_timer(context.host, NAME)
+    end_timer(context.host, SNAPSHOT_TIMER)
 }
 
 /// The snapshots that a schedule has saved.
@@ -54,6 +55,8 @@ pub struct Backups {
     pub directory: PathBuf,
     /// The time of the newest snapshot; `None` if there is none yet.
     pub newest: Option<Timestamp>,
+    /// The snapshots that retention leaves alone, because they are not known to be of this cluster.
+    pub foreign: Vec<PathBuf>,
 }
 
 /// Returns what this node's schedule has saved, or `None` if it has no schedule.
@@ -61,7 +64,9 @@ pub fn observe(context: Context<'_>) -> Result<Option<Backups>, HostError> {
     let mut words = scheduled(context)?.into_iter().skip_while(|word| word != "--directory").skip(1);
     let Some(directory) = words.next().map(PathBuf::from) else { return Ok(None) };
     let newest = retention::newest(context.host, &directory, context.clock.now())?;
-    Ok(Some(Backups { directory, newest }))
+    let sorted =
+        Owners::noted(context, &directory).map(|it| it.sort(context.host, &directory)).transpose()?;
+    Ok(Some(Backups { directory, newest, foreign: sorted.unwrap_or_default().1 }))
 }
 
 /// Whether this node has a schedule that saves no certificates and keys.
@@ -72,7 +77,7 @@ pub fn omits_keys(context: Context<'_>) -> Result<bool, HostError> {
 
 /// The command that the schedule of this node runs; empty if it has none.
 fn scheduled(context: Context<'_>) -> Result<Vec<OsString>, HostError> {
-    let unit = Path::new(unit::DIRECTORY).join(format!("{NAME}.service"));
+    let unit = Path::new(unit::DIRECTORY).join(format!("{SNAPSHOT_TIMER}.service"));
     let words = context.host.read(&unit)?.and_then(|text| unit::words_of(&String::from_utf8_lossy(&text)));
     Ok(words.unwrap_or_default())
 }

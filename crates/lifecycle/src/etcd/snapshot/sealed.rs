@@ -7,9 +7,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use cluster::artifacts::static_pod::Component;
+use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain, HostError, Observe, Secret};
+use kubeadm::Context;
 use kubeadm::observed::manifest::Manifest;
+use kubeadm::observed::restored;
 use pki::{CertificateKey, CertificateKeyError};
 use thiserror::Error;
 
@@ -82,19 +85,26 @@ pub(crate) struct Sealed {
     pub left: Vec<PathBuf>,
 }
 
-/// Encrypts this node's certificates and keys, its encryption configuration, and the other files that its components
-/// read.
-pub(crate) fn seal(host: &dyn Observe, key: &CertificateKey) -> Result<Sealed, SealError> {
+/// Encrypts this node's certificates and keys, its encryption configuration, its manifests, and the other files
+/// that its components read.
+pub(crate) fn seal(context: Context<'_>, key: &CertificateKey) -> Result<Sealed, SealError> {
+    let host = context.host;
     let api_server = Manifest::read(host, Component::KubeApiServer)?.ok_or(SealError::NoControlPlane)?;
-    let authority = api_server.argument("client-ca-file").ok_or(SealError::NoControlPlane)?;
-    let certificates = Path::new(authority).parent().unwrap_or(Path::new("/"));
+    let authority = api_server.file("client-ca-file").ok_or(SealError::NoControlPlane)?;
+    let certificates = authority.parent().unwrap_or(Path::new("/"));
     let mut kept = kept::all(host, certificates)?;
-    if let Some(path) = api_server.argument("encryption-provider-config") {
-        let path = api_server.on_host(path).unwrap_or_else(|| path.into());
+    if let Some(path) = api_server.file(ENCRYPTION_ARGUMENT) {
         kept.extend(kept::all(host, &path)?);
     }
     let (volumes, left) = kept::volumes(host, certificates)?;
     kept.extend(volumes);
+    // The manifests must not come back in their own place: they name this machine. `init` takes the manual edits from them.
+    for component in Component::ALL.into_iter().filter(|it| host.exists(it.manifest().as_ref())) {
+        for mut manifest in kept::all(host, component.manifest().as_ref())? {
+            manifest.path = restored::manifest(context, component);
+            kept.push(manifest);
+        }
+    }
     // A file can be in several volumes.
     let mut paths = BTreeSet::new();
     kept.retain(|file| paths.insert(file.path.clone()));
@@ -121,7 +131,10 @@ mod tests {
     /// Encrypts this host's files, then returns the decrypted files and the skipped volumes.
     fn reopened(machine: &mut FakeHost) -> (Vec<(String, Vec<u8>)>, Vec<PathBuf>) {
         let key = CertificateKey::generate().unwrap();
-        let sealed = seal(machine, &key).unwrap();
+        let sealed = kubeadm::testbed::Testbed::new(machine.clone())
+            .run(async |context| seal(context, &key))
+            .0
+            .unwrap();
         machine.file(FILE, &sealed.content);
         let kept = open(machine, Path::new(FILE), &key).unwrap();
         let of = |file: &Kept| (file.path.display().to_string(), file.content().expose().clone());
@@ -161,7 +174,11 @@ mod tests {
         for path in KEPT.iter().chain(&["/etc/ssl/certs/a.pem", "/var/log/kubernetes/audit/audit.log"]) {
             machine.file(path, path);
         }
-        let (kept, left) = reopened(&mut machine);
+        let (mut kept, left) = reopened(&mut machine);
+        assert_eq!(
+            kept.pop(),
+            Some(("/var/lib/kubewright/restored-manifests/kube-apiserver.yaml".into(), API_SERVER.into()))
+        );
         assert_eq!(kept, KEPT.map(|path| (path.to_owned(), path.as_bytes().to_vec())));
         assert_eq!(left, [] as [PathBuf; 0]);
     }

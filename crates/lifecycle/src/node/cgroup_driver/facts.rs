@@ -101,7 +101,7 @@ pub(super) async fn observe(
 }
 
 /// Whether an unfinished run has stopped the kubelet.
-fn has_stopped_kubelet(earlier: &Fold) -> bool {
+pub(super) fn has_stopped_kubelet(earlier: &Fold) -> bool {
     earlier.state == RunState::Unfinished && earlier.touched.contains(&Touch::new("stop", "kubelet"))
 }
 

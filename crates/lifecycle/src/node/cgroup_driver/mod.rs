@@ -21,7 +21,6 @@ use kubeadm::actions::act::{DryRun, Executor};
 use kubeadm::actions::certificates::key_forge::KeyForge;
 use kubeadm::actions::cluster::api::ApiAccess;
 use kubeadm::actions::cluster::change::ClusterChange;
-use kubeadm::actions::etcd::pause::take_turn;
 use kubeadm::actions::host::change::HostChange;
 use kubeadm::actions::kubelet::change::KubeletChange;
 use kubeadm::actions::node::change::NodeChange;
@@ -29,19 +28,25 @@ use kubeadm::actions::node::drain::{Drain, Losses};
 use kubeadm::actions::node::known_runtime::KnownRuntime;
 use kubeadm::actions::node::runtime_restart::RestartRuntime;
 use kubeadm::change::{Change, Run};
-use kubeadm::context::lock;
 use kubeadm::observed::{self_hosted, this_node};
 use kubeadm::plan::overlay::Overlay;
 use kubeadm::plan::{Plan, RunError, RunState, Step, run as carry_out};
 use pki::KeyAlgorithm;
 use serde_json::json;
 
+use super::drift::own_changes;
 use super::error::NodeError;
+use cluster::artifacts::layout::MANIFESTS_DIR;
+use cluster::artifacts::static_pod::Component;
 use facts::Facts;
+use kubeadm::actions::components::change::ComponentChange;
+use kubeadm::actions::components::disruption::Outage;
+use kubeadm::change::foresee;
+use kubeadm::situation::{Operation, Permit, records};
 
 /// The ConfigMap with the cluster-wide kubelet configuration.
 const CONFIG_MAP: &str = "kubelet-config";
-const PHASE: &str = "cgroup-driver";
+const PHASE: &str = records::CGROUP_DRIVER;
 /// The step during which nothing runs on the node.
 const STANDSTILL: &str = "cgroup-driver/change";
 
@@ -89,42 +94,39 @@ pub async fn migrate_cgroup_driver(
         carry_out(&mut DryRun::new(context, &overlay, keys), &plan, None).await?;
         return Ok(Migration::DryRun);
     }
-    let run = Run::open(context, PHASE, lock::host_wide(context, "node cgroup-driver migrate")?)?;
+    let run = Run::open(context, PHASE, Permit::on_host(context, Operation::CgroupDriver)?)?;
+    let mut api = ApiAccess::new(kubeconfig, None, limit);
+    foresee(context, &mut api, &plan).await?;
+    let edits_of_others = own_changes::begin(context).await;
     if run.earlier.state == RunState::Finished {
         run.forget_earlier()?;
     }
     run.begin(BTreeMap::from([("driver".to_owned(), request.driver.name().to_owned())]))?;
-    let api = || ApiAccess::new(kubeconfig.clone(), None, limit);
-    // The migration stops every Pod here, including the etcd member, so control-plane nodes take turns.
-    let turn = if facts.has_control_plane && !facts.is_settled() {
-        take_turn(context, &mut api()).await
-    } else {
-        Ok(None)
-    };
-    let turn = turn.map_err(|source| NodeError::Change { step: PHASE.into(), source })?;
-    let mut executor = Executor::new(context, keys, api(), facts.cri_socket.clone());
+    let mut executor = Executor::new(context, keys, api, facts.cri_socket.clone()).permitted(&run.permit);
     let outcome = run.carry_out(&mut executor, &plan).await;
-    if let Err(RunError::Step { step, .. }) = &outcome
-        && step == STANDSTILL
-        && put_back::perform(context, &mut executor, &facts).await
-    {
+    let is_over = match &outcome {
+        Ok(()) => true,
+        Err(RunError::Step { step, .. }) if step == STANDSTILL => {
+            put_back::perform(context, &mut executor, &facts).await
+        }
+        // Only the node was cordoned, and the error says how to undo that.
+        Err(_) => !facts::has_stopped_kubelet(&run.recorded()?),
+    };
+    if is_over {
         run.end()?;
+        own_changes::end(context, edits_of_others).await;
     }
     outcome?;
-    if let Some(turn) = turn {
-        turn.resume().await;
-    }
-    run.end()?;
     Ok(if facts.is_settled() { Migration::NothingToDo } else { Migration::Done })
 }
 
 fn plan(request: &MigrateRequest, facts: &Facts) -> Vec<Step<Change>> {
     let node = facts.node.clone();
     let mut steps = Vec::new();
-    if let Some(config) = &facts.cluster {
-        steps.push(step("cluster", vec![tell_cluster(&config.wanted)]));
-    }
-    if !facts.is_settled() {
+    let cluster = facts.cluster.as_ref().map(|config| step("cluster", vec![tell_cluster(&config.wanted)]));
+    if facts.is_settled() {
+        steps.extend(cluster);
+    } else {
         if !facts.is_resumed {
             // A drain needs a running kubelet, or the Pods are never reported as terminated.
             let kubelet =
@@ -134,6 +136,11 @@ fn plan(request: &MigrateRequest, facts: &Facts) -> Vec<Step<Change>> {
             let drain = Change::Node(NodeChange::Drain(drain));
             steps.push(step("drain", kubelet.into_iter().chain([drain]).collect()));
         }
+        steps.push(step(
+            "turn",
+            vec![Change::Component(ComponentChange::BeginDisruption(Outage::of(&Component::ALL)))],
+        ));
+        steps.extend(cluster);
         steps.push(Step { id: STANDSTILL.into(), phase: PHASE, changes: changes(request.driver, facts) });
         steps.push(step("start", start(facts)));
     }
@@ -204,6 +211,12 @@ fn start(facts: &Facts) -> Vec<Change> {
     } else {
         timeouts.kubelet_health_check
     };
+    if facts.has_control_plane {
+        // The kubelet may report through another node's API server, and the turn must last until etcd is back.
+        let (manifests, api_server_address) = (MANIFESTS_DIR.into(), "127.0.0.1".into());
+        changes.push(Change::Component(ComponentChange::Healthy { manifests, api_server_address, limit }));
+    }
     changes.push(Change::Node(NodeChange::Ready { node: facts.node.clone(), limit }));
+    changes.push(Change::Component(ComponentChange::EndDisruption));
     changes
 }

@@ -7,6 +7,7 @@ use std::path::Path;
 use cluster::artifacts::layout::{KUBELET_DIR, KUBERNETES_DIR};
 use cluster::artifacts::static_pod::Component;
 use kubeadm::secrets::{self, HIDDEN};
+use kubeadm::situation::Feature;
 use serde::{Deserialize, Serialize};
 
 use super::KERNEL_PARAMETER;
@@ -105,8 +106,17 @@ impl Edit {
                     || moves_data
                     || gives_rights
                     || self.leads_elsewhere()
+                    || self.is_of_feature()
             }
         }
+    }
+
+    /// Whether a command has made the change, perhaps from another node: it turns a feature on, or names the cgroup driver to which
+    /// the cluster is moving.
+    fn is_of_feature(&self) -> bool {
+        let name = self.field.as_deref().and_then(|field| field.rsplit('.').next()).unwrap_or_default();
+        let is_owned = Feature::ALL.iter().any(|feature| feature.owns().kubelet_fields.contains(&name));
+        (is_owned && self.to.as_deref() == Some("true")) || (name == "cgroupDriver" && !self.is_of_host())
     }
 
     /// Whether the field is one of [`CONTAINERS`], for example `[crio] root`.

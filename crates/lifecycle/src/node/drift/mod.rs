@@ -7,6 +7,7 @@
 mod edit;
 pub(super) mod fields;
 mod objects;
+pub(crate) mod own_changes;
 mod revert;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -13,12 +13,15 @@ use host::files::{FileSpec, Staging};
 use host::service::ServiceAction;
 use kubeadm::Context;
 use kubeadm::actions::cluster::api::ApiAccess;
+use kubeadm::actions::components::disruption::{Disruption, Outage};
 use kubeadm::actions::components::static_pod_host::StaticPodHost;
+use kubeadm::actions::error::ChangeError;
 use kubeadm::actions::kubelet::service::restart_kubelet;
-use kubeadm::observed::etcd::events;
+use kubeadm::observed::lifelines;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::self_hosted;
 use kubeadm::secrets::is_kubeconfig;
+use kubeadm::situation::{Operation, Permit};
 use serde_json::Value;
 
 use super::{Content, Edit, KERNEL_PARAMETER, Notes, compare, fields, look, objects};
@@ -30,32 +33,75 @@ pub(super) const RUNTIME: [(&str, &str); 2] = [("/etc/containerd/", "containerd"
 /// Checks whether the changes can be reverted, without changing anything.
 pub(super) async fn dry_run(context: Context<'_>, shown: &BTreeSet<Edit>) -> Result<(), NodeError> {
     let Some(notes) = Notes::load(context)? else { return Ok(()) };
+    Operation::DriftRevert.check(context).await?;
     found(context, &notes, &look(context).await?, shown).await.map(drop)
 }
 
 /// Reverts the changes that the user was shown.
 pub(super) async fn revert(context: Context<'_>, shown: &BTreeSet<Edit>) -> Result<(), NodeError> {
-    let host = context.host;
+    let permit = Permit::take(context, Operation::DriftRevert).await?;
     // Without a baseline, every file would look new and be removed.
-    let Some(mut notes) = Notes::load(context)? else { return Ok(()) };
+    let Some(notes) = Notes::load(context)? else { return Ok(()) };
     let now = look(context).await?;
     let edits = found(context, &notes, &now, shown).await?;
+    let Some(outage) = outage(&notes, &edits) else {
+        return put_back(context, None, notes, &now, &edits).await;
+    };
+    let disruption = Disruption::begin(context, &permit, &outage).await.map_err(failed("control plane"))?;
+    let reverted = put_back(context, Some(&disruption), notes, &now, &edits).await;
+    disruption.end().await;
+    reverted
+}
+
+/// The components whose manifests are reverted, if there are any.
+fn outage(notes: &Notes, edits: &[Edit]) -> Option<Outage> {
+    let components: Vec<Component> = Component::ALL
+        .into_iter()
+        .filter(|it| edits.iter().any(|edit| edit.place == it.manifest()))
+        .collect();
+    let outage = (!components.is_empty()).then(|| Outage::of(&components))?;
+    Some(
+        match manifest_in(&notes.contents, Component::KubeApiServer)
+            .filter(|it| components.contains(&it.component()))
+        {
+            Some(restored) => outage.with_overrides(EtcdOverrides::parse(&restored.arguments())),
+            None => outage,
+        },
+    )
+}
+
+fn manifest_in(contents: &BTreeMap<String, Content>, component: Component) -> Option<Manifest> {
+    Manifest::parse(&contents.get(&component.manifest())?.text, component)
+}
+
+fn failed(step: &str) -> impl FnOnce(ChangeError) -> NodeError {
+    move |source| NodeError::Change { step: step.into(), source }
+}
+
+async fn put_back(
+    context: Context<'_>,
+    disruption: Option<&Disruption>,
+    mut notes: Notes,
+    now: &BTreeMap<String, Content>,
+    edits: &[Edit],
+) -> Result<(), NodeError> {
+    let host = context.host;
     let places: BTreeSet<String> = edits.iter().map(|edit| edit.place.clone()).collect();
     for place in &places {
         set_aside(context, place, now.get(place))?;
     }
     notes.reverting.extend(places.iter().cloned());
     notes.save(context)?;
-    let mut manifests: Vec<(&str, &[u8])> = Vec::new();
+    let mut manifests: Vec<(Component, &[u8])> = Vec::new();
     for place in places.iter().filter(|place| place.starts_with('/')) {
         let component = Component::ALL.into_iter().find(|component| *place == component.manifest());
         match (notes.contents.get(place), component) {
-            (Some(content), Some(component)) => manifests.push((component.name(), content.text.as_bytes())),
+            (Some(content), Some(component)) => manifests.push((component, content.text.as_bytes())),
             (Some(content), None) => restore(context, place, content, now.get(place))?,
             (None, _) => drop(host.remove_file(Path::new(place))?),
         }
     }
-    for (name, value) in parameters(&notes, &edits) {
+    for (name, value) in parameters(&notes, edits) {
         host.act(Action::SetParameter { name, value })?;
     }
     if notes.reverting.iter().any(|place| place.contains("/systemd/")) {
@@ -67,18 +113,15 @@ pub(super) async fn revert(context: Context<'_>, shown: &BTreeSet<Edit>) -> Resu
         }
     }
     let limits = Timeouts::default();
-    let failed = |step: &str| {
-        let step = step.to_owned();
-        move |source| NodeError::Change { step, source }
-    };
-    if !manifests.is_empty() {
+
+    if let Some(disruption) = disruption {
         let api = ApiAccess::new(ADMIN_KUBECONFIG.into(), None, limits.kubernetes_api_call);
         let pods = StaticPodHost::observe(host, limits.upgrade_manifests);
-        pods.put(context, &api, &manifests).await.map_err(failed("control plane"))?;
+        pods.put(context, disruption, &api, &manifests).await.map_err(failed("control plane"))?;
     } else if notes.reverting.iter().any(|place| place.contains("kubelet")) {
         restart_kubelet(context, limits.kubelet_health_check).await.map_err(failed("kubelet"))?;
     }
-    objects::revert(context, &notes.contents, &now, &places).await?;
+    objects::revert(context, &notes.contents, now, &places).await?;
     notes.reverting.clear();
     notes.save(context)
 }
@@ -98,13 +141,25 @@ async fn found(
     }
     refuse_without_files(notes, now, &edits)?;
     refuse_static_pods(context, notes, now, &edits)?;
-    let api_server = Component::KubeApiServer.manifest();
-    let restored =
-        notes.contents.get(&api_server).filter(|_| edits.iter().any(|edit| edit.place == api_server));
-    if let Some(manifest) =
-        restored.and_then(|content| Manifest::parse(&content.text, Component::KubeApiServer))
+    for component in
+        Component::ALL.into_iter().filter(|it| edits.iter().any(|edit| edit.place == it.manifest()))
     {
-        events::require_for(context.host, &EtcdOverrides::parse(&manifest.arguments())).await?;
+        if let Some((present, restored)) =
+            manifest_in(now, component).zip(manifest_in(&notes.contents, component))
+            && let Some(lifeline) = lifelines::cut(context.host, &present, &restored).await.first()
+        {
+            let reason = format!(
+                "with {} in {}, the cluster would lose {}",
+                lifeline.describe(&restored),
+                component.manifest(),
+                lifeline.loss.title()
+            );
+            let help = "accept the change with --accept, or revert other files with --only".into();
+            return Err(failed("control plane")(ChangeError::Refused { reason, help }));
+        }
+    }
+    if let Some(outage) = outage(notes, &edits) {
+        outage.check(context).await.map_err(failed("control plane"))?;
     }
     Ok(edits)
 }
@@ -144,7 +199,7 @@ fn refuse_static_pods(
         self_hosted::refuse::<NodeError>(context, "cluster drift --revert")?;
         // An upgrade cannot be reverted: etcd and the API server have stored data that earlier versions cannot read.
         let image = |contents: &BTreeMap<String, Content>| {
-            Some(Manifest::parse(&contents.get(&place)?.text, component)?.image()?.to_owned())
+            Some(manifest_in(contents, component)?.image()?.to_owned())
         };
         if let (Some(kept), Some(present)) = (image(&notes.contents), image(now))
             && kept != present

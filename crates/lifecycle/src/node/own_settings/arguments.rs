@@ -17,10 +17,10 @@ use kubeadm::actions::kubelet::change::KubeletChange;
 use kubeadm::actions::kubelet::new_settings::NewSettings;
 use kubeadm::change::Change;
 use kubeadm::config::remembered::NODE_MEMORY;
-use kubeadm::context::lock;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::plan::{Plan, RunError, Step, run as carry_out};
 use kubeadm::secrets::{self, Cover, HIDDEN};
+use kubeadm::situation::{Operation, Permit};
 use pki::KeyAlgorithm;
 use serde_json::{Value, json};
 
@@ -77,7 +77,7 @@ pub(super) fn awaits_restart(host: &dyn Observe) -> bool {
 /// running.
 pub async fn set_arguments(context: Context<'_>, wanted: &Arguments) -> Result<(), NodeError> {
     let host = context.host;
-    let _lock = lock::host_wide(context, "cluster apply")?;
+    let _permit = Permit::on_host(context, Operation::KubeletArguments)?;
     let mut memory = Memory::load(host)?;
     memory.arguments.extend(wanted.keys().cloned());
     memory.save(host)?;

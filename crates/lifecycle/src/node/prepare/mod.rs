@@ -35,12 +35,11 @@ use kubeadm::actions::bundled::doing;
 use kubeadm::actions::bundled::error::{OF_HARD_WAY, PrepareError};
 use kubeadm::actions::bundled::layout::{self, Layout};
 use kubeadm::context::event::{Notice, Warning, WarningPrefix};
-use kubeadm::context::lock;
-use kubeadm::control_plane::certificate_timers;
 
 use earlier::Earlier;
 use facts::Facts;
 pub use from_packages::{PUBLISHED, Repository};
+use kubeadm::situation::{Operation, Permit};
 pub use obstacles::Obstacle;
 use plan::Asked;
 pub use route::ServiceRoute;
@@ -153,7 +152,7 @@ async fn carry_out(
         tell(context, &steps, |sentence| Notice::Would(format!("Would {sentence}")));
         return Ok(Preparation::DryRun);
     }
-    let _lock = lock::host_wide(context, "node prepare")?;
+    let _permit = Permit::on_host(context, Operation::NodePrepare)?;
     let mut earlier = earlier.unwrap_or_default();
     let identity = facts.identity.clone();
     if steps.is_empty() {
@@ -186,9 +185,9 @@ pub fn unprepare(context: Context<'_>, dry_run: bool) -> Result<Preparation<Vec<
         }
         return Ok(Preparation::DryRun);
     }
-    let _lock = lock::host_wide(context, "node unprepare")?;
-    // `kubeadm reset` leaves the certificate timers, which would run a program that may be removed now.
-    certificate_timers::remove(host)?;
+    let _permit = Permit::on_host(context, Operation::NodeUnprepare)?;
+    // `kubeadm reset` leaves the timers, which would run a program that may be removed now.
+    kubeadm::reset::end_timers(context)?;
     Ok(Preparation::Done(earlier.bring_back(context, context.state_directory)?))
 }
 

@@ -6,6 +6,7 @@
 mod cluster_fields;
 mod merge;
 mod names;
+mod owned;
 mod pod_range;
 
 use std::collections::BTreeSet;
@@ -109,6 +110,8 @@ pub async fn compare_settings(context: Context<'_>, wanted: &[Value]) -> Result<
         take_fixed(kind, present, &mut earlier);
         if *kind == CLUSTER {
             names::keep(present, &earlier, &mut wanted);
+            fixed.extend(owned::take(context, present, &mut wanted));
+            owned::take(context, present, &mut earlier);
         }
         let text = yaml::to_string(&merge(present, &earlier, &wanted));
         match *kind {

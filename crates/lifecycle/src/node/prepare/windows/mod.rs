@@ -22,9 +22,9 @@ use kubeadm::Context;
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::bundled::{BundleRelease, Package, Pin, doing};
 use kubeadm::context::event::{Notice, Warning, WarningPrefix};
-use kubeadm::context::lock;
 
 pub use error::WindowsPrepareError;
+use kubeadm::situation::{Operation, Permit};
 use notes::Notes;
 
 use super::{Preparation, PrepareOutcome, Prepared, obstacles, sign_of_node};
@@ -58,7 +58,7 @@ fn carry_out(
     system::supported_name(windows.version()?)?;
     directories::check(host, windows)?;
     let package = Arc::new(Package::open(context, bundle, pin, architecture(), BundleRelease::Any)?);
-    let _lock = (!dry_run).then(|| lock::host_wide(context, "node prepare")).transpose()?;
+    let _lock = (!dry_run).then(|| Permit::on_host(context, Operation::NodePrepare)).transpose()?;
     let mut notes = Notes::load(host, context.state_directory)?.unwrap_or_default();
     let steps = plan::plan(host, windows, &package, &notes)?;
     if dry_run {
@@ -85,7 +85,7 @@ pub fn unprepare(
     let host = context.host;
     // The notes say which files to write and remove, so nobody else may have written them.
     directories::check(host, system::as_administrator(host)?)?;
-    let _lock = (!dry_run).then(|| lock::host_wide(context, "node unprepare")).transpose()?;
+    let _lock = (!dry_run).then(|| Permit::on_host(context, Operation::NodeUnprepare)).transpose()?;
     let Some(notes) = Notes::load(host, context.state_directory)? else {
         return Ok(Preparation::NothingToDo);
     };

@@ -1,4 +1,4 @@
-//! Keeps `cluster drift` from reporting, and from reverting, the files that a rotation changes.
+//! Keeps `cluster drift` from reporting, and from reverting, the files that a command of this program changes.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::node::NodeError;
 use crate::node::drift::{self, Edit};
 
 /// Records the existing drift. Returns `None` if `cluster apply` does not manage this node.
-pub(super) async fn begin(context: Context<'_>) -> Option<BTreeSet<Edit>> {
+pub(crate) async fn begin(context: Context<'_>) -> Option<BTreeSet<Edit>> {
     if !context.host.exists(&settled_notes::path(context)) {
         return None;
     }
@@ -22,7 +22,7 @@ pub(super) async fn begin(context: Context<'_>) -> Option<BTreeSet<Edit>> {
 }
 
 /// Records a new baseline, without the drift that [`begin`] found.
-pub(super) async fn end(context: Context<'_>, edits_of_others: Option<BTreeSet<Edit>>) {
+pub(crate) async fn end(context: Context<'_>, edits_of_others: Option<BTreeSet<Edit>>) {
     if let Some(edits) = edits_of_others
         && let Err(e) = drift::settle(context, &edits).await
     {
@@ -32,5 +32,5 @@ pub(super) async fn end(context: Context<'_>, edits_of_others: Option<BTreeSet<E
 
 fn warn(context: Context<'_>, error: &NodeError) {
     let reason = Diagnostic::of(error).one_line();
-    context.tell(Event::warning(format!("cluster drift may report the changes of this rotation: {reason}")));
+    context.tell(Event::warning(format!("cluster drift may report the changes of this command: {reason}")));
 }

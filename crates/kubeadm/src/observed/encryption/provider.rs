@@ -1,5 +1,6 @@
 //! One key of an `EncryptionConfiguration`, with the provider that uses it.
 
+use aws_lc_rs::error::Unspecified;
 use aws_lc_rs::rand;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -9,8 +10,6 @@ use host::Secret;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-
-use super::EncryptionError;
 
 const KMS: &str = "kms";
 const IDENTITY: &str = "identity";
@@ -51,7 +50,7 @@ pub enum ProviderChoice {
 
 /// A provider with one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Provider {
+pub enum Provider {
     /// No encryption.
     Identity,
     Static {
@@ -71,7 +70,7 @@ pub(super) enum Provider {
 
 impl Provider {
     /// Generates a key. Its name is unique, so that a value in an old snapshot never matches a later key by accident.
-    pub fn generate(choice: &ProviderChoice, now: Timestamp) -> Result<Self, EncryptionError> {
+    pub fn generate(choice: &ProviderChoice, now: Timestamp) -> Result<Self, Unspecified> {
         let suffix = u32::from_be_bytes(*random()?.expose());
         let name = format!("{}-{suffix:08x}", now.strftime("%Y%m%d"));
         Ok(match choice {
@@ -165,14 +164,14 @@ impl Provider {
 }
 
 /// A KMS v2 plugin.
-pub(super) struct Plugin<'a> {
+pub struct Plugin<'a> {
     pub name: &'a str,
     pub endpoint: &'a str,
     pub socket: Socket,
 }
 
-fn random<const N: usize>() -> Result<Secret<[u8; N]>, EncryptionError> {
+fn random<const N: usize>() -> Result<Secret<[u8; N]>, Unspecified> {
     let mut bytes = [0; N];
-    rand::fill(&mut bytes).map_err(|_| EncryptionError::NoRandomness)?;
+    rand::fill(&mut bytes)?;
     Ok(Secret::new(bytes))
 }

@@ -1,0 +1,239 @@
+//! What `init` takes over from a cluster with a past: its phases on a running node, and a whole run after a restore.
+
+use std::path::Path;
+
+use cluster::api::StoredConfiguration;
+use cluster::api::internal::{Arg, ClusterConfiguration, HostPathMount, InitConfiguration};
+use cluster::artifacts::layout::KUBELET_CONFIG;
+use cluster::artifacts::static_pod::Component;
+use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
+use cluster::etcd::kms::Socket;
+use host::HostError;
+
+use super::InitError;
+use crate::actions::components::disruption::Outage;
+use crate::config::load;
+use crate::config::selection::Selection;
+use crate::control_plane::artifacts::Artifacts;
+use crate::control_plane::edits::{self, Edits, Succession};
+use crate::control_plane::hardened;
+use crate::observed::encryption::{Provider, providers_of};
+use crate::observed::manifest::{Manifest, certificates_dir};
+use crate::observed::manifest_notes::ManifestNotes;
+use crate::observed::{control_plane_nodes, restored};
+use crate::situation::Feature;
+use crate::{Context, Difference, Event};
+
+/// Adds to the rendered manifests what they inherit. Returns what the node has to note of them after a whole run.
+pub(super) async fn of_manifests(
+    context: Context<'_>,
+    config: &InitConfiguration,
+    selection: &Selection,
+    artifacts: &mut Artifacts,
+) -> Result<ManifestNotes, InitError> {
+    let (old, former_node, edits) = if selection.is_whole() {
+        let (saved, former_node) = saved_manifests(context, config)?;
+        (saved, former_node, Edits::Keep)
+    } else {
+        let (old, edits) = replaced_by_phase(context, selection, artifacts)?;
+        (old, config.clone(), edits)
+    };
+    if old.is_empty() {
+        return Ok(edits::first_notes(artifacts, config));
+    }
+    let former = saved_configuration(context).filter(|_| selection.is_whole());
+    let succession = Succession { context, old, config: &former_node, former: former.as_ref() };
+    let inherited = succession.inherit_into(edits::manifests_in(artifacts), edits).await?;
+    inherited.warn(context);
+    inherited.apply_to(artifacts);
+    Ok(inherited.notes)
+}
+
+/// The manifests that a phase replaces, and what happens to their edits. For one that is lost, the node's note stands in.
+fn replaced_by_phase(
+    context: Context<'_>,
+    selection: &Selection,
+    artifacts: &Artifacts,
+) -> Result<(Vec<Manifest>, Edits), HostError> {
+    let (host, notes) = (context.host, ManifestNotes::load(context));
+    let (mut old, mut choice) = (Vec::new(), Edits::Drop);
+    for new in edits::manifests_in(artifacts).iter().filter(|it| replaces(context, selection, it.component()))
+    {
+        let component = new.component();
+        let noted = notes.0.get(component.name()).and_then(|note| note.edited.clone());
+        if noted.is_some() && context.does(Difference::AsksAboutManifestEdits) {
+            choice = Edits::Remembered;
+        }
+        let present = Manifest::read(host, component)?;
+        if present.is_none()
+            && component == Component::KubeApiServer
+            && new.argument(ENCRYPTION_ARGUMENT).is_none()
+        {
+            for keys in Feature::Encryption.keys_in(context, &certificates_dir(host)) {
+                let advice = "if Secrets need these keys, run: kubewright encryption enable";
+                context.tell(Event::warning(format!(
+                    "the configuration does not name {}; {advice}",
+                    keys.display()
+                )));
+            }
+        }
+        old.extend(present.or_else(|| Some(Manifest::of(noted?, component))));
+    }
+    Ok((old, choice))
+}
+
+/// Whether a phase writes a component's manifest on a node that has run. Until the kubelet is configured, none has.
+fn replaces(context: Context<'_>, selection: &Selection, component: Component) -> bool {
+    let phase = match component.name().strip_prefix("kube-") {
+        Some(name) => format!("control-plane/{name}"),
+        None => "etcd/local".into(),
+    };
+    !selection.is_whole() && selection.includes(&phase) && context.host.exists(Path::new(KUBELET_CONFIG))
+}
+
+/// Refuses a phase whose new manifest would make the kubelet restart a member that etcd needs for its quorum.
+pub(super) async fn check_quorum(
+    context: Context<'_>,
+    selection: &Selection,
+    manifest: &str,
+) -> Result<(), InitError> {
+    let etcd = Component::Etcd;
+    if context.does(Difference::RefusesConflicts)
+        && replaces(context, selection, etcd)
+        && let (Some(old), Some(new)) = (Manifest::read(context.host, etcd)?, Manifest::parse(manifest, etcd))
+        && old.pod() != new.pod()
+    {
+        let refused = |source| InitError::Change { phase: "etcd/local", step: "etcd/local".into(), source };
+        Outage::of(&[etcd]).with_overrides(Default::default()).check(context).await.map_err(refused)?;
+    }
+    Ok(())
+}
+
+/// The configuration of the snapshot, as opposed to the file that the user may have edited since the restore.
+fn saved_configuration(context: Context<'_>) -> Option<ClusterConfiguration> {
+    let cluster =
+        String::from_utf8(context.host.read(&restored::saved_configuration(context)).ok()??).ok()?;
+    let stored = StoredConfiguration { cluster, ..StoredConfiguration::default() };
+    Some(load::stored(context, &stored, &mut Vec::new()).ok()?.cluster)
+}
+
+/// The manifests that a restore has brought, with this host's address, and the configuration of the node that had them.
+fn saved_manifests(
+    context: Context<'_>,
+    config: &InitConfiguration,
+) -> Result<(Vec<Manifest>, InitConfiguration), HostError> {
+    let mut former_node = config.clone();
+    let read = |component| {
+        let saved = context.host.read_text(&restored::manifest(context, component))?;
+        Ok::<_, HostError>(saved.map(|text| String::from_utf8_lossy(&text).into_owned()))
+    };
+    let api_server =
+        read(Component::KubeApiServer)?.and_then(|text| Manifest::parse(&text, Component::KubeApiServer));
+    // A restore puts the CA in place. Without it, kubeadm has reset the host since, and this is another cluster.
+    let has_ca = context.host.exists(&Path::new(&config.cluster.certificates_dir).join("ca.crt"));
+    let Some(endpoint) = api_server.filter(|_| has_ca).and_then(|it| control_plane_nodes::server(it.pod()))
+    else {
+        return Ok((Vec::new(), former_node));
+    };
+    former_node.local_api_endpoint.bind_port = endpoint.bind_port;
+    let mut saved = Vec::new();
+    for component in Component::ALL {
+        let text = read(component)?.map(|text| {
+            readdress(&text, &endpoint.advertise_address, &config.local_api_endpoint.advertise_address)
+        });
+        saved.extend(text.and_then(|text| Manifest::parse(&text, component)));
+    }
+    if let Some(name) = saved.iter().find_map(|etcd| etcd.argument("name")) {
+        former_node.node_registration.name = name.into();
+    }
+    Ok((saved, former_node))
+}
+
+/// Replaces an IP address, except where it is a part of a longer one.
+fn readdress(text: &str, from: &str, to: &str) -> String {
+    let is_apart = |c: char| !(c.is_ascii_alphanumeric() || c == '.' || (c == ':' && from.contains(':')));
+    let word = |word: &str| {
+        if word.trim_end_matches(is_apart) == from { word.replacen(from, to, 1) } else { word.into() }
+    };
+    text.split_inclusive(is_apart).map(word).collect()
+}
+
+/// Keeps the settings of this node's features in a configuration that is about to replace the stored one.
+pub(super) fn of_features(context: Context<'_>, config: &mut InitConfiguration) -> Result<(), HostError> {
+    let Some(api_server) = Manifest::read(context.host, Component::KubeApiServer)? else { return Ok(()) };
+    for feature in Feature::ALL.into_iter().filter(|feature| feature.is_on(context)) {
+        let (owned, mut wider) = (feature.owns(), config.clone());
+        let arguments = &mut wider.cluster.api_server.component.extra_args;
+        for (name, value) in
+            api_server.arguments().into_iter().filter(|(name, _)| owned.arguments.contains(name))
+        {
+            if !arguments.iter().any(|it| it.name == name && it.value == value) {
+                arguments.retain(|it| it.name != name);
+                arguments.push(Arg { name: name.into(), value: value.into(), merge_method: None });
+            }
+        }
+        match feature {
+            Feature::Encryption => {
+                mount_sockets(context, &api_server, &mut wider.cluster.api_server.component.extra_volumes)
+            }
+            // Only `--hardened` has both the paths and this argument.
+            Feature::Hardened
+                if !hardened::is_in(&config.cluster)
+                    && api_server.argument("kubelet-certificate-authority").is_some() =>
+            {
+                hardened::add_settings(&mut wider)
+            }
+            _ => {}
+        }
+        let is_wider = wider.cluster.api_server != config.cluster.api_server;
+        let lacks_field = owned
+            .kubelet_fields
+            .iter()
+            .any(|it| config.cluster.component_configs.kubelet.document[it] != true);
+        let lacking =
+            format!("the configuration lacks the settings of the feature {}, which is on", owned.name);
+        if is_wider && context.does(Difference::KeepsSettingsOfFeatures) {
+            context.tell(Event::warning(format!("{lacking}; the cluster keeps them")));
+            *config = wider;
+        } else if is_wider || (lacks_field && context.does(Difference::KeepsSettingsOfFeatures)) {
+            context.tell(Event::warning(format!(
+                "{lacking}; nodes that join or are upgraded will lack them too"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Adds the volumes that `encryption` has made for the sockets of KMS plugins.
+fn mount_sockets(context: Context<'_>, api_server: &Manifest, volumes: &mut Vec<HostPathMount>) {
+    let providers = providers_of(context.host, api_server).unwrap_or_default();
+    for plugin in providers.iter().flat_map(|(_, all)| all).filter_map(Provider::plugin) {
+        if let Socket::File(socket) = plugin.socket
+            && !volumes.iter().any(|volume| socket.starts_with(&volume.mount_path))
+            && let Some((mount, volume)) = api_server.mount_of(&socket.to_string_lossy())
+        {
+            let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
+            volumes.push(HostPathMount {
+                name: text(&mount["name"]),
+                host_path: text(&volume["hostPath"]["path"]),
+                mount_path: text(&mount["mountPath"]),
+                read_only: mount["readOnly"] == true,
+                path_type: text(&volume["hostPath"]["type"]),
+            });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_address_of_the_lost_machine_changes() {
+        assert_eq!(
+            readdress("https://10.0.0.1:1,10.0.0.12 110.0.0.1", "10.0.0.1", "a"),
+            "https://a:1,10.0.0.12 110.0.0.1"
+        );
+        assert_eq!(readdress("[fd00::1]:1 fd00::1:2", "fd00::1", "a"), "[a]:1 fd00::1:2");
+    }
+}

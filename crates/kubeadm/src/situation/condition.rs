@@ -1,0 +1,154 @@
+//! Operations that have begun and not ended: the columns of the table.
+
+use cluster::artifacts::ca_rotation::{OBJECT_NAME, STATE_FILE};
+use cluster::artifacts::object::KUBE_SYSTEM;
+use cluster::kube::{Client, ObjectPath};
+
+use crate::Context;
+use crate::observed::manifest::certificates_dir;
+use crate::plan::{Fold, Record, RunState};
+
+/// The ConfigMap with the plan of a change of encryption.
+pub const ENCRYPTION_PLAN: &str = "kubewright-encryption";
+
+/// The names of all records, and what the table has to know of their entries.
+pub mod records {
+    pub const INIT: &str = "init";
+    pub const JOIN: &str = "join";
+    pub const UPGRADE: &str = "upgrade";
+    pub const CGROUP_DRIVER: &str = "cgroup-driver";
+    pub const RESTORE: &str = "restore";
+    pub const ALL: [&str; 5] = [INIT, JOIN, UPGRADE, CGROUP_DRIVER, RESTORE];
+
+    /// The verb for replacing static Pods. Its target is the backup directory.
+    pub const REPLACE: &str = "replace";
+    /// The step of an upgrade whose completion is the point of no return.
+    pub const NO_RETURN: &str = "control-plane/static-pods";
+}
+
+/// A kind of unfinished operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Condition {
+    /// `init` or `join` on this node.
+    Setup,
+    /// An upgrade of this node whose rollback would restore manifests.
+    Upgrade,
+    /// Any other upgrade of this node, such as one whose drain was given up.
+    UpgradeRest,
+    /// A change of this node's cgroup driver.
+    Migration,
+    /// A restore on this node, after which the cluster was not reconciled.
+    Restore,
+    /// A rotation of the cluster's CAs or its service account key.
+    Rotation,
+    /// A change of the cluster's encryption.
+    Encryption,
+}
+
+impl Condition {
+    /// All conditions, in the order of the table's columns.
+    pub const ALL: [Self; 7] = [
+        Self::Setup,
+        Self::Upgrade,
+        Self::UpgradeRest,
+        Self::Migration,
+        Self::Restore,
+        Self::Rotation,
+        Self::Encryption,
+    ];
+
+    /// Whether it concerns all nodes, and may have begun on another one.
+    pub fn is_of_cluster(self) -> bool {
+        matches!(self, Self::Rotation | Self::Encryption)
+    }
+
+    /// How to finish the operation, and how to give it up.
+    pub fn advice(self) -> &'static str {
+        match self {
+            Self::Setup => {
+                "run the same command again: it resumes where it stopped. To give it up: kubewright undo"
+            }
+            Self::Upgrade => {
+                "run the same command again: it resumes where it stopped. To roll it back: kubewright undo"
+            }
+            Self::UpgradeRest => {
+                "run the same command again, if need be without --drain. If kubeadm has finished the \
+                 upgrade: kubewright upgrade node"
+            }
+            Self::Migration => {
+                "run the same command again: it resumes where it stopped. To give it up, run it with the former driver"
+            }
+            Self::Restore => "finish it: kubewright etcd reconcile",
+            Self::Rotation => {
+                "see what is next, on a control-plane node: kubewright certs rotate-ca status. To give it \
+                 up: kubewright certs rotate-ca abort"
+            }
+            Self::Encryption => {
+                "finish it, on each control-plane node: kubewright encryption continue. To give it up and \
+                 keep all keys: kubewright encryption abort"
+            }
+        }
+    }
+}
+
+/// An operation that has begun and not ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unfinished {
+    pub condition: Condition,
+    /// The name of its record or its command.
+    pub name: &'static str,
+    /// The start time, if this node has a record of it.
+    pub began: Option<String>,
+}
+
+impl Unfinished {
+    /// A rotation of CAs.
+    pub const ROTATION: Self = Self { condition: Condition::Rotation, name: "certs rotate-ca", began: None };
+    const ENCRYPTION: Self = Self { condition: Condition::Encryption, name: "encryption", began: None };
+
+    /// The fact as a clause.
+    pub fn sentence(&self) -> String {
+        match (self.condition, &self.began) {
+            (_, Some(began)) => {
+                format!("'{}', begun at {began}, was not finished on this machine", self.name)
+            }
+            (Condition::Rotation, _) => "a rotation of CAs is under way".into(),
+            _ => format!("a change of {} is not finished", self.name),
+        }
+    }
+}
+
+/// What this node's own files show. An unreadable record is left to the command that owns it.
+pub(super) fn on_host(context: Context<'_>) -> Vec<Unfinished> {
+    let recorded = |name: &'static str| {
+        let fold = Record::of(context.state_directory, name).load(context.host).ok()?;
+        let condition = match name {
+            _ if fold.state != RunState::Unfinished => return None,
+            records::UPGRADE if can_roll_back(&fold) => Condition::Upgrade,
+            records::UPGRADE => Condition::UpgradeRest,
+            records::CGROUP_DRIVER => Condition::Migration,
+            records::RESTORE => Condition::Restore,
+            _ => Condition::Setup,
+        };
+        Some(Unfinished { condition, name, began: fold.began })
+    };
+    let rotates = context.host.exists(&certificates_dir(context.host).join(STATE_FILE));
+    records::ALL.into_iter().filter_map(recorded).chain(rotates.then_some(Unfinished::ROTATION)).collect()
+}
+
+fn can_roll_back(upgrade: &Fold) -> bool {
+    upgrade.touched.iter().any(|touch| touch.verb == records::REPLACE)
+        && !upgrade.done.iter().any(|step| step == records::NO_RETURN)
+}
+
+/// Adds what the cluster's objects show.
+pub(super) async fn add_of_cluster(client: &Client, found: &mut Vec<Unfinished>) {
+    let Ok(maps) = ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM) else { return };
+    for (name, unfinished) in [(OBJECT_NAME, Unfinished::ROTATION), (ENCRYPTION_PLAN, Unfinished::ENCRYPTION)]
+    {
+        if !found.contains(&unfinished) && matches!(client.find(&maps.clone().named(name)).await, Ok(Some(_)))
+        {
+            found.push(unfinished);
+        }
+    }
+}

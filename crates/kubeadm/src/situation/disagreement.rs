@@ -1,0 +1,156 @@
+//! Where a control-plane node, the stored configuration and the data in etcd do not fit each other.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use cluster::api::endpoint::local_url;
+use cluster::api::version::KubernetesVersion;
+use cluster::artifacts::layout::ETCD_DATA_DIR;
+use cluster::artifacts::object::KUBE_SYSTEM;
+use cluster::artifacts::static_pod::Component;
+use cluster::artifacts::upload::{CLUSTER_CONFIGURATION_KEY, KUBEADM_CONFIG};
+use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
+use cluster::kube::{Client, Deadline, ObjectPath};
+use host::Observe;
+use serde_json::Value;
+
+use super::{SERVER_TIMEOUT, administrator};
+use crate::observed::control_plane_nodes;
+use crate::observed::encryption::providers_of;
+use crate::observed::etcd::access;
+use crate::observed::manifest::Manifest;
+
+const EDIT: &str = "kubectl -n kube-system edit configmap kubeadm-config";
+
+/// Two places that should say the same, and do not.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Disagreement {
+    pub message: String,
+    pub help: String,
+    /// Whether something fails now, and not only after a later command.
+    pub is_failure: bool,
+}
+
+/// Compares this node's manifests with the stored configuration. `None` if either cannot be read.
+pub(super) async fn with_configuration(host: &dyn Observe, client: &Client) -> Option<Vec<Disagreement>> {
+    let manifest = |component| Manifest::read(host, component).ok().flatten();
+    let api_server = manifest(Component::KubeApiServer)?;
+    let map = client
+        .get(&ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM).ok()?.named(KUBEADM_CONFIG))
+        .await
+        .ok()?;
+    let stored = yaml::parse(map["data"][CLUSTER_CONFIGURATION_KEY].as_str()?).ok()?.root.to_json();
+    let mut found = Vec::new();
+    let mut note =
+        |message, help: &str| found.push(Disagreement { message, help: help.into(), is_failure: false });
+    if let Some(version) = stored["kubernetesVersion"].as_str()
+        && is_stored_version_stale(host, client, version).await
+    {
+        note(
+            format!("the cluster configuration names {version}, which no API server runs"),
+            "store the running version: kubewright etcd reconcile",
+        );
+    }
+    let configured = arguments(&stored["apiServer"]);
+    for name in [ENCRYPTION_ARGUMENT, "etcd-prefix"] {
+        if let Some(value) = api_server.argument(name).filter(|value| !configured.contains(&(name, value))) {
+            let message = format!(
+                "the API server has --{name}={value}, but the cluster configuration has not, so a \
+                 control-plane node that joins or that kubeadm upgrades cannot read the data"
+            );
+            note(message, &format!("unless a patch sets it, add it to apiServer.extraArgs: {EDIT}"));
+        }
+    }
+    let directory = Path::new(stored["etcd"]["local"]["dataDir"].as_str().unwrap_or(ETCD_DATA_DIR));
+    if let Some(real) = manifest(Component::Etcd).and_then(|etcd| etcd.file("data-dir"))
+        && host.canonical(&real).ok() != host.canonical(directory).ok()
+    {
+        let (real, directory) = (real.display(), directory.display());
+        let message =
+            format!("etcd has its data in {real}, but an upgrade by kubeadm would start it on {directory}");
+        note(message, &format!("upgrade with kubewright, or set etcd.local.dataDir: {EDIT}"));
+    }
+    for (component, field) in
+        Component::CONTROL_PLANE.into_iter().zip(["apiServer", "controllerManager", "scheduler"])
+    {
+        let Some(manifest) = manifest(component) else { continue };
+        let missing = arguments(&stored[field])
+            .into_iter()
+            .filter(|(name, _)| manifest.argument(&name.replace('_', "-")).is_none());
+        let missing: Vec<&str> = missing.map(|(name, _)| name).collect();
+        if !missing.is_empty() {
+            note(
+                format!(
+                    "{} lacks arguments of the cluster configuration: {}",
+                    component.name(),
+                    missing.join(", ")
+                ),
+                "apply them: kubewright upgrade node",
+            );
+        }
+    }
+    Some(found)
+}
+
+/// The `extraArgs` of a component: a list, or in v1beta3 a map.
+fn arguments(component: &Value) -> Vec<(&str, &str)> {
+    match &component["extraArgs"] {
+        Value::Array(list) => {
+            list.iter().filter_map(|it| Some((it["name"].as_str()?, it["value"].as_str()?))).collect()
+        }
+        Value::Object(map) => {
+            map.iter().filter_map(|(name, value)| Some((name.as_str(), value.as_str()?))).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Whether the stored version is neither this node's, nor that of another API server whose upgrade this node has to follow.
+/// The servers themselves are asked: after a restore, their Pods in etcd are as old as the configuration.
+pub async fn is_stored_version_stale(host: &dyn Observe, client: &Client, stored: &str) -> bool {
+    let own = Manifest::read(host, Component::KubeApiServer).ok().flatten().and_then(|it| it.version());
+    let (Some(own), Ok(stored)) = (own, stored.parse::<KubernetesVersion>()) else { return false };
+    let is_stored =
+        |version: &KubernetesVersion| !version.is_older_than(&stored) && !stored.is_older_than(version);
+    if is_stored(&own) {
+        return false;
+    }
+    for node in control_plane_nodes::list(client).await.unwrap_or_default() {
+        let Some(server) = administrator(host, Some(&local_url(&node.server))).await else { continue };
+        let told =
+            server.until(Deadline::after(SERVER_TIMEOUT)).get_raw("/version").await.unwrap_or_default();
+        if told["gitVersion"]
+            .as_str()
+            .and_then(|version| version.parse().ok())
+            .is_some_and(|version| is_stored(&version))
+        {
+            return false;
+        }
+    }
+    true
+}
+
+/// Compares the keys of this node's API server with those that a sample of Secrets in etcd needs.
+pub(super) async fn with_etcd(host: &dyn Observe) -> Option<Disagreement> {
+    let api_server = Manifest::read(host, Component::KubeApiServer).ok()??;
+    let known: Vec<_> =
+        providers_of(host, &api_server)?.into_iter().flat_map(|(_, all)| all).map(|it| it.key()).collect();
+    let sample =
+        access::client(host).ok()?.sample(&format!("{}/secrets", api_server.etcd_prefix())).await.ok()?;
+    let lacking: BTreeSet<String> = sample
+        .iter()
+        .filter(|it| it.key.encrypts() && !known.contains(&it.key))
+        .map(|it| it.key.to_string())
+        .collect();
+    (!lacking.is_empty()).then(|| Disagreement {
+        message: format!(
+            "the API server of this node cannot read Secrets: it lacks {}",
+            Vec::from_iter(lacking).join(", ")
+        ),
+        help: "if `kubewright encryption` made the key: kubewright encryption enable. After a restore: \
+             kubewright etcd reconcile --pki FILE --key-file FILE. Otherwise name your own file in \
+             --encryption-provider-config again"
+            .into(),
+        is_failure: true,
+    })
+}

@@ -1,0 +1,165 @@
+//! The features that leave something on a node, and what each of them owns.
+
+use std::path::{Path, PathBuf};
+
+use cluster::artifacts::layout::{KUBELET_CONFIG, SYSTEMD_UNITS_DIR};
+use cluster::artifacts::static_pod::Component;
+use cluster::artifacts::upload_certs::{ENCRYPTION_ARGUMENT, ENCRYPTION_FILE, ENCRYPTION_RELOAD_ARGUMENT};
+
+use crate::Context;
+use crate::observed::manifest::{Manifest, certificates_dir};
+use crate::observed::manifest_notes::{self, ManifestNotes};
+use crate::observed::{restored, self_hosted};
+
+/// The names that both a feature's code and its declaration need.
+pub mod names {
+    pub const APPROVER_TIMER: &str = "kubewright-approver";
+    pub const RENEWAL_TIMER: &str = "kubewright-certs-renewal";
+    pub const SNAPSHOT_TIMER: &str = "kubewright-etcd-snapshot";
+    pub const AUDIT_POLICY: &str = "/etc/kubernetes/audit-policy.yaml";
+    /// Only the API server writes to this directory, and only root can read it.
+    pub const AUDIT_LOGS: &str = "/var/log/kubernetes/audit";
+    pub const SERVER_TLS_BOOTSTRAP: &str = "serverTLSBootstrap";
+    /// The notes of `etcd create`, in the certificate directory.
+    pub const ETCD_HOSTS: &str = "etcd/hosts.json";
+    pub const EVENTS_ETCD_HOSTS: &str = "etcd/events-hosts.json";
+    /// The baseline of `cluster drift`, in the state directory.
+    pub const BASELINE: &str = "settled.json";
+    /// The node's own key file while a restore has added older keys to it, in the state directory.
+    pub const OWN_KEYS: &str = "keys-before-restore.yaml";
+}
+
+/// Something that a user has turned on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Feature {
+    Encryption,
+    Hardened,
+    KubeletServing,
+    Renewal,
+    Snapshots,
+    EtcdHosts,
+    KeptEdits,
+    ClusterFile,
+    Restored,
+    SelfHosting,
+}
+
+/// What a feature owns.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Owned {
+    /// The feature's name in `status`.
+    pub name: &'static str,
+    /// Files in the certificate directory that something outside this node may still need. `reset` keeps them, and says so.
+    pub keys: &'static [&'static str],
+    /// Who needs `keys` or `lasting_timers` after a reset, and what to do about them.
+    pub after_reset: &'static str,
+    /// Entries of the state directory that describe this node. `reset` removes them.
+    pub notes: &'static [&'static str],
+    /// Arguments of the API server. `upload-config` and `cluster apply` keep them.
+    pub arguments: &'static [&'static str],
+    /// Switches of the kubelet. A restore stores them again, and `cluster drift` does not turn them off.
+    pub kubelet_fields: &'static [&'static str],
+    /// Timers that `reset` removes.
+    pub timers: &'static [&'static str],
+    /// Timers that outlive a reset, which is also how a broken node is repaired.
+    pub lasting_timers: &'static [&'static str],
+}
+
+impl Feature {
+    /// All features.
+    pub const ALL: [Self; 10] = [
+        Self::Encryption,
+        Self::Hardened,
+        Self::KubeletServing,
+        Self::Renewal,
+        Self::Snapshots,
+        Self::EtcdHosts,
+        Self::KeptEdits,
+        Self::ClusterFile,
+        Self::Restored,
+        Self::SelfHosting,
+    ];
+
+    /// What the feature owns.
+    pub fn owns(self) -> Owned {
+        let named = |name| Owned { name, ..Owned::default() };
+        match self {
+            Self::Encryption => Owned {
+                keys: &[ENCRYPTION_FILE],
+                after_reset: "snapshots and an external etcd may need these keys. Before kubeadm joins \
+                     this host again, replace the file with a current copy",
+                notes: &[names::OWN_KEYS],
+                arguments: &[ENCRYPTION_ARGUMENT, ENCRYPTION_RELOAD_ARGUMENT],
+                ..named("encryption")
+            },
+            Self::Hardened => named("hardened"),
+            Self::KubeletServing => Owned {
+                kubelet_fields: &[names::SERVER_TLS_BOOTSTRAP],
+                timers: &[names::APPROVER_TIMER],
+                ..named("kubelet-serving")
+            },
+            Self::Renewal => Owned { timers: &[names::RENEWAL_TIMER], ..named("renewal") },
+            Self::Snapshots => Owned {
+                lasting_timers: &[names::SNAPSHOT_TIMER],
+                after_reset: "it goes on when this host has a control plane again. To end it: kubewright \
+                     etcd snapshot unschedule",
+                ..named("snapshots")
+            },
+            Self::EtcdHosts => Owned {
+                keys: &[names::ETCD_HOSTS, names::EVENTS_ETCD_HOSTS, "etcd/ca.crt", "etcd/ca.key"],
+                after_reset: "the hosts of `etcd create` get their certificates from these files. Unless \
+                     this host joins again, renew them with: kubewright certs renew schedule",
+                ..named("etcd-hosts")
+            },
+            Self::KeptEdits => Owned { notes: &[manifest_notes::FILE], ..named("kept-edits") },
+            Self::ClusterFile => Owned { notes: &[names::BASELINE], ..named("cluster-file") },
+            Self::Restored => Owned { notes: &[restored::MANIFESTS], ..named("restored") },
+            Self::SelfHosting => named("self-hosting"),
+        }
+    }
+
+    /// Whether the feature is on, by this node's files.
+    pub fn is_on(self, context: Context<'_>) -> bool {
+        let (host, owned) = (context.host, self.owns());
+        let api_server = || self_hosted::static_manifest(context, Component::KubeApiServer);
+        match self {
+            Self::Encryption => api_server()
+                .and_then(|it| it.file(ENCRYPTION_ARGUMENT))
+                .is_some_and(|it| it.ends_with(ENCRYPTION_FILE)),
+            Self::Hardened => {
+                let mounts = |it: Manifest| {
+                    [names::AUDIT_POLICY, names::AUDIT_LOGS]
+                        .iter()
+                        .all(|path| it.host_paths().contains(&Path::new(path)))
+                };
+                api_server().is_some_and(mounts)
+            }
+            Self::KubeletServing => {
+                let text = host.read(Path::new(KUBELET_CONFIG)).ok().flatten().unwrap_or_default();
+                yaml::parse(&String::from_utf8_lossy(&text))
+                    .is_ok_and(|it| it.root.to_json()[names::SERVER_TLS_BOOTSTRAP] == true)
+            }
+            Self::Renewal | Self::Snapshots => {
+                let mut timers = owned.timers.iter().chain(owned.lasting_timers);
+                timers.any(|name| host.exists(&Path::new(SYSTEMD_UNITS_DIR).join(format!("{name}.timer"))))
+            }
+            Self::EtcdHosts => !self.keys_in(context, &certificates_dir(host)).is_empty(),
+            Self::KeptEdits => ManifestNotes::load(context).0.values().any(|note| !note.kept.is_empty()),
+            Self::ClusterFile => host.exists(&context.state_directory.join(names::BASELINE)),
+            Self::Restored => restored::is_restored(host).unwrap_or(false),
+            Self::SelfHosting => self_hosted::is_in_force(context).unwrap_or(false),
+        }
+    }
+
+    /// The feature's keys that exist in a certificate directory.
+    pub fn keys_in(self, context: Context<'_>, directory: &Path) -> Vec<PathBuf> {
+        let exists = |name: &&&str| context.host.exists(&directory.join(name));
+        // Without notes on other hosts, the CA is that of a stacked etcd.
+        if self == Self::EtcdHosts
+            && ![names::ETCD_HOSTS, names::EVENTS_ETCD_HOSTS].iter().any(|name| exists(&name))
+        {
+            return Vec::new();
+        }
+        self.owns().keys.iter().filter(exists).map(|name| directory.join(name)).collect()
+    }
+}

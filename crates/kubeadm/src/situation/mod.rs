@@ -1,0 +1,126 @@
+//! What is going on with this node and its cluster, and what may run beside it.
+//!
+//! A [`Situation`] is observed and never stored: a restore rewinds etcd, and kubeadm would not update a note. Each
+//! [`Operation`] has a row that says what it does beside each [`Condition`]. A [`Permit`] proves that the row was asked.
+
+mod condition;
+mod disagreement;
+mod feature;
+mod operation;
+mod permit;
+#[cfg(test)]
+mod tests;
+
+use std::path::Path;
+use std::time::Duration;
+
+use cluster::api::endpoint::local_url;
+use cluster::artifacts::layout::ADMIN_KUBECONFIG;
+use cluster::kube::lease::{OPERATION, TURN, holder_of};
+use cluster::kube::{Client, Connection};
+pub use condition::{Condition, ENCRYPTION_PLAN, Unfinished, records};
+pub use disagreement::{Disagreement, is_stored_version_stale};
+pub use feature::{Feature, Owned, names};
+use host::Observe;
+pub use operation::{Operation, Row, Rule, Stops};
+pub use permit::Permit;
+use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
+
+use crate::Context;
+use crate::observed::this_node;
+
+/// How long a server may take before a command goes on without it. Repairs must not wait for a dead one.
+const SERVER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The state of this node and its cluster, as far as operations depend on each other.
+#[derive(Clone, Debug, Default)]
+pub struct Situation {
+    /// The features that are on.
+    pub features: Vec<Feature>,
+    /// What has begun and not ended, on this node or in the cluster.
+    pub unfinished: Vec<Unfinished>,
+    /// Who holds the Leases of the cluster.
+    pub under_way: Vec<String>,
+    /// Where this node's files, the stored configuration and etcd do not fit each other.
+    pub disagreements: Vec<Disagreement>,
+}
+
+impl Situation {
+    /// Observes the node and, from a control-plane node, the cluster. What cannot be read in time is left out.
+    pub async fn observe(context: Context<'_>) -> Self {
+        let features = Feature::ALL.into_iter().filter(|feature| feature.is_on(context)).collect();
+        let mut situation = Self { features, unfinished: condition::on_host(context), ..Self::default() };
+        let of_cluster = async {
+            let Some(client) = responding_server(context.host).await else { return };
+            condition::add_of_cluster(&client, &mut situation.unfinished).await;
+            situation.disagreements =
+                disagreement::with_configuration(context.host, &client).await.unwrap_or_default();
+            for (lease, words) in [(OPERATION, ""), (TURN, "a restart or a join of ")] {
+                let found = lease.find(&client).await.ok().flatten().unwrap_or_default();
+                situation.under_way.extend(
+                    Some(holder_of(&found)).filter(|it| !it.is_empty()).map(|it| format!("{words}{it}")),
+                );
+            }
+        };
+        let (_, with_etcd) = tokio::join!(
+            timeout(SERVER_TIMEOUT, of_cluster),
+            timeout(SERVER_TIMEOUT, disagreement::with_etcd(context.host))
+        );
+        situation.disagreements.extend(with_etcd.ok().flatten());
+        situation
+    }
+}
+
+/// A [`Situation`] in words, for output and for other machines.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Summary {
+    pub features: Vec<String>,
+    pub under_way: Vec<String>,
+    pub unfinished: Vec<Remark>,
+    pub disagreements: Vec<Remark>,
+}
+
+/// A fact, and what to do about it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Remark {
+    pub message: String,
+    pub help: String,
+}
+
+impl From<&Situation> for Summary {
+    fn from(situation: &Situation) -> Self {
+        let remark = |message: &str, help: &str| Remark { message: message.into(), help: help.into() };
+        Self {
+            features: situation.features.iter().map(|feature| feature.owns().name.into()).collect(),
+            under_way: situation.under_way.clone(),
+            unfinished: situation
+                .unfinished
+                .iter()
+                .map(|it| remark(&it.sentence(), it.condition.advice()))
+                .collect(),
+            disagreements: situation.disagreements.iter().map(|it| remark(&it.message, &it.help)).collect(),
+        }
+    }
+}
+
+/// The administrator's client for this node's API server or, if that does not respond, for the cluster's endpoint.
+pub async fn responding_server(host: &dyn Observe) -> Option<Client> {
+    let local = this_node::api_server_endpoint(host).map(|endpoint| local_url(&endpoint));
+    for server in local.as_deref().map(Some).into_iter().chain([None]) {
+        let client = administrator(host, server).await?;
+        if matches!(timeout(SERVER_TIMEOUT, client.health("/livez/ping")).await, Ok(Ok(_))) {
+            return Some(client);
+        }
+    }
+    None
+}
+
+/// A client with the credentials of `admin.conf`, for this server or else for that of the file.
+pub async fn administrator(host: &dyn Observe, server: Option<&str>) -> Option<Client> {
+    let text = host.read_text(Path::new(ADMIN_KUBECONFIG)).ok()??;
+    Client::from_kubeconfig(&String::from_utf8_lossy(&text), &Connection { server, ..Connection::default() })
+        .await
+        .ok()
+}

@@ -1,0 +1,107 @@
+//! The table: what each operation does beside each unfinished one, and whether it may stop control-plane components.
+//!
+//! The host lock can be taken only for an [`Operation`], and an operation exists only as a row. A test generates
+//! `docs/reference/operations.md` from the rows.
+
+use super::Condition;
+
+/// What an operation does beside an unfinished one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rule {
+    Go,
+    Warn,
+    Refuse,
+}
+
+/// Whether an operation may stop control-plane components.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stops {
+    Nothing,
+    /// Only in its turn, and only if etcd keeps its quorum.
+    Planned,
+    /// Without API server, turn or quorum, for this reason.
+    Exempt(&'static str),
+}
+
+/// A row of the table.
+#[derive(Clone, Copy, Debug)]
+pub struct Row {
+    /// The command, as the host lock names it.
+    pub command: &'static str,
+    pub stops: Stops,
+    rules: [Rule; Condition::ALL.len()],
+}
+
+impl Row {
+    /// What the operation does beside an unfinished one.
+    pub fn beside(&self, condition: Condition) -> Rule {
+        self.rules[condition as usize]
+    }
+}
+
+macro_rules! operations {
+    ($($name:ident $command:literal [$($rule:ident)*] $stops:ident $(($reason:literal))?;)*) => {
+        /// An operation that changes a host.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Operation {
+            $($name,)*
+        }
+
+        impl Operation {
+            /// All operations, in the order of the table.
+            pub const ALL: &[Self] = &[$(Self::$name,)*];
+
+            /// The operation's row.
+            pub fn row(self) -> Row {
+                match self {
+                    $(Self::$name => Row { command: $command, stops: Stops::$stops $(($reason))?, rules: [$(Rule::$rule),*] },)*
+                }
+            }
+        }
+    };
+}
+
+operations! {
+    //                                                   Setup  Upgr.  Rest   Migr.  Resto. Rotat. Encr.
+    Init                "init"                          [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    InitPhase           "init phase"                    [Go     Warn   Go     Go     Warn   Go     Go    ] Nothing;
+    Join                "join"                          [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    JoinControlPlane    "join --control-plane"          [Go     Go     Go     Go     Go     Refuse Go    ] Exempt("its new member has no vote yet");
+    Upgrade             "upgrade"                       [Warn   Go     Go     Refuse Refuse Go     Refuse] Planned;
+    UpgradeSettle       "upgrade settle"                [Go     Go     Go     Go     Go     Go     Go    ] Exempt("a rollback repairs this node");
+    Undo                "undo"                          [Go     Go     Go     Go     Go     Go     Go    ] Exempt("a rollback repairs this node");
+    Reset               "reset"                         [Go     Go     Go     Go     Go     Go     Go    ] Exempt("its member leaves etcd first, if the others keep their quorum");
+    BundleLoad          "bundle load"                   [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    CertsRenew          "certs renew"                   [Warn   Warn   Go     Go     Go     Go     Go    ] Planned;
+    CertsRenewDue       "certs renew due"               [Warn   Warn   Go     Go     Go     Go     Go    ] Planned;
+    CertsImport         "certs import"                  [Go     Warn   Go     Go     Go     Go     Go    ] Planned;
+    CertsRequests       "certs generate-csr"            [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    KubeletServing      "certs kubelet-serving enable"  [Warn   Refuse Warn   Refuse Refuse Go     Go    ] Nothing;
+    RotationStart       "certs rotate-ca start"         [Refuse Refuse Refuse Refuse Refuse Go     Refuse] Planned;
+    Rotation            "certs rotate-ca"               [Refuse Refuse Warn   Warn   Go     Go     Go    ] Planned;
+    EncryptionChange    "encryption"                    [Warn   Refuse Warn   Refuse Refuse Refuse Go    ] Planned;
+    EncryptionContinue  "encryption continue"           [Warn   Refuse Go     Warn   Refuse Go     Go    ] Planned;
+    EncryptionAbort     "encryption abort"              [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    EndpointSet         "endpoint set"                  [Warn   Refuse Warn   Refuse Refuse Go     Go    ] Nothing;
+    EndpointForget      "endpoint forget"               [Warn   Refuse Warn   Go     Refuse Go     Go    ] Nothing;
+    ProxyStart          "endpoint proxy start"          [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    ProxyStop           "endpoint proxy stop"           [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    EtcdCreate          "etcd create"                   [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    EtcdUpgrade         "etcd upgrade"                  [Go     Go     Go     Go     Go     Go     Go    ] Planned;
+    EtcdDefrag          "etcd defrag"                   [Go     Go     Go     Go     Go     Go     Go    ] Planned;
+    EtcdRestore         "etcd restore"                  [Warn   Warn   Warn   Warn   Go     Warn   Warn  ] Exempt("it replaces the whole etcd cluster");
+    EtcdRecover         "etcd recover"                  [Warn   Warn   Warn   Warn   Go     Go     Go    ] Exempt("the quorum is lost already");
+    EtcdRejoin          "etcd rejoin"                   [Warn   Warn   Warn   Warn   Go     Go     Go    ] Exempt("its member has no vote in the new etcd cluster");
+    EtcdReconcile       "etcd reconcile"                [Go     Go     Go     Go     Go     Go     Go    ] Exempt("its API server cannot read the restored data");
+    CgroupDriver        "node cgroup-driver migrate"    [Warn   Refuse Warn   Go     Refuse Go     Go    ] Planned;
+    NodePrepare         "node prepare"                  [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    NodeUnprepare       "node unprepare"                [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    KubeletArguments    "cluster apply"                 [Go     Refuse Go     Refuse Go     Go     Go    ] Nothing;
+    DriftRevert         "cluster drift --revert"        [Refuse Refuse Refuse Refuse Refuse Go     Refuse] Planned;
+    DoctorFix           "doctor --fix"                  [Go     Warn   Go     Go     Go     Go     Go    ] Planned;
+    DoctorUndo          "doctor undo"                   [Go     Warn   Go     Go     Go     Go     Go    ] Nothing;
+    HardWay             "hard-way worker"               [Go     Go     Go     Go     Go     Go     Go    ] Exempt("its host has no control plane");
+    Pivot               "alpha selfhosting pivot"       [Warn   Refuse Warn   Refuse Refuse Refuse Refuse] Planned;
+    Unpivot             "alpha selfhosting unpivot"     [Go     Go     Go     Go     Go     Go     Go    ] Exempt("it brings back a lost control plane, and leaves etcd alone");
+    SelfHostingRecover  "alpha selfhosting recover"     [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+}

@@ -1,0 +1,160 @@
+//! Goes through all rows of the table, and generates its reference page.
+
+use std::fs;
+
+use cluster::artifacts::layout::ADMIN_KUBECONFIG;
+use serde_json::json;
+
+use super::*;
+use crate::CalledAs;
+use crate::testbed::Testbed;
+use crate::testbed::api::{Api, status};
+use crate::testbed::fake_host::FakeHost;
+
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/operations.md");
+const MARK: &str = "<!-- The rest of this page is generated. -->\n";
+
+/// A node with one unfinished operation.
+fn machine(condition: Condition) -> FakeHost {
+    const BEGIN: &str =
+        r#"{"entry":"begin","time":"2026-01-01T00:00:00Z","pid":1,"program":"0.2.0","intent":{}}"#;
+    const REPLACE: &str = r#"{"entry":"change","step":"a","verb":"replace","target":"/b"}"#;
+    let mut machine = FakeHost::ready();
+    let record = |name: &str, lines: &[&str]| {
+        (format!("/var/lib/kubewright/records/{name}.jsonl"), lines.join("\n") + "\n")
+    };
+    let cluster = |name: &'static str| {
+        let api =
+            Api::start(
+                move |request| {
+                    if request.ends_with(name) { (200, json!({})) } else { status(404, "NotFound") }
+                },
+            );
+        (ADMIN_KUBECONFIG.to_owned(), api.kubeconfig(""))
+    };
+    let (path, content) = match condition {
+        Condition::Setup => record(records::JOIN, &[BEGIN]),
+        Condition::Upgrade => record(records::UPGRADE, &[BEGIN, REPLACE]),
+        Condition::UpgradeRest => record(records::UPGRADE, &[BEGIN]),
+        Condition::Migration => record(records::CGROUP_DRIVER, &[BEGIN]),
+        Condition::Restore => record(records::RESTORE, &[BEGIN]),
+        Condition::Rotation => cluster(cluster::artifacts::ca_rotation::OBJECT_NAME),
+        Condition::Encryption => cluster(ENCRYPTION_PLAN),
+    };
+    machine.file(&path, content);
+    machine
+}
+
+#[test]
+fn every_operation_does_what_its_row_says() {
+    for condition in Condition::ALL {
+        let machine = machine(condition);
+        for &operation in Operation::ALL {
+            let mut testbed = Testbed::new(machine.clone());
+            testbed.called_as = CalledAs::Kubewright;
+            let done = match testbed.run(async |context| Permit::take(context, operation).await).0 {
+                Err(_) => Rule::Refuse,
+                Ok(_) if testbed.warnings().is_empty() => Rule::Go,
+                Ok(_) => Rule::Warn,
+            };
+            assert_eq!(done, operation.row().beside(condition), "{operation:?} beside {condition:?}");
+        }
+    }
+}
+
+/// Whatever is unfinished at once, one of the operations can be ended, and so in turn can all.
+#[test]
+fn no_refusal_is_a_dead_end() {
+    let way_out = |condition| match condition {
+        Condition::Setup => Operation::Join,
+        Condition::Upgrade => Operation::Undo,
+        Condition::UpgradeRest => Operation::Upgrade,
+        Condition::Migration => Operation::CgroupDriver,
+        Condition::Restore => Operation::EtcdReconcile,
+        Condition::Rotation => Operation::Rotation,
+        Condition::Encryption => Operation::EncryptionAbort,
+    };
+    for set in 1..1 << Condition::ALL.len() {
+        let all: Vec<_> = Condition::ALL.into_iter().filter(|it| set >> *it as usize & 1 == 1).collect();
+        let can_end =
+            |one: &Condition| all.iter().all(|other| way_out(*one).row().beside(*other) != Rule::Refuse);
+        assert!(all.iter().any(can_end), "{all:?}");
+    }
+}
+
+#[test]
+fn nothing_holds_up_a_renewal_or_a_repair() {
+    use Operation::{CertsRenew, CertsRenewDue, EtcdDefrag, EtcdRecover, EtcdRejoin, EtcdRestore, Reset};
+    for operation in [CertsRenew, CertsRenewDue, EtcdDefrag, EtcdRecover, EtcdRejoin, EtcdRestore, Reset] {
+        assert!(Condition::ALL.iter().all(|it| operation.row().beside(*it) != Rule::Refuse), "{operation:?}");
+    }
+}
+
+#[test]
+fn kubeadm_warns_where_kubewright_refuses() {
+    let testbed = Testbed::new(machine(Condition::Encryption));
+    assert!(testbed.run(async |context| Permit::take(context, Operation::Upgrade).await).0.is_ok());
+    assert_eq!(testbed.warnings().len(), 1);
+}
+
+fn render() -> String {
+    let titles = [
+        "`init` or `join`",
+        "upgrade",
+        "rest of an upgrade",
+        "cgroup driver",
+        "restore",
+        "CA rotation",
+        "encryption",
+    ];
+    let line = |cells: &[&str]| format!("| {} |\n", cells.join(" | "));
+    let head = |title: &str, cells: &[&str]| {
+        format!("\n## {title}\n\n{}|{}\n", line(cells), "---|".repeat(cells.len()))
+    };
+    let mut page =
+        head("What may run beside what", &[&["command"], &titles[..], &["stops components"]].concat());
+    for row in Operation::ALL.iter().map(|operation| operation.row()) {
+        let rules = Condition::ALL.map(|condition| match row.beside(condition) {
+            Rule::Go => "go",
+            Rule::Warn => "warn",
+            Rule::Refuse => "**refuse**",
+        });
+        let stops = match row.stops {
+            Stops::Nothing => "no".into(),
+            Stops::Planned => "in its turn".into(),
+            Stops::Exempt(reason) => format!("at once: {reason}"),
+        };
+        page += &line(&[&[format!("`{}`", row.command).as_str()], &rules[..], &[&stops]].concat());
+    }
+    page += &head("How to go on", &["unfinished", "what to do"]);
+    page.extend(
+        Condition::ALL.iter().zip(titles).map(|(condition, title)| line(&[title, condition.advice()])),
+    );
+    page += &head("What each feature owns", &["feature", "settings", "`reset` removes", "`reset` keeps"]);
+    for owned in Feature::ALL.map(Feature::owns) {
+        let cell = |lists: [&[&str]; 2]| {
+            lists.concat().iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
+        };
+        let cells = [
+            [owned.arguments, owned.kubelet_fields],
+            [owned.notes, owned.timers],
+            [owned.keys, owned.lasting_timers],
+        ]
+        .map(cell);
+        if cells.iter().any(|cell| !cell.is_empty()) {
+            page += &line(&[owned.name, &cells[0], &cells[1], &cells[2]]);
+        }
+    }
+    page
+}
+
+#[test]
+#[allow(clippy::disallowed_methods, reason = "reads and writes a page of this repository")]
+fn the_manual_has_the_table() {
+    let page = fs::read_to_string(PAGE).unwrap();
+    let current = format!("{}{MARK}{}", page.split_once(MARK).unwrap().0, render());
+    if page != current {
+        fs::write(PAGE, current).unwrap();
+        panic!("docs/reference/operations.md was out of date and has been rewritten; commit it");
+    }
+}

@@ -1,0 +1,61 @@
+//! The errors of `etcd reconcile`.
+
+use cluster::kube::ApiError;
+use host::{Code, Explain, HostError};
+use kubeadm::actions::error::ChangeError;
+use kubeadm::plan::RecordError;
+use thiserror::Error;
+
+use crate::encryption::EncryptionError;
+use crate::endpoint::EndpointError;
+use crate::etcd::snapshot::SealError;
+use crate::rotation::RotationError;
+
+/// Why a cluster and its node were not brought together.
+#[derive(Debug, Error)]
+pub enum ReconcileError {
+    #[error(transparent)]
+    Host(#[from] HostError),
+    #[error(transparent)]
+    Record(#[from] RecordError),
+    #[error(transparent)]
+    Api(#[from] ApiError),
+    #[error(transparent)]
+    Change(#[from] ChangeError),
+    #[error(transparent)]
+    Seal(#[from] SealError),
+    #[error(transparent)]
+    Encryption(#[from] EncryptionError),
+    #[error(transparent)]
+    Endpoint(#[from] EndpointError),
+    #[error(transparent)]
+    Rotation(#[from] RotationError),
+}
+
+impl Explain for ReconcileError {
+    fn inner(&self) -> Option<&dyn Explain> {
+        Some(match self {
+            Self::Host(e) => e,
+            Self::Api(e) => e,
+            Self::Change(e) => e,
+            Self::Seal(e) => e,
+            Self::Encryption(e) => e,
+            Self::Endpoint(e) => e,
+            Self::Rotation(e) => e,
+            Self::Record(_) => return None,
+        })
+    }
+
+    fn code(&self) -> Code {
+        self.inner().map_or(Code("record.unusable"), Explain::code)
+    }
+
+    fn help(&self) -> Option<String> {
+        match self {
+            Self::Encryption(EncryptionError::NotRewritten { .. }) => {
+                Some("fix the cause or delete these objects, then run: kubewright etcd reconcile".into())
+            }
+            _ => self.inner()?.help(),
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! `etcd reconcile`: brings a cluster that a restore has rewound together with its nodes, which went on living.
+//!
+//! The node wins: its keys, version, endpoint and CAs go into the cluster's objects. Each part compares before it changes
+//! anything, so the command can be repeated, and also serves after a restore by hand or on the hosts of an external etcd.
+
+mod error;
+mod nodes;
+mod settings;
+
+use std::time::Duration;
+
+use cluster::etcd::snapshot::Contents;
+use cluster::kube::{Deadline, Poll};
+pub use error::ReconcileError;
+use kubeadm::Context;
+use kubeadm::actions::etcd::member_host::EtcdMemberHost;
+use kubeadm::change::Run;
+use kubeadm::observed::this_node;
+use kubeadm::plan::RunState;
+use kubeadm::situation::{Operation, Permit, records};
+
+use crate::etcd::restore::{KeptKeys, open_saved};
+use crate::{encryption, endpoint, rotation};
+
+/// How long an API server may take to serve the restored cluster, and a kubelet to register.
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Something that a node must still do.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Task {
+    pub node: String,
+    pub reason: &'static str,
+    pub command: String,
+}
+
+/// Reconciles the cluster with this node. `keys` are needed if etcd has values that the node's own keys do not open.
+pub async fn reconcile(context: Context<'_>, keys: Option<&KeptKeys>) -> Result<Vec<Task>, ReconcileError> {
+    let host = context.host;
+    if !this_node::has_control_plane(host) {
+        return register(context).await.map(|()| Vec::new());
+    }
+    let run = Run::open(context, records::RESTORE, Permit::take(context, Operation::EtcdReconcile).await?)?;
+    let follows_restore = run.earlier.state == RunState::Unfinished;
+    let saved = keys.map(|keys| open_saved(context, keys)).transpose()?.unwrap_or_default();
+    let member = EtcdMemberHost::observe(host)?;
+    let before = member.as_ref().and_then(|member| member.former_contents(host));
+    let node = nodes::ThisNode::open(context).await?;
+    // Rewriting may need webhooks, and so a cluster whose other parts are right.
+    let rewritten = encryption::restore::reconcile(context, &run.permit, &saved).await;
+    let rest = async {
+        let mut tasks = Vec::from_iter(settings::reconcile(context, &node).await?);
+        let former_endpoint = before.as_ref().filter(|_| follows_restore).and_then(endpoint_in);
+        if let Some(address) = endpoint::reconcile(context, former_endpoint.as_deref()).await? {
+            context.say(format!("The cluster has the endpoint {address} again."));
+        }
+        if rotation::reconcile(context).await? {
+            tasks.push(
+                node.task("a rotation of CAs is under way", "kubewright certs rotate-ca continue".into()),
+            );
+        }
+        node.register(context).await?;
+        Ok::<_, ReconcileError>(
+            [node.tasks_of_others(context, member.as_ref(), before.as_ref()).await?, tasks].concat(),
+        )
+    };
+    let tasks = rest.await;
+    rewritten?;
+    let tasks = tasks?;
+    if follows_restore {
+        run.end()?;
+    }
+    Ok(tasks)
+}
+
+/// Gives this node its Node object and its role again, if it joined after the snapshot.
+pub async fn register(context: Context<'_>) -> Result<(), ReconcileError> {
+    let _permit = Permit::on_host(context, Operation::EtcdReconcile)?;
+    if this_node::has_control_plane(context.host) {
+        settings::note_rewind(context)?;
+    }
+    nodes::ThisNode::open(context).await?.register(context).await
+}
+
+fn endpoint_in(contents: &Contents) -> Option<String> {
+    let configuration = yaml::parse(contents.cluster_configuration()?).ok()?;
+    configuration.root.at("controlPlaneEndpoint")?.as_str().filter(|it| !it.is_empty()).map(str::to_owned)
+}
+
+/// Repeats a request while the API server is starting, or others change the same object.
+async fn patiently<T, E>(request: impl AsyncFnMut() -> Result<T, E>) -> Result<T, E> {
+    Poll::shared().retry(Deadline::after(TIMEOUT), request).await
+}
