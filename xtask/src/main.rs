@@ -12,6 +12,7 @@ mod command;
 mod commands;
 mod documents;
 mod error;
+mod fixture;
 mod memory;
 mod private_keys;
 mod progress;

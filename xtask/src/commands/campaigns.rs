@@ -33,6 +33,11 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("an upgrade keeps an external etcd, the cgroup driver and, if asked, all certificates")
         .time("5 min")
         .results("Upgrades"),
+    Command::campaign("together", together::FLAGS, together::run)
+        .about("features after and in the middle of each other, on clusters that kubeadm made and people edited")
+        .time("60 min")
+        .results("Features together")
+        .example("--only keys"),
     Command::campaign("joins", joins::FLAGS, joins::run)
         .about("four control-plane nodes join at once, 20 times, and one of them is killed")
         .time("35 min")

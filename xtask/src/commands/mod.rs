@@ -49,6 +49,7 @@ pub mod table;
 mod test;
 mod thin_hosts;
 mod through;
+mod together;
 mod upgrade_choices;
 mod upgrade_faults;
 mod upgrade_gates;
@@ -61,13 +62,14 @@ mod zones;
 pub use bench::BenchError;
 use dev::components::{ComponentSet, default_cache_dir};
 use dev::machine::{Lab, LabDirs, default_state_dir};
+pub use packages::answer;
 
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
 use crate::progress::Progress;
 
 /// The Kubernetes version of a cluster if `--version` is not given.
-const DEFAULT_VERSION: &str = "v1.37.0";
+pub const DEFAULT_VERSION: &str = "v1.37.0";
 const VERSION: Flag =
     Flag { name: "--version", value: Some("VERSION"), help: "the Kubernetes release (default: v1.37.0)" };
 /// Selects the build that a campaign tests.
@@ -77,7 +79,8 @@ const BUILD: Flag = Flag {
     help: "try this build of the program (default: make one)",
 };
 
-fn open_lab() -> Result<Lab, Error> {
+/// Opens the place where test machines live.
+pub fn open_lab() -> Result<Lab, Error> {
     Ok(Lab::open(LabDirs { cache: default_cache_dir(), state: default_state_dir() })?)
 }
 

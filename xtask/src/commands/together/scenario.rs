@@ -1,0 +1,114 @@
+//! The files in `tests/together`, whose README describes their form.
+
+use std::path::Path;
+
+use crate::error::Error;
+use crate::fixture::Needs;
+
+const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/together");
+
+/// The life of one cluster.
+pub struct Scenario {
+    pub name: String,
+    pub needs: Needs,
+    pub claims: Vec<Claim>,
+}
+
+/// A sentence about the product, and the steps that show it.
+pub struct Claim {
+    pub text: String,
+    pub steps: Vec<Step>,
+}
+
+/// A script on a machine.
+pub struct Step {
+    pub line: usize,
+    pub machine: String,
+    pub verb: Verb,
+    pub script: String,
+    /// Texts that its output must contain.
+    pub says: Vec<String>,
+}
+
+/// What is expected of a script.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Verb {
+    /// It succeeds.
+    Does,
+    /// It succeeds sooner or later.
+    Awaits,
+    /// It fails, and changes nothing.
+    Refuses,
+}
+
+impl Scenario {
+    /// Reads all scenarios, sorted by name.
+    pub fn all() -> Result<Vec<Self>, Error> {
+        let entries =
+            std::fs::read_dir(DIRECTORY).map_err(|source| Error::File { path: DIRECTORY.into(), source })?;
+        let mut paths: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
+        paths.sort();
+        paths
+            .iter()
+            .filter(|path| path.extension() == Some("txt".as_ref()))
+            .map(|path| Self::read(path))
+            .collect()
+    }
+
+    fn read(path: &Path) -> Result<Self, Error> {
+        let text =
+            std::fs::read_to_string(path).map_err(|source| Error::File { path: path.into(), source })?;
+        let malformed = |found| Error::Scenario { fact: format!("{} is a scenario", path.display()), found };
+        let head: Vec<&str> = text.lines().take_while(|line| !line.starts_with("= ")).collect();
+        let needs = toml::from_str(&head.join("\n")).map_err(|error| malformed(error.to_string()))?;
+        let mut claims = Vec::new();
+        for (number, line) in (1..).zip(text.lines()).skip(head.len()) {
+            add(&mut claims, number, line.trim())
+                .ok_or_else(|| malformed(format!("line {number}: {line}")))?;
+        }
+        Ok(Self { name: path.file_stem().unwrap_or_default().to_string_lossy().into(), needs, claims })
+    }
+}
+
+/// Returns `None` if the line is malformed.
+fn add(claims: &mut Vec<Claim>, line: usize, text: &str) -> Option<()> {
+    match text.split_once(' ').unwrap_or((text, "")) {
+        ("" | "#", _) => {}
+        ("=", text) => claims.push(Claim { text: text.into(), steps: Vec::new() }),
+        (">", text) => claims.last_mut()?.steps.last_mut()?.says.push(text.into()),
+        (machines, rest) => {
+            let (verb, script) = match rest.trim_start().split_once(' ')? {
+                ("does", script) => (Verb::Does, script),
+                ("awaits", script) => (Verb::Awaits, script),
+                ("refuses", script) => (Verb::Refuses, script),
+                _ => return None,
+            };
+            let step = |machine: &str| Step {
+                line,
+                machine: machine.into(),
+                verb,
+                script: script.trim().into(),
+                says: Vec::new(),
+            };
+            claims.last_mut()?.steps.extend(machines.split(',').map(step));
+        }
+    }
+    Some(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_planned_operation_is_tried_while_a_member_is_down() {
+        let scenarios = Scenario::all().unwrap();
+        let claims = &scenarios.iter().find(|it| it.name == "quorum").unwrap().claims;
+        let page = include_str!("../../../../docs/reference/operations.md");
+        let planned: Vec<_> = page.lines().filter(|row| row.ends_with("| in its turn |")).collect();
+        assert!(!planned.is_empty());
+        for command in planned.iter().map(|row| row.split('|').nth(1).unwrap().trim()) {
+            assert!(claims.iter().any(|claim| claim.text.contains(command)), "{command}");
+        }
+    }
+}
