@@ -13,6 +13,7 @@ mod commands;
 mod documents;
 mod error;
 mod fixture;
+mod jobs;
 mod memory;
 mod private_keys;
 mod progress;

@@ -63,6 +63,7 @@ pub use bench::BenchError;
 use dev::components::{ComponentSet, default_cache_dir};
 use dev::machine::{Lab, LabDirs, default_state_dir};
 pub use packages::answer;
+pub use test::expect;
 
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
@@ -78,6 +79,9 @@ const BUILD: Flag = Flag {
     value: Some("FILE"),
     help: "try this build of the program (default: make one)",
 };
+
+const KEEP: Flag = Flag { name: "--keep", value: None, help: "leave the cluster running after a failure" };
+const VERBOSE: Flag = Flag { name: "--verbose", value: None, help: "print the output of every step" };
 
 /// Opens the place where test machines live.
 pub fn open_lab() -> Result<Lab, Error> {

@@ -55,6 +55,11 @@ impl Scenario {
             .collect()
     }
 
+    /// Reads the scenario of this name.
+    pub fn named(name: &str) -> Result<Self, Error> {
+        Self::read(&Path::new(DIRECTORY).join(name).with_extension("txt"))
+    }
+
     fn read(path: &Path) -> Result<Self, Error> {
         let text =
             std::fs::read_to_string(path).map_err(|source| Error::File { path: path.into(), source })?;
@@ -103,7 +108,8 @@ mod tests {
     #[test]
     fn every_planned_operation_is_tried_while_a_member_is_down() {
         let scenarios = Scenario::all().unwrap();
-        let claims = &scenarios.iter().find(|it| it.name == "quorum").unwrap().claims;
+        let claims: Vec<_> =
+            scenarios.iter().filter(|it| it.name.starts_with("quorum")).flat_map(|it| &it.claims).collect();
         let page = include_str!("../../../../docs/reference/operations.md");
         let planned: Vec<_> = page.lines().filter(|row| row.ends_with("| in its turn |")).collect();
         assert!(!planned.is_empty());

@@ -1,0 +1,61 @@
+//! Runs a scenario on a fixture.
+
+use dev::machine::Output;
+
+use super::scenario::{Scenario, Step, Verb};
+use crate::commands::test::expect;
+use crate::error::Error;
+use crate::fixture::{Fixture, Supplies};
+use crate::progress::Progress;
+
+/// What helps to work on a scenario.
+#[derive(Clone, Copy, Default)]
+pub struct Options {
+    /// Whether the cluster stays after a failure.
+    pub keep: bool,
+    /// The line at which to go on with a kept cluster; 0 makes a new cluster.
+    pub from: usize,
+    /// Whether the output of every step is printed.
+    pub verbose: bool,
+}
+
+impl Scenario {
+    /// Runs the steps, up to the first failure.
+    pub fn play(&self, supplies: &Supplies, options: Options, progress: &Progress) -> Result<(), Error> {
+        let Self { name, needs, claims } = self;
+        let open = if options.from == 0 { Fixture::new } else { Fixture::open };
+        let fixture = open(supplies, &format!("together-{name}"), needs)?;
+        for step in claims.iter().flat_map(|claim| &claim.steps).filter(|step| step.line >= options.from) {
+            let place = format!("{name}:{} {}: {}", step.line, step.machine, step.script);
+            progress.tell(&place);
+            match perform(&fixture, step) {
+                Ok(said) if options.verbose => print!("{said}"),
+                Ok(_) => {}
+                Err(error) => {
+                    if options.keep {
+                        fixture.keep();
+                    }
+                    return Err(Error::Step { place, source: error.into() });
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Runs and checks a step, and returns its output.
+fn perform(fixture: &Fixture<'_>, step: &Step) -> Result<String, Error> {
+    let Step { machine, verb, script, .. } = step;
+    let succeeded =
+        |output: Output| expect("success", output.success(), &output.both()).map(|()| output.both());
+    let said = match verb {
+        Verb::Does => succeeded(fixture.run(machine, script)?)?,
+        Verb::Awaits => succeeded(fixture.wait_for(machine, script)?)?,
+        Verb::Refuses => fixture.refused(machine, "fingerprint", script)?,
+    };
+    let unwrapped = said.split_whitespace().collect::<Vec<_>>().join(" ");
+    for text in &step.says {
+        expect(&format!("the output has {text:?}"), unwrapped.contains(text), &said)?;
+    }
+    Ok(said)
+}
