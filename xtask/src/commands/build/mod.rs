@@ -74,6 +74,14 @@ pub fn tool(name: &str) -> Result<PathBuf, Error> {
     build(&["--locked", "--workspace", "--example", name], &[], name)
 }
 
+/// The program that `--program` names, or else the unoptimized one that was built for the unit tests.
+pub fn chosen_for_tests(arguments: &Arguments) -> Result<PathBuf, Error> {
+    // Naming an example turns on the features that the tests' build has.
+    let built =
+        || build(&["--locked", "--workspace", "--bin", PROGRAM, "--example", "acceptance"], &[], PROGRAM);
+    arguments.text(BUILD.name).map_or_else(built, |path| Ok(path.into()))
+}
+
 fn build(arguments: &[&str], variables: &[(String, String)], program: &str) -> Result<PathBuf, Error> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let command = || format!("cargo build {}", arguments.join(" "));

@@ -2,44 +2,48 @@
 
 mod differential;
 mod end_to_end;
+mod lints;
 pub mod releases;
 mod report;
 mod requirements;
 mod unit;
 
 use std::panic::resume_unwind;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 use std::thread;
 
 use dev::components::{self, ComponentSet};
 use dev::machine::Lab;
 
+use super::together::{Options, Scenario};
 use super::{DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
+use crate::fixture::Supplies;
+use crate::jobs::Job;
 use crate::progress::Progress;
 
 use differential::Comparison;
 use end_to_end::EndToEnd;
 pub use end_to_end::{expect, idle_flannel};
-use report::Report;
+use report::{Outcome, Report};
 
 pub const FLAGS: &[Flag] = &[
     Flag {
         name: "--only",
         value: Some("PART"),
-        help: "unit, differential or end-to-end (default: all of them and the requirements)",
+        help: "lints, unit, differential or end-to-end (default: all of them and the requirements)",
     },
     Flag {
         name: "--scenario",
         value: Some("NAME"),
-        help: "of the end-to-end tests only this one, and what makes its cluster",
+        help: "of the end-to-end tests only this one, such as `life`, and what makes its cluster",
     },
     Flag {
         name: "--program",
         value: Some("PATH"),
-        help: "the program under test, besides unit tests (default: built from this tree)",
+        help: "the program under test, besides unit tests (default: an unoptimized build of this tree)",
     },
 ];
 
@@ -47,9 +51,13 @@ pub const FLAGS: &[Flag] = &[
 /// releases` compares the rest.
 const OLDER_RELEASES: &str = "files/config/";
 
-const PARTS: [&str; 3] = ["unit", "differential", "end-to-end"];
+const PARTS: [&str; 4] = ["lints", "unit", "differential", "end-to-end"];
 
-/// Runs the tests, writes `target/test-report.json`, and fails if any of them failed.
+/// The file of `tests/together` that shows what the README promises.
+const LIFE: &str = "life";
+
+/// Runs the tests, writes `target/test-report.json`, and fails if any of them failed. What fails fastest comes first,
+/// and after a failed lint or unit test nothing more is built.
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let only = arguments.text("--only");
     if let Some(part) = only.filter(|part| !PARTS.contains(part)) {
@@ -59,18 +67,17 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
     let tell = |line: &str| progress.tell(line);
     let mut report = Report::default();
-    components::ensure_host_packages(&mut &progress)?;
-    let on_hosts = wanted("differential") || wanted("end-to-end");
-    let built = thread::scope(|scope| {
-        // Linking the program keeps one processor busy for minutes, so the unit tests run on the other one meanwhile.
-        let building = on_hosts.then(|| scope.spawn(|| build_both(&arguments)));
-        if wanted("unit") {
-            tell("unit and golden tests");
-            unit::run(&mut report)?;
-        }
-        building.map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic))).transpose()
-    })?;
-    if let Some((program, comparer)) = built {
+    if wanted("lints") {
+        tell("rustfmt and clippy");
+        lints::run(&mut report)?;
+    }
+    if wanted("unit") && report.failed() == 0 {
+        tell("unit and golden tests");
+        unit::run(&mut report)?;
+    }
+    if (wanted("differential") || wanted("end-to-end")) && report.failed() == 0 {
+        let (program, comparer) = (build::chosen_for_tests(&arguments)?, build::tool("acceptance")?);
+        components::ensure_host_packages(&mut &progress)?;
         let lab = open_lab()?;
         let set = components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
         // The end-to-end tests mostly wait, so the comparisons run at the same time.
@@ -91,11 +98,12 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         });
         report.take_in(compared?);
         report.take_in(tried?);
-    }
-    if only.is_none() {
-        requirements::check(&mut report)?;
+        if only.is_none() {
+            requirements::check(&mut report)?;
+        }
     }
     report.write()?;
+    report.failures().for_each(|name| println!("failed: {name}"));
     println!("\n{} passed, {} failed", report.passed(), report.failed());
     Ok(if report.failed() == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
@@ -138,11 +146,17 @@ fn try_on_machines(
 ) -> Result<Report, Error> {
     let mut report = Report::default();
     progress.tell("end-to-end tests on machines, with the reference as well");
-    EndToEnd { lab, set, program, comparer, name: "e2e", only }.run(&mut report, progress)?;
+    let mut beside = Vec::new();
+    if only.is_none_or(|only| only.split(',').any(|name| name == LIFE)) {
+        let life = Scenario::named(LIFE)?;
+        let supplies = Supplies::provide(program.to_owned(), &[&life.needs], progress)?;
+        beside.push(Job::new(life.needs.control_planes(), move || {
+            let mut report = Report::default();
+            let outcome = Outcome::of(life.play(&supplies, Options::default(), progress));
+            report.add(format!("end-to-end:ours/{LIFE}"), outcome);
+            report
+        }));
+    }
+    EndToEnd { lab, set, program, comparer, name: "e2e", only }.run(beside, &mut report, progress)?;
     Ok(report)
-}
-
-/// Builds the program under test and the tool that compares it with kubeadm.
-fn build_both(arguments: &Arguments) -> Result<(PathBuf, PathBuf), Error> {
-    Ok((build::chosen(arguments)?, build::tool("acceptance")?))
 }

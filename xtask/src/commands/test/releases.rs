@@ -61,7 +61,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             name: "releases",
             only: Some(SCENARIOS),
         }
-        .run(&mut ran, &progress)?;
+        .run(Vec::new(), &mut ran, &progress)?;
         let mut older = String::new();
         if version == DEFAULT_VERSION {
             let oldest = components::releases().last().unwrap_or_default();

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use dev::causes::in_a_line;
 use serde_json::{Value, json};
 
 use crate::error::Error;
@@ -19,6 +20,13 @@ pub enum Outcome {
     Passed,
     /// Holds the reason, as far as it is known.
     Failed(String),
+}
+
+impl Outcome {
+    /// The outcome of a test that has returned this.
+    pub fn of(result: Result<(), Error>) -> Self {
+        result.map_or_else(|error| Self::Failed(in_a_line(&error)), |()| Self::Passed)
+    }
 }
 
 impl Report {

@@ -8,6 +8,10 @@ use crate::error::Error;
 
 const ARGUMENTS: [&str; 4] = ["test", "--workspace", "--locked", "--no-fail-fast"];
 
+/// Root runs the tests as `nobody`, so that none can come to depend on root. They may still read a tree in root's home.
+const AS_NOBODY: &str = "--config=target.'cfg(unix)'.runner='setpriv --reuid=65534 --regid=65534 --clear-groups \
+    --inh-caps=+dac_read_search --ambient-caps=+dac_read_search'";
+
 /// Runs `cargo test` and parses the output of libtest.
 pub fn run(report: &mut Report) -> Result<(), Error> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
@@ -16,6 +20,7 @@ pub fn run(report: &mut Report) -> Result<(), Error> {
     let (reader, writer) = std::io::pipe().map_err(failed)?;
     let mut child = Command::new(cargo)
         .args(ARGUMENTS)
+        .args(rustix::process::geteuid().is_root().then_some(AS_NOBODY))
         .stdout(Stdio::from(writer.try_clone().map_err(failed)?))
         .stderr(Stdio::from(writer))
         .spawn()

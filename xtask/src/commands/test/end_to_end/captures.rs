@@ -21,9 +21,11 @@ pub const REFERENCE: &str = "reference";
 pub const OURS: &str = "ours";
 
 /// Archives the files, without the kubelet's own state, which changes as Pods come and go. That includes its temporary
-/// files, named with a dot and a number, which exist during a write or after an interrupted one. tar is retried, because it
-/// fails if the kubelet writes something meanwhile.
+/// files, named with a dot and a number, which exist during a write or after an interrupted one. It also includes a superseded
+/// client certificate, which a kubelet leaves if it is restarted at the wrong moment. tar is retried, because it fails if the
+/// kubelet writes something meanwhile.
 const PACK: &str = "cd / && tries=0; until tar --create --file /run/kept.tar --sort=name \
+    $(ls var/lib/kubelet/pki/kubelet-client-2* 2>/dev/null | head --lines=-1 | sed s/^/--exclude=/) \
     --exclude='var/lib/kubelet/*_state' --exclude='var/lib/kubelet/.[0-9]*' --exclude='var/lib/kubelet/checkpoints/*' \
     --exclude='var/lib/kubelet/device-plugins/*' --exclude='var/lib/kubelet/image_manager/*' \
     --exclude='var/lib/kubelet/plugins/*' --exclude='var/lib/kubelet/plugins_registry/*' \

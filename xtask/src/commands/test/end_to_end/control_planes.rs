@@ -124,6 +124,8 @@ pub fn lose_one(stage: &mut Stage<'_>) -> Result<(), Error> {
         stage.run(first, &["sh", "-c", REMOVE_MEMBER, &name])?;
         stage.cluster.kubectl(&["delete", &node])?;
     } else {
+        // While one member is down, no second one is stopped.
+        stage.refused(first, &["kubewright", "node", "cgroup-driver", "migrate", "cgroupfs"], "member")?;
         stage.run(first, &["kubewright", "node", "remove", &name])?;
     }
     expect_voters(stage, 2)?;

@@ -1,5 +1,5 @@
-//! End-to-end tests on real clusters. Each scenario also runs with kubeadm: if it fails there, the scenario is wrong. The
-//! two programs have separate machines and run in parallel, because both wait most of the time.
+//! End-to-end tests on real clusters. kubeadm runs the scenarios whose files are compared, on machines of its own. It also runs
+//! every scenario that is selected by name: if one fails there, the scenario is wrong.
 //!
 //! - [`series`]: the table of what runs on which machines;
 //! - [`stage`]: what a scenario has to work with;
@@ -36,9 +36,7 @@ mod stage;
 mod unattended;
 mod windows_nodes;
 
-use std::panic::resume_unwind;
 use std::path::Path;
-use std::thread;
 use std::time::Instant;
 
 use dev::causes::in_a_line;
@@ -48,6 +46,7 @@ use dev::machine::Lab;
 
 use super::report::{Outcome, Report};
 use crate::error::Error;
+use crate::jobs::{self, Job};
 use crate::progress::Progress;
 
 use captures::{Captures, OURS, REFERENCE};
@@ -72,55 +71,59 @@ pub struct EndToEnd<'a> {
 }
 
 impl EndToEnd<'_> {
-    /// Runs the scenarios with both programs, and compares what these leave on machines.
-    pub fn run(&self, report: &mut Report, progress: &Progress) -> Result<(), Error> {
-        let selected: Vec<&Series> = SERIES.iter().filter(|series| self.wants_any(series)).collect();
-        if selected.is_empty() {
+    /// Runs the scenarios and the jobs `beside` them, and compares what the two programs leave on machines.
+    pub fn run(
+        &self,
+        beside: Vec<Job<'_, Report>>,
+        report: &mut Report,
+        progress: &Progress,
+    ) -> Result<(), Error> {
+        let captures = Captures::begin(self.comparer)?;
+        let mut jobs = beside;
+        for arm in [OURS, REFERENCE] {
+            for (number, series) in
+                SERIES.iter().enumerate().filter(|(_, series)| self.wants_any(arm, series))
+            {
+                let run = move || self.report_series(number, series, &captures.of(arm), progress);
+                jobs.push(Job::new(series.control_planes, run));
+            }
+        }
+        if jobs.is_empty() {
             return Err(Error::UnexpectedWord { word: self.only.unwrap_or_default().to_owned() });
         }
-        let captures = Captures::begin(self.comparer)?;
-        let arms = [(REFERENCE, Kubeadm::Reference), (OURS, Kubeadm::Program(self.program.to_owned()))];
-        let reports = thread::scope(|scope| {
-            let threads = arms.map(|(arm, kubeadm)| {
-                let (selected, captures) = (&selected, captures.of(arm));
-                scope.spawn(move || self.run_arm(selected, &kubeadm, &captures, progress))
-            });
-            threads.map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
-        });
-        for of_arm in reports {
-            report.take_in(of_arm);
-        }
+        jobs::run(jobs).into_iter().for_each(|part| report.take_in(part));
         for name in captures.of_both_arms()? {
-            let outcome = outcome(captures.compare_arms(&name));
+            let outcome = Outcome::of(captures.compare_arms(&name));
             report.add(format!("end-to-end:both/{name}"), outcome);
         }
         Ok(())
     }
 
-    fn wants_any(&self, series: &Series) -> bool {
-        (self.only.is_some() || !series.only_if_named) && series.all().any(|scenario| self.wants(scenario))
+    fn wants_any(&self, arm: &str, series: &Series) -> bool {
+        (self.only.is_some() || !series.only_if_named)
+            && series.all().any(|scenario| self.wants(arm, scenario))
     }
 
-    fn wants(&self, scenario: &Scenario) -> bool {
-        self.only.is_none_or(|only| only.split(',').any(|name| scenario.name == name))
+    fn wants(&self, arm: &str, scenario: &Scenario) -> bool {
+        match self.only {
+            Some(only) => only.split(',').any(|name| scenario.name == name),
+            None => arm == OURS || scenario.is_compared,
+        }
     }
 
-    /// Runs the scenarios with one program.
-    fn run_arm(
+    /// Runs a series with one program. Machines that cannot be made count as a failed test.
+    fn report_series(
         &self,
-        selected: &[&Series],
-        kubeadm: &Kubeadm,
+        number: usize,
+        series: &Series,
         captures: &Captures<'_>,
         progress: &Progress,
     ) -> Report {
         let mut report = Report::default();
         let mut tell = |line: &str| progress.tell(&format!("{}: {line}", captures.arm));
-        for series in selected {
-            // Continue after an error: each series has its own machines.
-            if let Err(error) = self.run_series(series, kubeadm, captures, &mut report, &mut tell) {
-                let name = format!("end-to-end:{}/machines for {}", captures.arm, series.founding.name);
-                report.add(name, Outcome::Failed(in_a_line(&error)));
-            }
+        if let Err(error) = self.run_series(number, series, captures, &mut report, &mut tell) {
+            let name = format!("end-to-end:{}/machines for {}", captures.arm, series.founding.name);
+            report.add(name, Outcome::Failed(in_a_line(&error)));
         }
         report
     }
@@ -128,29 +131,31 @@ impl EndToEnd<'_> {
     /// Makes machines for a series, runs its scenarios on them, and removes them.
     fn run_series(
         &self,
+        number: usize,
         series: &Series,
-        kubeadm: &Kubeadm,
         captures: &Captures<'_>,
         report: &mut Report,
         told: &mut dyn dev::progress::Progress,
     ) -> Result<(), Error> {
+        let kubeadm =
+            if captures.arm == OURS { Kubeadm::Program(self.program.to_owned()) } else { Kubeadm::Reference };
         let spec = ClusterSpec {
             control_planes: series.control_planes,
             workers: series.workers,
             families: series.families,
-            ..ClusterSpec::new(format!("{}-{}", self.name, captures.arm).parse()?, kubeadm.clone())
+            ..ClusterSpec::new(format!("{}-{}-{number}", self.name, captures.arm).parse()?, kubeadm)
         };
         let cluster = Cluster::up_anew(self.lab, self.set, &spec, &mut |_: &str| {})?;
         let mut stage = Stage { cluster: &cluster, set: self.set, captures, progress: told };
         let mut possible = true;
         for scenario in series.all() {
             let founds = std::ptr::eq(scenario, &raw const series.founding);
-            if !founds && !self.wants(scenario) {
+            if !founds && !self.wants(captures.arm, scenario) {
                 continue;
             }
             let begin = Instant::now();
             let outcome = if possible {
-                outcome((scenario.run)(&mut stage))
+                Outcome::of((scenario.run)(&mut stage))
             } else {
                 Outcome::Failed(format!("{} failed, and nothing works without it", series.founding.name))
             };
@@ -166,12 +171,5 @@ impl EndToEnd<'_> {
         drop(cluster);
         self.lab.down(&spec.name)?;
         Ok(())
-    }
-}
-
-fn outcome(result: Result<(), Error>) -> Outcome {
-    match result {
-        Ok(()) => Outcome::Passed,
-        Err(error) => Outcome::Failed(in_a_line(&error)),
     }
 }

@@ -27,7 +27,19 @@ pub struct Series {
 pub struct Scenario {
     /// The name used in reports.
     pub name: &'static str,
-    pub run: fn(&mut Stage<'_>) -> Result<(), Error>,
+    pub run: Run,
+    /// Whether the files that it leaves are compared with those of kubeadm, which must then run it too.
+    pub is_compared: bool,
+}
+
+type Run = fn(&mut Stage<'_>) -> Result<(), Error>;
+
+const fn scenario(name: &'static str, run: Run) -> Scenario {
+    Scenario { name, run, is_compared: false }
+}
+
+const fn compared(name: &'static str, run: Run) -> Scenario {
+    Scenario { name, run, is_compared: true }
 }
 
 impl Series {
@@ -37,32 +49,32 @@ impl Series {
     }
 }
 
-/// The series that run with each program.
+/// The series, the longest first.
 pub const SERIES: &[Series] = &[
     Series {
         control_planes: 1,
         workers: 1,
         families: IpFamilies::Ipv4,
         only_if_named: false,
-        founding: Scenario { name: "cluster", run: ordinary::cluster },
+        founding: compared("cluster", ordinary::cluster),
         others: &[
-            Scenario { name: "network", run: ordinary::network },
-            Scenario { name: "windows-nodes", run: windows_nodes::made_up },
-            Scenario { name: "diagnosed", run: diagnosed::named },
-            Scenario { name: "name-taken", run: discovery::name_taken },
-            Scenario { name: "discovery-token", run: discovery::token },
-            Scenario { name: "discovery-token-unpinned", run: discovery::token_unpinned },
-            Scenario { name: "discovery-file", run: discovery::file },
-            Scenario { name: "discovery-file-without-credentials", run: discovery::file_without_credentials },
-            Scenario { name: "discovery-https", run: discovery::https },
-            Scenario { name: "join-phase-by-phase", run: join_phases::one_by_one },
-            Scenario { name: "reset-and-join-again", run: again::leave_and_join },
-            Scenario { name: "join-named-by-hand", run: named_by_hand::worker },
-            Scenario { name: "reset-and-init-again", run: again::reset_and_init },
-            Scenario { name: "init-phase-by-phase", run: init_phases::one_by_one },
-            Scenario { name: "printed-commands", run: printed::commands },
-            Scenario { name: "join-before-init", run: unattended::join_before_init },
-            Scenario { name: "secrets", run: secrets::stay_secret },
+            scenario("network", ordinary::network),
+            scenario("windows-nodes", windows_nodes::made_up),
+            scenario("diagnosed", diagnosed::named),
+            scenario("name-taken", discovery::name_taken),
+            compared("discovery-token", discovery::token),
+            compared("discovery-token-unpinned", discovery::token_unpinned),
+            compared("discovery-file", discovery::file),
+            compared("discovery-file-without-credentials", discovery::file_without_credentials),
+            compared("discovery-https", discovery::https),
+            compared("join-phase-by-phase", join_phases::one_by_one),
+            scenario("reset-and-join-again", again::leave_and_join),
+            scenario("join-named-by-hand", named_by_hand::worker),
+            scenario("reset-and-init-again", again::reset_and_init),
+            compared("init-phase-by-phase", init_phases::one_by_one),
+            scenario("printed-commands", printed::commands),
+            scenario("join-before-init", unattended::join_before_init),
+            scenario("secrets", secrets::stay_secret),
         ],
     },
     Series {
@@ -70,16 +82,16 @@ pub const SERIES: &[Series] = &[
         workers: 2,
         families: IpFamilies::Ipv4,
         only_if_named: false,
-        founding: Scenario { name: "control-plane-join", run: control_planes::join },
+        founding: compared("control-plane-join", control_planes::join),
         others: &[
-            Scenario { name: "control-plane-leave", run: control_planes::leave },
-            Scenario { name: "control-plane-join-dry-run", run: control_planes::dry_run },
-            Scenario { name: "control-plane-join-phase-by-phase", run: control_planes::join_phase_by_phase },
-            Scenario { name: "control-planes-at-once", run: control_planes::join_at_once },
-            Scenario { name: "control-plane-lost", run: control_planes::lose_one },
-            Scenario { name: "control-plane-printed", run: shared_certificates::printed },
-            Scenario { name: "control-plane-copied", run: shared_certificates::copied },
-            Scenario { name: "control-plane-awaited", run: shared_certificates::awaited },
+            scenario("control-plane-leave", control_planes::leave),
+            scenario("control-plane-join-dry-run", control_planes::dry_run),
+            scenario("control-plane-join-phase-by-phase", control_planes::join_phase_by_phase),
+            scenario("control-planes-at-once", control_planes::join_at_once),
+            scenario("control-plane-lost", control_planes::lose_one),
+            scenario("control-plane-printed", shared_certificates::printed),
+            scenario("control-plane-copied", shared_certificates::copied),
+            scenario("control-plane-awaited", shared_certificates::awaited),
         ],
     },
     Series {
@@ -87,11 +99,11 @@ pub const SERIES: &[Series] = &[
         workers: 1,
         families: IpFamilies::Ipv4,
         only_if_named: false,
-        founding: Scenario { name: "external-ca", run: external_ca::without_keys },
+        founding: compared("external-ca", external_ca::without_keys),
         others: &[
-            Scenario { name: "external-ca-signer", run: external_ca::signer },
-            Scenario { name: "external-ca-renewal-by-signer", run: external_ca::renewed_by_signer },
-            Scenario { name: "external-ca-renewal", run: external_ca::renewed },
+            scenario("external-ca-signer", external_ca::signer),
+            scenario("external-ca-renewal-by-signer", external_ca::renewed_by_signer),
+            scenario("external-ca-renewal", external_ca::renewed),
         ],
     },
     Series {
@@ -99,7 +111,7 @@ pub const SERIES: &[Series] = &[
         workers: 0,
         families: IpFamilies::Ipv4,
         only_if_named: true,
-        founding: Scenario { name: "expired-certificates", run: expired::renewed },
+        founding: scenario("expired-certificates", expired::renewed),
         others: &[],
     },
     Series {
@@ -107,15 +119,15 @@ pub const SERIES: &[Series] = &[
         workers: 1,
         families: IpFamilies::Ipv4,
         only_if_named: false,
-        founding: Scenario { name: "manifests-edited-before", run: edited::manifests },
+        founding: scenario("manifests-edited-before", edited::manifests),
         others: &[
-            Scenario { name: "machines-restarted", run: restarted::machines },
-            Scenario { name: "token-outlived", run: outlived::token },
-            Scenario { name: "kubelet-flags-by-hand", run: named_by_hand::last_word },
-            Scenario { name: "api-server-names", run: certificates::names },
-            Scenario { name: "certificates-by-hop", run: certificates::hops },
-            Scenario { name: "kubelet-serving", run: serving::switched_on },
-            Scenario { name: "reset-without-runtime", run: again::reset_without_runtime },
+            scenario("machines-restarted", restarted::machines),
+            scenario("token-outlived", outlived::token),
+            scenario("kubelet-flags-by-hand", named_by_hand::last_word),
+            scenario("api-server-names", certificates::names),
+            scenario("certificates-by-hop", certificates::hops),
+            scenario("kubelet-serving", serving::switched_on),
+            scenario("reset-without-runtime", again::reset_without_runtime),
         ],
     },
     Series {
@@ -123,15 +135,15 @@ pub const SERIES: &[Series] = &[
         workers: 1,
         families: IpFamilies::Ipv4,
         only_if_named: false,
-        founding: Scenario { name: "authority-below-a-root", run: moved::below_a_root },
-        others: &[Scenario { name: "endpoint-moved", run: moved::to_a_balancer }],
+        founding: scenario("authority-below-a-root", moved::below_a_root),
+        others: &[scenario("endpoint-moved", moved::to_a_balancer)],
     },
     Series {
         control_planes: 1,
         workers: 1,
         families: IpFamilies::Ipv4,
         only_if_named: false,
-        founding: Scenario { name: "kubelet-certificate-outlived", run: outlived::kubelet_certificate },
+        founding: scenario("kubelet-certificate-outlived", outlived::kubelet_certificate),
         others: &[],
     },
     Series {
@@ -139,26 +151,23 @@ pub const SERIES: &[Series] = &[
         workers: 1,
         families: IpFamilies::Ipv4,
         only_if_named: false,
-        founding: Scenario { name: "ecdsa-p384", run: encryption::ecdsa_p384 },
-        others: &[
-            Scenario { name: "patches", run: patches::applied },
-            Scenario { name: "cgroup-driver", run: cgroup_driver::migrated },
-        ],
+        founding: compared("ecdsa-p384", encryption::ecdsa_p384),
+        others: &[scenario("patches", patches::applied), scenario("cgroup-driver", cgroup_driver::migrated)],
     },
     Series {
         control_planes: 1,
         workers: 1,
         families: IpFamilies::DualStack,
         only_if_named: false,
-        founding: Scenario { name: "external-etcd", run: external_etcd::on_another_machine },
-        others: &[Scenario { name: "dual-stack", run: ordinary::network }],
+        founding: compared("external-etcd", external_etcd::on_another_machine),
+        others: &[scenario("dual-stack", ordinary::network)],
     },
     Series {
         control_planes: 1,
         workers: 1,
         families: IpFamilies::Ipv6,
         only_if_named: false,
-        founding: Scenario { name: "ipv6", run: ordinary::cluster_with_network },
+        founding: compared("ipv6", ordinary::cluster_with_network),
         others: &[],
     },
 ];
