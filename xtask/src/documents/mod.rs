@@ -15,6 +15,9 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
 use crate::error::Error;
 
 /// The root of the repository.
@@ -50,6 +53,21 @@ pub fn read(path: &Path) -> Result<String, Error> {
 
 pub fn write(path: &Path, text: &str) -> Result<(), Error> {
     fs::write(path, text).map_err(|source| Error::File { path: path.to_owned(), source })
+}
+
+/// Reads a file of TOML. A missing file counts as empty.
+pub fn read_toml<T: DeserializeOwned>(path: &Path) -> Result<T, Error> {
+    toml::from_str(&read(path)?)
+        .map_err(|error| Error::File { path: path.to_owned(), source: io::Error::other(error) })
+}
+
+/// Writes a value as TOML.
+pub fn write_toml(path: &Path, value: &impl Serialize) -> Result<(), Error> {
+    write(
+        path,
+        &toml::to_string(value)
+            .map_err(|error| Error::File { path: path.to_owned(), source: io::Error::other(error) })?,
+    )
 }
 
 #[cfg(test)]

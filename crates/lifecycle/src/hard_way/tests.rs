@@ -101,6 +101,27 @@ fn a_shell_makes_the_same_files_of_the_commands_that_are_shown() {
 }
 
 #[test]
+fn the_kubelet_has_the_documented_settings() {
+    let mut machine = machine();
+    machine.file("/run/systemd/resolve/resolv.conf", "");
+    let request = WorkerRequest { config: None, ..request() };
+    let (script, _) =
+        Testbed::new(machine).run(async |context| show(context, &request, step("kubelet")).unwrap());
+    for setting in [
+        "anonymous:\n    enabled: false",
+        "webhook:\n    enabled: true",
+        "clientCAFile: /var/lib/kubernetes/ca.crt",
+        "authorization:\n  mode: Webhook",
+        "clusterDomain: cluster.local",
+        "clusterDNS:\n- 10.96.0.10",
+        "resolvConf: /run/systemd/resolve/resolv.conf",
+        "runtimeRequestTimeout: 15m0s",
+    ] {
+        assert!(script.contains(setting), "{setting}\n{script}");
+    }
+}
+
+#[test]
 fn own_settings_come_before_others() {
     let testbed = Testbed::new(machine());
     let (script, _) = testbed.run(async |context| show(context, &request(), step("kubelet")).unwrap());

@@ -1,47 +1,53 @@
 //! Checks `tests/requirements.toml`, which maps each requirement to the tests that cover it, against this run.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::io;
 
 use serde::Deserialize;
 
 use super::report::{Outcome, Report};
+use crate::documents::{in_tree, read_toml};
 use crate::error::Error;
 
 const PATH: &str = "tests/requirements.toml";
 /// At the end of a test name, matches all tests with that prefix.
 const ANY: char = '*';
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct Requirements {
     /// The tests that cover each requirement.
-    shown: BTreeMap<String, Vec<String>>,
-    /// For each requirement without a test, the reason.
-    not_shown: BTreeMap<String, String>,
+    by_test: BTreeMap<String, Vec<String>>,
+    /// The campaigns that cover each requirement.
+    by_campaign: BTreeMap<String, Vec<String>>,
+    /// The reason why a requirement does not apply.
+    does_not_apply: BTreeMap<String, String>,
+    /// What is missing of a requirement.
+    open: BTreeMap<String, String>,
     /// The text of each requirement.
     texts: BTreeMap<String, String>,
 }
 
 /// A requirement whose test is absent from the run, or failed, is itself a failure.
 pub fn check(report: &mut Report) -> Result<(), Error> {
-    let failed = |source| Error::File { path: PATH.into(), source };
-    let text = fs::read_to_string(PATH).map_err(failed)?;
-    let requirements: Requirements = toml::from_str(&text).map_err(|e| failed(io::Error::other(e)))?;
+    let requirements: Requirements = read_toml(&in_tree(PATH))?;
     for (requirement, outcome) in judge(&requirements, report) {
         report.add(format!("requirement:{requirement}"), outcome);
     }
-    println!("{} requirements shown, {} not", requirements.shown.len(), requirements.not_shown.len());
+    let Requirements { by_test, by_campaign, does_not_apply, open, .. } = requirements;
+    println!(
+        "requirements: {} shown by tests, {} by campaigns, {} do not apply, {} are open",
+        by_test.len(),
+        by_campaign.len(),
+        does_not_apply.len(),
+        open.len()
+    );
     Ok(())
 }
 
 fn judge(requirements: &Requirements, report: &Report) -> Vec<(String, Outcome)> {
     let judge_one = |(requirement, tests): (&String, &Vec<String>)| {
         let missing: Vec<&String> = tests.iter().filter(|test| !has_passed(report, test)).collect();
-        let outcome = if requirements.not_shown.contains_key(requirement) {
-            Outcome::Failed("it is said to be shown and not to be".into())
-        } else if tests.is_empty() {
+        let outcome = if tests.is_empty() {
             Outcome::Failed("no test shows it".into())
         } else if !missing.is_empty() {
             let text = requirements.texts.get(requirement).map_or("", String::as_str);
@@ -51,7 +57,7 @@ fn judge(requirements: &Requirements, report: &Report) -> Vec<(String, Outcome)>
         };
         (requirement.clone(), outcome)
     };
-    requirements.shown.iter().map(judge_one).collect()
+    requirements.by_test.iter().map(judge_one).collect()
 }
 
 /// Whether the named test passed or, for a name that ends in `*`, every test with that prefix.
@@ -65,6 +71,7 @@ fn has_passed(report: &Report, test: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::commands::campaigns::CAMPAIGNS;
 
     #[test]
     fn a_requirement_is_shown_when_all_its_tests_passed() {
@@ -76,8 +83,8 @@ mod tests {
         report.add("files/b/2", Outcome::Failed("why".into()));
         let check = |tests: &[&str], passed: bool| {
             let tests = tests.iter().map(|test| (*test).to_owned()).collect();
-            let shown = [("X-01".to_owned(), tests)].into();
-            let requirements = Requirements { shown, not_shown: BTreeMap::new(), texts: BTreeMap::new() };
+            let by_test = [("X-01".to_owned(), tests)].into();
+            let requirements = Requirements { by_test, ..Requirements::default() };
             let outcomes = judge(&requirements, &report);
             assert_eq!(outcomes[0].1 == Outcome::Passed, passed, "{outcomes:?}");
         };
@@ -92,22 +99,24 @@ mod tests {
 
     #[test]
     fn the_requirements_of_this_tree_are_well_formed() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/requirements.toml");
-        let requirements: Requirements = toml::from_str(&fs::read_to_string(path).unwrap()).unwrap();
-        let is_id = |id: &str| {
-            id.split_once('-').is_some_and(|(group, number)| {
-                group.bytes().all(|b| b.is_ascii_uppercase()) && number.parse::<u8>().is_ok()
-            })
-        };
-        let ids = requirements.shown.keys().chain(requirements.not_shown.keys());
-        let wrong: Vec<_> = ids.filter(|id| !is_id(id)).collect();
-        assert!(wrong.is_empty(), "{wrong:?}");
-        let both: Vec<_> =
-            requirements.shown.keys().filter(|id| requirements.not_shown.contains_key(*id)).collect();
-        assert!(both.is_empty(), "both shown and not: {both:?}");
-        assert!(requirements.not_shown.values().all(|reason| !reason.is_empty()));
-        let mut all: Vec<_> = requirements.shown.keys().chain(requirements.not_shown.keys()).collect();
+        let Requirements { by_test, by_campaign, does_not_apply, open, texts } =
+            read_toml(&in_tree(PATH)).unwrap();
+        for id in texts.keys() {
+            let (group, number) = id.split_once('-').unwrap();
+            assert!(group.bytes().all(|b| b.is_ascii_uppercase()) && number.parse::<u8>().is_ok(), "{id}");
+        }
+        for (id, names) in &by_campaign {
+            let exists = |name| CAMPAIGNS.iter().any(|campaign| campaign.name == name);
+            assert!(!names.is_empty() && names.iter().map(String::as_str).all(exists), "{id}");
+        }
+        assert!(does_not_apply.values().chain(open.values()).all(|reason| !reason.is_empty()));
+        let mut all: Vec<_> = by_test
+            .keys()
+            .chain(by_campaign.keys())
+            .chain(does_not_apply.keys())
+            .chain(open.keys())
+            .collect();
         all.sort();
-        assert_eq!(all, requirements.texts.keys().collect::<Vec<_>>(), "each has a text");
+        assert_eq!(all, texts.keys().collect::<Vec<_>>(), "each is in one table, and has a text");
     }
 }

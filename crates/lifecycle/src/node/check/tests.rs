@@ -175,6 +175,9 @@ fn the_parameters_are_those_that_init_wants_for_its_address() {
         .file("/proc/sys/net/bridge/bridge-nf-call-ip6tables", "1")
         .file("/proc/sys/net/ipv6/conf/default/forwarding", "0\n");
     assert_eq!(fact(&host, "kernel-parameters").1, HostReadiness::Ok);
+    host.file("/proc/sys/net/bridge/bridge-nf-call-iptables", "0");
+    assert_eq!(fact(&host, "kernel-parameters").1, HostReadiness::Prepare);
+    host.file("/proc/sys/net/bridge/bridge-nf-call-iptables", "1");
     host.routes = vec![(("::".parse().unwrap(), 0), "eth0")];
     assert_eq!(fact(&host, "kernel-parameters").1, HostReadiness::Prepare);
     let checked = look_at(host, &CheckRequest::default());

@@ -1,5 +1,7 @@
 //! Tests that a machine can be used again after `reset`, also if `reset` needs a second attempt.
 
+use dev::cluster::CONFLIST;
+
 use super::ordinary::CONTROL_PLANE;
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
@@ -13,11 +15,27 @@ pub fn reset_and_init(stage: &mut Stage<'_>) -> Result<(), Error> {
         cluster.reset(first)?;
         let left = stage.run(first, &["ctr", "--namespace", "k8s.io", "containers", "list", "--quiet"])?;
         expect("reset leaves no container", left.trim().is_empty(), &left)?;
-        cluster.init()?;
+        if round == 1 {
+            init_before_the_network(stage)?;
+        } else {
+            cluster.init()?;
+        }
         stage.progress.tell(&format!("{}: round {round} of reset and init done", first.name()));
     }
     stage.captures.keep(KEPT, first)?;
     stage.captures.compare(CONTROL_PLANE, KEPT)
+}
+
+/// CoreDNS is not scheduled until the node has a Pod network, and runs then.
+fn init_before_the_network(stage: &Stage<'_>) -> Result<(), Error> {
+    const UNSCHEDULED: &str = "until kubectl --kubeconfig /etc/kubernetes/admin.conf --namespace kube-system wait pods \
+        --selector k8s-app=kube-dns --for condition=PodScheduled=False; do sleep 1; done";
+    let (cluster, first) = (stage.cluster, stage.cluster.first()?);
+    stage.run(first, &["mv", CONFLIST, "/root/network"])?;
+    cluster.init()?;
+    stage.run(first, &["sh", "-c", UNSCHEDULED])?;
+    stage.run(first, &["cp", "/root/network", CONFLIST])?;
+    Ok(cluster.wait_for_pods(&["--namespace=kube-system", "--selector=k8s-app=kube-dns"], STEP_TIMEOUT)?)
 }
 
 /// A worker is reset and joins again, three times. Without the static Pod directory, which a worker does not need, its

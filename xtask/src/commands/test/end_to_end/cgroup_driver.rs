@@ -20,6 +20,9 @@ const FOR_ALL: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; \
 const CGROUP: &str =
     "until process=$(pgrep --oldest kube-proxy); do sleep 0.2; done; cat /proc/$process/cgroup";
 
+/// Checks the host against the first configuration, which has the driver systemd.
+const PREFLIGHT: &str = "kubewright init phase preflight --config /root/kubeadm.yaml 2>&1 || true";
+
 /// A wrapper for a network plugin. Like some real plugins, it cannot release an address without the API server.
 const NEEDY_PLUGIN: &[u8] = br#"#!/bin/bash
 if [ "$CNI_COMMAND" = DEL ] && ! (: > /dev/tcp/127.0.0.1/6443) 2> /dev/null; then
@@ -37,6 +40,15 @@ pub fn migrated(stage: &mut Stage<'_>) -> Result<(), Error> {
         // Only the program is tested for this, because in the manual procedure the administrator chooses the order of stopping Pods.
         need_the_api_server(stage, first)?;
     }
+    let stored = || {
+        stage.cluster.kubectl(&[
+            "--namespace=kube-system",
+            "get",
+            "configmap/kubelet-config",
+            "--output=jsonpath={.data.kubelet}",
+        ])
+    };
+    let expected = stored()?.text().replace("cgroupDriver: systemd", "cgroupDriver: cgroupfs");
     for machine in [first, stage.worker()?] {
         if stage.is_reference() {
             by_hand(stage, first, machine)?;
@@ -50,6 +62,12 @@ pub fn migrated(stage: &mut Stage<'_>) -> Result<(), Error> {
         let cgroup = stage.run(machine, &["sh", "-c", CGROUP])?;
         let fact = format!("the runtime makes the cgroups of {}", machine.name());
         expect(&fact, cgroup.contains("/kubepods/") && !cgroup.contains(".slice"), &cgroup)?;
+    }
+    let found = stored()?.text();
+    expect("only the driver has changed in kubelet-config", found == expected, &found)?;
+    if !stage.is_reference() {
+        let said = stage.run(first, &["sh", "-c", PREFLIGHT])?;
+        expect("a kubelet with the other driver gets advice", said.contains("SystemdCgroup"), &said)?;
     }
     let taking =
         stage.cluster.kubectl(&["get", "nodes", "--output", "jsonpath={.items[*].spec.unschedulable}"])?;

@@ -133,6 +133,12 @@ pub fn renewed_by_signer(stage: &mut Stage<'_>) -> Result<(), Error> {
     stage.run(first, &["sh", "-c", if stage.is_reference() { BY_HAND } else { RENEW }])?;
     if stage.is_reference() {
         stage.restart_by_hand(first)?;
+    } else {
+        stage.refused(
+            first,
+            &["kubewright", "certs", "renew", "apiserver", "--use-api"],
+            "built-in signers do not issue",
+        )?;
     }
     let after = stage.run(first, &["sh", "-c", SERIAL])?;
     expect("the controller manager has a new certificate", before != after, &after)?;
