@@ -16,3 +16,4 @@ pub mod components;
 #[cfg(target_os = "linux")]
 pub mod machine;
 pub mod progress;
+pub mod random;

@@ -38,6 +38,12 @@ pub const CAMPAIGNS: &[Command] = &[
         .time("60 min")
         .results("Features together")
         .example("--only keys"),
+    Command::campaign("years", years::FLAGS, years::run)
+        .about("clusters live through random operations, edits and faults, and a model checks them after each step")
+        .time("at most 40 min for each cluster")
+        .results("Features together")
+        .takes("[external | old | single | three]...")
+        .example("single --replay snapshot:a,encrypt,restore:a"),
     Command::campaign("joins", joins::FLAGS, joins::run)
         .about("four control-plane nodes join at once, 20 times, and one of them is killed")
         .time("35 min")

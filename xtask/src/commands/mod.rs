@@ -57,6 +57,7 @@ mod upgrades;
 mod whole_machines;
 mod windows;
 mod writer;
+mod years;
 mod zones;
 
 pub use bench::BenchError;

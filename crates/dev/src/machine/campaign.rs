@@ -14,6 +14,7 @@ use super::host_view::{HostView, ViewError};
 use super::lab::record_path;
 use super::{ClusterName, DownError, ExecError, Lab, LabError};
 use crate::progress::Progress;
+use crate::random::Random;
 
 /// The longest that `down` may take on a busy host.
 const DOWN_LIMIT: Duration = Duration::from_secs(60);
@@ -107,7 +108,7 @@ struct Unbroken {
 
 /// Runs a campaign.
 pub fn run(campaign: &Campaign<'_>, progress: &mut dyn Progress) -> Result<(), CampaignError> {
-    let mut random = Random(campaign.seed | 1);
+    let mut random = Random::new(campaign.seed);
     progress.tell(&format!("campaign: {} kills, seed {}", campaign.kills, campaign.seed));
     // `ip` creates a permanent mount along with a host's first namespace, so do one full run before taking
     // the baseline.
@@ -269,43 +270,4 @@ fn has_child(pid: u32) -> bool {
 fn count_lines(path: &Path) -> usize {
     let text = std::fs::read(path).unwrap_or_default();
     text.iter().filter(|byte| **byte == b'\n').count()
-}
-
-/// A small pseudo-random generator (xorshift), so that a campaign can be repeated.
-struct Random(u64);
-
-impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0
-    }
-
-    fn below(&mut self, bound: usize) -> usize {
-        usize::try_from(self.next() % bound.max(1) as u64).unwrap_or_default()
-    }
-
-    /// A number from 0 to 1.
-    fn fraction(&mut self) -> f64 {
-        (self.next() >> 11) as f64 / (1_u64 << 53) as f64
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn random_points_stay_in_bounds_and_repeat_with_the_seed() {
-        let draw = |seed| {
-            let mut random = Random(seed);
-            (0..100).map(|_| (random.below(7), random.fraction())).collect::<Vec<_>>()
-        };
-        assert_eq!(draw(5), draw(5));
-        assert_ne!(draw(5), draw(7));
-        assert!(draw(5).iter().all(|(below, fraction)| *below < 7 && (0.0..1.0).contains(fraction)));
-        let drawn: std::collections::BTreeSet<_> = draw(5).iter().map(|(below, _)| *below).collect();
-        assert_eq!(drawn.len(), 7);
-    }
 }
