@@ -94,6 +94,12 @@ impl Command {
         }
     }
 
+    /// Whether the command has these flags, and takes words if there are any.
+    pub fn accepts(&self, line: &str) -> bool {
+        let line: Vec<_> = line.split_whitespace().map(str::to_owned).collect();
+        matches!(self.action, Action::Parsed(flags, _) if self.parse(&line, flags).is_ok())
+    }
+
     fn parse(&self, line: &[String], flags: &'static [Flag]) -> Result<Arguments, Error> {
         let arguments = Arguments::parse(line.iter().cloned(), flags)?;
         match arguments.words.first() {

@@ -239,7 +239,7 @@ pub fn run(_: &Command, line: &[String]) -> Outcome {
 }
 
 fn find(name: &str) -> Result<&'static Command, Error> {
-    let found = CAMPAIGNS.iter().find(|campaign| campaign.name == name);
+    let found = CAMPAIGNS.iter().chain([&all::COMMAND]).find(|campaign| campaign.name == name);
     found.ok_or_else(|| Error::UnknownCampaign { name: name.to_owned() })
 }
 
@@ -253,7 +253,7 @@ fn overview() -> String {
     format!(
         "Campaigns take longer than tests: they measure, or show behaviour under faults. They need root on Debian 12, and most create\n\
          clusters on this machine. Each shows:\n\n{}\n\
-         `cargo xtask campaign NAME --help` shows flags and an example.\n",
+         `cargo xtask campaign NAME --help` shows flags and an example. `cargo xtask campaign all` runs all that are due.\n",
         list(CAMPAIGNS)
     )
 }

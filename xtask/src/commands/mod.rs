@@ -2,6 +2,7 @@
 //!
 //! `table.rs` lists the commands, and `campaigns.rs` the campaigns.
 
+mod all;
 mod bench;
 mod build;
 pub mod campaigns;

@@ -10,6 +10,7 @@ pub mod origin;
 pub mod reference;
 pub mod results;
 mod sbom;
+pub mod verdicts;
 
 use std::fs;
 use std::io;
@@ -35,6 +36,7 @@ pub fn generate() -> Result<Vec<Generated>, Error> {
     let mut pages = reference::generate()?;
     pages.push(sbom::generate()?);
     pages.push(campaigns::generate()?);
+    pages.push(verdicts::generate()?);
     Ok(pages)
 }
 

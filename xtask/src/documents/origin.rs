@@ -18,7 +18,7 @@ pub fn describe(campaign: &str, arguments: &Arguments) -> String {
 }
 
 /// Describes the processors, memory and kernel of this machine, without host names or paths.
-fn machine() -> String {
+pub fn machine() -> String {
     let count = std::thread::available_parallelism().map_or(0, usize::from);
     let (processor, memory) = (processor(&read("/proc/cpuinfo")), memory(&read("/proc/meminfo")));
     format!(

@@ -1,0 +1,69 @@
+//! The table `tests/campaigns.toml`: in which parts each campaign runs, and what it is made of.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+use crate::documents::{in_tree, read_toml};
+use crate::error::Error;
+
+/// What every result depends on.
+const PRODUCT: [&str; 5] = ["crates", "Cargo.toml", "Cargo.lock", ".cargo", "rust-toolchain.toml"];
+
+/// The row of a campaign. A part is a line of arguments, in which `{v1.37.0}` stands for a bundle of that release.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Plan {
+    /// By default, one part without arguments.
+    parts: Option<Vec<String>>,
+    /// The fixed sample. By default, all parts.
+    short: Option<Vec<String>>,
+    /// Its module in `xtask/src/commands`, unless that has its name.
+    module: Option<String>,
+    /// Other files that it depends on.
+    reads: Vec<String>,
+}
+
+impl Plan {
+    /// The rows by name. A campaign without one has the defaults.
+    pub fn read() -> Result<BTreeMap<String, Self>, Error> {
+        read_toml(&in_tree("tests/campaigns.toml"))
+    }
+
+    /// The arguments of each part.
+    pub fn parts(&self, is_short: bool) -> Vec<String> {
+        let parts = self.short.as_ref().filter(|_| is_short).or(self.parts.as_ref());
+        parts.cloned().unwrap_or_else(|| vec![String::new()])
+    }
+
+    /// The paths whose change outdates a result.
+    pub fn sources(&self, campaign: &str) -> Vec<String> {
+        let module = format!(
+            "xtask/src/commands/{}",
+            self.module.clone().unwrap_or_else(|| campaign.replace('-', "_"))
+        );
+        let module = if in_tree(&module).is_dir() { module } else { module + ".rs" };
+        [&PRODUCT.map(str::to_owned)[..], &self.reads, &[module]].concat()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::commands::campaigns::CAMPAIGNS;
+
+    #[test]
+    fn every_campaign_takes_its_parts_and_has_its_sources() {
+        let mut plans = Plan::read().unwrap();
+        for campaign in CAMPAIGNS {
+            let plan = plans.remove(campaign.name).unwrap_or_default();
+            for part in [plan.parts(false), plan.parts(true)].concat() {
+                assert!(campaign.accepts(&part), "{} {part}", campaign.name);
+            }
+            for path in plan.sources(campaign.name) {
+                assert!(in_tree(&path).exists(), "{path}");
+            }
+        }
+        assert_eq!(plans.keys().next(), None);
+    }
+}
