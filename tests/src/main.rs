@@ -27,7 +27,7 @@ Acceptance tests. They need root on Linux.
         --ours PATH        the program under test (default: built from this tree)
         --release VERSION  the release to compare with (default: v1.37.0)
         --reference PATH   the reference (default: from the cache of components)
-        --filter TEXT      only tests whose name contains TEXT
+        --filter TEXT      only tests whose name contains TEXT; commas separate several
         --keep DIR         write all that was compared below DIR, before masking
         --report FILE      where the results go as JSON (default: target/acceptance-report.json)
 

@@ -32,7 +32,7 @@ pub struct Suite {
     pub mask: Mask,
     /// What differs on purpose.
     pub differences: Differences,
-    /// Only tests with this in their names are run.
+    /// Only tests with one of these texts, separated by commas, in their names are run.
     pub filter: Option<String>,
     /// The directory in which to save the compared texts, if any.
     pub keep: Option<PathBuf>,
@@ -77,7 +77,7 @@ impl Suite {
     }
 
     fn is_selected(&self, test: &str) -> bool {
-        self.filter.as_ref().is_none_or(|filter| test.contains(filter.as_str()))
+        self.filter.as_ref().is_none_or(|filter| filter.split(',').any(|text| test.contains(text)))
     }
 
     /// Runs the tests of cluster objects; returns their number.

@@ -49,7 +49,7 @@ pub const FLAGS: &[Flag] = &[
 
 /// Selects the cases that are compared with each older release: those about configuration files. `cargo xtask campaign
 /// releases` compares the rest.
-const OLDER_RELEASES: &str = "files/config/";
+const OLDER_RELEASES: &str = "files/config/,files/v1beta3/";
 
 const PARTS: [&str; 4] = ["lints", "unit", "differential", "end-to-end"];
 
