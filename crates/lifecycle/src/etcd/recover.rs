@@ -72,20 +72,18 @@ pub async fn recover(context: Context<'_>, request: RecoverRequest<'_>) -> Resul
         is_needed = true;
         Ok(())
     };
+    let revision = revision.try_into().unwrap_or_default();
     let rebuilt = match encrypted::source::<RestoreError>(host, &snapshot, None) {
-        Ok(source) => rebuild(context, &permit, &site, &source, ControlPlane::Here, made, alone).await,
+        Ok(source) => {
+            rebuild(context, &permit, &site, (&source, revision), ControlPlane::Here, made, alone).await
+        }
         Err(e) => Err(e),
     };
     if !is_needed {
         // The snapshot is not needed, because this node's member still has all its data.
         let _ = host.remove_file(&snapshot);
     }
-    Ok(Restored {
-        revision: revision.try_into().unwrap_or_default(),
-        former: rebuilt?,
-        client_url: site.client_url,
-        next: None,
-    })
+    Ok(Restored { revision, former: rebuilt?, client_url: site.client_url, next: None })
 }
 
 /// Fails if other members have returned with quorum, or with newer data than this node has. `ended_at` is the local member's

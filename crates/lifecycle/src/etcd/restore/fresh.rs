@@ -136,7 +136,8 @@ pub(super) async fn restore(
                 verified?;
                 made
             };
-            rebuild(context, &permit, site, source, ControlPlane::Planned, made, async || Ok(())).await?
+            rebuild(context, &permit, site, (source, revision), ControlPlane::Planned, made, async || Ok(()))
+                .await?
         }
     };
     host.create_directories(context.state_directory, 0o700)?;

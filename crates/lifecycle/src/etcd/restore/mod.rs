@@ -136,7 +136,9 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
         }
         Ok(loan.iter().try_for_each(|loan| loan.begin(context))?)
     };
-    let former = rebuild(context, &run.permit, &site, &source, ControlPlane::Here, made, last_word).await?;
+    let former =
+        rebuild(context, &run.permit, &site, (&source, revision), ControlPlane::Here, made, last_word)
+            .await?;
 
     Ok(Restored { revision, former, client_url: site.client_url, next: None })
 }

@@ -25,9 +25,8 @@ use crate::etcd::utility::{self, Utility};
 
 /// The timeout for `etcdutl`, which copies the snapshot and reads it several times.
 const ETCDUTL_TIMEOUT: Duration = Duration::from_secs(1800);
-/// Clients remember revisions, and would wait forever if the cluster restarted at a lower one. So the revision jumps
-/// far ahead and all earlier ones are marked as compacted, which makes clients list everything again.
-const BUMP: &str = "--bump-revision=1000000000";
+/// How far the revision jumps if it is ahead of the clock.
+const FIXED_BUMP: u64 = 1_000_000_000;
 
 /// The decrypted copy of an encrypted snapshot, next to the new data. `etcdutl` reads only unencrypted files.
 const COPY: &str = "snapshot.db";
@@ -44,7 +43,7 @@ pub(crate) async fn rebuild(
     context: Context<'_>,
     permit: &Permit,
     site: &EtcdMemberHost,
-    snapshot: &Source<'_>,
+    (snapshot, revision): (&Source<'_>, u64),
     control_plane: ControlPlane,
     made: impl AsyncFnOnce(Making<'_>) -> Result<(), RestoreError>,
     still_lost: impl AsyncFnOnce() -> Result<(), RestoreError>,
@@ -62,7 +61,7 @@ pub(crate) async fn rebuild(
         // Stop the kubelet, because it kills containers that it does not know. Its own containers keep running.
         kubelet(context, ServiceAction::Stop)?;
         context.tell(Notice::from(EtcdNotice::Restoring(snapshot.path().into())).into());
-        let making = make(host, &runtime, (site, &utility), &plain, &stage, context.clock.now());
+        let making = make(host, &runtime, (site, &utility), (&plain, revision), &stage, context.clock.now());
         made(Box::pin(making)).await?;
         Disruption::exempt(permit)?.end_pods(&runtime, &Component::ALL).await?;
         still_lost().await?;
@@ -111,7 +110,7 @@ async fn make(
     host: &dyn Host,
     runtime: &Runtime,
     (site, utility): (&EtcdMemberHost, &Utility),
-    snapshot: &Path,
+    (snapshot, revision): (&Path, u64),
     stage: &Path,
     now: Timestamp,
 ) -> Result<(), RestoreError> {
@@ -128,7 +127,7 @@ async fn make(
         format!("--initial-cluster-token=kubewright-{}", now.as_millisecond()),
         // The caller has verified the hash, or is doing so concurrently.
         "--skip-hash-check".to_owned(),
-        BUMP.to_owned(),
+        format!("--bump-revision={}", bump(revision, now)),
         "--mark-compacted".to_owned(),
     ];
     let program = utility.run(&arguments, vec![snapshot.into()], vec![stage.into()]);
@@ -141,6 +140,17 @@ async fn make(
         return Ok(());
     }
     Err(RestoreError::Utility { status: ended.exit_code, said: last_line(host, &ended.log)? })
+}
+
+/// How far the revision of a snapshot jumps.
+///
+/// A client that remembers a higher revision than the cluster's silently misses all changes. One that remembers a lower,
+/// compacted one lists everything again. No fixed distance is enough, because another restore may have jumped since the
+/// snapshot was taken, and an empty host cannot know of it. So the new revision is the time in microseconds, which grows
+/// faster than etcd can write.
+fn bump(revision: u64, now: Timestamp) -> u64 {
+    let time = u64::try_from(now.as_microsecond()).unwrap_or_default();
+    if time > revision { time - revision } else { FIXED_BUMP }
 }
 
 fn place(context: Context<'_>, site: &EtcdMemberHost, stage: &Path) -> Result<Option<PathBuf>, RestoreError> {
@@ -197,5 +207,18 @@ mod tests {
         assert_eq!(fs::metadata(&copy).unwrap().permissions().mode() & 0o777, 0o600);
         let content = fs::read(&copy).unwrap();
         assert_eq!(given(&content), file);
+    }
+
+    #[test]
+    fn a_restore_is_ahead_of_every_earlier_one() {
+        let after = |revision, second: i64| {
+            revision + bump(revision, Timestamp::from_second(1_800_000_000 + second).unwrap())
+        };
+        let written = 100_000;
+        let first = after(2183, 0) + written;
+        assert!(after(2183, 10) > first && after(5, 10) > first);
+        assert!(after(first, 20) > after(first, 10) + written);
+        assert_eq!(after(first, -10), first + FIXED_BUMP);
+        assert!(first < 1 << 53, "readers of JSON keep the number exactly");
     }
 }
