@@ -49,6 +49,8 @@ leave() {
     on "$1" kubewright reset --yes
     kubewright node remove "$1" --stopped
 }
+# Waits until the cluster knows that a node is off. Until then, it gives the node Pods, such as the health check of an upgrade.
+missed() { soon kubectl wait --for=condition=Ready=Unknown --timeout=100s "node/$1"; }
 # Changes a flag of the scheduler in the stored configuration, and sets FLAG to it.
 change_setting() {
     FLAG=--kube-api-burst=$((101 + N))
