@@ -44,7 +44,7 @@ impl fmt::Display for Rule {
             Self::Pin => return write!(f, "the file {PIN} selects it"),
             Self::Configuration => "kubernetesVersion in the configuration file selects it",
             Self::Flag => "--kubernetes-version selects it",
-            Self::Kubelet => "the installed kubelet is from that release",
+            Self::Kubelet => "the version of the installed kubelet selects it",
             Self::Newest => "it is the newest release that the program knows",
         })
     }

@@ -184,7 +184,7 @@ fn check_version(running: &str, wanted: &str, members: usize) -> Option<Finding>
     let finding = if step.refused_before.is_some_and(is_before) { error } else { warning };
     let remedy = format!(
         "upgrade etcd to {0} first: set etcd.local.imageTag to {0}-0 (kubectl -n kube-system edit configmap \
-         kubeadm-config), and run `kubewright upgrade apply` with the current Kubernetes version",
+         kubeadm-config), run `kubewright upgrade node` on each control-plane node, and remove the setting again",
         step.from
     );
     Some(finding(
