@@ -67,10 +67,20 @@ pub(crate) async fn find(
         return Ok(Utility::of_image(&site.image));
     }
     let images = runtime.images().await?.into_iter().flat_map(|image| image.tags);
+    let mut unproven = None;
     for candidate in candidates(context.host, &site.image, images) {
-        if works(context.host, runtime, site, &candidate).await? {
-            return Ok(candidate);
+        match works(context.host, runtime, site, &candidate).await? {
+            Some(true) => return Ok(candidate),
+            Some(false) => {}
+            // The node's own image is the least likely to have the program.
+            None => {
+                unproven = unproven.filter(|it| *it != Utility::of_image(&site.image)).or(Some(candidate))
+            }
         }
+    }
+    // A candidate that fails later changes nothing.
+    if let Some(candidate) = unproven {
+        return Ok(candidate);
     }
     let missing =
         |cause| RestoreError::NoUtility { image: site.image.clone(), other: successor(&site.image), cause };
@@ -106,23 +116,23 @@ fn candidates(host: &dyn Observe, image: &str, images: impl Iterator<Item = Stri
     own.into_iter().chain(others).chain(on_host(host, image)).collect()
 }
 
-/// Runs a candidate to check that it exists and is of the right series. Only a definite failure rules it out: on a slow node the
-/// kubelet may kill each attempt, and a candidate that fails later changes nothing.
+/// Runs a candidate to check that it exists and is of the right series. `None` if the kubelet may have killed each
+/// attempt, as on a slow node.
 async fn works(
     host: &dyn Host,
     runtime: &Runtime,
     site: &EtcdMemberHost,
     candidate: &Utility,
-) -> Result<bool, cri::Error> {
+) -> Result<Option<bool>, cri::Error> {
     let program = candidate.run(&["version".to_owned()], Vec::new(), Vec::new());
     let outcome = trial::try_once(host, runtime, &program, site.cgroup_driver).await?;
     let works = match outcome {
         TrialResult::Done(log) => {
             let told = trial::read_log(host, &log, told_version).await;
-            is_of_series(version(&site.image), told)
+            Some(is_of_series(version(&site.image), told))
         }
-        TrialResult::Refused(_) => false,
-        TrialResult::Unclear => true,
+        TrialResult::Refused(_) => Some(false),
+        TrialResult::Unclear => None,
     };
     trial::clear(host);
     Ok(works)

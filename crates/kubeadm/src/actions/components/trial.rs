@@ -4,7 +4,7 @@
 //! architecture, therefore shows before anything is stopped.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use cluster::kube::{Deadline, Poll};
 use cri::{CgroupDriver, Limits, Program, Runtime};
@@ -23,7 +23,9 @@ const POD: &str = "trial";
 const LOGS: &str = "/run/kubewright-trial";
 /// The timeout for one run of a component. Printing the version takes only a moment.
 const RUN_TIMEOUT: Duration = Duration::from_secs(60);
-/// The kubelet stops unknown Pods every 2 s, so a run may need several attempts.
+/// How often the kubelet stops Pods that it does not know.
+const HOUSEKEEPING_PERIOD: Duration = Duration::from_secs(2);
+/// A run may need several attempts to fit between two such rounds.
 const ATTEMPTS: usize = 5;
 const LOG_TIMEOUT: Duration = Duration::from_secs(3);
 /// The exit codes after SIGKILL and SIGTERM.
@@ -105,7 +107,7 @@ pub enum TrialResult {
     Done(PathBuf),
     /// The container failed, for this reason.
     Refused(String),
-    /// The kubelet stopped the container in every attempt.
+    /// The kubelet may have stopped the container in every attempt.
     Unclear,
 }
 
@@ -116,7 +118,7 @@ pub async fn try_once(
     program: &Program,
     driver: Option<CgroupDriver>,
 ) -> Result<TrialResult, cri::Error> {
-    let mut failures = Vec::new();
+    let (begin, mut failures) = (Instant::now(), Vec::new());
     for _ in 0..ATTEMPTS {
         let workbench = runtime.workbench(POD, Path::new(LOGS), driver).await?;
         let ended = workbench.run(program, RUN_TIMEOUT).await;
@@ -137,9 +139,14 @@ pub async fn try_once(
             Err(e) => failures.push(e.to_string()),
         }
     }
-    // A Pod that the kubelet is still stopping looks undisturbed, so a single failure proves nothing on a busy host.
-    let is_certain = failures.len() > ATTEMPTS / 2;
+    let is_certain = !may_be_housekeeping(failures.len(), begin.elapsed());
     Ok(failures.pop().filter(|_| is_certain).map_or(TrialResult::Unclear, TrialResult::Refused))
+}
+
+/// Whether the kubelet can have caused so many failed starts in this time. A Pod that it is still stopping looks
+/// undisturbed, and on a busy host every attempt meets one of its rounds.
+fn may_be_housekeeping(failures: usize, time: Duration) -> bool {
+    failures as u128 <= 1 + time.as_millis() / HOUSEKEEPING_PERIOD.as_millis()
 }
 
 /// Removes the logs of all trials.
@@ -198,5 +205,12 @@ mod tests {
         let program = program("kube-scheduler", manifest).unwrap();
         assert_eq!(program.command, ["kube-scheduler", "--x=y", "--version"]);
         assert_eq!(program.image, "a:1");
+    }
+
+    #[test]
+    fn failed_starts_count_only_if_they_outnumber_the_rounds_of_the_kubelet() {
+        let excused = |failures, seconds| may_be_housekeeping(failures, Duration::from_secs(seconds));
+        assert!(excused(1, 0) && excused(3, 4) && excused(ATTEMPTS, 8));
+        assert!(!excused(3, 3) && !excused(ATTEMPTS, 7));
     }
 }
