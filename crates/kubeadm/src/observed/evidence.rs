@@ -105,10 +105,12 @@ fn log_in(host: &dyn Observe, directory: &Path) -> Option<Log> {
     let names = host.list(directory).ok()??;
     let number = |name: &std::ffi::OsString| name.to_str()?.strip_suffix(".log")?.parse::<usize>().ok();
     let last = names.iter().filter_map(number).max()?;
-    let text = tail(host, &directory.join(format!("{last}.log")))?;
     // A new container may not have logged anything yet.
-    let time = text.lines().last()?.split(' ').next()?.to_owned();
-    Some(Log { time, starts: last + 1, text })
+    [last, last.saturating_sub(1)].into_iter().find_map(|attempt| {
+        let text = tail(host, &directory.join(format!("{attempt}.log")))?;
+        let time = text.lines().last()?.split(' ').next()?.to_owned();
+        Some(Log { time, starts: attempt + 1, text })
+    })
 }
 
 /// Extracts the messages from a CRI log, in which each line begins with a time, a stream, and a tag for partial lines.
@@ -179,6 +181,8 @@ mod tests {
                 log("Error: unknown flag: --x") + &log("Usage:"),
             );
         let expected = "kube-apiserver was started 4 times; its last log line: Error: unknown flag: --x";
+        assert_eq!(gather(&host, COMPONENTS_UNHEALTHY), [expected]);
+        host.file("/var/log/pods/kube-system_kube-apiserver-cp1_2/kube-apiserver/4.log", "");
         assert_eq!(gather(&host, COMPONENTS_UNHEALTHY), [expected]);
         assert_eq!(gather(&host, Code("config.yaml")), Vec::<String>::new());
     }

@@ -36,7 +36,7 @@ struct Awaited {
 
 impl Awaited {
     /// Whether to give up on the first unhealthy component. `latest` returns the attempt number of a component's newest
-    /// container, and whether it is running.
+    /// container, and whether it has yet to exit.
     fn is_hopeless(
         &mut self,
         first: Option<&'static str>,
@@ -94,11 +94,11 @@ pub(super) async fn watch(
     }
 }
 
-/// The attempt number of a component's newest container, and whether it is running.
+/// The attempt number of a component's newest container, and whether it has yet to exit.
 fn latest(containers: &[Container], component: &str) -> Option<(u32, bool)> {
     let own = containers.iter().filter(|container| container.name == component);
     let latest = own.max_by_key(|container| container.attempt)?;
-    Some((latest.attempt, latest.state == ContainerState::Running))
+    Some((latest.attempt, latest.state != ContainerState::Exited))
 }
 
 #[cfg(test)]
