@@ -4,13 +4,14 @@
 mod addresses;
 mod blocks;
 mod campaigns;
+pub mod figures;
 #[cfg(test)]
 mod links;
 pub mod origin;
+pub mod records;
 pub mod reference;
 pub mod results;
 mod sbom;
-pub mod verdicts;
 
 use std::fs;
 use std::io;
@@ -36,7 +37,7 @@ pub fn generate() -> Result<Vec<Generated>, Error> {
     let mut pages = reference::generate()?;
     pages.push(sbom::generate()?);
     pages.push(campaigns::generate()?);
-    pages.push(verdicts::generate()?);
+    pages.extend(figures::generate()?);
     Ok(pages)
 }
 

@@ -2,21 +2,24 @@
 
 mod plan;
 
+use std::io::{BufRead, BufReader};
 use std::process::{self, ExitCode};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use self::plan::Plan;
 use super::campaigns::CAMPAIGNS;
-use super::{answer, build, expect};
+use super::{answer, expect};
 use crate::arguments::{Arguments, Flag};
 use crate::command::Command;
+use crate::documents::records::{Part, Record};
 use crate::documents::results::WRITE;
-use crate::documents::verdicts::{Verdict, Verdicts};
-use crate::documents::{in_tree, origin, read, write};
+use crate::documents::{figures, in_tree, origin, read, write};
 use crate::error::Error;
-use crate::fixture::ensure_bundle;
 use crate::progress::Progress;
 
+const LONGEST_SAMPLE: Duration = Duration::from_mins(30);
+/// How many lines are kept of a campaign that writes no report.
+const LAST_LINES: usize = 30;
 const SHORT: Flag = Flag { name: "--short", value: None, help: "take the fixed sample of each campaign" };
 const LIST: Flag = Flag { name: "--list", value: None, help: "only print the parts that are due" };
 
@@ -34,9 +37,9 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     for campaign in CAMPAIGNS.iter().filter(|it| names.is_empty() || names.iter().any(|name| name == it.name))
     {
         let plan = plans.remove(campaign.name).unwrap_or_default();
-        let (sources, mut verdicts) = (plan.sources(campaign.name), Verdicts::of(campaign.name)?);
-        verdicts.parts.retain(|it| git(&["diff", "--quiet", &it.commit], &sources).is_ok());
-        for part in due(&plan, arguments.has(SHORT.name), &verdicts) {
+        let (sources, mut record) = (plan.sources(campaign.name), Record::of(campaign.name)?);
+        let is_current = |part: &Part| git(&["diff", "--quiet", &part.commit], &sources).is_ok();
+        for part in due(&plan, arguments.has(SHORT.name), &record, is_current) {
             let line = format!("{} {part}", campaign.name);
             progress.tell(&line);
             if arguments.has(LIST.name) {
@@ -48,11 +51,21 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
                 changes.is_empty(),
                 &changes,
             )?;
-            let verdict = run_part(campaign, part)?;
-            failed.extend((!verdict.passed).then_some(line));
-            verdicts.parts.retain(|it| it.arguments != verdict.arguments);
-            verdicts.parts.push(verdict);
-            verdicts.store(campaign.name)?;
+            let part = Part { sample: !plan.parts(false).contains(&part), ..run_part(campaign, part)? };
+            if arguments.has(SHORT.name) && part.seconds > LONGEST_SAMPLE.as_secs() {
+                progress.tell(&format!(
+                    "{line}: unless it has compiled, it needs a smaller sample in tests/campaigns.toml"
+                ));
+            }
+            failed.extend((!part.passed).then_some(line));
+            let planned = [plan.parts(false), plan.parts(true)].concat();
+            record.parts.retain(|it| it.arguments != part.arguments && planned.contains(&it.arguments));
+            record.parts.push(part);
+            if due(&plan, false, &record, |_| true).is_empty() {
+                record.unattributed.clear();
+            }
+            record.store(campaign.name)?;
+            figures::generate()?.iter().try_for_each(|page| write(&in_tree(&page.path), &page.text))?;
         }
     }
     failed.iter().for_each(|line| println!("failed: {line}"));
@@ -60,36 +73,41 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
 }
 
 /// The parts that have not passed. A campaign that has passed whole needs no sample.
-fn due(plan: &Plan, is_short: bool, verdicts: &Verdicts) -> Vec<String> {
-    let has_passed = |part: &String| verdicts.parts.iter().any(|it| it.passed && it.arguments == *part);
+fn due(plan: &Plan, is_short: bool, record: &Record, is_current: impl Fn(&Part) -> bool) -> Vec<String> {
+    let has_passed =
+        |part: &String| record.parts.iter().any(|it| it.passed && it.arguments == *part && is_current(it));
     let is_whole = plan.parts(false).iter().all(has_passed);
     plan.parts(is_short).into_iter().filter(|part| !is_whole && !has_passed(part)).collect()
 }
 
 /// Runs a part in a process of its own, which cannot take the others down.
-fn run_part(campaign: &Command, arguments: String) -> Result<Verdict, Error> {
+fn run_part(campaign: &Command, arguments: String) -> Result<Part, Error> {
     let commit = git(&["log", "-1", "--format=%h"], &[])?.trim().to_owned();
     let failed = |source| Error::Build { command: format!("cargo xtask campaign {}", campaign.name), source };
     let xtask = std::env::current_exe().map_err(failed)?;
     let report = xtask.with_file_name(format!("report-{}.md", campaign.name));
     write(&report, "")?;
-    let words: Vec<_> = arguments.split_whitespace().map(with_bundles).collect::<Result<_, _>>()?;
+
     let mut command = process::Command::new(xtask);
-    command.args(["campaign", campaign.name]).args(words);
+    command.args(["campaign", campaign.name]).args(arguments.split_whitespace());
     if campaign.accepts(&format!("{} FILE", WRITE.name)) {
         command.arg(WRITE.name).arg(&report);
     }
     let begin = Instant::now();
-    let passed = command.status().map_err(failed)?.success();
-    let seconds = begin.elapsed().as_secs();
-    Ok(Verdict { arguments, commit, machine: origin::machine(), passed, seconds, figures: read(&report)? })
-}
-
-/// Replaces each `{VERSION}` by the path of a bundle.
-fn with_bundles(word: &str) -> Result<String, Error> {
-    let path = |version| Ok(ensure_bundle(&build::for_this_machine(&[])?, version)?.display().to_string());
-    let pieces = word.split(['{', '}']).enumerate();
-    pieces.map(|(index, piece)| if index % 2 == 0 { Ok(piece.to_owned()) } else { path(piece) }).collect()
+    let mut child = command.stdout(process::Stdio::piped()).spawn().map_err(failed)?;
+    let lines =
+        child.stdout.take().into_iter().flat_map(|it| BufReader::new(it).split(b'\n').map_while(Result::ok));
+    let lines: Vec<_> = lines
+        .map(|line| format!("    {}\n", String::from_utf8_lossy(&line)))
+        .inspect(|line| print!("{line}"))
+        .collect();
+    let (passed, seconds) = (child.wait().map_err(failed)?.success(), begin.elapsed().as_secs());
+    let mut figures = read(&report)?;
+    if figures.is_empty() {
+        figures =
+            format!("It ended with:\n\n{}", lines.rchunks(LAST_LINES).next().unwrap_or_default().concat());
+    }
+    Ok(Part { arguments, sample: false, commit, machine: origin::machine(), passed, seconds, figures })
 }
 
 fn git(arguments: &[&str], paths: &[String]) -> Result<String, Error> {
@@ -104,11 +122,14 @@ mod tests {
     fn what_has_passed_is_not_due() {
         let plan = toml::from_str("parts = ['a', 'b']\nshort = ['s']").unwrap();
         let due = |is_short, ended: &[(&str, bool)]| {
-            let verdict = |&(arguments, passed): &(&str, bool)| {
-                let [commit, machine, figures] = Default::default();
-                Verdict { arguments: arguments.into(), commit, machine, passed, seconds: 0, figures }
+            let part = |&(arguments, passed): &(&str, bool)| Part {
+                arguments: arguments.into(),
+                passed,
+                ..Part::default()
             };
-            due(&plan, is_short, &Verdicts { parts: ended.iter().map(verdict).collect() }).concat()
+            let record = Record { parts: ended.iter().map(part).collect(), ..Record::default() };
+            assert_eq!(due(&plan, is_short, &record, |_| false), plan.parts(is_short));
+            due(&plan, is_short, &record, |_| true).concat()
         };
         assert_eq!(due(false, &[("a", true), ("b", false), ("s", true)]), "b");
         assert_eq!(due(true, &[("a", true)]), "s");

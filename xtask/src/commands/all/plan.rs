@@ -8,9 +8,10 @@ use crate::documents::{in_tree, read_toml};
 use crate::error::Error;
 
 /// What every result depends on.
-const PRODUCT: [&str; 5] = ["crates", "Cargo.toml", "Cargo.lock", ".cargo", "rust-toolchain.toml"];
+const COMMON: [&str; 6] =
+    ["crates", "xtask/src/fixture", "Cargo.toml", "Cargo.lock", ".cargo", "rust-toolchain.toml"];
 
-/// The row of a campaign. A part is a line of arguments, in which `{v1.37.0}` stands for a bundle of that release.
+/// The row of a campaign. A part is a line of arguments.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Plan {
@@ -43,7 +44,7 @@ impl Plan {
             self.module.clone().unwrap_or_else(|| campaign.replace('-', "_"))
         );
         let module = if in_tree(&module).is_dir() { module } else { module + ".rs" };
-        [&PRODUCT.map(str::to_owned)[..], &self.reads, &[module]].concat()
+        [&COMMON.map(str::to_owned)[..], &self.reads, &[module]].concat()
     }
 }
 
