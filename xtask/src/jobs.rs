@@ -4,9 +4,13 @@
 //! tests fail by chance.
 
 use std::cmp::Reverse;
+use std::num::NonZeroU64;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::mpsc;
 use std::thread;
+
+/// Lets the kernel combine the many short timers of Go programs, which halves the context switches of a busy host.
+const TIMER_SLACK_NANOSECONDS: Option<NonZeroU64> = NonZeroU64::new(3_000_000);
 
 /// A test with a cluster of its own.
 pub struct Job<'a, T> {
@@ -23,6 +27,8 @@ impl<'a, T> Job<'a, T> {
 
 /// Runs all jobs, the largest first, and returns their results in the given order.
 pub fn run<T: Send>(jobs: Vec<Job<'_, T>>) -> Vec<T> {
+    // Machines inherit this. Without it, the tests only take longer.
+    let _ = rustix::thread::set_current_timer_slack(TIMER_SLACK_NANOSECONDS);
     run_within(thread::available_parallelism().map_or(1, usize::from) + 1, jobs)
 }
 
