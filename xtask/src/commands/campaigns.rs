@@ -56,7 +56,7 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("proxy-zones", proxy_zones::FLAGS, proxy_zones::run)
         .about("the proxy prefers its zone and leaves a failed API server; what the checks of 1000 proxies cost")
         .time("4 min")
-        .results("High availability"),
+        .results("Large clusters"),
     Command::campaign("faults", faults::FLAGS, faults::run)
         .about("network, tokens, certificates and etcd members fail while nodes join")
         .time("15 min")
@@ -85,7 +85,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .results("High availability"),
     Command::campaign("events-etcd", events_etcd::FLAGS, events_etcd::run)
         .about("an etcd for events is lost and comes back; its certificates are renewed, and its CA is replaced")
-        .results("High availability")
+        .results("Large clusters")
         .example("--minutes 2"),
     Command::campaign("kill", kill_campaign::FLAGS, kill_campaign::run)
         .about("a killed command resumes, or is undone")
@@ -105,9 +105,9 @@ pub const CAMPAIGNS: &[Command] = &[
         .takes("[configuration | corefile | der | discovery | documents | kubeconfig | patches | pem | snapshot | token]...")
         .example("pem --seconds 60"),
     Command::campaign("etcd", etcd::FLAGS, etcd::run)
-        .about("lost clusters and lost majorities are restored; snapshots beside `etcdctl`")
+        .about("lost clusters are restored, also by killed runs; snapshots beside `etcdctl`")
         .results("Backups")
-        .example("--only majority"),
+        .example("--only zero"),
     Command::campaign("encryption", encryption::FLAGS, encryption::run)
         .about("12,000 Secrets are encrypted by runs that are killed; rotation, a KMS that fails, snapshots with old keys")
         .time("45 min")
@@ -143,26 +143,25 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("`cluster drift` finds and restores settings that somebody has changed on nodes")
         .time("5 min")
         .results("Clusters from one file")
-        .example("--bundle node.bundle"),
+        ,
     Command::campaign("cluster-kills", cluster_file::kills::FLAGS, cluster_file::kills::run)
         .about("`cluster apply` is killed at each question that it asks a host, and loses connections")
         .time("20 min")
         .results("Interruptions")
-        .example("--bundle node.bundle"),
+        ,
     Command::campaign("cluster-neighbours", cluster_file::neighbours::FLAGS, cluster_file::neighbours::run)
         .about("commands for one cluster leave another one alone that shares its provider, network and keys")
         .time("6 min")
-        .example("--bundle node.bundle"),
+        ,
     Command::campaign("cluster-upgrade", cluster_file::upgrade::FLAGS, cluster_file::upgrade::run)
         .about("`cluster apply` upgrades over several minor versions while a client writes")
         .time("30 min")
         .results("Upgrades")
-        .example("--bundles v1.36.8=36.bundle,v1.37.0=37.bundle"),
+        .example("--releases v1.36.8,v1.37.0"),
     Command::campaign("zones", zones::FLAGS, zones::run)
         .about("each of three zones is cut off while a client writes")
         .time("15 min")
-        .results("High availability")
-        .example("--bundle node.bundle"),
+        .results("High availability").example("--walk"),
     Command::campaign("thin-hosts", thin_hosts::FLAGS, thin_hosts::run)
         .about("`cluster plan` on a hundred hosts with only an SSH server, some of them hostile")
         .time("2 min")

@@ -15,6 +15,7 @@ use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
+use crate::fixture::{eventually, install, prepared_machines, shell};
 use crate::story::Story;
 
 pub const FLAGS: &[Flag] = &[
@@ -92,18 +93,14 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         workers: 1,
         ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Program(program.clone()))
     };
-    let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
-    for machine in cluster.machines() {
-        machine.copy_in(&program, KUBEWRIGHT, 0o755)?;
-    }
+    let cluster = prepared_machines(&lab, &set, &spec)?;
+    install(&cluster, &program)?;
     let mut story = Story::begin(&progress);
     make(&cluster, &times)?;
     let begin = Instant::now();
     let mut watch = Watch::default();
     live(&cluster, &times, &mut watch, &mut story)?;
     check_end(&cluster, &times, begin.elapsed(), &watch, &mut story)?;
-    drop(cluster);
-    lab.down(&spec.name)?;
     let body = format!(
         "kubeadm's commands make a cluster of {version} with three control-plane nodes and a worker, whose certificates are valid for {}. `kubewright \
          certs renew schedule --every {}s` runs once on each control-plane node. From then on nobody does anything for the certificates. At \
@@ -255,28 +252,15 @@ fn put(machine: &Machine, from: &str, to: &str) -> Result<(), Error> {
 
 /// Waits until the timer of a machine that was off has renewed everything.
 fn wait_until_valid(machine: &Machine) -> Result<(), Error> {
-    let begin = Instant::now();
-    loop {
-        let seen = machine.command(&["sh", "-c", LOOK]).succeed()?.text();
-        if !seen.contains("expired ") {
-            return Ok(());
-        }
-        expect("the timer renews what has expired", begin.elapsed() < STEP_TIMEOUT, &seen)?;
-        thread::sleep(CHECK_INTERVAL);
-    }
+    eventually(STEP_TIMEOUT, || {
+        let seen = shell(machine, LOOK)?;
+        expect("the timer renews what has expired", !seen.contains("expired "), &seen)
+    })
 }
 
 fn wait_for_api_server(machine: &Machine) -> Result<(), Error> {
-    let begin = Instant::now();
-    loop {
-        let asked = ["kubectl", "--kubeconfig", "/root/.kube/config", "get", "--raw", "/readyz"];
-        let answer = machine.command(&asked).run()?;
-        if answer.success() {
-            return Ok(());
-        }
-        expect("the API server comes back", begin.elapsed() < STEP_TIMEOUT, &answer.both())?;
-        thread::sleep(CHECK_INTERVAL);
-    }
+    eventually(STEP_TIMEOUT, || shell(machine, "kubectl --kubeconfig /root/.kube/config get --raw /readyz"))
+        .map(drop)
 }
 
 fn minutes(duration: Duration) -> String {

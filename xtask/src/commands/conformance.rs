@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 use std::time::Duration;
 
 use dev::cluster::{Cluster, ClusterSpec, ControlPlaneJoins, Kubeadm};
@@ -16,6 +16,7 @@ use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
+use crate::fixture::{ensure_bundle, prepared_machines};
 
 const MODE: Flag = Flag { name: "--mode", value: Some("MODE"), help: "quick or full (default: quick)" };
 const FOCUS: Flag = Flag {
@@ -83,14 +84,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let program = build::chosen(&arguments)?;
     let tests = ensure_conformance(&lab.dirs().cache, &set.version, &mut &progress)?;
     let images = Image { reference: "tests".into(), archive: tests.images.archive, of_nodes: false };
-    let bundle = lab.dirs().state.join("conformance.bundle");
-    let made = Command::new(&program)
-        .args(["bundle", "create", "--source", "modules", "--with", "conformance"])
-        .args(["--kubernetes-version", &set.version, "--output"])
-        .arg(&bundle)
-        .status();
-    let failed = |source| Error::File { path: bundle.clone(), source };
-    expect("a bundle is made", made.map_err(failed)?.success(), "it is not")?;
+    let bundle = ensure_bundle(&program, &set.version, &["--with=conformance"])?;
 
     let mut reports = Vec::new();
     for (name, kubeadm) in
@@ -101,17 +95,15 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             further_images: vec![images.clone()],
             ..ClusterSpec::new(CLUSTER.parse()?, kubeadm)
         };
-        let cluster = Cluster::up_anew(&lab, &set, &spec, &mut &progress)?;
+        let cluster = prepared_machines(&lab, &set, &spec)?;
         cluster.bootstrap(ControlPlaneJoins::OneByOne, &mut &progress)?;
         progress.tell(&format!("{name}: testing the cluster"));
         let chosen = [&["--mode", mode][..], &focus].concat();
         let report = test(&cluster, &program, &bundle, &chosen)?;
         progress.tell(&format!("{name}: {} passed, {} failed", report.passed.len(), report.failed.len()));
         reports.push((name, report));
-        drop(cluster);
-        lab.down(&spec.name)?;
     }
-    std::fs::remove_file(&bundle).map_err(failed)?;
+
     let (body, is_same) = compare(&reports);
     publish(&arguments, "conformance", &format!("Conformance, mode {mode}"), &body)?;
     Ok(if is_same { ExitCode::SUCCESS } else { ExitCode::FAILURE })

@@ -9,16 +9,15 @@ use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::Instant;
 
-use dev::components::{self, ComponentSet, Image};
+use dev::components::{ComponentSet, Image};
 use serde_json::Value;
 
 use super::build::Target;
 use super::packages::answer;
 use super::test::expect;
-use super::{BUILD, DEFAULT_VERSION, build, offline, open_lab};
+use super::{BUILD, Ground, build, offline};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
-use crate::progress::Progress;
 
 pub const FLAGS: &[Flag] = &[BUILD];
 
@@ -30,9 +29,7 @@ const RUNC: &str = "github.com/opencontainers/runc/releases/download/v9.9.9/runc
 const CNI_PLUGINS: &str = "github.com/containernetworking/plugins/releases/download/v9.9.9/cni-plugins-linux-{architecture}-v9.9.9.tgz";
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let progress = Progress::begin();
-    let lab = open_lab()?;
-    let set = components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
+    let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
     let (program, publisher) = (build::chosen(&arguments)?, build::tool("publisher")?);
     let place = lab.dirs().state.join("downloads");
     let failed = |source| Error::File { path: place.clone(), source };

@@ -17,6 +17,7 @@ use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
+use crate::fixture::{eventually, prepared_machines, shell};
 use crate::story::Story;
 
 pub const FLAGS: &[Flag] = &[VERSION, WRITE, BUILD];
@@ -73,7 +74,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     };
     let mut tables = String::new();
     for (kind, title) in KINDS {
-        let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
+        let cluster = prepared_machines(&lab, &set, &spec)?;
         let mut story = Story::begin(&progress);
         let endpoint = grow(&cluster, &program, kind, &mut story)?;
         lose_each(&cluster, &endpoint, &mut story)?;
@@ -81,8 +82,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         kill_proxies(&cluster, &endpoint, &mut story)?;
         crowd(&cluster, &endpoint, &mut story)?;
         leave(&cluster, &endpoint, kind, &mut story)?;
-        drop(cluster);
-        lab.down(&spec.name)?;
         tables.push_str(&format!("\n{title}:\n\n| what happens | result |\n|---|---|\n{}", story.rows()));
     }
     let body = format!(
@@ -314,15 +313,7 @@ fn leave(cluster: &Cluster<'_>, endpoint: &str, kind: Endpoint, story: &mut Stor
 
 /// Retries `node remove`, which succeeds once the node has stopped reporting.
 fn removed(machine: &Machine, node: &str) -> Result<(), Error> {
-    let deadline = Instant::now() + STEP_TIMEOUT;
-    loop {
-        let output = machine.command(&[KUBEWRIGHT, "node", "remove", node]).run()?;
-        if output.success() {
-            return Ok(());
-        }
-        expect("the node can be removed", Instant::now() < deadline, &output.both())?;
-        std::thread::sleep(Duration::from_secs(2));
-    }
+    eventually(STEP_TIMEOUT, || shell(machine, &format!("{KUBEWRIGHT} node remove {node}"))).map(drop)
 }
 
 fn worker<'a>(cluster: &'a Cluster<'_>) -> Result<&'a Machine, Error> {
@@ -354,15 +345,11 @@ fn check_members(cluster: &Cluster<'_>, machine: &Machine, wanted: usize) -> Res
 
 /// Waits until `machine` sees all etcd members healthy and voting.
 fn wait_for_members(machine: &Machine, wanted: usize) -> Result<(), Error> {
-    let deadline = Instant::now() + STEP_TIMEOUT;
-    loop {
-        let output = machine.command(&[KUBEWRIGHT, "etcd", "status"]).run()?;
-        if output.success() && members(machine)?.iter().filter(|member| member.votes()).count() == wanted {
-            return Ok(());
-        }
-        expect("all members are healthy", Instant::now() < deadline, &output.both())?;
-        std::thread::sleep(Duration::from_millis(500));
-    }
+    eventually(STEP_TIMEOUT, || {
+        let status = machine.command(&[KUBEWRIGHT, "etcd", "status"]).succeed()?.both();
+        let voters = members(machine)?.iter().filter(|member| member.votes()).count();
+        expect("all members are healthy", voters == wanted, &status)
+    })
 }
 
 /// Fails if an outage was longer than `OUTAGE`.

@@ -15,6 +15,7 @@ use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
+use crate::fixture::{eventually, install, prepared_machines};
 use crate::story::Story;
 
 pub const FLAGS: &[Flag] = &[VERSION, MINUTES, WRITE, BUILD];
@@ -26,7 +27,6 @@ const CLUSTER: &str = "events-etcd";
 const STEP_TIMEOUT: Duration = Duration::from_secs(900);
 /// How long a member or an API server may take to come back.
 const RETURN_TIMEOUT: Duration = Duration::from_secs(240);
-const POLL_INTERVAL: Duration = Duration::from_secs(3);
 /// The interval between two requests while the etcd for events is lost.
 const LOSS_INTERVAL: Duration = Duration::from_secs(10);
 /// A restarted API server waits 20 s for an etcd before it exits.
@@ -57,10 +57,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         etcd_hosts: 3,
         ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Program(program.clone()))
     };
-    let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
-    for machine in cluster.machines() {
-        machine.copy_in(&program, KUBEWRIGHT, 0o755)?;
-    }
+    let cluster = prepared_machines(&lab, &set, &spec)?;
+    install(&cluster, &program)?;
     let mut stage = Stage {
         cluster: &cluster,
         node: cluster.first()?,
@@ -84,10 +82,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         story.rows()
     );
     publish(&arguments, "events-etcd", "An etcd for events", &body)?;
-    // After a failure the machines stay, so that their logs can be read.
     expect("every expectation holds", missed.is_empty(), &missed.join("\n"))?;
-    drop(cluster);
-    lab.down(&spec.name)?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -213,7 +208,7 @@ impl Stage<'_> {
         let begin = Instant::now();
         // `doctor` also fails if other components are still starting, so only the API server counts.
         let fixed = shell(self.node, "kubewright doctor --fix --yes")?;
-        expect("`doctor --fix` brings the API server back", self.comes_true(READY)?, &fixed.both())?;
+        expect("`doctor --fix` brings the API server back", self.comes_true(READY), &fixed.both())?;
         self.story.tell("`doctor --fix` has brought the API server back after", &seconds(begin));
         self.refuses(
             "`doctor undo` while the members are off",
@@ -229,7 +224,7 @@ impl Stage<'_> {
             &format!("kubewright doctor undo --yes && cmp {MANIFEST} /root/manifest-before"),
         )?;
         let runs = format!("ps -o args= -ww -C kube-apiserver | grep -q etcd-servers-overrides && {READY}");
-        expect("the API server runs with the override again", self.comes_true(&runs)?, "it does not")?;
+        expect("the API server runs with the override again", self.comes_true(&runs), "it does not")?;
         self.stores_an_event("after `doctor undo`")
     }
 
@@ -361,7 +356,7 @@ echo '{{"apiVersion": "v1", "kind": "Event", "metadata": {{"name": "'$name'"}}, 
             etcdctl(&self.endpoints())
         );
         let begin = Instant::now();
-        let holds = self.comes_true(&script)?;
+        let holds = self.comes_true(&script);
         self.check(
             &format!("an event is stored in the second etcd {when}"),
             holds,
@@ -380,7 +375,7 @@ echo '{{"apiVersion": "v1", "kind": "Event", "metadata": {{"name": "'$name'"}}, 
                 names.push(member.name());
             }
         }
-        let holds = self.comes_true(&format!("{} endpoint health", etcdctl(&self.endpoints())))?;
+        let holds = self.comes_true(&format!("{} endpoint health", etcdctl(&self.endpoints())));
         self.check(
             &format!("all members are healthy after a boot of {}", names.join(", ")),
             holds,
@@ -390,15 +385,8 @@ echo '{{"apiVersion": "v1", "kind": "Event", "metadata": {{"name": "'$name'"}}, 
     }
 
     /// Whether a script succeeds in time.
-    fn comes_true(&self, script: &str) -> Result<bool, Error> {
-        let begin = Instant::now();
-        while !shell(self.node, script)?.success() {
-            if begin.elapsed() > RETURN_TIMEOUT {
-                return Ok(false);
-            }
-            sleep(POLL_INTERVAL);
-        }
-        Ok(true)
+    fn comes_true(&self, script: &str) -> bool {
+        eventually(RETURN_TIMEOUT, || self.succeed(script)).is_ok()
     }
 
     /// Runs a script on the control-plane node, which has to succeed.

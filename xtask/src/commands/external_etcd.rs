@@ -16,6 +16,7 @@ use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
+use crate::fixture::{eventually, install, prepared_machines};
 
 pub const FLAGS: &[Flag] = &[VERSION, WRITE, BUILD];
 
@@ -100,10 +101,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         ("`kubewright etcd create`", None, by_one_command),
         ("`kubewright etcd create --http-port`", Some(HTTP_PORT), by_one_command),
     ] {
-        let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
-        for machine in cluster.machines() {
-            machine.copy_in(&program, KUBEWRIGHT, 0o755)?;
-        }
+        let cluster = prepared_machines(&lab, &set, &spec)?;
+        install(&cluster, &program)?;
         let etcd = cluster.machines_of(Role::Etcd).collect();
         let stand = Stand { cluster: &cluster, program: &program, http_port, etcd };
         let begin = Instant::now();
@@ -113,8 +112,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         let (init, join) = stand.use_and_leave()?;
         progress.tell(&format!("init {init:.1} s, join {join:.1} s, both reset"));
         let _ = writeln!(text, "| {way} | {made:.1} s | {init:.1} s | {join:.1} s |");
-        drop(cluster);
-        lab.down(&spec.name)?;
     }
     let body = format!(
         "Three machines with {version} become an etcd cluster, whose CA key stays on one of them. Two further machines become a control plane that \
@@ -197,14 +194,7 @@ impl Stand<'_> {
     }
 
     fn wait_until_well(&self, machine: &Machine) -> Result<(), Error> {
-        let deadline = Instant::now() + STEP_TIMEOUT;
-        loop {
-            match self.count(machine, "/") {
-                Ok(_) => return Ok(()),
-                Err(error) if Instant::now() > deadline => return Err(error),
-                Err(_) => std::thread::sleep(Duration::from_millis(500)),
-            }
-        }
+        eventually(STEP_TIMEOUT, || self.count(machine, "/")).map(drop)
     }
 }
 

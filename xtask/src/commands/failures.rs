@@ -6,14 +6,13 @@ use std::time::{Duration, Instant};
 
 use dev::cluster::kubeadm_config::{Discovery, PATH};
 use dev::cluster::{Cluster, ClusterSpec, JoinTicket, Kubeadm};
-use dev::components;
 use dev::machine::Machine;
 
-use super::{BUILD, DEFAULT_VERSION, build, open_lab};
+use super::{BUILD, Ground, build};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
-use crate::progress::Progress;
+use crate::fixture::prepared_machines;
 
 pub const FLAGS: &[Flag] = &[WRITE, BUILD];
 
@@ -126,9 +125,7 @@ const OF_JOIN: &[Fault] = &[
 ];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let progress = Progress::begin();
-    let lab = open_lab()?;
-    let set = components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
+    let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
     let program = build::chosen(&arguments)?;
     let spec = ClusterSpec::new("failures".parse()?, Kubeadm::Program(program));
     let mut body = String::new();
@@ -161,13 +158,13 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         Ok(())
     };
     for fault in OF_INIT {
-        let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
+        let cluster = prepared_machines(&lab, &set, &spec)?;
         let first = cluster.first()?;
         let limited = cluster.init_config()?.replacen(INIT_KIND, &format!("{INIT_KIND}{LIMITS}"), 1);
         first.write_file(PATH, changed(fault, limited).as_bytes(), 0o600)?;
         note(fault, first, "init")?;
     }
-    let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
+    let cluster = prepared_machines(&lab, &set, &spec)?;
     cluster.init()?;
     let ticket = cluster.join_ticket(false)?;
     let worker = cluster.machine("w1")?;
@@ -181,8 +178,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         write_join_config(&cluster, &worker, &ticket, fault)?;
         note(fault, &worker, "join")?;
     }
-    drop(cluster);
-    lab.down(&spec.name)?;
     publish(&arguments, "failures", "What errors say", &body)?;
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

@@ -5,17 +5,16 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use dev::cluster::kubeadm_config::PATH;
-use dev::cluster::{Cluster, ClusterSpec, Kubeadm};
-use dev::components;
+use dev::cluster::{ClusterSpec, Kubeadm};
 use dev::machine::{Machine, Output};
 
-use super::kill_campaign::host::describe;
 use super::kill_campaign::round::State;
-use super::{BUILD, DEFAULT_VERSION, build, open_lab};
+use super::{BUILD, Ground, build};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
-use crate::progress::Progress;
+use crate::fixture::host::describe;
+use crate::fixture::prepared_machines;
 
 pub const FLAGS: &[Flag] = &[WRITE, BUILD];
 
@@ -128,9 +127,7 @@ const OF_JOIN: &[Foreign] = &[Foreign {
 }];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let progress = Progress::begin();
-    let lab = open_lab()?;
-    let set = components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
+    let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
     let program = build::chosen(&arguments)?;
     let spec = ClusterSpec::new("foreign".parse()?, Kubeadm::Program(program));
     let mut body = "Each machine has something that neither `init` nor `join` has made. `undo` and `reset` must leave it unchanged, name it in their \
@@ -159,20 +156,18 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         Ok(())
     };
     for foreign in OF_INIT {
-        let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
+        let cluster = prepared_machines(&lab, &set, &spec)?;
         let config = changed(foreign, cluster.init_config()?);
         cluster.first()?.write_file(PATH, config.as_bytes(), 0o600)?;
         note(foreign, cluster.first()?, "init")?;
     }
-    let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
+    let cluster = prepared_machines(&lab, &set, &spec)?;
     cluster.init()?;
     let (ticket, worker) = (cluster.join_ticket(false)?, cluster.machine("w1")?);
     cluster.write_join_config(&worker, cluster.discovery_by(&ticket)?, None)?;
     for foreign in OF_JOIN {
         note(foreign, &worker, "join")?;
     }
-    drop(cluster);
-    lab.down(&spec.name)?;
     body.push_str(&details);
     publish(&arguments, "foreign", "What `undo` and `reset` leave alone", &body)?;
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })

@@ -3,21 +3,19 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
-use std::time::{Duration, Instant};
 
-use dev::cluster::kubeadm_config::{Init, PATH, render_init};
-use dev::cluster::{ClusterError, IpFamilies, boot_plain};
+use dev::cluster::kubeadm_config::PATH;
 use dev::components::{self, Debian};
-use dev::machine::{Lab, Machine, Oddities};
+use dev::machine::{Lab, Machine};
 
 use super::build::Target;
-use super::kill_campaign::host;
 use super::packages::{self, answer};
 use super::test::expect;
 use super::{DEFAULT_VERSION, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::in_tree;
 use crate::error::Error;
+use crate::fixture::{ensure_bundle, host, init_config, plain_machines, step};
 use crate::progress::Progress;
 
 const SYSTEM: Flag =
@@ -70,7 +68,6 @@ const SYSTEMS: [System; 3] = [
 const BUNDLE: &str = "/root/node.bundle";
 const PREPARE: &str = "kubewright node prepare --bundle /root/node.bundle --pod-range 10.244.0.0/24";
 const READY: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; kubectl wait --for=condition=Ready node --all --timeout=300s";
-const STEP_TIMEOUT: Duration = Duration::from_secs(400);
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
@@ -90,17 +87,13 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     };
     lint(&files)?;
     progress.tell("lintian and rpmlint find no errors");
-    let bundle = lab.dirs().state.join("installation.bundle");
+
     let program = unpack(&files, &lab.dirs().state)?;
-    answer(
-        Command::new(&program).args(["bundle", "create", "--source", "modules", "--output"]).arg(&bundle),
-    )?;
+    let bundle = ensure_bundle(&program, DEFAULT_VERSION, &[])?;
     for system in systems {
         Installation { lab: &lab, system, files: &files, bundle: &bundle, progress: &progress }.run()?;
     }
-    for path in [bundle, program] {
-        std::fs::remove_file(&path).map_err(|source| Error::File { path, source })?;
-    }
+    std::fs::remove_file(&program).map_err(|source| Error::File { path: program, source })?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -142,7 +135,7 @@ impl Installation<'_> {
         let mut progress = self.progress;
         let rootfs = components::ensure_debian(&lab.dirs().cache, system.debian, &mut progress)?;
         let name = "installation".parse()?;
-        let (claim, machines) = boot_plain(lab, &rootfs, &name, &["first", "second"])?;
+        let (_claim, machines) = plain_machines(lab, &rootfs, &name, &["first", "second"])?;
         let [first, second] = &machines[..] else { return Ok(()) };
         for machine in [first, second] {
             self.step(machine, "nothing is installed", system.base)?;
@@ -152,12 +145,7 @@ impl Installation<'_> {
             self.install(machine)?;
             self.step(machine, "node prepare", PREPARE)?;
         }
-        let config = render_init(&Init {
-            machine: first.identity(),
-            version: DEFAULT_VERSION,
-            families: IpFamilies::Ipv4,
-            oddities: &Oddities::observe(&lab.dirs().state).map_err(ClusterError::from)?,
-        });
+        let config = init_config(lab, first, DEFAULT_VERSION)?;
         first.write_file(PATH, config.as_bytes(), 0o600)?;
         let printed = self.step(first, "init", &format!("kubewright init --config {PATH}"))?;
         let join = find_join(&printed);
@@ -173,14 +161,8 @@ impl Installation<'_> {
             self.step(machine, "undo", "kubewright undo --force")?;
             self.step(machine, "node unprepare", "kubewright node unprepare")?;
             self.step(machine, "the packages are removed", system.remove)?;
-            let after = host::describe(machine)?;
-            let lost = before.iter().filter(|line| !after.contains(line)).map(|line| format!("- {line}"));
-            let left = after.iter().filter(|line| !before.contains(line)).map(|line| format!("+ {line}"));
-            let differences: Vec<String> = lost.chain(left).collect();
-            expect("the machine is what it was", differences.is_empty(), &differences.join("\n"))?;
+            host::same(before, &host::describe(machine)?, "the machine is what it was")?;
         }
-        drop(claim);
-        lab.down(&name)?;
         progress.tell(&format!("{}: two machines were a cluster, and are what they were", system.name));
         Ok(())
     }
@@ -195,11 +177,7 @@ impl Installation<'_> {
     }
 
     fn step(&self, machine: &Machine, what: &str, script: &str) -> Result<String, Error> {
-        let begin = Instant::now();
-        let output = machine.command(&["sh", "-c", script]).timeout(STEP_TIMEOUT).succeed()?.text();
-        let (system, machine) = (self.system.name, machine.name());
-        self.progress.tell(&format!("{system}, {machine}: {what}: {:.1} s", begin.elapsed().as_secs_f64()));
-        Ok(output)
+        step(self.progress, machine, &format!("{}: {what}", self.system.name), script)
     }
 }
 

@@ -15,6 +15,7 @@ use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
+use crate::fixture::prepared_machines;
 
 pub const FLAGS: &[Flag] =
     &[VERSION, Flag { name: "--rounds", value: Some("N"), help: "how often (default: 20)" }, WRITE, BUILD];
@@ -44,7 +45,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         workers: 0,
         ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Program(program))
     };
-    let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
+    let cluster = prepared_machines(&lab, &set, &spec)?;
     cluster.init()?;
     let mut body = format!(
         "A cluster of {version} has one control-plane node, and four more join at the same moment. The `join` of one of them is killed with \
@@ -61,8 +62,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         ));
         let _ = writeln!(body, "| {number} | {victim} | {others:.1} s | {removed} | {again:.1} s |");
     }
-    drop(cluster);
-    lab.down(&CLUSTER.parse()?)?;
     publish(&arguments, "joins", "Four control-plane nodes join at once", &body)?;
     Ok(ExitCode::SUCCESS)
 }

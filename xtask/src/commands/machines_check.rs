@@ -10,6 +10,7 @@ use dev::machine::vm::Pace;
 use super::{DEFAULT_VERSION, VERSION, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
+use crate::fixture::Removal;
 use crate::progress::Progress;
 
 const VIRTUAL: Flag = Flag {
@@ -24,6 +25,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let mut tell = |line: &str| progress.tell(line);
     let lab = open_lab()?;
     let name = "check".parse()?;
+    let _removal = Removal::of(&lab, &name);
     if let Some(suite) = arguments.text(VIRTUAL.name) {
         let hardware = ensure_saved(&lab, debian(suite)?, &[], Pace::Host, &mut &progress)
             .map_err(ClusterError::from)?;
@@ -38,7 +40,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         let cluster = Cluster::up_anew(&lab, &set, &spec, &mut tell)?;
         check(cluster.claim(), &cluster.machine("cp1")?, &cluster.machine("w1")?, &mut tell)?;
     }
-    lab.down(&name)?;
+
     println!("all promises are kept");
     Ok(ExitCode::SUCCESS)
 }

@@ -1,19 +1,18 @@
 //! `cargo xtask campaign offline`: a plain Debian machine becomes a node from one bundle, without a network, and is then restored.
 
 use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use dev::cluster::kubeadm_config::{Init, PATH, render_init};
-use dev::cluster::{IpFamilies, boot_plain};
-use dev::components::{self, ComponentSet};
-use dev::machine::{Lab, Oddities};
+use dev::cluster::kubeadm_config::PATH;
+use dev::components::ComponentSet;
+use dev::machine::Lab;
 
-use super::kill_campaign::host;
 use super::test::expect;
-use super::{BUILD, DEFAULT_VERSION, build, open_lab};
+use super::{BUILD, Ground, build};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
+use crate::fixture::{ensure_bundle, host, init_config, plain_machines};
 use crate::progress::Progress;
 
 pub const FLAGS: &[Flag] = &[BUILD];
@@ -32,19 +31,11 @@ const READY: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; kubectl wait 
     kubectl --namespace kube-system wait --for=condition=Ready pod --all --timeout=300s";
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let progress = Progress::begin();
-    let lab = open_lab()?;
-    let set = components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
+    let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
     let program = build::chosen(&arguments)?;
-    let bundle = lab.dirs().state.join("offline.bundle");
-    let made = Command::new(&program)
-        .args(["bundle", "create", "--source", "modules", "--output"])
-        .arg(&bundle)
-        .status();
-    let failed = |source| Error::File { path: bundle.clone(), source };
-    expect("a bundle is made", made.map_err(failed)?.success(), "it is not")?;
+    let bundle = ensure_bundle(&program, &set.version, &[])?;
     become_node(&lab, &set, &bundle, &progress)?;
-    std::fs::remove_file(&bundle).map_err(failed)?;
+
     Ok(ExitCode::SUCCESS)
 }
 
@@ -52,7 +43,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
 pub fn become_node(lab: &Lab, set: &ComponentSet, bundle: &Path, progress: &Progress) -> Result<(), Error> {
     let tell = |line: &str| progress.tell(line);
     let name = "offline".parse()?;
-    let (claim, machines) = boot_plain(lab, &set.rootfs, &name, &["plain"])?;
+    let (_claim, machines) = plain_machines(lab, &set.rootfs, &name, &["plain"])?;
     let [machine] = &machines[..] else { return Ok(()) };
     let step = |what: &str, command: &[&str]| -> Result<String, Error> {
         let begin = Instant::now();
@@ -68,12 +59,7 @@ pub fn become_node(lab: &Lab, set: &ComponentSet, bundle: &Path, progress: &Prog
     step("node prepare", &prepare)?;
     let again = step("node prepare, once more", &prepare)?;
     expect("the second time nothing is changed", again.contains("nothing was changed"), &again)?;
-    let config = render_init(&Init {
-        machine: machine.identity(),
-        version: &set.version,
-        families: IpFamilies::Ipv4,
-        oddities: &Oddities::observe(&lab.dirs().state).map_err(dev::cluster::ClusterError::from)?,
-    });
+    let config = init_config(lab, machine, &set.version)?;
     machine.write_file(PATH, config.as_bytes(), 0o600)?;
     step("init", &[PROGRAM, "init", "--config", PATH])?;
     step("the node and all Pods are Ready", &["sh", "-c", READY])?;
@@ -81,16 +67,7 @@ pub fn become_node(lab: &Lab, set: &ComponentSet, bundle: &Path, progress: &Prog
     expect("no name server was asked", asked.lines().all(|line| line == "0"), &asked)?;
     step("undo", &[PROGRAM, "undo", "--force"])?;
     step("node unprepare", &[PROGRAM, "node", "unprepare"])?;
-    let after = host::describe(machine)?;
-    let differences: Vec<_> = before
-        .iter()
-        .filter(|line| !after.contains(line))
-        .map(|line| format!("- {line}"))
-        .chain(after.iter().filter(|line| !before.contains(line)).map(|line| format!("+ {line}")))
-        .collect();
-    expect("the machine is what it was", differences.is_empty(), &differences.join("\n"))?;
-    drop(claim);
-    lab.down(&name)?;
+    host::same(&before, &host::describe(machine)?, "the machine is what it was")?;
     tell("the machine was a node, and is what it was before");
     Ok(())
 }

@@ -14,6 +14,7 @@ use super::{BUILD, Ground, VERSION, build, proxied};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
+use crate::fixture::{eventually, prepared_machines};
 use crate::story::Story;
 
 pub const FLAGS: &[Flag] = &[VERSION, WRITE, BUILD];
@@ -61,7 +62,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         control_planes: 2,
         ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Program(program.clone()))
     };
-    let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
+    let cluster = prepared_machines(&lab, &set, &spec)?;
     proxied::bootstrap(&cluster, &program)?;
     let (near, worker) = (cluster.machine("cp2")?, cluster.machine("w1")?);
     let zones = Zones { far: cluster.first()?, near: &near, worker: &worker };
@@ -71,8 +72,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     zones.measure(&mut story)?;
     zones.grow(&cluster, &mut story)?;
     zones.kill(&mut story)?;
-    drop(cluster);
-    lab.down(&spec.name)?;
     let body = format!(
         "A cluster of {} has a control-plane node in each of two zones, and a worker whose proxy checks every {INTERVAL} s. {LOOPS} persistent \
          connections carry the checks of {PROXIES} proxies for {LOAD_SECONDS} s. Their cost is the API server's processor time beyond its idle use, \
@@ -118,10 +117,9 @@ impl Zones<'_> {
         story.tell("meanwhile", "10 of 10 connections go to the other zone");
         signal(self.near, "CONT")?;
         let begin = Instant::now();
-        while !self.reaches(self.near)? {
-            expect("connections return to the zone", begin.elapsed() < STEP_TIMEOUT, "they go elsewhere")?;
-            sleep(Duration::from_millis(200));
-        }
+        eventually(STEP_TIMEOUT, || {
+            expect("connections return to the zone", self.reaches(self.near)?, "they go elsewhere")
+        })?;
         let back = format!("{:.1} s", begin.elapsed().as_secs_f64());
         story.tell("the API server runs again: new connections return to it after", &back);
         Ok(())

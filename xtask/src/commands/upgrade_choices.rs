@@ -15,6 +15,7 @@ use super::{BUILD, DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
+use crate::fixture::{prepared_machines, shell};
 use crate::progress::Progress;
 use crate::story::Story;
 
@@ -50,15 +51,13 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Reference)
     };
     let mut story = Story::begin(&progress);
-    let cluster = Cluster::up_anew(&lab, &earlier, &spec, &mut |_: &str| {})?;
+    let cluster = prepared_machines(&lab, &earlier, &spec)?;
     let first = make(&cluster, &program)?;
     for machine in cluster.machines() {
         machine.copy_in(&program, KUBEADM, 0o755)?;
     }
     join_first(&cluster, first, &mut story)?;
     upgrade(&cluster, first, &later, &mut story)?;
-    drop(cluster);
-    lab.down(&spec.name)?;
     let body = format!(
         "kubeadm {from} has made a cluster with an etcd on a machine of its own and the cgroup driver `cgroupfs`. Kubewright upgrades it to {}.\n\n\
          | what happens | result |\n|---|---|\n{}",
@@ -109,9 +108,6 @@ fn upgrade(
     later: &ComponentSet,
     story: &mut Story<'_>,
 ) -> Result<(), Error> {
-    let shell = |machine: &Machine, script: &str| -> Result<String, Error> {
-        Ok(machine.command(&["sh", "-c", script]).succeed()?.text())
-    };
     let etcd = cluster.machines_of(Role::Etcd).next().unwrap_or(first);
     let before = (shell(first, CERTIFICATES)?, shell(etcd, ETCD)?);
     let apply =

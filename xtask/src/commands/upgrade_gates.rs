@@ -228,7 +228,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         tell(&format!("{}: {what}", case.name));
         let _ = writeln!(body, "| {} | {what} |", case.name);
     }
-    stage.close(&lab)?;
+
     publish(&arguments, "upgrade-gates", "Problems found before anything changes", &body)?;
     Ok(ExitCode::SUCCESS)
 }

@@ -11,19 +11,7 @@ pub enum BenchError {
     /// One of the two programs failed.
     #[error("\"kubeadm {command}\" ({arm}) ended with status {status}:\n{output}")]
     Failed { arm: Arm, command: String, status: i32, output: String },
-    /// A run left a different state than kubeadm's first run.
-    #[error(
-        "after \"kubeadm {command}\" ({arm}) the state isn't that which the reference leaves:\n{differences}"
-    )]
-    State {
-        arm: Arm,
-        command: &'static str,
-        /// One line for each difference, beginning with `-` or `+`.
-        differences: String,
-    },
-    /// Containers of the previous round are still there.
-    #[error("\"kubeadm reset\" ({arm}) left containers on {machine}: {left}")]
-    Left { arm: Arm, machine: String, left: String },
+
     #[error("the node {node} didn't become Ready within {seconds} s")]
     NotReady { node: String, seconds: u64 },
     /// A program's output does not have the expected form.

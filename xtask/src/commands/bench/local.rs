@@ -46,7 +46,10 @@ encryptionAlgorithm: {algorithm}
         let expected = expected.get_or_insert_with(|| found.clone());
         if found != *expected {
             let differences = super::state::describe_differences(expected, &found);
-            return Err(BenchError::State { arm, command: "init phase certs all", differences }.into());
+            return Err(Error::Scenario {
+                fact: format!("{arm} writes the certificates of the reference"),
+                found: differences,
+            });
         }
         Ok(run.sample)
     })

@@ -160,16 +160,13 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     circumstances.iter().for_each(|(name, value)| tell(&format!("{name}: {value}")));
     let store = Store::of(&[&programs.reference, &programs.ours])?;
     if !arguments.has("--render") {
-        let stand = Stand::prepare(&lab, &set, &programs.ours, &mut tell)?;
+        let stand = Stand::prepare(&lab, &set, &programs.ours)?;
         let bench = Bench { stand: &stand, programs: &programs };
         let pairs = |measure: &Measure| arguments.number("--pairs", measure.pairs);
-        let measured = wanted.into_iter().try_for_each(|measure| -> Result<(), Error> {
+        for measure in wanted {
             tell(measure.name);
-            store.keep(measure.name, &(measure.run)(&bench, pairs(measure)?, &mut tell)?)
-        });
-        // Remove the machines even after a failure: left running, they would disturb other measurements on this host.
-        stand.remove()?;
-        measured?;
+            store.keep(measure.name, &(measure.run)(&bench, pairs(measure)?, &mut tell)?)?;
+        }
     }
     let mut stored = std::collections::BTreeMap::new();
     for measure in MEASURES {

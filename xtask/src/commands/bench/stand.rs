@@ -10,16 +10,16 @@ use dev::cluster::kubeadm_config::PATH;
 use dev::cluster::{Cluster, ClusterSpec, JoinTicket, Kubeadm};
 use dev::components::ComponentSet;
 use dev::machine::{Lab, Machine};
-use dev::progress::Progress;
 
 use super::BenchError;
 use super::pairs::Arm;
 use super::timed::{self, Run};
+use crate::commands::expect;
 use crate::error::Error;
+use crate::fixture::{Temporary, eventually, prepared_machines};
 
 const CLUSTER: &str = "bench";
 const STEP_TIMEOUT: Duration = Duration::from_secs(120);
-const CONTAINER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Lists containers, to verify that none is left from an earlier round.
 const CONTAINERS: &[&str] = &["ctr", "--namespace", "k8s.io", "containers", "list", "--quiet"];
@@ -29,8 +29,7 @@ const READY: &str = r#"jsonpath={.status.conditions[?(@.type=="Ready")].status}{
 
 /// Machines for two control-plane nodes and a worker.
 pub struct Stand<'lab> {
-    lab: &'lab Lab,
-    cluster: Cluster<'lab>,
+    cluster: Temporary<Cluster<'lab>>,
     /// The first control-plane node.
     pub control_plane: Machine,
     /// The second control-plane node.
@@ -45,29 +44,17 @@ pub fn program(arm: Arm) -> String {
 
 impl<'lab> Stand<'lab> {
     /// Creates the machines and installs both programs.
-    pub fn prepare(
-        lab: &'lab Lab,
-        set: &ComponentSet,
-        ours: &Path,
-        progress: &mut dyn Progress,
-    ) -> Result<Stand<'lab>, Error> {
+    pub fn prepare(lab: &'lab Lab, set: &ComponentSet, ours: &Path) -> Result<Stand<'lab>, Error> {
         let spec =
             ClusterSpec { control_planes: 2, ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Reference) };
-        let cluster = Cluster::up_anew(lab, set, &spec, progress)?;
+        let cluster = prepared_machines(lab, set, &spec)?;
         let (control_plane, further) = (cluster.machine("cp1")?, cluster.machine("cp2")?);
         let worker = cluster.machine("w1")?;
         for machine in cluster.machines() {
             machine.copy_in(&set.kubeadm_reference, &program(Arm::Reference), 0o755)?;
             machine.copy_in(ours, &program(Arm::Ours), 0o755)?;
         }
-        Ok(Stand { lab, cluster, control_plane, further, worker })
-    }
-
-    pub fn remove(self) -> Result<(), Error> {
-        let (lab, name) = (self.lab, self.cluster.spec().name.clone());
-        drop(self);
-        lab.down(&name)?;
-        Ok(())
+        Ok(Stand { cluster, control_plane, further, worker })
     }
 
     pub fn cluster(&self) -> &Cluster<'lab> {
@@ -146,16 +133,9 @@ impl<'lab> Stand<'lab> {
     /// Undoes `init` or `join`, and makes sure that no container is left.
     pub fn reset(&self, machine: &Machine, arm: Arm) -> Result<(), Error> {
         machine.command(&[&program(arm), "reset", "--force"]).timeout(STEP_TIMEOUT).succeed()?;
-        let deadline = Instant::now() + STEP_TIMEOUT;
-        loop {
+        eventually(STEP_TIMEOUT, || {
             let left = machine.command(CONTAINERS).succeed()?.text();
-            if left.is_empty() {
-                return Ok(());
-            }
-            if Instant::now() > deadline {
-                return Err(BenchError::Left { arm, machine: machine.name().to_owned(), left }.into());
-            }
-            thread::sleep(CONTAINER_POLL_INTERVAL);
-        }
+            expect(&format!("{arm} leaves no container on {}", machine.name()), left.is_empty(), &left)
+        })
     }
 }

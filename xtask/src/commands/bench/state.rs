@@ -10,9 +10,10 @@ use std::time::{Duration, Instant};
 use dev::cluster::Cluster;
 use dev::machine::Machine;
 
-use super::BenchError;
 use super::pairs::Arm;
+use crate::commands::expect;
 use crate::error::Error;
+use crate::fixture::eventually;
 
 /// The time that controllers and the kubelet get to complete what kubeadm has begun.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
@@ -56,18 +57,11 @@ impl Expected {
             self.0 = Some(settled(cluster, machine)?);
             return Ok(());
         };
-        let deadline = Instant::now() + SETTLE_TIMEOUT;
-        loop {
+        eventually(SETTLE_TIMEOUT, || {
             let found = observe(cluster, machine)?;
-            if found == *expected {
-                return Ok(());
-            }
-            if Instant::now() > deadline {
-                let differences = describe_differences(expected, &found);
-                return Err(BenchError::State { arm, command, differences }.into());
-            }
-            thread::sleep(STATE_POLL_INTERVAL);
-        }
+            let fact = format!("`{command}` of {arm} leaves what the first run has left");
+            expect(&fact, found == *expected, &describe_differences(expected, &found))
+        })
     }
 }
 

@@ -12,10 +12,9 @@ use crate::commands::packages::answer;
 use crate::commands::test::expect;
 use crate::commands::{BUILD, Ground, build};
 use crate::error::Error;
+use crate::fixture::ensure_bundle;
 
-pub const BUNDLE: Flag =
-    Flag { name: "--bundle", value: Some("FILE"), help: "a bundle for the machines; required" };
-pub const FLAGS: &[Flag] = &[BUILD, BUNDLE];
+pub const FLAGS: &[Flag] = &[BUILD];
 
 const NAME: &str = "cluster-drift";
 const EDITS: &str = include_str!("edits.toml");
@@ -61,11 +60,10 @@ impl Edit {
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
-    let bundle = arguments.text(BUNDLE.name).ok_or(Error::NoValue { flag: BUNDLE.name })?;
-    let wanted =
-        ClusterSpec { version: set.version.clone(), bundle: bundle.into(), ..ClusterSpec::default() };
-    let trial =
-        Trial::begin(&lab, &set.rootfs, &progress, (build::chosen(&arguments)?, wanted), (NAME, 1, 2))?;
+    let program = build::chosen(&arguments)?;
+    let bundle = ensure_bundle(&program, &set.version, &[])?;
+    let wanted = ClusterSpec { version: set.version.clone(), bundle, ..ClusterSpec::default() };
+    let trial = Trial::begin(&lab, &set.rootfs, &progress, (program, wanted), (NAME, 1, 2))?;
     trial.describe(|_| Listed::Present)?;
     trial.apply("all hosts become a cluster", "All hosts are what the file says")?;
     trial.on_first("all nodes are Ready", READY)?;

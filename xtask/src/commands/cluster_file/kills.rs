@@ -8,15 +8,15 @@ use std::time::{Duration, Instant};
 
 use dev::machine::Machine;
 
-use super::drift::BUNDLE;
 use super::trial::{ClusterSpec, Listed, Trial, attempt};
 use crate::arguments::{Arguments, Flag};
 use crate::commands::test::expect;
 use crate::commands::{BUILD, Ground, build};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
+use crate::fixture::ensure_bundle;
 
-pub const FLAGS: &[Flag] = &[BUILD, BUNDLE, WRITE];
+pub const FLAGS: &[Flag] = &[BUILD, WRITE];
 
 const NAME: &str = "cluster-kills";
 const READY: &str = "kubectl wait --for=condition=Ready node --all --timeout=300s";
@@ -43,15 +43,15 @@ const CHANGES: [(&str, Listed); 2] = [("leaves", Listed::Absent), ("joins", List
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
-    let bundle = arguments.text(BUNDLE.name).ok_or(Error::NoValue { flag: BUNDLE.name })?;
+    let program = build::chosen(&arguments)?;
+    let bundle = ensure_bundle(&program, &set.version, &[])?;
     let wanted = ClusterSpec {
         version: set.version.clone(),
-        bundle: bundle.into(),
+        bundle,
         ssh_options: "ServerAliveInterval: '1', ServerAliveCountMax: '3'",
         ..ClusterSpec::default()
     };
-    let trial =
-        Trial::begin(&lab, &set.rootfs, &progress, (build::chosen(&arguments)?, wanted), (NAME, 1, 2))?;
+    let trial = Trial::begin(&lab, &set.rootfs, &progress, (program, wanted), (NAME, 1, 2))?;
     trial.describe(|_| Listed::Present)?;
     trial.apply("all hosts become a cluster", "All hosts are what the file says")?;
     trial.on_first("all nodes are Ready", READY)?;

@@ -20,6 +20,7 @@ use super::test::expect;
 use super::{BUILD, DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
+use crate::fixture::ensure_bundle;
 use crate::progress::Progress;
 use trial::{ClusterSpec, Listed, Trial};
 
@@ -54,17 +55,9 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let network = (!arguments.has(ROUTES.name)).then_some("flannel");
     let program = build::chosen(&arguments)?;
     let name = arguments.text(NAME.name).unwrap_or("cluster-file");
-    let bundle = lab.dirs().state.join(format!("{name}.bundle"));
-    let _ = fs::remove_file(&bundle);
-    let mut create = Command::new(&program);
-    create.args(["bundle", "create", "--source", "modules", "--output"]).arg(&bundle);
-    answer(create.args(network.map(|network| format!("--network={network}"))))?;
-    let wanted = ClusterSpec {
-        version: set.version.clone(),
-        bundle: bundle.clone(),
-        network,
-        ..ClusterSpec::default()
-    };
+    let flags = network.map_or(Vec::new(), |network| vec!["--network", network]);
+    let bundle = ensure_bundle(&program, &set.version, &flags)?;
+    let wanted = ClusterSpec { version: set.version.clone(), bundle, network, ..ClusterSpec::default() };
     let trial =
         Trial::begin(&lab, &set.rootfs, &progress, (program, wanted), (name, control_planes, workers))?;
     let machines = &trial.machines;
@@ -104,7 +97,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         trial.nothing_to_do()?;
     }
     trial.end()?;
-    fs::remove_file(&bundle).map_err(|source| Error::File { path: bundle, source })?;
+
     Ok(ExitCode::SUCCESS)
 }
 

@@ -9,17 +9,18 @@ use std::thread;
 
 use dev::machine::{ClusterName, Lab, Machine};
 
-use super::drift::BUNDLE;
 use super::trial::{as_administrator, attempt};
 use super::upgrade::GUARDED;
 use crate::arguments::{Arguments, Flag};
+use crate::commands::DEFAULT_VERSION;
 use crate::commands::packages::answer;
 use crate::commands::test::expect;
 use crate::commands::{BUILD, build, open_lab};
 use crate::error::Error;
+use crate::fixture::{Removal, ensure_bundle};
 use crate::progress::Progress;
 
-pub const FLAGS: &[Flag] = &[BUILD, BUNDLE];
+pub const FLAGS: &[Flag] = &[BUILD];
 
 /// The name of both clusters at the provider. The first releases allowed clusters to share one.
 const NAME: &str = "neighbours";
@@ -82,15 +83,17 @@ grep 'ip_forward = 0' /var/lib/kubewright/set-aside/etc_sysctl.d_90-kubernetes.c
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let (progress, lab) = (Progress::begin(), open_lab()?);
-    let bundle = arguments.text(BUNDLE.name).ok_or(Error::NoValue { flag: BUNDLE.name })?;
+    let program = build::chosen(&arguments)?;
+    let bundle = ensure_bundle(&program, DEFAULT_VERSION, &[])?;
     let street = Street {
-        program: build::chosen(&arguments)?,
-        bundle: fs::canonicalize(bundle).map_err(|source| Error::File { path: bundle.into(), source })?,
+        program,
+        bundle,
         place: lab.dirs().state.join(format!("{NAME}.files")),
         name: NAME.parse()?,
         lab: &lab,
         progress: &progress,
     };
+    let _removal = Removal::of(&lab, &street.name);
     street.build()?;
     street.mistake()?;
     street.drift()?;

@@ -6,11 +6,11 @@ use std::time::Instant;
 use super::trial::{ClusterSpec, Listed, Trial, attempt};
 use super::{CONTROL_PLANES, READY};
 use crate::arguments::{Arguments, Flag};
-use crate::commands::packages::answer;
 use crate::commands::test::expect;
 use crate::commands::{BUILD, Ground, build};
 use crate::documents::read;
 use crate::error::Error;
+use crate::fixture::ensure_bundle;
 
 pub const FLAGS: &[Flag] = &[CONTROL_PLANES, BUILD];
 
@@ -19,11 +19,8 @@ const CA_NAME: &str = "openssl x509 -noout -subject -in /etc/kubernetes/pki/ca.c
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
-    let (program, bundle) = (build::chosen(&arguments)?, lab.dirs().state.join(format!("{NAME}.bundle")));
-    let _ = std::fs::remove_file(&bundle);
-    answer(
-        Command::new(&program).args(["bundle", "create", "--source", "modules", "--output"]).arg(&bundle),
-    )?;
+    let program = build::chosen(&arguments)?;
+    let bundle = ensure_bundle(&program, &set.version, &[])?;
     let spec = ClusterSpec { version: set.version.clone(), bundle, ..ClusterSpec::default() };
     let size = (NAME, arguments.number(CONTROL_PLANES.name, 3)?, 1);
     let trial = Trial::begin(&lab, &set.rootfs, &progress, (program, spec), size)?;

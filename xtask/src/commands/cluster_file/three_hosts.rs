@@ -67,7 +67,7 @@ fn lose(trial: &Trial<'_>, lost: &Machine, client: &Machine) -> Result<Duration,
     sleep(Duration::from_secs(2));
     lost.kill().map_err(dev::machine::ExecError::from)?;
     sleep(POWER_LOSS);
-    trial.claim().start(lost).map_err(ClusterError::from)?;
+    trial.claim.start(lost).map_err(ClusterError::from)?;
     as_administrator(lost, SERVES)?;
     let writes = writer.stop()?;
     expect("every failed write could be repeated", writes.refused.is_empty(), &writes.refused.join(" "))?;

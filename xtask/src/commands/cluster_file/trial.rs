@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use dev::cluster::{CONFLIST, IpFamilies, add_virtual, boot_plain, render_conflist};
+use dev::cluster::{CONFLIST, IpFamilies, add_virtual, render_conflist};
 use dev::machine::vm::Hardware;
 use dev::machine::{Claim, ClusterName, Lab, Machine};
 
@@ -13,6 +13,7 @@ use crate::commands::packages::answer;
 use crate::commands::test::expect;
 use crate::documents::{read, write};
 use crate::error::Error;
+use crate::fixture::{Temporary, plain_machines};
 use crate::progress::Progress;
 
 /// Settings for test machines, whose kernel lacks some features and whose disk has little free space.
@@ -76,9 +77,8 @@ pub struct Trial<'a> {
     pub progress: &'a Progress,
     /// The directory with the file and the keys.
     pub place: PathBuf,
-    name: ClusterName,
-    lab: &'a Lab,
-    claim: Claim<'a>,
+    /// The claim on the machines, which can boot them again.
+    pub claim: Temporary<Claim<'a>>,
 }
 
 impl<'a> Trial<'a> {
@@ -102,17 +102,12 @@ impl<'a> Trial<'a> {
             .collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let name: ClusterName = name.parse()?;
-        let (claim, machines) = boot_plain(lab, rootfs, &name, &names)?;
+        let (claim, machines) = plain_machines(lab, rootfs, &name, &names)?;
         let key = place.join("key");
         answer(Command::new("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f"]).arg(&key))?;
-        let mut trial = Self { program, machines: Vec::new(), wanted, progress, place, name, lab, claim };
+        let mut trial = Self { program, machines: Vec::new(), wanted, progress, place, claim };
         machines.into_iter().try_for_each(|machine| trial.add(machine))?;
         Ok(trial)
-    }
-
-    /// The claim on the machines, which can boot them again.
-    pub fn claim(&self) -> &Claim<'a> {
-        &self.claim
     }
 
     /// Boots a virtual machine as a further host.
@@ -122,9 +117,7 @@ impl<'a> Trial<'a> {
 
     /// Removes the machines and the files of the trial.
     pub fn end(self) -> Result<(), Error> {
-        let Self { claim, lab, name, place, .. } = self;
-        drop(claim);
-        lab.down(&name)?;
+        let place = self.place;
         fs::remove_dir_all(&place).map_err(|source| Error::File { path: place, source })
     }
 

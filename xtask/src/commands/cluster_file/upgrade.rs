@@ -1,6 +1,5 @@
 //! `cargo xtask campaign cluster-upgrade`: upgrades a cluster over several minor versions with `cluster apply`, while a client writes.
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Instant;
 
@@ -10,11 +9,12 @@ use crate::commands::test::expect;
 use crate::commands::writer::{Reads, Writer};
 use crate::commands::{BUILD, Ground, build};
 use crate::error::Error;
+use crate::fixture::ensure_bundle;
 
-const BUNDLES: Flag = Flag {
-    name: "--bundles",
-    value: Some("VERSION=FILE,..."),
-    help: "bundles of one minor version after the other; required",
+const RELEASES: Flag = Flag {
+    name: "--releases",
+    value: Some("VERSION,..."),
+    help: "one minor version after the other (default: v1.35.4,v1.36.3,v1.37.0)",
 };
 const CONTROL_PLANES: Flag = Flag {
     name: "--control-planes",
@@ -23,7 +23,7 @@ const CONTROL_PLANES: Flag = Flag {
 };
 const WORKERS: Flag =
     Flag { name: "--workers", value: Some("N"), help: "how many workers there are (default: 4)" };
-pub const FLAGS: &[Flag] = &[BUILD, BUNDLES, CONTROL_PLANES, WORKERS];
+pub const FLAGS: &[Flag] = &[BUILD, RELEASES, CONTROL_PLANES, WORKERS];
 
 const NAME: &str = "cluster-upgrade";
 /// Prints the version of each kubelet.
@@ -49,18 +49,16 @@ const PARTLY: i32 = 10;
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
-    let given = arguments.text(BUNDLES.name).ok_or(Error::NoValue { flag: BUNDLES.name })?;
-    let bundles: Vec<(String, PathBuf)> = given
-        .split(',')
-        .filter_map(|part| part.split_once('='))
-        .map(|(version, file)| (version.to_owned(), file.into()))
-        .collect();
+    let program = build::chosen(&arguments)?;
+    let releases = arguments.text(RELEASES.name).unwrap_or("v1.35.4,v1.36.3,v1.37.0").split(',');
+    let bundles = releases.map(|version| Ok((version.to_owned(), ensure_bundle(&program, version, &[])?)));
+    let bundles = bundles.collect::<Result<Vec<_>, Error>>()?;
     let [(first, bundle), between @ .., (last, newest)] = bundles.as_slice() else {
-        return Err(Error::NoValue { flag: BUNDLES.name });
+        return Err(Error::NoValue { flag: RELEASES.name });
     };
     let wanted = ClusterSpec { version: first.clone(), bundle: bundle.clone(), ..ClusterSpec::default() };
     let size = (NAME, arguments.number(CONTROL_PLANES.name, 3)?, arguments.number(WORKERS.name, 4)?);
-    let mut trial = Trial::begin(&lab, &set.rootfs, &progress, (build::chosen(&arguments)?, wanted), size)?;
+    let mut trial = Trial::begin(&lab, &set.rootfs, &progress, (program, wanted), size)?;
     trial.describe(|_| Listed::Present)?;
     trial.apply("all hosts become a cluster", "All hosts are what the file says")?;
     trial.on_first("a ConfigMap for the client", "kubectl create configmap clock")?;

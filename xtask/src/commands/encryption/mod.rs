@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::time::Duration;
 
-use dev::cluster::{Cluster, ClusterSpec, KUBEWRIGHT, Kubeadm};
+use dev::cluster::{ClusterSpec, KUBEWRIGHT, Kubeadm};
 use dev::machine::{Machine, Running};
 
 use super::packages::answer;
@@ -18,6 +18,7 @@ use super::test::expect;
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
+use crate::fixture::prepared_machines;
 use crate::story::Story;
 
 const ONLY: Flag =
@@ -49,7 +50,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         }
         let spec = ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Program(program.clone()));
         let spec = ClusterSpec { control_planes, workers: 0, ..spec };
-        let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
+        let cluster = prepared_machines(&lab, &set, &spec)?;
         for machine in cluster.machines() {
             machine.copy_in(&program, KUBEWRIGHT, 0o755)?;
             machine.copy_in(&witness, WITNESS, 0o755)?;
@@ -58,8 +59,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             "load" => load::run(&cluster, secrets, &mut story)?,
             _ => nodes::run(&cluster, &mut story)?,
         }
-        drop(cluster);
-        lab.down(&spec.name)?;
     }
     println!("\n| what happens | result |\n|---|---|\n{}", story.rows());
     Ok(ExitCode::SUCCESS)

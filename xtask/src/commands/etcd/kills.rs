@@ -1,12 +1,11 @@
 //! Kills `etcd restore` after each of its mutations, and checks that running it again completes the restore.
 
-use std::time::{Duration, Instant};
-
 use dev::machine::{Machine, Output};
 
 use super::{PROGRAM, STEP_TIMEOUT, Stand};
 use crate::commands::test::expect;
 use crate::error::Error;
+use crate::fixture::eventually;
 
 const SNAPSHOT: &str = "/root/kept.db";
 const TRACE: &str = "/root/trace";
@@ -14,7 +13,7 @@ const TRACE: &str = "/root/trace";
 const KILLED: i32 = 128 + 9;
 
 pub fn run(stand: &Stand<'_>, every: usize) -> Result<(), Error> {
-    let cluster = stand.cluster(1)?;
+    let cluster = stand.cluster()?;
     let machine = cluster.first()?;
     cluster.kubectl(&["create", "configmap", "kept"])?;
     stand.step(machine, &["etcd", "snapshot", "save", SNAPSHOT])?;
@@ -26,11 +25,7 @@ pub fn run(stand: &Stand<'_>, every: usize) -> Result<(), Error> {
         expect("the run is killed", killed.status == KILLED, &killed.both())?;
         let again = restore(machine, None)?;
         expect("the same command again restores it", again.success(), &again.both())?;
-        let begin = Instant::now();
-        while let Err(error) = cluster.kubectl(&["get", "configmap", "kept"]) {
-            expect("what was saved is there", begin.elapsed() < STEP_TIMEOUT, &error.to_string())?;
-            std::thread::sleep(Duration::from_millis(500));
-        }
+        eventually(STEP_TIMEOUT, || Ok(cluster.kubectl(&["get", "configmap", "kept"])?))?;
         stand.progress.tell(&format!("killed after {}: restored", mutation.replace('\t', " ")));
     }
     Ok(())

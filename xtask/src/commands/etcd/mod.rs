@@ -1,11 +1,8 @@
 //! `cargo xtask campaign etcd`: destroys etcd clusters and rebuilds them.
 
 mod kills;
-mod leaving;
-mod majority;
 mod old_image;
 mod pace;
-mod returning;
 mod schedule;
 mod zero;
 
@@ -20,6 +17,7 @@ use dev::machine::{Lab, Machine};
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
+use crate::fixture::{Temporary, prepared_machines};
 use crate::progress::Progress;
 
 pub const FLAGS: &[Flag] = &[
@@ -27,7 +25,7 @@ pub const FLAGS: &[Flag] = &[
     Flag {
         name: "--only",
         value: Some("PART"),
-        help: "\"zero\", \"hardened\", \"majority\", \"returning\", \"leaving\", \"old-image\", \"schedule\", \"pace\" or \"kills\" (default: all)",
+        help: "\"zero\", \"hardened\", \"old-image\", \"schedule\", \"pace\" or \"kills\" (default: all)",
     },
     Flag { name: "--every", value: Some("N"), help: "kill a run at each N-th of its mutations (default: 1)" },
     Flag { name: "--pairs", value: Some("N"), help: "snapshots by each program and size (default: 5)" },
@@ -35,8 +33,7 @@ pub const FLAGS: &[Flag] = &[
 ];
 
 const CLUSTER: &str = "etcd";
-const PARTS: [&str; 9] =
-    ["zero", "hardened", "majority", "returning", "leaving", "old-image", "schedule", "pace", "kills"];
+const PARTS: [&str; 6] = ["zero", "hardened", "old-image", "schedule", "pace", "kills"];
 const PROGRAM: &str = "/usr/local/bin/kubewright";
 const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -61,15 +58,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     if is_wanted("hardened") {
         zero::run_hardened(&stand)?;
     }
-    if is_wanted("majority") {
-        majority::run(&stand)?;
-    }
-    if is_wanted("returning") {
-        returning::run(&stand)?;
-    }
-    if is_wanted("leaving") {
-        leaving::run(&stand)?;
-    }
+
     if is_wanted("old-image") {
         let set = dev::components::ensure(&lab.dirs().cache, old_image::VERSION, &mut &progress)?;
         old_image::run(&Stand { set: &set, ..stand })?;
@@ -87,19 +76,18 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         };
         kills::run(&Stand { program: &program, ..stand }, arguments.number("--every", 1_usize)?.max(1))?;
     }
-    lab.down(&CLUSTER.parse()?)?;
+
     Ok(ExitCode::SUCCESS)
 }
 
 impl<'a> Stand<'a> {
     /// Creates machines with only the prerequisites of a node, and the program under the name `kubewright`.
-    fn machines(&self, control_planes: u8) -> Result<Cluster<'a>, Error> {
+    fn machines(&self) -> Result<Temporary<Cluster<'a>>, Error> {
         let spec = ClusterSpec {
-            control_planes,
             workers: 0,
             ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Program(self.program.to_owned()))
         };
-        let cluster = Cluster::up_anew(self.lab, self.set, &spec, &mut |_: &str| {})?;
+        let cluster = prepared_machines(self.lab, self.set, &spec)?;
         for machine in cluster.machines() {
             machine.copy_in(self.program, PROGRAM, 0o755)?;
         }
@@ -107,8 +95,8 @@ impl<'a> Stand<'a> {
     }
 
     /// Creates a working cluster.
-    fn cluster(&self, control_planes: u8) -> Result<Cluster<'a>, Error> {
-        let cluster = self.machines(control_planes)?;
+    fn cluster(&self) -> Result<Temporary<Cluster<'a>>, Error> {
+        let cluster = self.machines()?;
         cluster.bootstrap(ControlPlaneJoins::OneByOne, &mut |_: &str| {})?;
         cluster.wait_for_nodes(STEP_TIMEOUT)?;
         Ok(cluster)

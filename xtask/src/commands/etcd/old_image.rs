@@ -37,7 +37,7 @@ const HIDE_PROGRAM: &str = "mv /usr/local/bin/etcdutl /root/etcdutl";
 const SHOW_PROGRAM: &str = "mv /root/etcdutl /usr/local/bin/etcdutl";
 
 pub fn run(stand: &Stand<'_>) -> Result<(), Error> {
-    let cluster = stand.cluster(1)?;
+    let cluster = stand.cluster()?;
     let machine = cluster.first()?;
     let shell = |script: &str| machine.command(&["sh", "-ec", script]).timeout(STEP_TIMEOUT).succeed();
     cluster.kubectl(&["create", "configmap", "kept"])?;

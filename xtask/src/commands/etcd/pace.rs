@@ -25,7 +25,7 @@ const TIME: &str = "time";
 const FORGET: &str = "rm -rf /var/lib/etcd /etc/kubernetes/pki /etc/kubernetes/restored-cluster.yaml";
 
 pub fn run(stand: &Stand<'_>, count: usize) -> Result<(), Error> {
-    let cluster = stand.cluster(1)?;
+    let cluster = stand.cluster()?;
     let machine = cluster.first()?;
     let key = stand.step(machine, &["certs", "certificate-key"])?;
     machine.write_file(KEY, key.as_bytes(), 0o600)?;

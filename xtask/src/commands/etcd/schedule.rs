@@ -1,13 +1,13 @@
 //! Checks that scheduled snapshots work after a reboot, although the program that scheduled them was deleted.
 
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use dev::cluster::ClusterError;
 
 use super::{STEP_TIMEOUT, Stand};
 use crate::commands::test::expect;
 use crate::error::Error;
+use crate::fixture::eventually;
 
 const STARTED_FROM: &str = "/tmp/kubewright";
 const COPY: &str = "/usr/local/lib/kubewright";
@@ -15,7 +15,7 @@ const COPY: &str = "/usr/local/lib/kubewright";
 const DIRECTORY: &str = "/srv/my 100%h $HOME";
 
 pub fn run(stand: &Stand<'_>) -> Result<(), Error> {
-    let cluster = stand.cluster(1)?;
+    let cluster = stand.cluster()?;
     let machine = cluster.first()?;
     let shell = |line: &str| machine.command(&["sh", "-c", line]).timeout(STEP_TIMEOUT).run();
     machine.copy_in(stand.program, STARTED_FROM, 0o755)?;
@@ -25,17 +25,12 @@ pub fn run(stand: &Stand<'_>) -> Result<(), Error> {
     machine.stop()?;
     cluster.claim().start(machine).map_err(ClusterError::from)?;
     let begin = Instant::now();
-    let snapshot = loop {
-        let listed = shell(&format!("ls '{DIRECTORY}'"))?.text();
-        if let Some(name) = listed.lines().find(|name| name.ends_with(".db")) {
-            break format!("{DIRECTORY}/{name}");
-        }
-        let said = || shell("journalctl --unit kubewright-etcd-snapshot").map(|output| output.text());
-        if begin.elapsed() > STEP_TIMEOUT {
-            return expect("a snapshot is taken after the boot", false, &said()?);
-        }
-        sleep(Duration::from_secs(1));
-    };
+    let snapshot = eventually(STEP_TIMEOUT, || {
+        let listed = shell(&format!("ls '{DIRECTORY}'/*.db"))?;
+        let journal = shell("journalctl --unit kubewright-etcd-snapshot")?.text();
+        expect("a snapshot is taken after the boot", listed.success(), &journal)?;
+        Ok(listed.text().lines().next().unwrap_or_default().to_owned())
+    })?;
     stand.progress.tell(&format!("a snapshot {:.0} s after the boot", begin.elapsed().as_secs_f64()));
     stand.step(machine, &["etcd", "snapshot", "verify", &snapshot])?;
     stand.step(machine, &["etcd", "snapshot", "unschedule"])?;

@@ -7,9 +7,10 @@ use std::time::Instant;
 use dev::cluster::Cluster;
 use dev::cluster::kubeadm_config::PATH;
 
-use super::{CLUSTER, PROGRAM, STEP_TIMEOUT, Stand};
+use super::{PROGRAM, STEP_TIMEOUT, Stand};
 use crate::commands::test::expect;
 use crate::error::Error;
+use crate::fixture::Temporary;
 
 const SNAPSHOT: &str = "/root/etcd.db";
 const KEYS: &str = "/root/etcd.db.pki";
@@ -28,12 +29,12 @@ const CHOSEN: &str = "kind: ClusterConfiguration\netcd: {local: {dataDir: /srv/e
 
 /// Tests a cluster with default settings.
 pub fn run(stand: &Stand<'_>) -> Result<(), Error> {
-    make_again(stand, stand.cluster(1)?, &[])
+    make_again(stand, stand.cluster()?, &[])
 }
 
 /// Tests a cluster with `--hardened`, another data directory for etcd, and an encrypted snapshot.
 pub fn run_hardened(stand: &Stand<'_>) -> Result<(), Error> {
-    let cluster = stand.machines(1)?;
+    let cluster = stand.machines()?;
     let config = cluster.init_config()?.replacen("kind: ClusterConfiguration\n", CHOSEN, 1);
     let machine = cluster.first()?;
     machine.write_file(PATH, config.as_bytes(), 0o600)?;
@@ -42,7 +43,7 @@ pub fn run_hardened(stand: &Stand<'_>) -> Result<(), Error> {
     make_again(stand, cluster, &["--encrypt"])
 }
 
-fn make_again(stand: &Stand<'_>, cluster: Cluster<'_>, flags: &[&str]) -> Result<(), Error> {
+fn make_again(stand: &Stand<'_>, cluster: Temporary<Cluster<'_>>, flags: &[&str]) -> Result<(), Error> {
     let files = [SNAPSHOT, KEYS, KEY].map(|path| (path, stand.lab.dirs().state.join(path.replace('/', "-"))));
     for number in 0..20 {
         cluster.kubectl(&["create", "configmap", &format!("kept-{number}")])?;
@@ -57,11 +58,11 @@ fn make_again(stand: &Stand<'_>, cluster: Cluster<'_>, flags: &[&str]) -> Result
         machine.fetch(path, kept)?;
     }
     drop(cluster);
-    stand.lab.down(&CLUSTER.parse()?)?;
+
     stand.progress.tell("all machines are gone");
 
     let begin = Instant::now();
-    let cluster = stand.machines(1)?;
+    let cluster = stand.machines()?;
     let machine = cluster.first()?;
     for (path, kept) in &files {
         machine.send(kept, path)?;

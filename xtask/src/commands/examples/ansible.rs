@@ -18,7 +18,7 @@ const LET_IN: &str = "mkdir -p /root/.ssh && cat >/root/.ssh/authorized_keys && 
 
 pub fn run(stage: &Stage<'_>) -> Result<(), Error> {
     let program = ensure()?;
-    let (claim, machines) = stage.boot()?;
+    let (_claim, machines) = stage.boot()?;
     let [first, second] = &machines[..] else { return Ok(()) };
     let (key, inventory) = (stage.work.join("key"), stage.work.join("inventory.ini"));
     answer(Command::new("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f"]).arg(&key))?;
@@ -55,7 +55,7 @@ pub fn run(stage: &Stage<'_>) -> Result<(), Error> {
     stage.tell("ansible: the playbook has made a cluster");
     let told = play()?;
     expect("the second time nothing is changed", is_unchanged(&told), &told)?;
-    stage.finish(claim, first)?;
+    stage.finish(first)?;
     stage.tell("ansible: the playbook changes nothing when it runs again");
     Ok(())
 }

@@ -19,7 +19,7 @@ const RESULT: &str = "/run/cloud-init/result.json";
 const LOG: &str = "/var/log/cloud-init-output.log";
 
 pub fn run(stage: &Stage<'_>) -> Result<(), Error> {
-    let (claim, machines) = stage.boot()?;
+    let (_claim, machines) = stage.boot()?;
     let [first, second] = &machines[..] else { return Ok(()) };
     boot(stage, first, &read(&in_tree("examples/cloud-init/first-node.yaml"))?)?;
     let printed =
@@ -41,7 +41,7 @@ pub fn run(stage: &Stage<'_>) -> Result<(), Error> {
             &said,
         )?;
     }
-    stage.finish(claim, first)?;
+    stage.finish(first)?;
     stage.tell("cloud-init: two machines became a cluster by their user data");
     Ok(())
 }

@@ -3,16 +3,16 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use dev::cluster::kubeadm_config::{Init, PATH, render_init};
-use dev::cluster::{ClusterError, IpFamilies, boot_plain};
+use dev::cluster::kubeadm_config::PATH;
 use dev::components::{ComponentSet, Image};
-use dev::machine::{Claim, ClusterName, Lab, Machine, Oddities};
+use dev::machine::{Claim, Lab, Machine};
 
 use crate::commands::build::Target;
 use crate::commands::packages::{VERSION, answer};
 use crate::error::Error;
+use crate::fixture::{Temporary, ensure_bundle, init_config, plain_machines, step};
 use crate::progress::Progress;
 
 const CLUSTER: &str = "examples";
@@ -87,11 +87,9 @@ impl<'a> Stage<'a> {
                 .arg(&work)
                 .arg(&release),
         )?;
+        let plain = ensure_bundle(program, &set.version, &[])?;
         answer(
-            Command::new(program).args(["bundle", "create", "--source", "modules", "--output"]).arg(&bundle),
-        )?;
-        answer(
-            Command::new("tar").arg("--extract").arg("--file").arg(&bundle).arg("--directory").arg(&contents),
+            Command::new("tar").arg("--extract").arg("--file").arg(plain).arg("--directory").arg(&contents),
         )?;
         for image in images {
             let path = contents.join("images").join(format!("{}.tar", image.reference.replace(':', "/")));
@@ -127,8 +125,9 @@ impl<'a> Stage<'a> {
     }
 
     /// Boots two machines, the first of which has a configuration for `init`.
-    pub fn boot(&self) -> Result<(Claim<'a>, Vec<Machine>), Error> {
-        let (claim, machines) = boot_plain(self.lab, &self.set.rootfs, &name()?, &["first", "second"])?;
+    pub fn boot(&self) -> Result<(Temporary<Claim<'a>>, Vec<Machine>), Error> {
+        let (claim, machines) =
+            plain_machines(self.lab, &self.set.rootfs, &CLUSTER.parse()?, &["first", "second"])?;
         let archive = self.archive.file_name().unwrap_or_default().to_string_lossy();
         let place = format!("/srv/site/{archive}");
         for machine in &machines {
@@ -140,12 +139,7 @@ impl<'a> Stage<'a> {
             machine.command(&["sh", "-c", SITE]).succeed()?;
         }
         if let Some(first) = machines.first() {
-            let config = render_init(&Init {
-                machine: first.identity(),
-                version: &self.set.version,
-                families: IpFamilies::Ipv4,
-                oddities: &Oddities::observe(&self.lab.dirs().state).map_err(ClusterError::from)?,
-            });
+            let config = init_config(self.lab, first, &self.set.version)?;
             let config: String = config
                 .lines()
                 // The program chooses a range for the network that it installs.
@@ -172,31 +166,21 @@ impl<'a> Stage<'a> {
 
     /// Runs a script on a machine.
     pub fn step(&self, machine: &Machine, what: &str, script: &str) -> Result<String, Error> {
-        let begin = Instant::now();
-        let output = machine.command(&["sh", "-c", script]).timeout(STEP_TIMEOUT).succeed()?.text();
-        self.tell(&format!("{}: {what}: {:.1} s", machine.name(), begin.elapsed().as_secs_f64()));
-        Ok(output)
+        step(self.progress, machine, what, script)
     }
 
     pub fn tell(&self, line: &str) {
         self.progress.tell(line);
     }
 
-    /// Waits until both machines are nodes whose Pods reach each other, and removes them.
-    pub fn finish(&self, claim: Claim<'_>, first: &Machine) -> Result<(), Error> {
+    /// Waits until both machines are nodes whose Pods reach each other.
+    pub fn finish(&self, first: &Machine) -> Result<(), Error> {
         const WORKS: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; \
             kubectl wait --for=create node/second --timeout=60s && kubewright network status --wait 5m";
-        self.step(first, "both nodes are Ready and have a network", WORKS)?;
-        drop(claim);
-        self.lab.down(&name()?)?;
-        Ok(())
+        self.step(first, "both nodes are Ready and have a network", WORKS).map(drop)
     }
 
     pub fn clear(self) -> Result<(), Error> {
         fs::remove_dir_all(&self.work).map_err(|source| Error::File { path: self.work, source })
     }
-}
-
-fn name() -> Result<ClusterName, Error> {
-    Ok(CLUSTER.parse()?)
 }

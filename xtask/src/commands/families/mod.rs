@@ -7,28 +7,24 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
-use std::time::{Duration, Instant};
 
-use dev::cluster::kubeadm_config::{Init, PATH, render_init};
-use dev::cluster::{ClusterError, IpFamilies, boot_plain};
+use dev::cluster::kubeadm_config::PATH;
 use dev::components::{self, ComponentSet, Debian};
-use dev::machine::{Lab, Machine, Oddities};
+use dev::machine::{Lab, Machine};
 
 use super::go_tool::GoTool;
-use super::kill_campaign::host;
 use super::packages::{Nfpm, answer};
 use super::test::expect;
 use super::{BUILD, DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::in_tree;
 use crate::error::Error;
+use crate::fixture::{ensure_bundle, host, init_config, plain_machines, step};
 use crate::progress::Progress;
 
 const FAMILY: Flag =
     Flag { name: "--family", value: Some("NAME"), help: "debian, redhat or image (default: all)" };
-const BUNDLE: Flag =
-    Flag { name: "--bundle", value: Some("FILE"), help: "use this bundle (default: make one)" };
-pub const FLAGS: &[Flag] = &[FAMILY, BUILD, BUNDLE];
+pub const FLAGS: &[Flag] = &[FAMILY, BUILD];
 
 /// A family of distributions.
 struct Family {
@@ -105,7 +101,6 @@ registry.k8s.io:
   username: nodes
   password: 'it''s: #1'
 ";
-const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 /// The state directories of package managers, podman and cri-dockerd, below `/var/lib`.
 const BOOKS: [&str; 7] =
     ["apt", "containers/cache", "cri-dockerd", "dnf", "dpkg", "rpm", "systemd/deb-systemd-helper"];
@@ -128,10 +123,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         fs::remove_dir_all(&work).map_err(failed)?;
     }
     fs::create_dir_all(&work).map_err(failed)?;
-    let bundle = arguments.text(BUNDLE.name).map_or_else(|| work.join("node.bundle"), PathBuf::from);
-    if !bundle.exists() {
-        answer(Command::new(&program).args(["bundle", "create", "--output"]).arg(&bundle))?;
-    }
+    let bundle = ensure_bundle(&program, &set.version, &[])?;
     let packages = make_packages(&[&set], "deb rpm", Some(&CRICTL.ensure()?), &work)?;
     for family in families {
         Trial {
@@ -185,7 +177,7 @@ impl Trial<'_> {
         let mut progress = self.progress;
         let rootfs = components::ensure_debian(&lab.dirs().cache, family.debian, &mut progress)?;
         let name = "families".parse()?;
-        let (claim, machines) = boot_plain(lab, &rootfs, &name, &["node"])?;
+        let (_claim, machines) = plain_machines(lab, &rootfs, &name, &["node"])?;
         let [machine] = &machines[..] else { return Ok(()) };
         machine.copy_in(self.program, "/root/kubewright", 0o755)?;
         machine.copy_in(self.bundle, "/root/node.bundle", 0o600)?;
@@ -204,7 +196,7 @@ impl Trial<'_> {
         let prepare =
             format!("{PROGRAM} node prepare {} {registries} --pod-range 10.244.0.0/24", family.source);
         self.step(machine, "node prepare --dry-run", &format!("{prepare} --dry-run"))?;
-        same(&before, &describe(machine)?, "a dry run changes nothing")?;
+        host::same(&before, &describe(machine)?, "a dry run changes nothing")?;
         match family.lock {
             Some(lock) => {
                 let busy = format!("LOCK={lock}; {BUSY}{prepare}; status=$?; wait; exit $status");
@@ -217,12 +209,7 @@ impl Trial<'_> {
         if family.source == FROM_PACKAGES {
             self.step(machine, "images are there", &format!("{PROGRAM} bundle load /root/node.bundle"))?;
         }
-        let config = render_init(&Init {
-            machine: machine.identity(),
-            version: &self.set.version,
-            families: IpFamilies::Ipv4,
-            oddities: &Oddities::observe(&lab.dirs().state).map_err(ClusterError::from)?,
-        });
+        let config = init_config(lab, machine, &self.set.version)?;
         machine.write_file(PATH, config.as_bytes(), 0o600)?;
         self.step(machine, "init", &format!("{PROGRAM} init --config {PATH}"))?;
         self.step(machine, "the node is Ready", READY)?;
@@ -233,18 +220,13 @@ impl Trial<'_> {
         expect("the second time nothing is changed", again.contains("nothing was changed"), &again)?;
         self.step(machine, "reset", &format!("{PROGRAM} reset --force"))?;
         self.step(machine, "node unprepare", &format!("{PROGRAM} node unprepare"))?;
-        same(&before, &describe(machine)?, "the machine is what it was")?;
-        drop(claim);
-        lab.down(&name)?;
+        host::same(&before, &describe(machine)?, "the machine is what it was")?;
         self.progress.tell(&format!("{}: the machine was a node, and is what it was", family.name));
         Ok(())
     }
 
     fn step(&self, machine: &Machine, what: &str, script: &str) -> Result<String, Error> {
-        let begin = Instant::now();
-        let output = machine.command(&["sh", "-c", script]).timeout(STEP_TIMEOUT).succeed()?.text();
-        self.progress.tell(&format!("{}: {what}: {:.1} s", self.family.name, begin.elapsed().as_secs_f64()));
-        Ok(output)
+        step(self.progress, machine, &format!("{}: {what}", self.family.name), script)
     }
 }
 
@@ -257,11 +239,4 @@ pub fn describe(machine: &Machine) -> Result<Vec<String>, Error> {
         BOOKS.into_iter().any(is_of) || passing.iter().any(|start| line.starts_with(start))
     };
     Ok(host::describe(machine)?.into_iter().filter(|line| !is_book(line)).collect())
-}
-
-pub fn same(before: &[String], after: &[String], fact: &str) -> Result<(), Error> {
-    let lost = before.iter().filter(|line| !after.contains(line)).map(|line| format!("- {line}"));
-    let left = after.iter().filter(|line| !before.contains(line)).map(|line| format!("+ {line}"));
-    let differences: Vec<String> = lost.chain(left).collect();
-    expect(fact, differences.is_empty(), &differences.join("\n"))
 }

@@ -1,6 +1,6 @@
 //! Tests a control plane of three nodes in which one is down, returns as an empty machine, or raises an alarm.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use dev::cluster::KUBEWRIGHT;
 use dev::machine::{ExecError, Machine};
@@ -9,6 +9,7 @@ use super::{STEP_TIMEOUT, Stage};
 use crate::commands::test::expect;
 use crate::commands::upgrade_gates::{LOWER_ALARM, RAISE_ALARM};
 use crate::error::Error;
+use crate::fixture::eventually;
 use crate::story::Story;
 
 pub const NAME: &str = "members are down";
@@ -60,14 +61,10 @@ pub fn meet<'a>(
     let third = stage.cluster.machine("cp3")?;
     stage.prepare(&third)?;
     let begin = Instant::now();
-    loop {
+    eventually(STEP_TIMEOUT, || {
         let output = stage.join(&third)?;
-        if output.success() {
-            break;
-        }
-        expect("the name is free once its node is NotReady", begin.elapsed() < STEP_TIMEOUT, &output.both())?;
-        std::thread::sleep(Duration::from_secs(2));
-    }
+        expect("the name is free once its node is NotReady", output.success(), &output.both())
+    })?;
     let joined = begin.elapsed().as_secs_f64();
     stage.check_members(3)?;
     story.tell(

@@ -18,6 +18,7 @@ use super::{Ground, VERSION};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
+use crate::fixture::{Removal, install};
 use crate::story::Story;
 use cases::{End, FAULTS, Fault, Place};
 
@@ -57,12 +58,11 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     };
     let up = || -> Result<Stage<'_>, Error> {
         let cluster = Cluster::up(&lab, &set, &spec, &mut |_: &str| {})?;
-        for machine in cluster.machines() {
-            machine.copy_in(&program, KUBEWRIGHT, 0o755)?;
-        }
+        install(&cluster, &program)?;
         Ok(Stage { cluster })
     };
     lab.down(&spec.name)?;
+    let _removal = Removal::of(&lab, &spec.name);
     let stage = up()?;
     stage.cluster.init()?;
     stage.reached(stage.cluster.first()?)?;
@@ -78,10 +78,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let mut members = Story::begin(&progress);
     if members::NAME.contains(only) {
         members::meet(stage, &up, &mut members)?;
-    } else {
-        drop(stage);
     }
-    lab.down(&spec.name)?;
     let body = format!(
         "A node joins a cluster of {version}, and at one step of `join` something fails. Afterwards all etcd members are healthy and vote, and no \
          learner is left.\n\n| fault | result |\n|---|---|\n{}\n### While etcd members are down\n\nA control plane of three nodes.\n\n\

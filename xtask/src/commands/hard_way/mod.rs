@@ -6,7 +6,7 @@ mod diagnosed;
 mod openrc;
 
 use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use dev::cluster::kubeadm_config::PATH as CONFIG;
@@ -14,12 +14,11 @@ use dev::cluster::scenario::check_network;
 use dev::cluster::{Cluster, ClusterSpec, Kubeadm};
 use dev::machine::Machine;
 
-use super::kill_campaign::host;
-use super::packages::answer;
 use super::test::expect;
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
+use crate::fixture::{ensure_bundle, host, prepared_machines};
 use crate::progress::Progress;
 
 const OPENRC: Flag = Flag { name: "--openrc", value: None, help: "only the worker without systemd" };
@@ -60,13 +59,10 @@ readlink /etc/systemd/system/kubelet.service.d/10-kubeadm.conf || true
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
     let program = build::chosen(&arguments)?;
-    let bundle = lab.dirs().state.join("hard-way.bundle");
-    let create =
-        ["bundle", "create", "--source", "modules", "--kubernetes-version", &set.version, "--output"];
-    answer(Command::new(&program).args(create).arg(&bundle))?;
+    let bundle = ensure_bundle(&program, &set.version, &[])?;
     let spec =
         ClusterSpec { workers: 2, ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Program(program.clone())) };
-    let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
+    let cluster = prepared_machines(&lab, &set, &spec)?;
     let [first, one, other] = cluster.machines() else { return Ok(ExitCode::FAILURE) };
     let trial = Trial { cluster: &cluster, first, progress: &progress };
     trial.control_plane()?;
@@ -82,9 +78,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         }
     }
     openrc::run(&trial, &lab, &set, &program, &bundle)?;
-    drop(cluster);
-    lab.down(&CLUSTER.parse()?)?;
-    std::fs::remove_file(&bundle).map_err(|source| Error::File { path: bundle, source })?;
+
     Ok(ExitCode::SUCCESS)
 }
 
@@ -210,10 +204,6 @@ impl Trial<'_> {
     fn remove(&self, worker: &Machine, before: &[String]) -> Result<(), Error> {
         self.step("hard-way worker remove", worker, &["kubewright", "hard-way", "worker", "remove"])?;
         self.cluster.kubectl(&["delete", "node", worker.name()])?;
-        let after = host::describe(worker)?;
-        let gone = before.iter().filter(|line| !after.contains(line)).map(|line| format!("- {line}"));
-        let new = after.iter().filter(|line| !before.contains(line)).map(|line| format!("+ {line}"));
-        let differences: Vec<String> = gone.chain(new).collect();
-        expect("the machine is what it was", differences.is_empty(), &differences.join("\n"))
+        host::same(before, &host::describe(worker)?, "the machine is what it was")
     }
 }

@@ -9,10 +9,10 @@ use dev::components::{
 };
 use dev::machine::{ExecError, Lab, Machine};
 
-use super::super::kill_campaign::host;
 use super::super::test::expect;
 use super::{STEP_TIMEOUT, Trial, Wanted};
 use crate::error::Error;
+use crate::fixture::host;
 
 /// On such a machine, the administrator has to set up the container runtime.
 const CONTAINERD: &str = "\

@@ -1,12 +1,13 @@
 //! Checks that a node's credentials cannot obtain a certificate with which the node could impersonate an API server.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use dev::cluster::Cluster;
 use dev::machine::Machine;
 
 use super::super::test::expect;
 use crate::error::Error;
+use crate::fixture::eventually;
 
 /// The timer approves every 20 seconds.
 const APPROVAL_TIMEOUT: Duration = Duration::from_secs(90);
@@ -43,12 +44,10 @@ pub fn wait(cluster: &Cluster<'_>, worker: &Machine) -> Result<(), Error> {
         let state = ["get", "csr", name, "--output", "jsonpath={.status.conditions[*].type}"];
         Ok(cluster.kubectl(&state)?.text())
     };
-    let begin = Instant::now();
-    while conditions("ordinary")?.is_empty() && begin.elapsed() < APPROVAL_TIMEOUT {
-        std::thread::sleep(Duration::from_secs(1));
-    }
-    let approved = conditions("ordinary")?;
-    expect("a node gets a certificate for its own name by itself", approved == "Approved", &approved)?;
+    eventually(APPROVAL_TIMEOUT, || {
+        let approved = conditions("ordinary")?;
+        expect("a node gets a certificate for its own name by itself", approved == "Approved", &approved)
+    })?;
     let foreign = conditions("foreign")?;
     expect("a node gets no certificate for the names of an API server", foreign.is_empty(), &foreign)?;
     let confirm = first.command(&["kubewright", "certs", "kubelet-serving", "approve", "foreign"]).run()?;

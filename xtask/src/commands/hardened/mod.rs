@@ -4,7 +4,7 @@ mod checks;
 mod foreign_names;
 
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use dev::cluster::kubeadm_config::PATH;
 use dev::cluster::scenario::check_network;
@@ -12,12 +12,13 @@ use dev::cluster::{Cluster, ClusterSpec, Kubeadm, Role};
 use dev::components::{self, ComponentSet};
 use dev::machine::Machine;
 
-use super::kill_campaign::host::describe;
 use super::kill_campaign::round::State;
 use super::test::expect;
 use super::{BUILD, DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
+use crate::fixture::host::describe;
+use crate::fixture::{eventually, prepared_machines};
 use crate::progress::Progress;
 use checks::{CONTROL_PLANE, Check, Demand, NODE};
 
@@ -46,7 +47,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         ..ClusterSpec::new("hardened".parse()?, Kubeadm::Program(program))
     };
     let hardened: &[&str] = if arguments.has("--default") { &[] } else { &["--hardened"] };
-    let cluster = Cluster::up_anew(&lab, earlier.as_ref().unwrap_or(&set), &spec, &mut tell)?;
+    let cluster = prepared_machines(&lab, earlier.as_ref().unwrap_or(&set), &spec)?;
     for machine in cluster.machines() {
         machine.command(&["ln", "--symbolic", "/usr/bin/kubeadm", OWN_NAME]).succeed()?;
     }
@@ -94,8 +95,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         expect("a reset leaves nothing", differences.is_empty(), &differences.join("\n"))?;
     }
     tell("a reset has made every host what it was");
-    drop(cluster);
-    lab.down(&spec.name)?;
     Ok(if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
@@ -216,16 +215,10 @@ fn kubelet_has(machine: &Machine, lines: &str) -> Result<bool, Error> {
 fn wait_for_certificates(cluster: &Cluster<'_>) -> Result<(), Error> {
     let logs =
         ["logs", "--namespace", "kube-system", "--selector", "k8s-app=kube-proxy", "--tail", "1", "--prefix"];
-    let deadline = Instant::now() + STEP_TIMEOUT;
-    loop {
-        let answer = cluster.kubectl(&logs);
-        let lines = answer.as_ref().map_or(0, |output| output.text().lines().count());
-        if lines >= cluster.machines().len() || Instant::now() > deadline {
-            let found = answer.map_or_else(|e| e.to_string(), |output| output.text());
-            return expect("there are logs of every node", lines >= cluster.machines().len(), &found);
-        }
-        std::thread::sleep(Duration::from_secs(1));
-    }
+    eventually(STEP_TIMEOUT, || {
+        let found = cluster.kubectl(&logs)?.text();
+        expect("there are logs of every node", found.lines().count() >= cluster.machines().len(), &found)
+    })
 }
 
 #[cfg(test)]

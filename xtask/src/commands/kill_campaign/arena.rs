@@ -9,6 +9,7 @@ use dev::components::ComponentSet;
 use dev::machine::{Lab, Machine, MachineCommand, Stage};
 
 use crate::error::Error;
+use crate::fixture::Removal;
 
 const CLUSTER: &str = "kills";
 /// Long enough for a run on a busy host.
@@ -88,6 +89,7 @@ pub struct Arena<'a> {
     sequel: Sequel,
     /// The credentials for `join`.
     ticket: Option<JoinTicket>,
+    _removal: Removal,
 }
 
 /// A round's machines, on which nothing has been run yet.
@@ -113,7 +115,7 @@ impl<'a> Arena<'a> {
             workers: u8::from(operation == Operation::Join),
             ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Program(program.to_path_buf()))
         };
-        let mut ticket = None;
+        let (removal, mut ticket) = (Removal::of(lab, &spec.name), None);
         if operation != Operation::Init {
             let cluster = Cluster::up_anew(lab, set, &spec, &mut |_: &str| {})?;
             cluster.init()?;
@@ -122,7 +124,7 @@ impl<'a> Arena<'a> {
                 ticket = Some(cluster.join_ticket(operation == Operation::ControlPlaneJoin)?);
             }
         }
-        Ok(Self { lab, set, spec, operation, sequel, ticket })
+        Ok(Self { lab, set, spec, operation, sequel, ticket, _removal: removal })
     }
 
     /// Returns the machines for a round, in their state before the operation.
@@ -152,12 +154,6 @@ impl<'a> Arena<'a> {
 
     pub fn sequel(&self) -> Sequel {
         self.sequel
-    }
-
-    /// Removes the machines.
-    pub fn close(self) -> Result<(), Error> {
-        self.lab.down(&self.spec.name)?;
-        Ok(())
     }
 }
 

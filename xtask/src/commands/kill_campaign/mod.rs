@@ -4,7 +4,6 @@
 
 mod arena;
 pub mod files;
-pub mod host;
 mod ledger;
 mod mask;
 pub mod objects;
@@ -78,7 +77,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             visit(&arena, &unbroken, &mut ledger, *number, &mut tell)?;
         }
     }
-    arena.close()?;
+
     let (visited, equal) = ledger.tally();
     let (how, judged) = match sequel {
         Sequel::Again => ("", "ended like an uninterrupted run"),

@@ -10,8 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use super::arena::{Arena, Operation, Round, Sequel};
 use super::trace::{self, Mutation, Point, Side};
-use super::{files, host, objects};
+use super::{files, objects};
 use crate::error::Error;
+use crate::fixture::host;
 
 const TRACE: &str = "/root/trace";
 const RECORDS: &str = "/var/lib/kubewright";

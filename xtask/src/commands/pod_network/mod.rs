@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use dev::cluster::kubeadm_config::PATH;
 use dev::cluster::scenario::check_network;
-use dev::cluster::{Cluster, ClusterError, ClusterSpec, ControlPlaneJoins, IpFamilies, Kubeadm};
+use dev::cluster::{ClusterError, ClusterSpec, ControlPlaneJoins, IpFamilies, Kubeadm};
 use dev::components::ensure_flannel;
 use dev::machine::{Machine, Stage};
 
@@ -16,6 +16,7 @@ use super::test::expect;
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
+use crate::fixture::prepared_machines;
 
 pub const FLAGS: &[Flag] = &[VERSION, BUILD];
 
@@ -58,7 +59,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             further_images: further_images.clone(),
             ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Program(program.clone()))
         };
-        let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
+        let cluster = prepared_machines(&lab, &set, &spec)?;
         for machine in cluster.machines() {
             machine.command(&["sh", "-c", REMOVE_CONFIGURATION]).succeed()?;
         }
@@ -84,8 +85,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
             ("flannel", IpFamilies::Ipv4) => windows::switch(&cluster, &progress)?,
             _ => windows::refuse(&cluster)?,
         }
-        drop(cluster);
-        lab.down(&spec.name)?;
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -1,19 +1,17 @@
 //! Two plain Debian machines become a cluster with a Pod network, using the commands that a user types.
 
 use std::path::Path;
-use std::process::Command;
-use std::time::Instant;
 
-use dev::cluster::kubeadm_config::{Init, PATH, render_init};
-use dev::cluster::{ClusterError, IpFamilies, boot_plain, import_images};
+use dev::cluster::import_images;
+use dev::cluster::kubeadm_config::PATH;
 use dev::components::{ComponentSet, Image};
-use dev::machine::{Lab, Machine, Oddities};
+use dev::machine::Lab;
 
-use super::{STEP_TIMEOUT, with_ranges};
+use super::with_ranges;
 use crate::commands::installation::find_join;
-use crate::commands::packages::answer;
 use crate::commands::test::expect;
 use crate::error::Error;
+use crate::fixture::{ensure_bundle, init_config, plain_machines, step};
 use crate::progress::Progress;
 
 const PREPARE: &str = "cd /root && tar --extract --file node.bundle root/usr/bin/kubewright && \
@@ -32,44 +30,31 @@ pub fn run(
     program: &Path,
     progress: &Progress,
 ) -> Result<(), Error> {
-    let bundle = lab.dirs().state.join("pod-network.bundle");
-    answer(Command::new(program).args(["bundle", "create", "--source", "modules", "--output"]).arg(&bundle))?;
+    let bundle = ensure_bundle(program, &set.version, &[])?;
     let name = "pod-network".parse()?;
-    let (claim, machines) = boot_plain(lab, &set.rootfs, &name, &["first", "second"])?;
+    let (_claim, machines) = plain_machines(lab, &set.rootfs, &name, &["first", "second"])?;
     let [first, second] = &machines[..] else { return Ok(()) };
-    let step = |machine: &Machine, what: &str, script: &str| -> Result<String, Error> {
-        let begin = Instant::now();
-        let said = machine.command(&["sh", "-c", script]).timeout(STEP_TIMEOUT).succeed()?.text();
-        progress.tell(&format!("plain Debian: {what}: {:.1} s", begin.elapsed().as_secs_f64()));
-        Ok(said)
-    };
+
     for machine in [first, second] {
         machine.copy_in(&bundle, "/root/node.bundle", 0o600)?;
-        step(machine, "node prepare", PREPARE)?;
+        step(progress, machine, "node prepare", PREPARE)?;
         for image in images {
             import_images(machine, &image.archive)?;
         }
     }
-    std::fs::remove_file(&bundle).map_err(|source| Error::File { path: bundle, source })?;
-    let config = render_init(&Init {
-        machine: first.identity(),
-        version: &set.version,
-        families: IpFamilies::Ipv4,
-        oddities: &Oddities::observe(&lab.dirs().state).map_err(ClusterError::from)?,
-    });
+
+    let config = init_config(lab, first, &set.version)?;
     first.write_file(PATH, with_ranges(&config, None).as_bytes(), 0o600)?;
     let init = format!("kubewright init --config {PATH} --network flannel");
-    let join = find_join(&step(first, "init --network flannel", &init)?);
+    let join = find_join(&step(progress, first, "init --network flannel", &init)?);
     // The second machine shares this host's kernel, which fails the system verification.
     let join = format!("{join} --ignore-preflight-errors SystemVerification");
-    step(second, "what init has printed", &join)?;
-    step(first, "network status --wait", STATUS)?;
-    let address = step(first, "the address of CoreDNS", DNS_ADDRESS)?;
+    step(progress, second, "what init has printed", &join)?;
+    step(progress, first, "network status --wait", STATUS)?;
+    let address = step(progress, first, "the address of CoreDNS", DNS_ADDRESS)?;
     let url = format!("http://{address}:8080/health");
     let healthy = second.command(&["curl", "--silent", "--show-error", "--max-time", "10", &url]);
     let answer = healthy.succeed()?.text();
     expect("a Pod answers the other machine", answer == "OK", &answer)?;
-    drop(claim);
-    lab.down(&name)?;
     Ok(())
 }

@@ -10,12 +10,13 @@ mod traces;
 use std::process::ExitCode;
 use std::sync::{Mutex, PoisonError};
 
-use dev::cluster::{Cluster, ClusterSpec, Kubeadm};
+use dev::cluster::{ClusterSpec, Kubeadm};
 
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
+use crate::fixture::prepared_machines;
 use crate::story::Story;
 use stage::Stage;
 
@@ -49,7 +50,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         workers: if is_selected("rotation") { 2 } else { 1 },
         ..ClusterSpec::new(format!("rotate-ca-{control_planes}").parse()?, Kubeadm::Program(program.clone()))
     };
-    let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
+    let cluster = prepared_machines(&lab, &set, &spec)?;
     let stage = Stage { cluster, is_hardened, missed: Mutex::default() };
     stage.make_nodes(&program)?;
     let mut story = Story::begin(&progress);
@@ -58,11 +59,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         progress.tell(name);
         scenario(&stage, &mut story)?;
     }
-    let Stage { cluster, missed, .. } = stage;
-    let missed = missed.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let missed = stage.missed.into_inner().unwrap_or_else(PoisonError::into_inner);
     missed.iter().for_each(|aim| story.tell("missed", aim));
-    drop(cluster);
-    lab.down(&spec.name)?;
     let kind = if is_hardened { "hardened" } else { "plain" };
     let title = format!("Rotation of CAs: {}, {kind}, control-plane nodes: {control_planes}", set.version);
     let body = format!("| what happens | result |\n|---|---|\n{}", story.rows());

@@ -11,6 +11,7 @@ use super::stage::{COMMAND_TIMEOUT, LATECOMER, Stage, attempt, on_each, report, 
 use super::traces::{Generation, check_gone};
 use crate::commands::test::expect;
 use crate::error::Error;
+use crate::fixture::eventually;
 use crate::story::Story;
 
 /// The clients go on until they have sent so many requests.
@@ -90,10 +91,10 @@ fn replace(
         first.command(&[KUBEWRIGHT, "certs", "renew", name, "--restart-components=false"]).succeed()?;
     }
     script(first, "cp /etc/kubernetes/admin.conf /root/.kube/config")?;
-    while clients.iter().flat_map(|(_, pair)| pair).map(Client::count).sum::<Result<usize, _>>()? < REQUESTS {
-        expect("the clients keep asking", begin_of_worker.elapsed() < COMMAND_TIMEOUT, "too few requests")?;
-        std::thread::sleep(Duration::from_secs(5));
-    }
+    eventually(COMMAND_TIMEOUT, || {
+        let counts = clients.iter().flat_map(|(_, pair)| pair).map(Client::count);
+        expect("the clients keep asking", counts.sum::<Result<usize, _>>()? >= REQUESTS, "too few requests")
+    })?;
     clients.into_iter().try_for_each(|(who, pair)| judge(stage, who, pair, story))?;
     Ok(new)
 }

@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use crate::commands::test::expect;
 use crate::error::Error;
+use crate::fixture::Temporary;
 
 /// Timeout for one command, and for nodes and Pods to be ready.
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(900);
@@ -27,7 +28,7 @@ const MOST_ROUNDS: usize = 8;
 pub type Runner<'a> = &'a (dyn Fn(&Machine, &[&str]) -> Result<Value, Error> + Sync);
 
 pub struct Stage<'a> {
-    pub cluster: Cluster<'a>,
+    pub cluster: Temporary<Cluster<'a>>,
     pub is_hardened: bool,
     /// The aims that were missed. They depend on how busy the machine is, so the campaign goes on, and fails at its end.
     pub missed: Mutex<Vec<String>>,

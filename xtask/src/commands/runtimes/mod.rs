@@ -3,22 +3,20 @@
 mod cases;
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode};
-use std::time::{Duration, Instant};
+use std::process::ExitCode;
 
-use dev::cluster::kubeadm_config::{Init, PATH, render_init};
-use dev::cluster::{ClusterError, IpFamilies, boot_plain};
+use dev::cluster::kubeadm_config::PATH;
 use dev::components::{self, ComponentSet, Debian};
-use dev::machine::{Lab, Machine, Oddities};
+use dev::machine::{Lab, Machine};
 
 use cases::{CASES, Case};
 
-use super::families::{describe, same};
-use super::packages::answer;
+use super::families::describe;
 use super::test::expect;
 use super::{BUILD, DEFAULT_VERSION, build, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
+use crate::fixture::{ensure_bundle, host, init_config, plain_machines, step};
 use crate::progress::Progress;
 
 const RUNTIME: Flag = Flag { name: "--runtime", value: Some("NAME"), help: "one of them (default: all)" };
@@ -46,7 +44,6 @@ const READY: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; \
     kubectl --namespace kube-system wait --for=condition=Ready pod --all --timeout=300s";
 /// A wrapper for runc, for runtimes that have no settings for the restrictions of the test machines.
 const RUNC: &str = include_str!("runc.pl");
-const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
@@ -61,10 +58,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let lab = open_lab()?;
     let set = components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
     let program = build::chosen(&arguments)?;
-    let bundle = lab.dirs().state.join("runtimes.bundle");
-    answer(
-        Command::new(&program).args(["bundle", "create", "--source", "modules", "--output"]).arg(&bundle),
-    )?;
+
+    let bundle = ensure_bundle(&program, &set.version, &[])?;
     for case in cases {
         if !case.programs.is_empty() && programs.is_none() {
             progress.tell(&format!("{}: left out, for want of {}", case.name, PROGRAMS.name));
@@ -74,7 +69,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         Trial { lab: &lab, set: &set, case, program: &program, programs, bundle, progress: &progress }
             .run()?;
     }
-    std::fs::remove_file(&bundle).map_err(|source| Error::File { path: bundle, source })?;
+
     Ok(ExitCode::SUCCESS)
 }
 
@@ -97,7 +92,7 @@ impl Trial<'_> {
         let debian = Debian { further: case.packages, ..Debian::USUAL };
         let rootfs = components::ensure_debian(&lab.dirs().cache, debian, &mut progress)?;
         let name = "runtimes".parse()?;
-        let (claim, machines) = boot_plain(lab, &rootfs, &name, &["node"])?;
+        let (_claim, machines) = plain_machines(lab, &rootfs, &name, &["node"])?;
         let [machine] = &machines[..] else { return Ok(()) };
         machine.copy_in(self.program, PROGRAM, 0o755)?;
         machine.copy_in(self.bundle, BUNDLE, 0o600)?;
@@ -117,12 +112,7 @@ impl Trial<'_> {
         self.step(machine, "the runtime is the one that was there", case.is_kept)?;
         let again = self.step(machine, "node prepare, once more", &prepare)?;
         expect("the second time nothing is changed", again.contains("nothing was changed"), &again)?;
-        let mut config = render_init(&Init {
-            machine: machine.identity(),
-            version: &self.set.version,
-            families: IpFamilies::Ipv4,
-            oddities: &Oddities::observe(&lab.dirs().state).map_err(ClusterError::from)?,
-        });
+        let mut config = init_config(lab, machine, &self.set.version)?;
         if case.has_second {
             self.step(machine, "there is a second runtime", BEGIN_SECOND)?;
             self.compare_refusals(machine, &config)?;
@@ -141,9 +131,7 @@ impl Trial<'_> {
         }
         self.step(machine, "node unprepare", &format!("{PROGRAM} node unprepare"))?;
         self.step(machine, "the runtime is still there", case.is_kept)?;
-        same(&before, &describe(machine)?, "the machine is what it was")?;
-        drop(claim);
-        lab.down(&name)?;
+        host::same(&before, &describe(machine)?, "the machine is what it was")?;
         self.progress.tell(&format!("{}: the machine was a node, and is what it was", case.name));
         Ok(())
     }
@@ -164,10 +152,7 @@ impl Trial<'_> {
     }
 
     fn step(&self, machine: &Machine, what: &str, script: &str) -> Result<String, Error> {
-        let begin = Instant::now();
-        let output = machine.command(&["sh", "-c", script]).timeout(STEP_TIMEOUT).succeed()?.text();
-        self.progress.tell(&format!("{}: {what}: {:.1} s", self.case.name, begin.elapsed().as_secs_f64()));
-        Ok(output)
+        step(self.progress, machine, &format!("{}: {what}", self.case.name), script)
     }
 }
 

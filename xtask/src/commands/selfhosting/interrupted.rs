@@ -9,6 +9,7 @@ use dev::machine::{ExecError, Machine};
 use super::super::test::expect;
 use super::{MANIFESTS, PIVOT, STEP_TIMEOUT, UNPIVOT, expect_pivoted, pivot};
 use crate::error::Error;
+use crate::fixture::eventually;
 use crate::story::Story;
 
 /// The longest allowed downtime of the API server after a power cut.
@@ -47,11 +48,7 @@ pub fn by_power_cuts(
         let begin = Instant::now();
         cluster.claim().start(node).map_err(ClusterError::from)?;
         let ready = ["kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf", "get", "--raw", "/readyz"];
-        while !node.command(&ready).timeout(Duration::from_secs(5)).run().is_ok_and(|output| output.success())
-        {
-            expect("the API server comes back by itself", begin.elapsed() < STEP_TIMEOUT, &node.console())?;
-            sleep(Duration::from_millis(200));
-        }
+        eventually(STEP_TIMEOUT, || Ok(node.command(&ready).timeout(Duration::from_secs(5)).succeed()?))?;
         slowest = slowest.max(begin.elapsed());
     }
     story.tell(
@@ -59,11 +56,7 @@ pub fn by_power_cuts(
         &format!("after at most {:.0} s", slowest.as_secs_f64()),
     );
     expect("the API server is back in time", slowest < BOOT_LIMIT, &format!("{slowest:?}"))?;
-    let begin = Instant::now();
-    while expect_pivoted(node).is_err() {
-        expect("the node is pivoted again", begin.elapsed() < STEP_TIMEOUT, &node.console())?;
-        sleep(Duration::from_secs(1));
-    }
+    eventually(STEP_TIMEOUT, || expect_pivoted(node))?;
     node.command(&["sh", "-c", AT_REST]).timeout(STEP_TIMEOUT).succeed()?;
     Ok(())
 }

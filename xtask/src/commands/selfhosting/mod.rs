@@ -16,6 +16,7 @@ use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
+use crate::fixture::prepared_machines;
 use crate::story::Story;
 use reader::{Answer, Reader, failures};
 
@@ -42,7 +43,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let spec = ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Program(program.clone()));
     let only = arguments.number(ONLY.name, 0_usize)?;
     if only != 3 {
-        let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
+        let cluster = prepared_machines(&lab, &set, &spec)?;
         cluster.bootstrap(ControlPlaneJoins::OneByOne, &mut |_: &str| {})?;
         cluster.wait_for_nodes(STEP_TIMEOUT)?;
         let node = cluster.first()?;
@@ -51,15 +52,11 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         alone(&cluster, node, &mut story)?;
         interrupted::by_power_cuts(&cluster, node, cuts, &mut story)?;
         interrupted::by_kills(node, &mut story)?;
-        drop(cluster);
-        lab.down(&spec.name)?;
     }
     if only != 1 {
         let spec = ClusterSpec { control_planes: 3, ..spec };
-        let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
+        let cluster = prepared_machines(&lab, &set, &spec)?;
         three(&cluster, &program, &mut story)?;
-        drop(cluster);
-        lab.down(&spec.name)?;
     }
     let body = format!(
         "The control plane of {} moves into DaemonSets and back. A client reads 20 times a second all the while, each time over a new \

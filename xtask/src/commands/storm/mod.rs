@@ -46,10 +46,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     if is_selected("sizes") {
         sizes::run(&mut stand, [nodes / 10, nodes * 3 / 10, nodes, nodes * 3])?;
     }
-    let Stand { cluster, story, has_missed, .. } = stand;
-    let name = cluster.spec().name.clone();
-    drop(cluster);
-    lab.down(&name)?;
+    let Stand { story, has_missed, .. } = stand;
     let body = format!("| what happens | result |\n|---|---|\n{}", story.rows());
     publish(&arguments, "storm", "Large clusters", &body)?;
     Ok(if has_missed { ExitCode::FAILURE } else { ExitCode::SUCCESS })

@@ -15,6 +15,7 @@ use dev::machine::{Lab, Machine};
 use crate::commands::BenchError;
 use crate::commands::test::expect;
 use crate::error::Error;
+use crate::fixture::{Temporary, eventually, prepared_machines};
 use crate::memory;
 use crate::story::Story;
 
@@ -29,7 +30,7 @@ const TUNE: &str = r#"sed --in-place '/^    - kube-controller-manager$/a\    - -
     timeout 120 sh -c 'until pgrep --full "kube-api-qp[s]=100"; do sleep 1; done'"#;
 
 pub struct Stand<'a> {
-    pub cluster: Cluster<'a>,
+    pub cluster: Temporary<Cluster<'a>>,
     pub simulator: Machine,
     pub story: Story<'a>,
     /// An aim was missed. Aims depend on how busy the host is, so the campaign goes on, and fails at its end.
@@ -50,7 +51,7 @@ impl<'a> Stand<'a> {
             workers: 2,
             ..ClusterSpec::new("storm".parse()?, Kubeadm::Program(program.into()))
         };
-        let cluster = Cluster::up_anew(lab, set, &spec, &mut |_: &str| {})?;
+        let cluster = prepared_machines(lab, set, &spec)?;
         cluster.machines().iter().try_for_each(|machine| machine.copy_in(program, KUBEWRIGHT, 0o755))?;
         let first = cluster.first()?;
         let config = cluster.init_config()?.replace(&spec.families.pod_subnet(), POD_RANGE);
@@ -81,23 +82,12 @@ impl<'a> Stand<'a> {
     /// Waits until kube-proxy has so many Pods, all of them Ready.
     pub fn wait_for_proxies(&self, counts: RangeInclusive<u32>) -> Result<(), Error> {
         const COUNTS: &str = "--output=jsonpath={.status.desiredNumberScheduled} {.status.numberReady}";
-        let begin = Instant::now();
-        loop {
-            let found = self.cluster.kubectl(&[
-                "--namespace",
-                "kube-system",
-                "get",
-                "daemonset",
-                "kube-proxy",
-                COUNTS,
-            ]);
-            let found = found.map(|output| output.text()).unwrap_or_default();
-            if counts.clone().any(|count| found == format!("{count} {count}")) {
-                return Ok(());
-            }
-            expect(&format!("kube-proxy runs on {counts:?} nodes"), begin.elapsed() < STEP_TIMEOUT, &found)?;
-            thread::sleep(Duration::from_secs(3));
-        }
+        eventually(STEP_TIMEOUT, || {
+            let found =
+                self.cluster.kubectl(&["-n", "kube-system", "get", "daemonset/kube-proxy", COUNTS])?.text();
+            let is_complete = counts.clone().any(|count| found == format!("{count} {count}"));
+            expect(&format!("kube-proxy runs on {counts:?} nodes"), is_complete, &found)
+        })
     }
 
     /// How many requests the API server has had from anonymous clients and bootstrap tokens.

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use dev::cluster::scenario::check_network;
-use dev::cluster::{Cluster, ClusterSpec, ControlPlaneJoins, Kubeadm};
+use dev::cluster::{ClusterSpec, ControlPlaneJoins, Kubeadm};
 use dev::components::{self, ComponentSet};
 use dev::machine::Lab;
 
@@ -17,6 +17,7 @@ use super::{DEFAULT_VERSION, build, differential, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{CampaignReport, WRITE};
 use crate::error::Error;
+use crate::fixture::prepared_machines;
 use crate::progress::Progress;
 
 pub const FLAGS: &[Flag] = &[
@@ -93,7 +94,7 @@ fn older_kubelet(
 ) -> Result<(), Error> {
     let older = components::ensure(&lab.dirs().cache, oldest, progress)?;
     let spec = ClusterSpec::new("skew".parse()?, Kubeadm::Program(program.to_owned()));
-    let cluster = Cluster::up_anew(lab, set, &spec, progress)?;
+    let cluster = prepared_machines(lab, set, &spec)?;
     let kubelet =
         fs::read(&older.kubelet).map_err(|source| Error::File { path: older.kubelet.clone(), source })?;
     for worker in cluster.machines_of(dev::cluster::Role::Worker) {
@@ -105,8 +106,6 @@ fn older_kubelet(
     check_network(&cluster, progress)?;
     let versions = ["get", "nodes", "--output", "jsonpath={.items[*].status.nodeInfo.kubeletVersion}"];
     let found = cluster.kubectl(&versions)?.text();
-    drop(cluster);
-    lab.down(&spec.name)?;
     if found.contains(oldest) {
         return Ok(());
     }

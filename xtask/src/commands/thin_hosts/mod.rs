@@ -9,7 +9,6 @@ use std::fmt::Write as _;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use dev::cluster::boot_plain;
 use dev::components::{self, Debian};
 use dev::machine::Machine;
 
@@ -19,6 +18,7 @@ use super::{BUILD, build, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
+use crate::fixture::{plain_machines, shell};
 use crate::progress::Progress;
 
 const HOSTS: Flag =
@@ -122,7 +122,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let program = build::chosen(&arguments)?;
     let rootfs = components::ensure_debian(&lab.dirs().cache, DEBIAN, &mut &progress)?;
     let cluster = arguments.text(NAME.name).unwrap_or("thin-hosts").parse()?;
-    let (claim, machines) = boot_plain(&lab, &rootfs, &cluster, &["ground"])?;
+    let (_claim, machines) = plain_machines(&lab, &rootfs, &cluster, &["ground"])?;
     let Some(machine) = machines.first() else { return Ok(ExitCode::FAILURE) };
     machine.copy_in(&program, "/usr/local/bin/kubewright", 0o755)?;
     let stage = Stage { machine, number, progress: &progress };
@@ -165,8 +165,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         progress.tell(&format!("one more than {nodes} nodes: {took:.1} s"));
         let _ = writeln!(body, "| {nodes} | {took:.1} s |");
     }
-    drop(claim);
-    lab.down(&cluster)?;
     publish(&arguments, "thin-hosts", "Hosts with only an SSH server", &body)?;
     Ok(ExitCode::SUCCESS)
 }
@@ -179,17 +177,16 @@ struct Stage<'a> {
 }
 
 impl Stage<'_> {
-    fn shell(&self, script: &str) -> Result<String, Error> {
-        Ok(self.machine.command(&["sh", "-c", script]).timeout(STEP_TIMEOUT).succeed()?.text())
-    }
-
     /// Creates the hosts, and lets the machine log in to them.
     fn make_hosts(&self) -> Result<(), Error> {
-        self.shell(&format!(
-            "mkdir -p {PLACE} /root/.ssh && chmod 700 /root/.ssh && cd /root/.ssh && ssh-keygen -q -t ed25519 -N '' -f id_ed25519 && \
+        shell(
+            self.machine,
+            &format!(
+                "mkdir -p {PLACE} /root/.ssh && chmod 700 /root/.ssh && cd /root/.ssh && ssh-keygen -q -t ed25519 -N '' -f id_ed25519 && \
              cp id_ed25519.pub authorized_keys && echo \"* $(cat /etc/ssh/ssh_host_ed25519_key.pub)\" >known_hosts && \
              useradd --create-home --password '*' admin && cp -r /root/.ssh /home/admin && chown -R admin /home/admin/.ssh"
-        ))?;
+            ),
+        )?;
         let files = [("hosts.sh", include_str!("hosts.sh")), ("host.sh", include_str!("host.sh"))];
         for (name, content) in files {
             self.machine.write_file(&format!("{PLACE}/{name}"), content.as_bytes(), 0o600)?;
@@ -200,7 +197,7 @@ impl Stage<'_> {
         }
         let all = self.number + GROUPS.into_iter().flatten().count();
         let begin = Instant::now();
-        self.shell(&format!("sh {PLACE}/hosts.sh {all}"))?;
+        shell(self.machine, &format!("sh {PLACE}/hosts.sh {all}"))?;
         self.progress.tell(&format!("{all} hosts are made: {:.1} s", begin.elapsed().as_secs_f64()));
         Ok(())
     }
@@ -227,8 +224,10 @@ impl Stage<'_> {
     fn plan(&self, hosts: &[usize], users: &[&str], status: i32) -> Result<Duration, Error> {
         self.describe(hosts, users)?;
         let begin = Instant::now();
-        let told =
-            self.shell(&format!("kubewright cluster plan /root/cluster.yaml 2>&1; test $? = {status}"))?;
+        let told = shell(
+            self.machine,
+            &format!("kubewright cluster plan /root/cluster.yaml 2>&1; test $? = {status}"),
+        )?;
         let took = begin.elapsed();
         expect("every host joins", told.matches("join as").count() == hosts.len() - 1, &told)?;
         Ok(took)
@@ -236,7 +235,7 @@ impl Stage<'_> {
 
     fn execute(&self) -> Result<Duration, Error> {
         let begin = Instant::now();
-        self.shell("kubewright cluster exec /root/cluster.yaml -- true")?;
+        shell(self.machine, "kubewright cluster exec /root/cluster.yaml -- true")?;
         Ok(begin.elapsed())
     }
 
@@ -245,8 +244,12 @@ impl Stage<'_> {
         let hosts = (1..=self.number).map(|host| format!("t{host} ansible_host=10.99.1.{host}\n"));
         self.machine.write_file("/root/inventory.ini", hosts.collect::<String>().as_bytes(), 0o600)?;
         let begin = Instant::now();
-        let told = self
-            .shell(&format!("PYTHONPATH={MODULES} python3 -m ansible adhoc all --inventory /root/inventory.ini --forks 50 --one-line {module}"))?;
+        let told = shell(
+            self.machine,
+            &format!(
+                "PYTHONPATH={MODULES} python3 -m ansible adhoc all --inventory /root/inventory.ini --forks 50 --one-line {module}"
+            ),
+        )?;
         let took = begin.elapsed();
         let answers =
             told.lines().filter(|line| line.contains("SUCCESS") || line.contains("CHANGED")).count();
@@ -260,13 +263,13 @@ impl Stage<'_> {
         let hosts: Vec<usize> = (1..=CONTROL_PLANES).chain(theirs.iter().copied()).collect();
         let users: Vec<&str> = hostile.iter().map(|hostile| hostile.user).collect();
         self.describe(&hosts, &users)?;
-        let said = self.shell("kubewright cluster plan /root/cluster.yaml 2>&1; test $? != 0")?;
+        let said = shell(self.machine, "kubewright cluster plan /root/cluster.yaml 2>&1; test $? != 0")?;
         for (host, Hostile { what, says, .. }) in theirs.iter().zip(hostile) {
             expect(what, line_of(&said, *host).is_some_and(|line| line.contains(says)), &said)?;
         }
         if hostile.len() == HOSTILE.len() {
             for host in theirs {
-                self.shell(&format!("test ! -e {PLACE}/t{host}/upper/var/lib/kubewright"))?;
+                shell(self.machine, &format!("test ! -e {PLACE}/t{host}/upper/var/lib/kubewright"))?;
             }
         }
         Ok(said)

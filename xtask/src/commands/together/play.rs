@@ -1,7 +1,5 @@
 //! Runs a scenario on a fixture.
 
-use dev::machine::Output;
-
 use super::scenario::{Scenario, Step, Verb};
 use crate::commands::test::expect;
 use crate::error::Error;
@@ -46,11 +44,10 @@ impl Scenario {
 /// Runs and checks a step, and returns its output.
 fn perform(fixture: &Fixture<'_>, step: &Step) -> Result<String, Error> {
     let Step { machine, verb, script, .. } = step;
-    let succeeded =
-        |output: Output| expect("success", output.success(), &output.both()).map(|()| output.both());
+
     let said = match verb {
-        Verb::Does => succeeded(fixture.run(machine, script)?)?,
-        Verb::Awaits => succeeded(fixture.wait_for(machine, script)?)?,
+        Verb::Does => fixture.succeed(machine, "success", script)?.both(),
+        Verb::Awaits => fixture.wait_for(machine, "success", script)?.both(),
         Verb::Refuses => fixture.refused(machine, "fingerprint", script)?,
     };
     let unwrapped = said.split_whitespace().collect::<Vec<_>>().join(" ");

@@ -95,7 +95,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         let what = describe(&trace, point);
         body.push_str(&kill(&mut stage, &format!("after:{point}"), &what, End::Later, &tell)?);
     }
-    stage.close(&lab)?;
+
     report.add("Upgrades that are killed", &body)?;
     Ok(ExitCode::SUCCESS)
 }

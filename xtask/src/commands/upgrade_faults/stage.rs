@@ -10,10 +10,10 @@ use dev::machine::{Lab, Machine, Output};
 use super::watch::Watch;
 use crate::commands::test::expect;
 use crate::error::Error;
+use crate::fixture::{Temporary, eventually, prepared_machines};
 
 const CLUSTER: &str = "upgrade-faults";
 const STEP_TIMEOUT: Duration = Duration::from_secs(600);
-const VERSION_POLL_INTERVAL: Duration = Duration::from_millis(500);
 const PROGRAM: &str = "/usr/local/bin/kubewright";
 /// These machines have cgroup v1, which kubeadm rejects.
 const IGNORED: &str = "--ignore-preflight-errors=SystemVerification";
@@ -34,7 +34,7 @@ const VERSIONS: [&str; 8] = [
 
 /// A cluster that starts on the earlier version.
 pub struct Stage<'a> {
-    cluster: Cluster<'a>,
+    cluster: Temporary<Cluster<'a>>,
     machine: Machine,
     later: &'a str,
     earlier: &'a str,
@@ -61,7 +61,7 @@ impl<'a> Stage<'a> {
             further_images: later.images.clone(),
             ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Program(program.to_owned()))
         };
-        let cluster = Cluster::up_anew(lab, earlier, &spec, &mut |_: &str| {})?;
+        let cluster = prepared_machines(lab, earlier, &spec)?;
         cluster.bootstrap(ControlPlaneJoins::OneByOne, &mut |_: &str| {})?;
         cluster.wait_for_nodes(STEP_TIMEOUT)?;
         cluster.wait_for_pods(&["--namespace", "kube-system"], STEP_TIMEOUT)?;
@@ -72,13 +72,6 @@ impl<'a> Stage<'a> {
         let mut stage = Self { cluster, machine, later, earlier, revision: 0 };
         stage.write()?;
         Ok(stage)
-    }
-
-    /// Removes the cluster.
-    pub fn close(self, lab: &Lab) -> Result<(), Error> {
-        drop(self.cluster);
-        lab.down(&CLUSTER.parse()?)?;
-        Ok(())
     }
 
     /// Runs a shell command on the node.
@@ -129,20 +122,17 @@ impl<'a> Stage<'a> {
             End::Later => self.later,
         };
         let ready = format!(":{wanted}=true");
-        loop {
+        eventually(STEP_TIMEOUT, || {
             let guarded = self.machine.command(&["test", "-e", GUARD]).run()?.success();
             let found = self.cluster.kubectl(&VERSIONS).map(|output| output.text()).unwrap_or_default();
             let runs = found.split_whitespace().filter(|pod| pod.ends_with(&ready)).count() == 3
                 && found.split_whitespace().count() == 3;
-            if runs && !guarded {
-                break;
-            }
-            if begin.elapsed() > STEP_TIMEOUT {
-                let found = format!("{found}; guarded: {guarded}");
-                return Err(Error::Scenario { fact: format!("the control plane runs {wanted}"), found });
-            }
-            std::thread::sleep(VERSION_POLL_INTERVAL);
-        }
+            expect(
+                &format!("the control plane runs {wanted}"),
+                runs && !guarded,
+                &format!("{found}; guarded: {guarded}"),
+            )
+        })?;
         let took = begin.elapsed();
         self.write()?;
         Ok(took)

@@ -2,13 +2,14 @@
 //! programs must leave the same state.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use dev::cluster::Cluster;
 
 use crate::commands::bench::state::describe_differences;
 use crate::commands::kill_campaign::{files, objects};
 use crate::error::Error;
+use crate::fixture::eventually;
 
 /// The directories in which each program keeps its backups, each in its own format.
 const KEPT: [&str; 2] = ["/etc/kubernetes/tmp", "/var/lib/kubewright"];
@@ -25,14 +26,8 @@ pub struct Outcome(Option<BTreeSet<String>>);
 impl Outcome {
     /// Records the state on the first call, and compares with that record on later calls.
     pub fn check(&mut self, cluster: &Cluster<'_>) -> Result<(), Error> {
-        let begin = Instant::now();
-        let found = loop {
-            match observe(cluster) {
-                // The new kubelet may restart the API server.
-                Err(_) if begin.elapsed() < API_SERVER_TIMEOUT => std::thread::sleep(Duration::from_secs(2)),
-                ended => break ended?,
-            }
-        };
+        // The new kubelet may restart the API server.
+        let found = eventually(API_SERVER_TIMEOUT, || observe(cluster))?;
         let Some(expected) = &self.0 else {
             self.0 = Some(found);
             return Ok(());

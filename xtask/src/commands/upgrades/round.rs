@@ -11,8 +11,10 @@ use dev::machine::{Lab, Machine};
 use super::outcome::Outcome;
 use super::settled::Settled;
 use crate::commands::bench::pairs::{Arm, Sample};
+use crate::commands::expect;
 use crate::commands::writer::Writer;
 use crate::error::Error;
+use crate::fixture::{eventually, prepared_machines};
 
 const CLUSTER: &str = "upgrades";
 const STEP_TIMEOUT: Duration = Duration::from_secs(600);
@@ -58,7 +60,7 @@ impl Stand<'_> {
                 },
             )
         };
-        let cluster = Cluster::up_anew(self.lab, self.earlier, &spec, &mut |_: &str| {})?;
+        let cluster = prepared_machines(self.lab, self.earlier, &spec)?;
         cluster.bootstrap(ControlPlaneJoins::OneByOne, &mut |_: &str| {})?;
         cluster.wait_for_nodes(STEP_TIMEOUT)?;
         cluster.wait_for_pods(&["--namespace", "kube-system"], STEP_TIMEOUT)?;
@@ -72,8 +74,6 @@ impl Stand<'_> {
         let sample = self.upgrade_all(&cluster)?;
         self.outcome.borrow_mut().check(&cluster)?;
         tell(&format!("{arm}: {sample:.1?}"));
-        drop(cluster);
-        self.lab.down(&spec.name)?;
         Ok(sample)
     }
 
@@ -122,18 +122,16 @@ impl Stand<'_> {
     fn wait_for_version(&self, cluster: &Cluster<'_>) -> Result<(), Error> {
         const VERSIONS: [&str; 4] =
             ["get", "nodes", "--output", "jsonpath={.items[*].status.nodeInfo.kubeletVersion}"];
-        let deadline = Instant::now() + STEP_TIMEOUT;
-        loop {
-            let found = cluster.kubectl(&VERSIONS).map(|output| output.text()).unwrap_or_default();
+        eventually(STEP_TIMEOUT, || {
+            let found = cluster.kubectl(&VERSIONS)?.text();
             let right = found.split(' ').filter(|version| *version == self.later.version).count();
-            if right == cluster.machines().len() {
-                return Ok(cluster.wait_for_nodes(STEP_TIMEOUT)?);
-            }
-            if Instant::now() > deadline {
-                return Err(Error::Scenario { fact: format!("all nodes run {}", self.later.version), found });
-            }
-            std::thread::sleep(Duration::from_millis(500));
-        }
+            expect(
+                &format!("all nodes run {}", self.later.version),
+                right == cluster.machines().len(),
+                &found,
+            )
+        })?;
+        Ok(cluster.wait_for_nodes(STEP_TIMEOUT)?)
     }
 }
 

@@ -47,7 +47,7 @@ pub fn joins(stage: &Stage<'_>) -> Result<(), Error> {
     firewall::raise(stage, node, UFW, &check)?;
     stage.step(node, "SELinux is switched on", selinux::ENFORCE)?;
     stage.step(node, "the kubelet stays out of its domain", UNCONFINE)?;
-    stage.reboot(trial.claim(), node)?;
+    stage.reboot(&trial.claim, node)?;
     stage.step(node, "SELinux enforces its policy", selinux::IS_ENFORCING)?;
     stage.act("the proxy runs under SELinux", || {
         stage.step(node, "the API server answers through the proxy", PROXIED).map(drop)

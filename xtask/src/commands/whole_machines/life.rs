@@ -5,11 +5,12 @@ use dev::machine::{Claim, Machine};
 use super::luggage::Item;
 use super::stage::Stage;
 use super::{DEFAULT_VERSION, EARLIER_VERSION, firewall, misfortunes, swap};
-use crate::commands::families::{describe, same};
+use crate::commands::families::describe;
 use crate::commands::installation::find_join;
 use crate::commands::test::expect;
 use crate::commands::upgrades::settled::Settled;
 use crate::error::Error;
+use crate::fixture::host;
 
 /// The bundles on the luggage disk.
 pub const CURRENT: &str = "/luggage/node.bundle";
@@ -173,7 +174,7 @@ pub fn take_back(stage: &Stage<'_>, machines: &[Machine], before: &[Vec<String>]
     for (machine, before) in machines.iter().zip(before).rev() {
         stage.step(machine, "reset", "kubewright reset --force --cleanup-tmp-dir")?;
         stage.step(machine, "node unprepare", "kubewright node unprepare")?;
-        same(before, &describe(machine)?, "the machine is what it was")?;
+        host::same(before, &describe(machine)?, "the machine is what it was")?;
     }
     Ok(())
 }

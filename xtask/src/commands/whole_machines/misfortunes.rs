@@ -1,6 +1,6 @@
 //! Failures of real machines: a clock without a battery, a full disk, a kernel panic in the middle of an upgrade.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use dev::cluster::ClusterError;
 use dev::machine::vm::Hardware;
@@ -10,6 +10,7 @@ use super::DEFAULT_VERSION;
 use super::stage::Stage;
 use crate::commands::test::expect;
 use crate::error::Error;
+use crate::fixture::eventually;
 
 /// The time at which the wrong clock starts. Services start with this time, which is then corrected as an NTP server would.
 const LONG_AGO: &str = "2024-02-29T12:00:00";
@@ -61,12 +62,10 @@ pub fn panic_in_upgrade(stage: &Stage<'_>, claim: &Claim<'_>, machine: &Machine)
     stage.step(machine, "upgrade apply begins", &format!("{UPGRADE} {DEFAULT_VERSION}"))?;
     stage.step(machine, "the first component is replaced", &BEGUN.replace("VERSION", DEFAULT_VERSION))?;
     machine.command(&["sh", "-c", PANIC]).succeed()?;
-    let deadline = Instant::now() + PANIC_TIMEOUT;
-    while !machine.console().contains(CRASH) && Instant::now() < deadline {
-        std::thread::sleep(Duration::from_secs(1));
-    }
-    let console = machine.console();
-    expect("the kernel panics", console.contains(CRASH), &console)?;
+    eventually(PANIC_TIMEOUT, || {
+        let console = machine.console();
+        expect("the kernel panics", console.contains(CRASH), &console)
+    })?;
 
     stage.switch_on(claim, machine)?;
     stage.step(machine, "the upgrade is taken back or finished", SETTLED).map(drop)

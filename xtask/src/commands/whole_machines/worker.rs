@@ -40,7 +40,10 @@ pub fn control_plane<'a>(
     stage.luggage.bundle(DEFAULT_VERSION, &flags, &bundle)?;
     let spec = ClusterSpec { version: set.version, bundle, other_bundles, network, ..ClusterSpec::default() };
     let size = (&*stage.cluster()?.to_string(), 1, 0);
-    Trial::begin(stage.lab, &set.rootfs, stage.progress, (program, spec), size)
+    let mut trial = Trial::begin(stage.lab, &set.rootfs, stage.progress, (program, spec), size)?;
+    // The campaign removes the machines of each scenario, unless it is to keep them.
+    trial.claim.keep();
+    Ok(trial)
 }
 
 /// Makes all machines nodes.

@@ -25,6 +25,7 @@ use super::{BUILD, Ground, build, open_lab};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
+use crate::fixture::Removal;
 use crate::progress::Progress;
 use crate::story::Story;
 use stage::{NODE, Stage};
@@ -83,6 +84,7 @@ fn under_wine(arguments: &Arguments, parts: &[&str], story: &mut Story<'_>) -> R
     let ground = Ground::prepare(arguments)?;
     let Ground { lab, set, progress } = &ground;
     let name: ClusterName = CLUSTER.parse()?;
+    let _removal = (!arguments.has(KEEP.name)).then(|| Removal::of(lab, &name));
     let wine = Wine::new(lab.dirs().state.join("wine"))?;
     if parts.contains(&"units") {
         let (_claim, machines) = boot_plain(lab, &set.rootfs, &name, &[NODE])?;
@@ -97,7 +99,6 @@ fn under_wine(arguments: &Arguments, parts: &[&str], story: &mut Story<'_>) -> R
         progress.tell(&format!("kept: the cluster {name}; {}", wine.advice()));
     } else {
         wine.remove()?;
-        lab.down(&name)?;
     }
     Ok(())
 }

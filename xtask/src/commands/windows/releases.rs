@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use crate::commands::test::{expect, idle_flannel};
 use crate::error::Error;
+use crate::fixture::prepared_machines;
 use crate::progress::Progress;
 use crate::story::Story;
 
@@ -27,7 +28,7 @@ pub fn run(lab: &Lab, program: &Path, progress: &Progress, story: &mut Story<'_>
             further_images: next.iter().flat_map(|next| next.images.clone()).collect(),
             ..ClusterSpec::new("windows-releases".parse()?, Kubeadm::Program(program.into()))
         };
-        let cluster = Cluster::up_anew(lab, &set, &spec, &mut |_: &str| {})?;
+        let cluster = prepared_machines(lab, &set, &spec)?;
         cluster.first()?.copy_in(program, KUBEWRIGHT, 0o755)?;
         cluster.init()?;
         install(&cluster)?;
@@ -39,8 +40,6 @@ pub fn run(lab: &Lab, program: &Path, progress: &Progress, story: &mut Story<'_>
                 &format!("changes only the image, to {image}"),
             );
         }
-        drop(cluster);
-        lab.down(&spec.name)?;
         next = Some(set);
     }
     Ok(())

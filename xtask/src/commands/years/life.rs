@@ -112,13 +112,11 @@ impl Life<'_> {
     }
 
     fn succeed(&self, script: &str) -> Result<Output, Error> {
-        let output = self.fixture.run(FIRST, &self.script(script)?)?;
-        expect("success", output.success(), &output.both()).map(|()| output)
+        self.fixture.succeed(FIRST, "success", &self.script(script)?)
     }
 
     fn wait_for(&self, fact: &str, script: &str) -> Result<Output, Error> {
-        let output = self.fixture.wait_for(FIRST, &self.script(script)?)?;
-        expect(fact, output.success(), &output.both()).map(|()| output)
+        self.fixture.wait_for(FIRST, fact, &self.script(script)?)
     }
 
     fn script(&self, text: &str) -> Result<String, Error> {

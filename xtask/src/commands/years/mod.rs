@@ -44,7 +44,9 @@ const REPLAY: Flag =
     Flag { name: "--replay", value: Some("STEPS"), help: "begin with these steps, separated by commas" };
 const RESUME: Flag =
     Flag { name: "--resume", value: None, help: "go on with the kept cluster of the same kind and seed" };
-pub const FLAGS: &[Flag] = &[WRITE, SEED, STEPS, MINUTES, REPLAY, KEEP, RESUME, VERBOSE, BUILD];
+const NO_COVERAGE: Flag =
+    Flag { name: "--no-coverage", value: None, help: "note no pairs, as for a program of other sources" };
+pub const FLAGS: &[Flag] = &[WRITE, SEED, STEPS, MINUTES, REPLAY, KEEP, RESUME, NO_COVERAGE, VERBOSE, BUILD];
 
 /// What all lives of a run share.
 struct Run<'a> {
@@ -163,7 +165,9 @@ impl Run<'_> {
                 self.progress.tell(&said);
             }
             life.check()?;
-            Coverage::with(|coverage| coverage.add(&before, &step, row))?;
+            if !self.arguments.has(NO_COVERAGE.name) {
+                Coverage::with(|coverage| coverage.add(&before, &step, row))?;
+            }
             *(if is_refused { &mut tally.refused } else { &mut tally.succeeded }) += 1;
         }
     }

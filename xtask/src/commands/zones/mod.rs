@@ -5,7 +5,7 @@ mod walk;
 
 use std::process::ExitCode;
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use dev::cluster::{Cluster, ClusterSpec, KUBEWRIGHT, Kubeadm, Role};
 use dev::machine::Machine;
@@ -17,14 +17,12 @@ use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
+use crate::fixture::{ensure_bundle, eventually, prepared_machines};
 use crate::story::Story;
 
-const BUNDLE: Flag = Flag {
-    name: "--bundle",
-    value: Some("FILE"),
-    help: "also make a cluster of new machines zone by zone, from this bundle",
-};
-pub const FLAGS: &[Flag] = &[VERSION, BUILD, BUNDLE, WRITE];
+const WALK: Flag =
+    Flag { name: "--walk", value: None, help: "also make a cluster of new machines zone by zone" };
+pub const FLAGS: &[Flag] = &[VERSION, BUILD, WALK, WRITE];
 
 const CLUSTER: &str = "zones";
 const ZONES: [&str; 3] = ["a", "b", "c"];
@@ -40,7 +38,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let mut story = Story::begin(&progress);
     let kubeadm = Kubeadm::Program(program.clone());
     let spec = ClusterSpec { control_planes: 3, workers: 3, ..ClusterSpec::new(CLUSTER.parse()?, kubeadm) };
-    let cluster = Cluster::up_anew(&lab, &set, &spec, &mut |_: &str| {})?;
+    let cluster = prepared_machines(&lab, &set, &spec)?;
     let endpoint = proxied::bootstrap(&cluster, &program)?;
     cluster.kubectl(&["create", "configmap", "clock"])?;
     let first = cluster.first()?;
@@ -60,8 +58,6 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         story.tell(&what, &format!("{:.1} s", outage.as_secs_f64()));
         expect("clients soon go on", outage < MAX_OUTAGE, &format!("{outage:?}"))?;
     }
-    drop(cluster);
-    lab.down(&spec.name)?;
     let body = format!(
         "A cluster of {} has a control-plane node and a worker in each of three zones, and a proxy on every machine. `zone status` says of \
          each zone that the control plane works without it. Then no packet leaves or enters that zone, while a client in another one writes \
@@ -69,8 +65,9 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         set.version,
         story.rows()
     );
-    if let Some(bundle) = arguments.text(BUNDLE.name) {
-        walk::walk(&program, bundle.as_ref(), &progress)?;
+    if arguments.has(WALK.name) {
+        drop(cluster);
+        walk::walk(&program, &ensure_bundle(&program, &set.version, &[])?, &progress)?;
     }
     publish(&arguments, "zones", "Loss of a zone", &body)?;
     Ok(ExitCode::SUCCESS)
@@ -88,15 +85,10 @@ fn lose(cluster: &Cluster<'_>, endpoint: &str, zone: &str, other: &str) -> Resul
     let (lost, left) = (in_zone(cluster, zone), in_zone(cluster, other));
     let (Some(witness), Some(client)) = (left.first(), left.last()) else { return Ok(Duration::ZERO) };
     let path = format!("jsonpath={{.ifLost[?(@.zone==\"{zone}\")].controlPlane}}");
-    let begin = Instant::now();
-    loop {
+    eventually(STEP_TIMEOUT, || {
         let foretold = witness.command(&[KUBEWRIGHT, "zone", "status", "-o", &path]).succeed()?.text();
-        if foretold.trim() == "true" {
-            break;
-        }
-        expect("the control plane will work without it", begin.elapsed() < STEP_TIMEOUT, &foretold)?;
-        sleep(Duration::from_secs(2));
-    }
+        expect("the control plane will work without it", foretold.trim() == "true", &foretold)
+    })?;
     let mut writer = Writer::begin_on(client, witness, &format!("https://{endpoint}"), Reads::Each)?;
     sleep(Duration::from_secs(5));
     let outside: Vec<String> = cluster

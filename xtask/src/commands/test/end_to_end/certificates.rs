@@ -1,12 +1,10 @@
 //! Tests that each certificate of a cluster is accepted where it should be, and nowhere else.
 
-use std::thread;
-use std::time::{Duration, Instant};
-
 use dev::machine::Machine;
 
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
+use crate::fixture::eventually;
 
 /// Sends a request with a client certificate, and prints the HTTP status, or 000 if the connection fails.
 const ASK: &str = "curl --silent --insecure --max-time 20 --output /dev/null --write-out '%{http_code}' \
@@ -112,13 +110,8 @@ fn aggregated(stage: &Stage<'_>, machine: &Machine) -> Result<String, Error> {
 }
 
 fn wait_until_forwarded(stage: &Stage<'_>) -> Result<(), Error> {
-    let begin = Instant::now();
-    loop {
-        let found = stage.cluster.kubectl(&FORWARDED).map_or_else(|e| e.to_string(), |output| output.text());
-        if found.contains("APIResourceList") {
-            return Ok(());
-        }
-        expect("the aggregated API answers", begin.elapsed() < STEP_TIMEOUT, &found)?;
-        thread::sleep(Duration::from_secs(1));
-    }
+    eventually(STEP_TIMEOUT, || {
+        let found = stage.cluster.kubectl(&FORWARDED)?.text();
+        expect("the aggregated API answers", found.contains("APIResourceList"), &found)
+    })
 }

@@ -1,6 +1,6 @@
 //! Tests each discovery method of `join`.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use dev::cluster::kubeadm_config::{Discovery, PATH};
 use dev::machine::Machine;
@@ -8,6 +8,7 @@ use dev::machine::Machine;
 use super::ordinary::WORKER;
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
+use crate::fixture::eventually;
 
 /// Where a worker finds a kubeconfig for discovery.
 const FILE: &str = "/root/discovery.conf";
@@ -141,12 +142,8 @@ fn with_credentials(stage: &Stage<'_>, token: &str) -> Result<String, Error> {
 }
 
 fn wait_until_served(machine: &Machine, url: &str) -> Result<(), Error> {
-    let deadline = Instant::now() + Duration::from_secs(20);
-    loop {
+    eventually(Duration::from_secs(20), || {
         let answer = machine.exec(&["curl", "--silent", "--show-error", "--insecure", "--fail", url])?;
-        if answer.success() || Instant::now() > deadline {
-            return expect("the web server answers", answer.success(), &answer.error_text());
-        }
-        std::thread::sleep(Duration::from_millis(100));
-    }
+        expect("the web server answers", answer.success(), &answer.error_text())
+    })
 }

@@ -1,13 +1,11 @@
 //! A control plane whose certificates have expired.
 
-use std::thread;
-use std::time::{Duration, Instant};
-
 use dev::cluster::kubeadm_config::add_fields;
 use dev::machine::Machine;
 
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
+use crate::fixture::eventually;
 
 /// The lifetime is long enough for `init` on a busy host. The kubelet's certificate is shorter-lived, so that it expires
 /// soon after the API server's.
@@ -57,15 +55,10 @@ pub fn renewed(stage: &mut Stage<'_>) -> Result<(), Error> {
 }
 
 fn wait_until_expired(stage: &Stage<'_>, first: &Machine) -> Result<(), Error> {
-    let begin = Instant::now();
-    loop {
+    eventually(STEP_TIMEOUT, || {
         let valid = stage.run(first, &["sh", "-c", VALID])?;
-        if valid.is_empty() {
-            return Ok(());
-        }
-        expect("all certificates expire", begin.elapsed() < STEP_TIMEOUT, &valid)?;
-        thread::sleep(Duration::from_secs(1));
-    }
+        expect("all certificates expire", valid.is_empty(), &valid)
+    })
 }
 
 /// The manual steps from the Kubernetes documentation: renew, give the kubelet a new certificate, and restart the components.

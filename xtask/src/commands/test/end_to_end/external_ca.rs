@@ -1,13 +1,11 @@
 //! Tests a control plane with external CAs. A directory that only the signer can see simulates the owner of the CA keys.
 
-use std::thread;
-use std::time::{Duration, Instant};
-
 use dev::cluster::kubeadm_config::{PATH, add_fields};
 use dev::machine::Machine;
 
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
+use crate::fixture::eventually;
 
 const OWNER: &str = "/root/owner";
 const ADMIN: [&str; 3] = ["kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf"];
@@ -90,17 +88,14 @@ fn approve_kubelets(stage: &Stage<'_>, first: &Machine, worker: &Machine) -> Res
         &["kubewright", "certs", "kubelet-serving", "approve"]
     };
     for machine in [first, worker] {
-        let begin = Instant::now();
-        loop {
-            let approved = stage.run(first, approve)?;
-            let issuer = stage.run(machine, &["sh", "-c", ISSUER])?;
-            if issuer.trim_end().ends_with("CN = kubernetes") {
-                break;
-            }
-            let found = format!("{approved}\n{issuer}");
-            expect("the cluster's CA vouches for every kubelet", begin.elapsed() < STEP_TIMEOUT, &found)?;
-            thread::sleep(Duration::from_secs(1));
-        }
+        eventually(STEP_TIMEOUT, || {
+            let found = stage.run(first, approve)? + &stage.run(machine, &["sh", "-c", ISSUER])?;
+            expect(
+                "the cluster's CA vouches for every kubelet",
+                found.trim_end().ends_with("CN = kubernetes"),
+                &found,
+            )
+        })?;
     }
     Ok(())
 }

@@ -40,12 +40,13 @@ use std::path::Path;
 use std::time::Instant;
 
 use dev::causes::in_a_line;
-use dev::cluster::{Cluster, ClusterSpec, Kubeadm};
+use dev::cluster::{ClusterSpec, Kubeadm};
 use dev::components::ComponentSet;
 use dev::machine::Lab;
 
 use super::report::{Outcome, Report};
 use crate::error::Error;
+use crate::fixture::prepared_machines;
 use crate::jobs::{self, Job};
 use crate::progress::Progress;
 
@@ -145,7 +146,7 @@ impl EndToEnd<'_> {
             families: series.families,
             ..ClusterSpec::new(format!("{}-{}-{number}", self.name, captures.arm).parse()?, kubeadm)
         };
-        let cluster = Cluster::up_anew(self.lab, self.set, &spec, &mut |_: &str| {})?;
+        let cluster = prepared_machines(self.lab, self.set, &spec)?;
         let mut stage = Stage { cluster: &cluster, set: self.set, captures, progress: told };
         let mut possible = true;
         for scenario in series.all() {
@@ -168,8 +169,6 @@ impl EndToEnd<'_> {
             ));
             report.add(format!("end-to-end:{}/{}", captures.arm, scenario.name), outcome);
         }
-        drop(cluster);
-        self.lab.down(&spec.name)?;
         Ok(())
     }
 }

@@ -1,13 +1,11 @@
 //! Tests a cluster with an intermediate CA, whose endpoint moves to a load balancer.
 
-use std::thread;
-use std::time::{Duration, Instant};
-
 use dev::cluster::kubeadm_config::API_PORT;
 use dev::machine::Machine;
 
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
+use crate::fixture::eventually;
 
 /// The DNS name of the control-plane endpoint.
 const ENDPOINT: &str = "cluster-endpoint";
@@ -55,16 +53,10 @@ pub fn to_a_balancer(stage: &mut Stage<'_>) -> Result<(), Error> {
     }
     let get = ["kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf", "get", "nodes"];
     stage.run(first, &get)?;
-    let begin = Instant::now();
-    loop {
-        let clients = stage.run(worker, &CLIENTS)?;
-        // One client is enough: the kubelet of the control-plane node talks to its local API server.
-        if !clients.is_empty() {
-            break;
-        }
-        expect("clients come through the load balancer", begin.elapsed() < STEP_TIMEOUT, &clients)?;
-        thread::sleep(Duration::from_secs(1));
-    }
+    // One client is enough: the kubelet of the control-plane node talks to its local API server.
+    eventually(STEP_TIMEOUT, || {
+        expect("clients come through the load balancer", !stage.run(worker, &CLIENTS)?.is_empty(), "none")
+    })?;
     stage.wait_until_ready()?;
     let after = stage.run(first, &CHECKSUMS)?;
     expect("no certificate has changed", before == after, &after)

@@ -1,13 +1,11 @@
 //! Tests the expiry of tokens and kubelet certificates.
 
-use std::thread;
-use std::time::{Duration, Instant};
-
 use dev::cluster::JoinTicket;
 use dev::cluster::kubeadm_config::{PATH, add_fields};
 
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
+use crate::fixture::eventually;
 
 const SIGNED: &str = "could not find a JWS signature in the cluster-info ConfigMap for token ID";
 
@@ -56,14 +54,8 @@ pub fn kubelet_certificate(stage: &mut Stage<'_>) -> Result<(), Error> {
     cluster.init_with(&add_fields(&cluster.init_config()?, "ClusterConfiguration", SHORT))?;
     cluster.join(worker, &cluster.join_ticket(false)?)?;
     let before = stage.run(worker, &CURRENT)?;
-    let begin = Instant::now();
-    loop {
-        let current = stage.run(worker, &CURRENT)?;
-        if current != before {
-            break;
-        }
-        expect("the kubelet has a new certificate", begin.elapsed() < STEP_TIMEOUT, &current)?;
-        thread::sleep(Duration::from_secs(1));
-    }
+    eventually(STEP_TIMEOUT, || {
+        expect("the kubelet has a new certificate", stage.run(worker, &CURRENT)? != before, &before)
+    })?;
     stage.wait_until_ready()
 }

@@ -1,12 +1,10 @@
 //! Shuts the machines down and starts them again.
 
-use std::thread;
-use std::time::{Duration, Instant};
-
 use dev::cluster::ClusterError;
 
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
+use crate::fixture::eventually;
 
 /// Prints the labels, annotations and taints of the nodes. A restarted kubelet must not revert what others have set there.
 const SAID: [&str; 5] = [
@@ -30,16 +28,11 @@ pub fn machines(stage: &mut Stage<'_>) -> Result<(), Error> {
     for machine in cluster.machines() {
         cluster.claim().start(machine).map_err(ClusterError::from)?;
     }
-    let begin = Instant::now();
     // A node that was down has an extra taint until it is Ready.
-    loop {
-        let found = cluster.kubectl(&SAID).map_or_else(|e| e.to_string(), |output| output.text());
-        if found == before {
-            break;
-        }
-        expect("the nodes are what they were", begin.elapsed() < STEP_TIMEOUT, &found)?;
-        thread::sleep(Duration::from_secs(1));
-    }
+    eventually(STEP_TIMEOUT, || {
+        let found = cluster.kubectl(&SAID)?.text();
+        expect("the nodes are what they were", found == before, &found)
+    })?;
     cluster.kubectl(&["taint", "node", worker.name(), "rack-"])?;
     stage.wait_until_ready()
 }

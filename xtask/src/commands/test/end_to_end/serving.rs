@@ -1,10 +1,8 @@
 //! Switches the kubelets of a running cluster to signed serving certificates.
 
-use std::thread;
-use std::time::{Duration, Instant};
-
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
+use crate::fixture::eventually;
 
 /// The manual steps from the documentation: this one runs on a control-plane node, then `ON_A_NODE` runs on each node.
 const IN_THE_CLUSTER: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; kubectl --namespace kube-system get configmap kubelet-config --output yaml | \
@@ -35,14 +33,10 @@ pub fn switched_on(stage: &mut Stage<'_>) -> Result<(), Error> {
         let host = format!("root@{}", stage.worker()?.addresses().v4);
         stage.run(first, &["kubewright", "certs", "kubelet-serving", "enable", &host])?;
     }
-    let begin = Instant::now();
-    loop {
+    eventually(STEP_TIMEOUT, || {
         let asked = cluster.kubectl(&REQUESTS)?.text();
-        let mut machines = cluster.machines().iter();
-        if machines.all(|machine| asked.contains(&format!("system:node:{}", machine.name()))) {
-            return Ok(cluster.wait_for_nodes(STEP_TIMEOUT)?);
-        }
-        expect("every node has asked for a certificate", begin.elapsed() < STEP_TIMEOUT, &asked)?;
-        thread::sleep(Duration::from_secs(1));
-    }
+        let all = cluster.machines().iter().all(|it| asked.contains(&format!("system:node:{}", it.name())));
+        expect("every node has asked for a certificate", all, &asked)
+    })?;
+    Ok(cluster.wait_for_nodes(STEP_TIMEOUT)?)
 }

@@ -2,14 +2,14 @@
 //!
 //! The Node has no address, so nothing connects to it. The scenario reports in place of its kubelet.
 
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use dev::cluster::{Cluster, ClusterError};
 use serde_json::{Value, json};
 
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
+use crate::fixture::eventually;
 
 const NODE: &str = "made-up-windows";
 const FLANNEL: &str = include_str!("../../../../../crates/kubeadm/src/network/published/kube-flannel.yml");
@@ -25,7 +25,6 @@ const PLACES: [(&str, usize, usize); 5] = [
     ("coredns", 0, 3),
 ];
 const PODS_OF_NODE: &str = "--field-selector=spec.nodeName=made-up-windows";
-const POLL_INTERVAL: Duration = Duration::from_millis(300);
 const CONDITION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Prepares the network for Windows, follows a Node from NotReady to Ready, and removes everything again.
@@ -187,14 +186,7 @@ fn check_status(cluster: &Cluster<'_>, state: &str, is_starting: bool) -> Result
 
 /// Polls until `observe` says that a fact holds. It also returns what it found.
 fn wait_for(fact: &str, observe: impl Fn() -> Result<(bool, String), Error>) -> Result<(), Error> {
-    let begin = Instant::now();
-    loop {
-        let (holds, found) = observe()?;
-        if holds || begin.elapsed() > CONDITION_TIMEOUT {
-            return expect(fact, holds, &found);
-        }
-        thread::sleep(POLL_INTERVAL);
-    }
+    eventually(CONDITION_TIMEOUT, || observe().and_then(|(holds, found)| expect(fact, holds, &found)))
 }
 
 fn remove_all(cluster: &Cluster<'_>) -> Result<(), Error> {
