@@ -42,7 +42,7 @@ packages() {
     if [ -e "kubelet-$version" ] && ! cmp -s "kubelet-$version" /usr/bin/kubelet; then install "kubeadm-$version" /usr/bin/kubeadm; use_kubelet "$version"; fi
 }
 # join MACHINE [PROGRAM]
-join() { invite "$1"; on "$1" "packages; ${2:-kubewright} join \$(cat invitation)"; k wait --for=condition=Ready --timeout=200s "node/$1"; }
+join() { invite "$1"; on "$1" "packages; ${2:-kubewright} join \$(cat invitation)"; soon k wait --for=condition=Ready --timeout=200s "node/$1"; }
 # Follows the guide: drain, reset, remove.
 leave() {
     kubectl drain "$1" --ignore-daemonsets --force --timeout=200s

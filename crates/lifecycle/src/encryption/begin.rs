@@ -18,7 +18,7 @@ use super::keyring::{Keyring, SECRETS};
 use super::plan::{EncryptionGoal, Plan, Step};
 use super::resources::{Storage, refuse_elsewhere};
 use super::resume::{EncryptionOutcome, Limits, carry_out};
-use super::servers::survey;
+use super::servers::survey_remaining;
 use super::site::{Site, UsedFile};
 use super::wiring::{self, Wiring};
 
@@ -75,7 +75,7 @@ pub async fn begin(
     let plan = plan.map_err(|fault| site.unusable(fault))?;
     let first = plan.keyring(Step::Read).map_err(|fault| site.unusable(fault))?;
 
-    let servers = survey(&site).await?;
+    let servers = survey_remaining(&site).await?;
     if let Some((node, reason)) = servers.iter().find_map(|it| Some((&it.name, it.report.as_ref().err()?))) {
         return Err(EncryptionError::ServerDown { node: node.clone(), reason: reason.clone() });
     }
@@ -114,7 +114,10 @@ fn target(
         // The KMS rotates its own key, and each value names the key that it needs.
         (EncryptionGoal::Rotate, _) if writer.plugin().is_some() => return Ok((writer.clone(), Vec::new())),
         (EncryptionGoal::Rotate, _) => {
-            return Err(EncryptionError::Unsupported("values of KMS v1 do not name their key".into()));
+            return Err(EncryptionError::Unsupported {
+                reason: "values of KMS v1 do not name their key".into(),
+                help: "change to a plugin of KMS v2: kubewright encryption enable --help",
+            });
         }
         (EncryptionGoal::Enable { provider, resources }, _) => (provider, resources),
     };
@@ -154,7 +157,10 @@ async fn check(site: &Site<'_>, first: &Keyring, named: &[String]) -> Result<boo
     let version = manifest.image().and_then(|it| image_reference::tag(it).parse::<KubernetesVersion>().ok());
     if version.is_some_and(|version| version.minor < OLDEST_MINOR) {
         let reason = format!("API servers before 1.{OLDEST_MINOR} do not report which keys they have loaded");
-        return Err(EncryptionError::Unsupported(reason));
+        return Err(EncryptionError::Unsupported {
+            reason,
+            help: "upgrade the cluster first: kubewright upgrade plan",
+        });
     }
     refuse_elsewhere(&manifest, |resource| first.covers(resource))?;
     let restarts = Wiring::new(&site.path, first).manifest(&manifest)?.is_some();

@@ -1,5 +1,6 @@
 //! The errors of the `encryption` commands, and of the key check before a restore.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -42,8 +43,8 @@ pub enum EncryptionError {
     Missing { path: PathBuf },
     #[error("{path} cannot be used: {fault}")]
     File { path: PathBuf, fault: &'static str },
-    #[error("encryption cannot be changed in this cluster: {0}")]
-    Unsupported(String),
+    #[error("encryption cannot be changed in this cluster: {reason}")]
+    Unsupported { reason: String, help: &'static str },
     #[error("the cluster has no key to rotate")]
     NotEnabled,
     #[error("the cluster stores no resource {name:?}")]
@@ -108,7 +109,7 @@ impl Explain for EncryptionError {
             Self::NotConfirmed(_) => "encryption.not-confirmed",
             Self::NoControlPlane => "encryption.no-control-plane",
             Self::Missing { .. } | Self::File { .. } => "encryption.file",
-            Self::Unsupported(_) | Self::NoRandomness => "encryption.unsupported",
+            Self::Unsupported { .. } | Self::NoRandomness => "encryption.unsupported",
             Self::NotEnabled
             | Self::UnknownResource { .. }
             | Self::Endpoint { .. }
@@ -147,7 +148,11 @@ impl Explain for EncryptionError {
                 "all control-plane nodes need the same file. If it was replaced on all of them, delete the plan and start the change \
                  again: kubectl -n kube-system delete configmap {CONFIG_MAP}"
             ),
+            Self::Unsupported { help, .. } => (*help).into(),
             Self::Overtaken | Self::Aborted => "see what is being changed: kubewright encryption status".into(),
+            Self::ServerDown { node, .. } if node.parse::<SocketAddr>().is_ok() => {
+                "start it or, if its machine is gone, remove its address: kubectl -n default edit endpoints kubernetes".into()
+            }
             Self::ServerDown { node, .. } => format!("start it or, if its machine is gone: kubewright node remove {node}"),
             Self::NotLoaded { .. } => format!("look for the cause in the log of kube-apiserver, fix it, then run: {RESUME}"),
             Self::OthersBehind { .. } => format!("run this on those nodes, then here again: {RESUME}"),
@@ -166,7 +171,7 @@ impl Explain for EncryptionError {
             Self::NoControlPlane
             | Self::Missing { .. }
             | Self::File { .. }
-            | Self::Unsupported(_)
+            | Self::Unsupported { .. }
             | Self::NotEnabled
             | Self::UnknownResource { .. }
             | Self::Endpoint { .. }

@@ -72,10 +72,13 @@ pub(super) fn refuse_elsewhere(
         overrides.filter_map(|it| it.split('#').next()?.split_once('/')).map(|(group, it)| name(it, group));
     match names.find(|name| covers(name)) {
         None => Ok(()),
-        Some(name) => Err(EncryptionError::Unsupported(format!(
-            "{} stores {name} in a separate etcd (--etcd-servers-overrides)",
-            Component::KubeApiServer.name()
-        ))),
+        Some(name) => Err(EncryptionError::Unsupported {
+            reason: format!(
+                "{} stores {name} in a separate etcd (--etcd-servers-overrides)",
+                Component::KubeApiServer.name()
+            ),
+            help: "leave this resource out of those to encrypt",
+        }),
     }
 }
 

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use cluster::api::endpoint::local_url;
 use cluster::api::ip::parse_ip;
 use cluster::artifacts::etcd_overrides::READYZ;
-use cluster::kube::{ApiError, Client, ObjectPath};
+use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
 use kubeadm::observed::control_plane_nodes;
 use kubeadm::observed::encryption::loaded_file;
 use kubeadm::observed::metrics::{label, samples};
@@ -17,6 +18,8 @@ use super::EncryptionError;
 use super::site::Site;
 use crate::endpoint::api_servers;
 
+/// How long the Service can list a server that was killed: its lease of 15 s, a round of the others, and a margin.
+const LISTED_AFTER_STOP: Duration = Duration::from_secs(35);
 const KMS_METRIC: &str = "apiserver_envelope_encryption_key_id_hash_status_last_timestamp_seconds";
 
 pub(super) struct Server {
@@ -62,6 +65,19 @@ pub(super) async fn survey(site: &Site<'_>) -> Result<Vec<Server>, EncryptionErr
         servers.push(Server { name, report });
     }
     Ok(servers)
+}
+
+/// Like [`survey`], but gives the address of a node that was just removed the time to leave the Service.
+pub(super) async fn survey_remaining(site: &Site<'_>) -> Result<Vec<Server>, EncryptionError> {
+    let (deadline, mut poll) = (Deadline::after(LISTED_AFTER_STOP), Poll::patient());
+    loop {
+        let servers = survey(site).await?;
+        let is_leaving =
+            |server: &Server| server.report.is_err() && server.name.parse::<SocketAddr>().is_ok();
+        if !servers.iter().any(is_leaving) || !poll.pause(deadline).await {
+            return Ok(servers);
+        }
+    }
 }
 
 /// Returns the URL of each API server. Several lists are combined, because a mirror Pod is missing during a restart,

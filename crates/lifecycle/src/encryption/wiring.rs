@@ -57,13 +57,19 @@ impl Wiring {
         }
         let mut pod = manifest.clone().pod_with_arguments(&self.arguments());
         if pod["spec"]["securityContext"]["runAsUser"].as_u64().is_some_and(|user| user != 0) {
-            return Err(EncryptionError::Unsupported("the API server does not run as root".into()));
+            return Err(EncryptionError::Unsupported {
+                reason: "the API server does not run as root".into(),
+                help: "edit the key file by hand, or run the API server as root",
+            });
         }
         // As for all certificates, the path is the same on the host and in the container.
         if manifest.on_host(&self.file).is_none_or(|path| path != Path::new(&self.file)) {
             let reason =
                 format!("the API server does not mount the directory of {} at the same path", self.file);
-            return Err(EncryptionError::Unsupported(reason));
+            return Err(EncryptionError::Unsupported {
+                reason,
+                help: "mount it there in the manifest of kube-apiserver",
+            });
         }
         for (name, directory) in unmounted {
             let volume = json!({ "name": name, "hostPath": { "path": directory, "type": VOLUME_TYPE } });
@@ -150,7 +156,10 @@ fn configuration(config_map: &Value) -> Result<Value, EncryptionError> {
     let text = config_map["data"][CLUSTER_CONFIGURATION_KEY].as_str().unwrap_or_default();
     let document = yaml::parse(text).ok().map(|document| document.root.to_json()).filter(Value::is_object);
     let reason = || format!("the ConfigMap {KUBEADM_CONFIG} has no valid {CLUSTER_CONFIGURATION_KEY}");
-    document.ok_or_else(|| EncryptionError::Unsupported(reason()))
+    document.ok_or_else(|| EncryptionError::Unsupported {
+        reason: reason(),
+        help: "store it again: kubewright init phase upload-config kubeadm --config FILE",
+    })
 }
 
 /// Name and directory of the volume for a socket; `None` if the directory is shared.
