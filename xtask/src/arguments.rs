@@ -1,5 +1,8 @@
 //! Parses the command line. Has no side effects.
 
+use std::iter::Take;
+use std::num::NonZeroUsize;
+
 use crate::error::Error;
 
 /// A flag of a command.
@@ -11,6 +14,10 @@ pub struct Flag {
     pub value: Option<&'static str>,
     pub help: &'static str,
 }
+
+/// See [`Arguments::cases`].
+pub const SAMPLE: Flag =
+    Flag { name: "--cases", value: Some("N"), help: "only the first N cases (default: all)" };
 
 /// The arguments that follow the command's name.
 #[derive(Debug)]
@@ -65,6 +72,11 @@ impl Arguments {
             Some(value) if !selects_a_case(value) => Err(Error::NoCase { value: value.to_owned() }),
             _ => Ok(()),
         }
+    }
+
+    /// The cases of a campaign, as far as [`SAMPLE`] selects them.
+    pub fn cases<I: IntoIterator>(&self, all: I) -> Result<Take<I::IntoIter>, Error> {
+        Ok(all.into_iter().take(self.number(SAMPLE.name, NonZeroUsize::MAX)?.get()))
     }
 
     /// The value of a flag as a number.

@@ -14,13 +14,13 @@ use dev::machine::Machine;
 use super::test::expect;
 use super::writer::{Reads, Writer};
 use super::{BUILD, Ground, VERSION, build};
-use crate::arguments::{Arguments, Flag};
+use crate::arguments::{Arguments, Flag, SAMPLE};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::fixture::{eventually, prepared_machines, shell};
 use crate::story::Story;
 
-pub const FLAGS: &[Flag] = &[VERSION, WRITE, BUILD];
+pub const FLAGS: &[Flag] = &[SAMPLE, VERSION, WRITE, BUILD];
 
 const CLUSTER: &str = "endpoints";
 const STEP_TIMEOUT: Duration = Duration::from_secs(600);
@@ -73,7 +73,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Program(program.clone()))
     };
     let mut tables = String::new();
-    for (kind, title) in KINDS {
+    for (kind, title) in arguments.cases(KINDS)? {
         let cluster = prepared_machines(&lab, &set, &spec)?;
         let mut story = Story::begin(&progress);
         let endpoint = grow(&cluster, &program, kind, &mut story)?;

@@ -13,12 +13,12 @@ use dev::machine::Machine;
 
 use super::test::expect;
 use super::{BUILD, Ground, VERSION, build};
-use crate::arguments::{Arguments, Flag};
+use crate::arguments::{Arguments, Flag, SAMPLE};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::fixture::{eventually, install, prepared_machines};
 
-pub const FLAGS: &[Flag] = &[VERSION, WRITE, BUILD];
+pub const FLAGS: &[Flag] = &[SAMPLE, VERSION, WRITE, BUILD];
 
 const CLUSTER: &str = "external-etcd";
 const STEP_TIMEOUT: Duration = Duration::from_secs(600);
@@ -92,7 +92,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Program(program.clone()))
     };
     let mut text = String::new();
-    for (way, http_port, make) in [
+    for (way, http_port, make) in arguments.cases([
         (
             "`kubeadm init phase`, as in the Kubernetes documentation",
             None,
@@ -100,7 +100,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         ),
         ("`kubewright etcd create`", None, by_one_command),
         ("`kubewright etcd create --http-port`", Some(HTTP_PORT), by_one_command),
-    ] {
+    ])? {
         let cluster = prepared_machines(&lab, &set, &spec)?;
         install(&cluster, &program)?;
         let etcd = cluster.machines_of(Role::Etcd).collect();

@@ -9,12 +9,12 @@ use dev::cluster::{Cluster, ClusterSpec, JoinTicket, Kubeadm};
 use dev::machine::Machine;
 
 use super::{BUILD, Ground, build};
-use crate::arguments::{Arguments, Flag};
+use crate::arguments::{Arguments, Flag, SAMPLE};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::fixture::prepared_machines;
 
-pub const FLAGS: &[Flag] = &[WRITE, BUILD];
+pub const FLAGS: &[Flag] = &[SAMPLE, WRITE, BUILD];
 
 const STEP_TIMEOUT: Duration = Duration::from_secs(300);
 const OWN_NAME: &str = "/usr/local/bin/kubewright";
@@ -157,7 +157,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         });
         Ok(())
     };
-    for fault in OF_INIT {
+    for fault in arguments.cases(OF_INIT)? {
         let cluster = prepared_machines(&lab, &set, &spec)?;
         let first = cluster.first()?;
         let limited = cluster.init_config()?.replacen(INIT_KIND, &format!("{INIT_KIND}{LIMITS}"), 1);

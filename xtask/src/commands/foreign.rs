@@ -10,13 +10,13 @@ use dev::machine::{Machine, Output};
 
 use super::kill_campaign::round::State;
 use super::{BUILD, Ground, build};
-use crate::arguments::{Arguments, Flag};
+use crate::arguments::{Arguments, Flag, SAMPLE};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::fixture::host::describe;
 use crate::fixture::prepared_machines;
 
-pub const FLAGS: &[Flag] = &[WRITE, BUILD];
+pub const FLAGS: &[Flag] = &[SAMPLE, WRITE, BUILD];
 
 const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 const OWN_NAME: &str = "/usr/local/bin/kubewright";
@@ -155,7 +155,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         body.push('\n');
         Ok(())
     };
-    for foreign in OF_INIT {
+    for foreign in arguments.cases(OF_INIT)? {
         let cluster = prepared_machines(&lab, &set, &spec)?;
         let config = changed(foreign, cluster.init_config()?);
         cluster.first()?.write_file(PATH, config.as_bytes(), 0o600)?;

@@ -4,7 +4,7 @@ mod plan;
 
 use std::io::{BufRead, BufReader};
 use std::process::{self, ExitCode};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use self::plan::Plan;
 use super::campaigns::CAMPAIGNS;
@@ -17,7 +17,6 @@ use crate::documents::{figures, in_tree, origin, read, write};
 use crate::error::Error;
 use crate::progress::Progress;
 
-const LONGEST_SAMPLE: Duration = Duration::from_mins(30);
 /// How many lines are kept of a campaign that writes no report.
 const LAST_LINES: usize = 30;
 const SHORT: Flag = Flag { name: "--short", value: None, help: "take the fixed sample of each campaign" };
@@ -52,10 +51,8 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
                 &changes,
             )?;
             let part = Part { sample: !plan.parts(false).contains(&part), ..run_part(campaign, part)? };
-            if arguments.has(SHORT.name) && part.seconds > LONGEST_SAMPLE.as_secs() {
-                progress.tell(&format!(
-                    "{line}: unless it has compiled, it needs a smaller sample in tests/campaigns.toml"
-                ));
+            if arguments.has(SHORT.name) && part.seconds > plan.minutes * 60 {
+                progress.tell(&format!("{line}: took longer than its minutes in tests/campaigns.toml"));
             }
             failed.extend((!part.passed).then_some(line));
             let planned = [plan.parts(false), plan.parts(true)].concat();

@@ -19,6 +19,8 @@ pub struct Plan {
     parts: Option<Vec<String>>,
     /// The fixed sample. By default, all parts.
     short: Option<Vec<String>>,
+    /// The share of `--short` that the sample may take on two processors, without compiling.
+    pub minutes: u64,
     /// Its module in `xtask/src/commands`, unless that has its name.
     module: Option<String>,
     /// Other files that it depends on.
@@ -26,7 +28,7 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// The rows by name. A campaign without one has the defaults.
+    /// The rows by name.
     pub fn read() -> Result<BTreeMap<String, Self>, Error> {
         read_toml(&in_tree("tests/campaigns.toml"))
     }
@@ -56,8 +58,10 @@ mod tests {
     #[test]
     fn every_campaign_takes_its_parts_and_has_its_sources() {
         let mut plans = Plan::read().unwrap();
+        assert!(plans.values().map(|plan| plan.minutes).sum::<u64>() <= 5 * 60);
         for campaign in CAMPAIGNS {
             let plan = plans.remove(campaign.name).unwrap_or_default();
+            assert!((1..=30).contains(&plan.minutes), "{}", campaign.name);
             for part in [plan.parts(false), plan.parts(true)].concat() {
                 assert!(campaign.accepts(&part), "{} {part}", campaign.name);
             }

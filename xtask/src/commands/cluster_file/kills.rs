@@ -16,7 +16,9 @@ use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
 use crate::fixture::ensure_bundle;
 
-pub const FLAGS: &[Flag] = &[BUILD, WRITE];
+const EVERY: Flag =
+    Flag { name: "--every", value: Some("N"), help: "interrupt at each N-th request (default: 1)" };
+pub const FLAGS: &[Flag] = &[EVERY, BUILD, WRITE];
 
 const NAME: &str = "cluster-kills";
 const READY: &str = "kubectl wait --for=condition=Ready node --all --timeout=300s";
@@ -57,12 +59,13 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     trial.on_first("all nodes are Ready", READY)?;
     let campaign = Campaign { place: trial.place.join("bin"), trial: &trial };
     campaign.install()?;
-    let (killed, longest) = campaign.kill()?;
+    let every = arguments.number(EVERY.name, 1_usize)?.max(1);
+    let (killed, longest) = campaign.kill(every)?;
     progress.tell(&format!(
         "{killed} runs were killed; the longest wait for a lock: {:.1} s",
         longest.as_secs_f64()
     ));
-    let (cut, until) = campaign.cut(killed / 2)?;
+    let (cut, until) = campaign.cut(killed * every / 2, every)?;
     progress
         .tell(&format!("{cut} lines were cut; the longest wait for a lock: {:.1} s", until.as_secs_f64()));
     trial.end()?;
@@ -99,10 +102,10 @@ impl Campaign<'_> {
 
     /// Kills runs at their first request, at the second, and so on, until a run finishes first. Returns the number of kills, and the
     /// longest time that the next run waited for the lock.
-    fn kill(&self) -> Result<(usize, Duration), Error> {
+    fn kill(&self, every: usize) -> Result<(usize, Duration), Error> {
         let (mut killed, mut longest) = (0, Duration::ZERO);
         let mut is_over = [false; 2];
-        for question in 1.. {
+        for question in (1..).step_by(every) {
             for (over, (what, listed)) in is_over.iter_mut().zip(CHANGES) {
                 self.describe(listed)?;
                 let run = self.disturb(question, Fault::Kill)?;
@@ -119,9 +122,9 @@ impl Campaign<'_> {
     }
 
     /// Cuts the connection at requests that are spread evenly over a run with `questions` requests.
-    fn cut(&self, questions: usize) -> Result<(usize, Duration), Error> {
+    fn cut(&self, questions: usize, every: usize) -> Result<(usize, Duration), Error> {
         let (mut cut, mut longest) = (0, Duration::ZERO);
-        for question in (1..=questions).step_by((questions / CUTS).max(1)) {
+        for question in (1..=questions).step_by((questions / CUTS).max(every)) {
             for (what, listed) in CHANGES {
                 self.describe(listed)?;
                 let run = self.disturb(question, Fault::Cut)?;

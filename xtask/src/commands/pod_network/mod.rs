@@ -14,11 +14,11 @@ use dev::machine::{Machine, Stage};
 
 use super::test::expect;
 use super::{BUILD, Ground, VERSION, build};
-use crate::arguments::{Arguments, Flag};
+use crate::arguments::{Arguments, Flag, SAMPLE};
 use crate::error::Error;
 use crate::fixture::prepared_machines;
 
-pub const FLAGS: &[Flag] = &[VERSION, BUILD];
+pub const FLAGS: &[Flag] = &[SAMPLE, VERSION, BUILD];
 
 const CLUSTER: &str = "pod-network";
 const STEP_TIMEOUT: Duration = Duration::from_secs(400);
@@ -53,7 +53,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let further_images = ensure_flannel(&lab.dirs().cache, &set.version, &mut &progress)?;
     let program = build::chosen(&arguments)?;
     plain::run(&lab, &set, &further_images, &program, &progress)?;
-    for (network, families, ranges) in CASES {
+    for (network, families, ranges) in arguments.cases(CASES)? {
         let spec = ClusterSpec {
             families,
             further_images: further_images.clone(),
