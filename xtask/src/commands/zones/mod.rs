@@ -17,7 +17,7 @@ use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
 use crate::documents::results::{WRITE, publish};
 use crate::error::Error;
-use crate::fixture::{ensure_bundle, eventually, prepared_machines};
+use crate::fixture::{ensure_bundle, observe_until, prepared_machines};
 use crate::story::Story;
 
 const WALK: Flag =
@@ -85,9 +85,9 @@ fn lose(cluster: &Cluster<'_>, endpoint: &str, zone: &str, other: &str) -> Resul
     let (lost, left) = (in_zone(cluster, zone), in_zone(cluster, other));
     let (Some(witness), Some(client)) = (left.first(), left.last()) else { return Ok(Duration::ZERO) };
     let path = format!("jsonpath={{.ifLost[?(@.zone==\"{zone}\")].controlPlane}}");
-    eventually(STEP_TIMEOUT, || {
+    observe_until(STEP_TIMEOUT, "the control plane will work without it", || {
         let foretold = witness.command(&[KUBEWRIGHT, "zone", "status", "-o", &path]).succeed()?.text();
-        expect("the control plane will work without it", foretold.trim() == "true", &foretold)
+        Ok((foretold.trim() == "true", foretold))
     })?;
     let mut writer = Writer::begin_on(client, witness, &format!("https://{endpoint}"), Reads::Each)?;
     sleep(Duration::from_secs(5));

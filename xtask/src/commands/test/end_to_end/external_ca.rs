@@ -5,7 +5,7 @@ use dev::machine::Machine;
 
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
-use crate::fixture::eventually;
+use crate::fixture::observe_until;
 
 const OWNER: &str = "/root/owner";
 const ADMIN: [&str; 3] = ["kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf"];
@@ -88,13 +88,9 @@ fn approve_kubelets(stage: &Stage<'_>, first: &Machine, worker: &Machine) -> Res
         &["kubewright", "certs", "kubelet-serving", "approve"]
     };
     for machine in [first, worker] {
-        eventually(STEP_TIMEOUT, || {
+        observe_until(STEP_TIMEOUT, "the cluster's CA vouches for every kubelet", || {
             let found = stage.run(first, approve)? + &stage.run(machine, &["sh", "-c", ISSUER])?;
-            expect(
-                "the cluster's CA vouches for every kubelet",
-                found.trim_end().ends_with("CN = kubernetes"),
-                &found,
-            )
+            Ok((found.trim_end().ends_with("CN = kubernetes"), found))
         })?;
     }
     Ok(())

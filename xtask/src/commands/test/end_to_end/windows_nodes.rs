@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::stage::{STEP_TIMEOUT, Stage, expect};
 use crate::error::Error;
-use crate::fixture::eventually;
+use crate::fixture::observe_until;
 
 const NODE: &str = "made-up-windows";
 const FLANNEL: &str = include_str!("../../../../../crates/kubeadm/src/network/published/kube-flannel.yml");
@@ -186,7 +186,7 @@ fn check_status(cluster: &Cluster<'_>, state: &str, is_starting: bool) -> Result
 
 /// Polls until `observe` says that a fact holds. It also returns what it found.
 fn wait_for(fact: &str, observe: impl Fn() -> Result<(bool, String), Error>) -> Result<(), Error> {
-    eventually(CONDITION_TIMEOUT, || observe().and_then(|(holds, found)| expect(fact, holds, &found)))
+    observe_until(CONDITION_TIMEOUT, fact, observe)
 }
 
 fn remove_all(cluster: &Cluster<'_>) -> Result<(), Error> {
