@@ -25,6 +25,9 @@ use crate::{Context, Event, network};
 const JOB_TIMEOUT: Duration = Duration::from_secs(60);
 /// The seconds after which the cluster stops the Job, and after which it deletes the finished Job.
 const JOB_LIFETIME_SECONDS: u64 = 65;
+/// How many Jobs are tried if no kubelet takes up their Pods. After an outage of the API server, such as a rollback, a kubelet
+/// waits for up to a minute before it watches Pods again, and as long again before it lists them.
+const UNNOTICED_JOBS: usize = 3;
 const JOB: &str = "upgrade-health-check";
 const COMPONENTS: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 
@@ -46,14 +49,20 @@ pub(super) async fn check(
     proof: Proof,
 ) -> Result<(), PreflightError> {
     // A dry run must not create a Job.
-    let job = if config.dry_run { Ok(()) } else { run_job(context, client, &config.cluster, proof).await };
+    let mut job = Ok(());
+    for _ in (0..UNNOTICED_JOBS).filter(|_| !config.dry_run) {
+        job = run_job(context, client, &config.cluster, proof).await;
+        if !job.as_ref().is_err_and(|failure| failure.is_unnoticed) {
+            break;
+        }
+    }
     let found = [
         (UpgradeCheck::CreateJob, job),
         (UpgradeCheck::ControlPlaneNodesReady, nodes_ready(client).await.map_err(Failure::from)),
         (UpgradeCheck::StaticPodManifest, manifests_exist(context).map_err(Failure::from)),
     ];
     let findings = found.into_iter().filter_map(|(check, outcome)| {
-        let Failure { message, cause } = outcome.err()?;
+        let Failure { message, cause, .. } = outcome.err()?;
         Some(Finding { cause, ..check.kind().finding(message) })
     });
     report_findings(context, findings.collect(), ignored)
@@ -65,11 +74,28 @@ struct Failure {
     message: String,
     /// The underlying cause, if it is known.
     cause: Option<String>,
+    /// Whether the Pod of the Job has a node, whose kubelet has not taken it up.
+    is_unnoticed: bool,
+}
+
+impl Failure {
+    /// Says why the Pod of a Job is missing, is pending or has failed.
+    fn of_job(message: String, pod: Option<&Value>) -> Self {
+        let unaware = pod
+            .filter(|pod| pod["status"]["startTime"].is_null())
+            .and_then(|pod| pod["spec"]["nodeName"].as_str());
+        let cause = match (pod, unaware) {
+            (None, _) => "the controller manager has not created a Pod for it".to_owned(),
+            (_, Some(node)) => format!("the kubelet of {node} has not taken up its Pod"),
+            (Some(pod), None) => format!("its Pod does not run: {}", network::trouble(pod)),
+        };
+        Self { message, cause: Some(cause), is_unnoticed: unaware.is_some() }
+    }
 }
 
 impl From<String> for Failure {
     fn from(message: String) -> Self {
-        Self { message, cause: None }
+        Self { message, cause: None, is_unnoticed: false }
     }
 }
 
@@ -140,19 +166,17 @@ async fn run_job(
         if !poll.pause(deadline).await {
             let message =
                 format!("Job {name:?} in the namespace {KUBE_SYSTEM:?} did not complete in 1m0s: {reason}");
-            return Err(Failure { message, cause: why_not(client, &name).await });
+            return Err(match pods_of(client, &name).await {
+                Some(pods) => Failure::of_job(message, pods.first()),
+                None => message.into(),
+            });
         }
     }
 }
 
-/// Why the Pod of a Job is pending or has failed.
-async fn why_not(client: &Client, job: &str) -> Option<String> {
+async fn pods_of(client: &Client, job: &str) -> Option<Vec<Value>> {
     let pods = ObjectPath::collection("v1", "Pod", KUBE_SYSTEM).ok()?;
-    let found = client.list(&pods, Some(&format!("labelSelector=job-name={job}"))).await.ok()?;
-    Some(found.first().map_or_else(
-        || "the controller manager has not created a Pod for it".to_owned(),
-        |pod| format!("its Pod does not run: {}", network::trouble(pod)),
-    ))
+    client.list(&pods, Some(&format!("labelSelector=job-name={job}"))).await.ok()
 }
 
 async fn insist<T>(attempt: impl AsyncFn() -> Result<T, ApiError>) -> Result<T, ApiError> {
@@ -239,5 +263,15 @@ mod tests {
         assert!(is_complete(&json!({ "status": { "conditions": [{ "type": "Complete" }] } })));
         assert!(!is_complete(&json!({ "status": { "conditions": [{ "type": "Failed" }] } })));
         assert!(!is_complete(&json!({})));
+    }
+
+    #[test]
+    fn only_a_job_that_no_kubelet_has_seen_is_repeated() {
+        let is_repeated = |pod: Value| Failure::of_job(String::new(), Some(&pod)).is_unnoticed;
+        assert!(is_repeated(json!({"spec": {"nodeName": "w1"}, "status": {"phase": "Pending"}})));
+        assert!(!is_repeated(
+            json!({"spec": {"nodeName": "w1"}, "status": {"startTime": "2026-01-01T00:00:00Z"}})
+        ));
+        assert!(!is_repeated(json!({"spec": {}, "status": {"phase": "Pending"}})));
     }
 }
