@@ -22,6 +22,9 @@ pub enum HostError {
     /// The host is not free for an operation, because another one is unfinished.
     #[error("{reason}")]
     Unfinished { reason: String, help: String, code: Code, status: crate::diagnostic::ExitStatus },
+    /// The change would have no effect, or would overwrite what somebody else manages.
+    #[error("{reason}")]
+    Foreign { reason: String, help: String },
     /// A path that must not be a symbolic link is one.
     #[error("{path} is a symbolic link, and following it could change a file elsewhere")]
     Link { path: PathBuf },
@@ -103,6 +106,7 @@ impl Explain for HostError {
         Code(match self {
             Self::File { .. } => "host.file",
             Self::Unfinished { code, .. } => code.0,
+            Self::Foreign { .. } => "host.foreign",
             Self::Link { .. } => "host.link",
             Self::NoProgram { .. } => "host.no-program",
             Self::Run { .. } => "host.run",
@@ -120,7 +124,7 @@ impl Explain for HostError {
             Self::Link { path } => {
                 Some(format!("replace the link with a real file or directory; to see where it leads: ls -l {}", ShellWord::of(path)))
             }
-            Self::Unfinished { help, .. } => Some(help.clone()),
+            Self::Unfinished { help, .. } | Self::Foreign { help, .. } => Some(help.clone()),
             Self::NoProgram { program, .. } => Some(format!("install the package that contains {program}")),
             Self::UnitProgram { .. } => Some(
                 "install it in a directory that only root can change, such as /usr/bin or /opt/bin, and run the command from there".into(),
@@ -144,6 +148,7 @@ impl Explain for HostError {
         match self {
             Self::Locked { .. } => crate::diagnostic::ExitStatus::Locked,
             Self::Unfinished { status, .. } => *status,
+            Self::Foreign { .. } => crate::diagnostic::ExitStatus::Unsafe,
             _ => crate::diagnostic::ExitStatus::General,
         }
     }

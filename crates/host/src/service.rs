@@ -37,10 +37,8 @@ pub enum Query<'a> {
     ServiceFiles(&'a str),
     /// Whether the service is running.
     ServiceActive(&'a str),
-    /// The main process ID of the service, or 0 if it has none.
-    ServiceProcess(&'a str),
-    /// The environment files of the service.
-    ServiceVariables(&'a str),
+    /// The unit files, the command, the environment and the main process of the service.
+    ServiceUnit(&'a str),
     /// The recent log lines of the service.
     Journal(&'a str),
     /// `kubelet --version`.
@@ -140,19 +138,12 @@ impl ServiceManager {
                 let arguments = ["--unit", service, "--lines", "200", "--output", "cat", "--no-pager"];
                 Invocation::new("journalctl", &arguments)
             }
-            (Self::Systemd, Query::ServiceVariables(service)) => {
-                Invocation::new("systemctl", &["show", "--property=LoadState,EnvironmentFiles", service])
+            (Self::Systemd, Query::ServiceUnit(service)) => {
+                let properties =
+                    "--property=LoadState,FragmentPath,ExecStart,Environment,EnvironmentFiles,MainPID";
+                Invocation::new("systemctl", &["show", properties, service])
             }
-            (Self::Systemd, Query::ServiceProcess(service)) => {
-                Invocation::new("systemctl", &["show", "--property=MainPID", "--value", service])
-            }
-            (
-                Self::OpenRc,
-                Query::ServiceFiles(_)
-                | Query::ServiceVariables(_)
-                | Query::ServiceProcess(_)
-                | Query::Journal(_),
-            ) => {
+            (Self::OpenRc, Query::ServiceFiles(_) | Query::ServiceUnit(_) | Query::Journal(_)) => {
                 return None;
             }
             (Self::OpenRc, Query::ServiceEnabled(_)) => Invocation::new("rc-update", &["show", "default"]),

@@ -4,10 +4,9 @@
 //! none knows which names a node may have.
 
 use std::ffi::OsString;
-use std::path::Path;
 use std::time::Duration;
 
-use cluster::artifacts::layout::{ADMIN_KUBECONFIG, CERTIFICATES_DIR, KUBELET_CONFIG};
+use cluster::artifacts::layout::{ADMIN_KUBECONFIG, CERTIFICATES_DIR};
 use host::{Diagnostic, Host, HostError, Observe};
 
 use crate::Context;
@@ -18,6 +17,7 @@ use crate::actions::unit;
 use crate::actions::unit::timer::{Timer, end as end_timer, is_there};
 use crate::change::{Change, Run};
 use crate::context::event::{Warning, WarningPrefix};
+use crate::observed::kubelet_service::KubeletService;
 use crate::plan::{Plan, RecordError, RunError, Step};
 use crate::situation::names::{APPROVER_TIMER, RENEWAL_TIMER, SERVER_TLS_BOOTSTRAP};
 
@@ -78,7 +78,7 @@ pub fn begin_to_approve(host: &dyn Host) -> Result<(), HostError> {
 
 /// Stops automatic renewal, and returns whether it was on. The approver stays if the kubelet has `serverTLSBootstrap`.
 pub fn end(host: &dyn Host) -> Result<bool, HostError> {
-    let config = host.read(Path::new(KUBELET_CONFIG))?.unwrap_or_default();
+    let config = host.read(&KubeletService::observe(host).config())?.unwrap_or_default();
     let requests = [(SERVER_TLS_BOOTSTRAP, true.into())];
     if !matches!(with_fields(&String::from_utf8_lossy(&config), &requests), Ok(None)) {
         end_timer(host, APPROVER_TIMER)?;
@@ -124,6 +124,8 @@ pub(crate) async fn set_up(
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
     use super::*;
     use crate::plan::overlay::Overlay;
     use crate::testbed::fake_host::{FakeHost, output};
@@ -158,7 +160,7 @@ mod tests {
     fn approving_goes_on_where_the_kubelet_needs_it() {
         let check = |config: &str, is_needed: bool| {
             let mut machine = machine();
-            machine.file(KUBELET_CONFIG, config);
+            machine.file(cluster::artifacts::layout::KUBELET_CONFIG, config);
             let host = Overlay::over(&machine);
             begin(&host, EVERY, "").unwrap();
             assert!(end(&host).unwrap());

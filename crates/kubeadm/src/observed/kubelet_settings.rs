@@ -6,12 +6,13 @@
 use std::path::Path;
 
 use cluster::artifacts::kubelet_flags::KubeletFlags;
-use cluster::artifacts::layout::{KUBELET_CONFIG, KUBELET_FLAGS_ENV};
+use cluster::artifacts::layout::KUBELET_FLAGS_ENV;
 use cluster::ports::KUBELET_HEALTH_PORT;
 use cri::CgroupDriver;
 use host::Observe;
 use serde_json::Value;
 
+use super::kubelet_service::KubeletService;
 use crate::observed::administrator_flags;
 
 const LOOPBACK: &str = "127.0.0.1";
@@ -35,7 +36,11 @@ impl KubeletSettings {
         let read = |path: &str| host.read(Path::new(path)).ok().flatten().unwrap_or_default();
         let text = |path: &str| String::from_utf8_lossy(&read(path)).into_owned();
         let told = KubeletFlags::parse(&text(KUBELET_FLAGS_ENV));
-        Self::of(&text(KUBELET_CONFIG), |flag| {
+        let service = KubeletService::observe(host);
+        Self::of(&text(&service.config().to_string_lossy()), |flag| {
+            if let Some(own) = service.with_own_flags() {
+                return own.flag(&[&format!("--{flag}")]).map(str::to_owned);
+            }
             let given = administrator_flags::given(host, flag).ok().flatten().map(|given| given.value);
             given.or_else(|| told.as_ref()?.value(flag).map(str::to_owned))
         })

@@ -24,6 +24,7 @@ use crate::config::load::own_addresses;
 use crate::context::finding::Problem;
 use crate::context::rule::Rule;
 use crate::observed::certificates::files::{PairPaths, load_certificates};
+use crate::observed::kubelet_service::KubeletService;
 
 /// A check that kubeadm does not have. Each variant states the condition that must hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -276,19 +277,9 @@ fn check_own_address(host: &dyn Observe, address: &str) -> Option<Problem> {
     is_foreign.then(|| foreign_address(host, address))
 }
 
-/// Whether the kubelet's service exists but does not read `kubeadm-flags.env`.
-pub fn lacks_kubelet_flags(host: &dyn Observe) -> bool {
-    if host.service_manager() != Some(ServiceManager::Systemd) {
-        return false;
-    }
-    let answer =
-        host.query(Query::ServiceVariables("kubelet")).map(|answer| answer.stdout).unwrap_or_default();
-    answer.lines().any(|line| line == "LoadState=loaded") && !answer.contains(layout::KUBELET_FLAGS_ENV)
-}
-
 /// Without its drop-in, the kubelet starts without a configuration, and `init` times out.
 fn check_kubelet_flags(view: &View<'_>) -> Option<Problem> {
-    lacks_kubelet_flags(view.host).then(|| {
+    KubeletService::observe(view.host).is_bare().then(|| {
         let file = layout::KUBELET_FLAGS_ENV;
         Problem::warning(format!("the kubelet's service does not read {file}: 10-kubeadm.conf is missing"))
             .fixed_by("install the package kubewright-kubeadm or kubeadm, which contains it")
@@ -357,7 +348,7 @@ mod tests {
     fn a_kubelet_without_its_drop_in_is_warned_about() {
         let check = |answer: &str, expected: bool| {
             let mut host = FakeHost::ready();
-            host.says("ServiceVariables(\"kubelet\")", output(true, answer));
+            host.says("ServiceUnit(\"kubelet\")", output(true, answer));
             assert_eq!(!lines(&host, Check::Extra(Extra::KubeletFlags)).is_empty(), expected, "{answer}");
         };
         let files = "EnvironmentFiles=/var/lib/kubelet/kubeadm-flags.env (ignore_errors=yes)\n";

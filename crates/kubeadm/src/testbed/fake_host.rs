@@ -181,6 +181,13 @@ impl FakeHost {
         self
     }
 
+    /// Lets systemd know a service in `/etc/systemd/system`, with further properties.
+    pub fn unit(&mut self, name: &str, command: &str, properties: &str) -> &mut Self {
+        let unit = format!("LoadState=loaded\nFragmentPath=/etc/systemd/system/{name}.service");
+        let answer = format!("{unit}\nExecStart={{ path=- ; argv[]={command} ; pid=0 }}\n{properties}\n");
+        self.says(&format!("ServiceUnit({name:?})"), output(true, &answer))
+    }
+
     /// Marks an address as having a listener.
     pub fn listening(&mut self, address: &str) -> &mut Self {
         self.taken.insert(address.parse().unwrap());

@@ -32,6 +32,7 @@ use crate::context::event::{Warning, WarningPrefix};
 use crate::control_plane::artifacts::{self, Artifacts};
 use crate::control_plane::edits::Inherited;
 use crate::control_plane::plan::{AuthorityKeys, InitInputs, Layout, PHASES, Planner, Upload};
+use crate::observed::kubelet_service::KubeletService;
 use crate::observed::{self_hosted, this_node};
 use crate::plan::overlay::Overlay;
 use crate::plan::{Plan, RunError, run as carry_out};
@@ -87,6 +88,15 @@ impl<'a> Upgrade<'a> {
         told.into_iter().for_each(|event| context.tell(event));
         let host_name = context.host.facts()?.host_name;
         let own = KubeletFiles::observe(context, config)?;
+        if selection.includes("kubelet-config")
+            && context.does(Difference::TestsKubeletSettings)
+            && let Err(foreign) = KubeletService::observe(context.host).require_config()
+        {
+            context.tell(
+                Warning::new(format!("{foreign}, so the cluster's KubeletConfiguration has no effect on it"))
+                    .into(),
+            );
+        }
         let (instance, tainted_by) = (own.instance.clone(), TaintedBy::MarkControlPlane);
         let kubelet =
             artifacts::kubelet_artifacts_with(context, config, instance, &host_name, tainted_by, &patches)

@@ -17,6 +17,7 @@ use kubeadm::Context;
 use kubeadm::actions::components::health::{self, HealthTarget};
 use kubeadm::observed::etcd::events::{self, EventsEtcdHealth};
 use kubeadm::observed::evidence::{self, LastWords};
+use kubeadm::observed::kubelet_service::KubeletService;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::this_node;
@@ -61,6 +62,7 @@ pub(super) struct Look<'a> {
 
 /// The kubelet of this machine.
 pub(super) struct KubeletView {
+    pub service: KubeletService,
     /// The kubelet's configuration; null if the file is missing or unreadable.
     pub config: Value,
     /// Why the kubelet is not healthy.
@@ -145,7 +147,8 @@ impl<'a> Look<'a> {
             view.complaint = found.map(|(_, complaint)| complaint.clone());
         }
         let (events_etcd, etcd_hosts) = tokio::join!(events::observe(host), etcd_hosts(host));
-        let config = host.read(Path::new(KUBELET_CONFIG)).ok().flatten().unwrap_or_default();
+        let service = KubeletService::observe(host);
+        let config = host.read(&service.config()).ok().flatten().unwrap_or_default();
         let config = yaml::parse(&String::from_utf8_lossy(&config));
         Self {
             host,
@@ -154,6 +157,7 @@ impl<'a> Look<'a> {
             node,
             kubeconfig: own_kubeconfig(context),
             kubelet: KubeletView {
+                service,
                 config: config.map(|document| document.root.to_json()).unwrap_or_default(),
                 complaint,
             },

@@ -64,7 +64,7 @@ fn healthy() -> Case {
         .file("/etc/cni/net.d/10-x.conflist", r#"{"plugins": [{"type": "bridge", "hairpinMode": true}]}"#)
         .file("/opt/cni/bin/bridge", "")
         .says(
-            "ServiceVariables(\"kubelet\")",
+            "ServiceUnit(\"kubelet\")",
             output(true, "EnvironmentFiles=/var/lib/kubelet/kubeadm-flags.env\n"),
         );
     machine.manager = Some(ServiceManager::Systemd);

@@ -16,6 +16,7 @@ use kubeadm::actions::kubelet::service::restart_kubelet;
 use kubeadm::actions::remote;
 use kubeadm::context::WithoutProgress;
 use kubeadm::control_plane::certificate_timers;
+use kubeadm::observed::kubelet_service::KubeletService;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::observed::node_object::is_windows;
 use kubeadm::observed::this_node;
@@ -144,6 +145,7 @@ async fn change_cluster(client: &Client) -> Result<(), ServingError> {
 
 /// The new configuration for this node's kubelet. `None` if there is no kubelet here, as on an administrator's workstation.
 fn config_of_this_node(context: Context<'_>) -> Result<Option<String>, ServingError> {
+    KubeletService::observe(context.host).require_config()?;
     let Some(config) = context.host.read(Path::new(KUBELET_CONFIG))? else { return Ok(None) };
     if let Some(certificate) = KubeletSettings::observe(context.host).serving_certificate {
         return Err(ServingError::OwnCertificate { certificate });

@@ -17,6 +17,7 @@ use kubeadm::certs::stored::load_kubeconfig;
 use kubeadm::context::WithoutProgress;
 use kubeadm::observed::certificates::files::load_certificates;
 use kubeadm::observed::certificates::rotation;
+use kubeadm::observed::kubelet_service::KubeletService;
 use kubeadm::observed::this_node;
 use pki::{Certificate, CertificateRequest, ExtendedUsage, PrivateKey};
 use serde_json::json;
@@ -190,7 +191,7 @@ async fn kubelet_client(host: &dyn Observe, trusted: Option<&Trusted<'_>>) -> Re
 
 /// The file with the CAs of the kubelet's clients.
 fn client_ca_file(host: &dyn Observe) -> PathBuf {
-    let config = host.read_text(Path::new(KUBELET_CONFIG)).ok().flatten().unwrap_or_default();
+    let config = host.read_text(&KubeletService::observe(host).config()).ok().flatten().unwrap_or_default();
     let config =
         yaml::parse(&String::from_utf8_lossy(&config)).map(|it| it.root.to_json()).unwrap_or_default();
     config["authentication"]["x509"]["clientCAFile"]

@@ -4,10 +4,11 @@ use std::path::Path;
 
 use cluster::artifacts::kubelet_flags::KubeletFlags;
 use cluster::artifacts::layout::{
-    BOOTSTRAP_KUBECONFIG, KUBELET_CONFIG, KUBELET_FLAGS_ENV, KUBELET_KUBECONFIG, MANIFESTS_DIR,
+    BOOTSTRAP_KUBECONFIG, KUBELET_FLAGS_ENV, KUBELET_KUBECONFIG, MANIFESTS_DIR,
 };
 use cluster::ports::KUBELET_PORT;
 use host::Code;
+use host::diagnostic::Explain;
 use host::service::Query;
 use kubeadm::observed::{administrator_flags, evidence, this_node};
 use kubeadm::preflight;
@@ -18,8 +19,17 @@ use crate::doctor::fix::Fix;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
 
-pub(super) const RULES: &[Rule] =
-    &[stopped, at_boot, unconfigured, without_settings, other_manifests, renamed, taken_port, failing];
+pub(super) const RULES: &[Rule] = &[
+    stopped,
+    at_boot,
+    unconfigured,
+    without_settings,
+    without_program,
+    other_manifests,
+    renamed,
+    taken_port,
+    failing,
+];
 
 pub(super) const SERVICE: &str = "kubelet";
 
@@ -66,16 +76,15 @@ fn unconfigured(look: &Look<'_>) -> Vec<Fault> {
     let code = Code("doctor.kubelet-unconfigured");
     let cause = |message: String| on(look, Fault::cause(Part::Kubelet, code, message));
     let mut found = Vec::new();
-    if !exists(KUBELET_CONFIG) {
-        found.push(
-            cause(format!("the kubelet's configuration {KUBELET_CONFIG} is missing"))
-                .fixed_by("kubewright upgrade node phase kubelet-config, then: systemctl restart kubelet"),
-        );
-    } else if look.kubelet.config["kind"] != "KubeletConfiguration" && !look.is_hidden(KUBELET_CONFIG) {
-        found.push(
-            cause(format!("{KUBELET_CONFIG} is no KubeletConfiguration"))
-                .fixed_by("kubewright upgrade node phase kubelet-config, then: systemctl restart kubelet"),
-        );
+    let config = look.kubelet.service.config().display().to_string();
+    let help = look.kubelet.service.require_config().err().and_then(|foreign| foreign.help());
+    let help = help
+        .as_deref()
+        .unwrap_or("kubewright upgrade node phase kubelet-config, then: systemctl restart kubelet");
+    if !exists(&config) {
+        found.push(cause(format!("the kubelet's configuration {config} is missing")).fixed_by(help));
+    } else if look.kubelet.config["kind"] != "KubeletConfiguration" && !look.is_hidden(&config) {
+        found.push(cause(format!("{config} is no KubeletConfiguration")).fixed_by(help));
     }
     if !exists(KUBELET_KUBECONFIG) && !exists(BOOTSTRAP_KUBECONFIG) {
         let help = if look.status.has_control_plane {
@@ -99,7 +108,7 @@ fn unconfigured(look: &Look<'_>) -> Vec<Fault> {
 
 /// Without kubeadm's drop-in, the packaged unit starts a kubelet that belongs to no cluster.
 fn without_settings(look: &Look<'_>) -> Vec<Fault> {
-    let is_lacking = look.node.is_some() && preflight::extra::lacks_kubelet_flags(look.host);
+    let is_lacking = look.node.is_some() && look.kubelet.service.is_bare();
     let fault = || {
         let message =
             format!("the kubelet's service does not read {KUBELET_FLAGS_ENV}: 10-kubeadm.conf is missing");
@@ -107,6 +116,21 @@ fn without_settings(look: &Look<'_>) -> Vec<Fault> {
             .fixed_by("install the package kubewright-kubeadm or kubeadm, which contains it; then: systemctl restart kubelet")
     };
     is_lacking.then(fault).into_iter().collect()
+}
+
+/// The kubelet may still run, but cannot start again: for example, a package's drop-in names a program that this node lacks.
+fn without_program(look: &Look<'_>) -> Vec<Fault> {
+    let program = look.kubelet.service.0.as_ref().and_then(|service| service.program(SERVICE));
+    let fault = |program: &Path| {
+        let message = format!("the kubelet's service starts {}, which does not exist", program.display());
+        on(look, Fault::cause(Part::Kubelet, Code("doctor.kubelet-unconfigured"), message))
+            .fixed_by("install the kubelet there, or remove the drop-in that names it: systemctl cat kubelet")
+    };
+    program
+        .filter(|it| look.node.is_some() && matches!(look.host.canonical(it), Ok(None)))
+        .map(fault)
+        .into_iter()
+        .collect()
 }
 
 /// The kubelet's `staticPodPath` is not the manifest directory.
@@ -120,7 +144,8 @@ fn other_manifests(look: &Look<'_>) -> Vec<Fault> {
         let message =
             format!("the kubelet looks for static Pods in {told}, but the manifests are in {MANIFESTS_DIR}");
         on(look, Fault::cause(Part::Kubelet, Code("doctor.kubelet-unconfigured"), message)).fixed_by(format!(
-            "set staticPodPath: {MANIFESTS_DIR} in {KUBELET_CONFIG}, then: systemctl restart kubelet"
+            "set staticPodPath: {MANIFESTS_DIR} in {}, then: systemctl restart kubelet",
+            look.kubelet.service.config().display()
         ))
     };
     is_wrong.then(fault).into_iter().collect()
@@ -130,7 +155,10 @@ fn other_manifests(look: &Look<'_>) -> Vec<Fault> {
 fn renamed(look: &Look<'_>) -> Vec<Fault> {
     let Some(known) = this_node::name_on_disk(look.host) else { return Vec::new() };
     let told = look.text(KUBELET_FLAGS_ENV).and_then(|text| KubeletFlags::parse(&text));
-    let told = told.as_ref().and_then(|flags| flags.value("hostname-override"));
+    let told = match look.kubelet.service.with_own_flags() {
+        Some(own) => own.flag(&["--hostname-override"]),
+        None => told.as_ref().and_then(|flags| flags.value("hostname-override")),
+    };
     let given = administrator_flags::given(look.host, "hostname-override").ok().flatten();
     if given.as_ref().is_some_and(|given| !given.is_name()) {
         return Vec::new();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cluster::artifacts::layout::{ETCD_DATA_DIR, KUBELET_CONFIG, KUBELET_DIR, KUBERNETES_DIR};
+use cluster::artifacts::layout::{ETCD_DATA_DIR, KUBELET_DIR, KUBERNETES_DIR};
 use host::Code;
 use kubeadm::preflight::swap::BY_HAND;
 
@@ -44,12 +44,14 @@ fn full_disk(look: &Look<'_>) -> Vec<Fault> {
 
 fn swap(look: &Look<'_>) -> Vec<Fault> {
     let is_in_use = look.text("/proc/swaps").is_some_and(|table| table.lines().count() > 1);
-    let is_allowed = look.kubelet.config["failSwapOn"] == false || look.is_hidden(KUBELET_CONFIG);
+    let is_allowed =
+        look.kubelet.config["failSwapOn"] == false || look.is_hidden(look.kubelet.service.config());
     if look.node.is_none() || !is_in_use || is_allowed {
         return Vec::new();
     }
     let help = format!(
-        "{BY_HAND} (kubewright node check names what else turns it on at boot); or set failSwapOn: false in {KUBELET_CONFIG}"
+        "{BY_HAND} (kubewright node check names what else turns it on at boot); or set failSwapOn: false in {}",
+        look.kubelet.service.config().display()
     );
     vec![
         match look.kubelet.complaint {
@@ -68,7 +70,7 @@ fn swap(look: &Look<'_>) -> Vec<Fault> {
 
 /// Without IP forwarding, packets from Pods do not leave the machine.
 fn forwarding(look: &Look<'_>) -> Vec<Fault> {
-    if look.node.is_none() || look.is_hidden(KUBELET_CONFIG) {
+    if look.node.is_none() || look.is_hidden(look.kubelet.service.config()) {
         return Vec::new();
     }
     // Services and Pods use the same IP family, so `clusterDNS` shows which one.

@@ -18,6 +18,7 @@ use kubeadm::actions::node::known_runtime::KnownRuntime;
 use kubeadm::context::event::Notice;
 use kubeadm::context::event::node::NodeNotice;
 use kubeadm::observed::administrator_flags::{self, Given};
+use kubeadm::observed::kubelet_service::KubeletService;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::observed::this_node;
 use kubeadm::plan::{Fold, Record, RunState, Touch};
@@ -68,6 +69,7 @@ pub(super) async fn observe(
     let (host, driver) = (context.host, request.driver);
     let config = host.read(Path::new(KUBELET_CONFIG))?;
     let config = config.ok_or_else(|| NodeError::NoNode { path: KUBELET_CONFIG.into() })?;
+    KubeletService::observe(host).require_config()?;
     refuse_flags(host, driver)?;
     refuse_drop_ins(host, driver)?;
     let settings = KubeletSettings::observe(host);

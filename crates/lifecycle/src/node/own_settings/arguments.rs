@@ -17,6 +17,7 @@ use kubeadm::actions::kubelet::change::KubeletChange;
 use kubeadm::actions::kubelet::new_settings::NewSettings;
 use kubeadm::change::Change;
 use kubeadm::config::remembered::NODE_MEMORY;
+use kubeadm::observed::kubelet_service::KubeletService;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
 use kubeadm::plan::{Plan, RunError, Step, run as carry_out};
 use kubeadm::secrets::{self, Cover, HIDDEN};
@@ -77,6 +78,7 @@ pub(super) fn awaits_restart(host: &dyn Observe) -> bool {
 /// running.
 pub async fn set_arguments(context: Context<'_>, wanted: &Arguments) -> Result<(), NodeError> {
     let host = context.host;
+    KubeletService::observe(host).require_flags()?;
     let _permit = Permit::on_host(context, Operation::KubeletArguments)?;
     let mut memory = Memory::load(host)?;
     memory.arguments.extend(wanted.keys().cloned());

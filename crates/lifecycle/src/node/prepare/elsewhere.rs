@@ -6,10 +6,9 @@ use std::path::{Path, PathBuf};
 
 use host::Observe;
 use host::portable::os_string;
-use host::service::Query;
-use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::node::containerd::CONFIG;
 use kubeadm::actions::unit::{DIRECTORY, command_line};
+use kubeadm::observed::service::Service;
 
 use super::facts::CONTAINERD;
 use super::step::{Content, Step};
@@ -17,7 +16,7 @@ use super::step::{Content, Step};
 /// The flags that name the configuration.
 const FLAGS: [&str; 2] = ["--config", "-c"];
 
-/// A running containerd with a non-default configuration path.
+/// A containerd with a non-default configuration path.
 pub(super) struct Elsewhere {
     /// The file that containerd currently reads.
     pub config: PathBuf,
@@ -26,16 +25,11 @@ pub(super) struct Elsewhere {
 }
 
 impl Elsewhere {
-    /// Inspects the command line of the running service.
-    pub fn observe(host: &dyn Observe) -> Result<Option<Self>, PrepareError> {
-        let process = host.query(Query::ServiceProcess(CONTAINERD))?.stdout;
-        // systemd reports PID 0 for a service that is not running.
-        let Some(process) = process.trim().parse::<u32>().ok().filter(|process| *process > 0) else {
-            return Ok(None);
-        };
-        let Some(words) = host.read(Path::new(&format!("/proc/{process}/cmdline")))? else { return Ok(None) };
-        let words: Vec<&[u8]> = words.split(|byte| *byte == 0).filter(|word| !word.is_empty()).collect();
-        Ok(replace(&words).map(|(config, command)| Self { config, command }))
+    /// Inspects the command line of the service.
+    pub fn observe(host: &dyn Observe) -> Option<Self> {
+        let service = Service::observe(host, CONTAINERD)?;
+        let words: Vec<&[u8]> = service.words().iter().map(String::as_bytes).collect();
+        replace(&words).map(|(config, command)| Self { config, command })
     }
 
     /// Returns the step that writes a systemd drop-in with the changed command line.

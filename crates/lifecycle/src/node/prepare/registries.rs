@@ -86,7 +86,7 @@ pub(super) fn steps(context: Context<'_>, file: &Path) -> Result<Vec<Step>, Prep
 
 /// Returns the directory in which this machine's containerd looks for `hosts.toml` files.
 fn directory(host: &dyn Observe) -> Result<PathBuf, PrepareError> {
-    let path = Elsewhere::observe(host)?.map_or_else(|| CONFIG.into(), |elsewhere| elsewhere.config);
+    let path = Elsewhere::observe(host).map_or_else(|| CONFIG.into(), |elsewhere| elsewhere.config);
     let config = host.read(&path)?.unwrap_or_default();
     let unfit = |reason| PrepareError::RuntimeConfig { path: path.clone(), reason };
     let files = files::read(host, &path, &String::from_utf8_lossy(&config))?.map_err(unfit)?;

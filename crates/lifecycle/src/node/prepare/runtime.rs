@@ -30,7 +30,7 @@ pub(super) fn configure_containerd(
     if !is_there {
         return Ok(vec![Step::ConfigureRuntime(needs)]);
     }
-    let Some(elsewhere) = Elsewhere::observe(host)? else {
+    let Some(elsewhere) = Elsewhere::observe(host) else {
         let adapted = adapt(host, facts, needs, usual)?;
         return Ok(adapted.map(|(needs, _)| Step::ConfigureRuntime(needs)).into_iter().collect());
     };

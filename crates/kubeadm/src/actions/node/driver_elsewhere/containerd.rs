@@ -11,7 +11,7 @@ use toml_edit::{DocumentMut, Item, TableLike};
 use super::{Elsewhere, IntendedDriver};
 use crate::actions::node::containerd::files::{self, File};
 use crate::actions::node::containerd::{CONFIG, DEFAULT, SETTING, SHIM};
-use crate::observed::service_words;
+use crate::observed::service::Service;
 
 /// The settings of one runtime, merged from the files so far.
 #[derive(Clone, Debug, Default)]
@@ -24,8 +24,8 @@ struct Shim {
 
 /// Finds a setting that gives a runtime another driver than the wanted one, or keeps containerd from starting.
 pub fn find(host: &dyn Observe, wanted: &IntendedDriver<'_>) -> Result<Option<Elsewhere>, HostError> {
-    let words = service_words::of(host, "containerd");
-    if let Some(path) = service_words::value(&words, &["--config", "-c"]).filter(|path| *path != CONFIG) {
+    let service = Service::observe(host, "containerd").unwrap_or_default();
+    if let Some(path) = service.flag(&["--config", "-c"]).filter(|path| *path != CONFIG) {
         return Ok(Some(Elsewhere {
             reason: format!("containerd.service lets it read {path} instead of {CONFIG}"),
             help: format!("change the driver in {path}, restart containerd"),
@@ -85,7 +85,7 @@ fn add(document: &DocumentMut, path: &Path, replaces: bool, shims: &mut BTreeMap
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testbed::fake_host::{FakeHost, output};
+    use crate::testbed::fake_host::FakeHost;
 
     const DROP_IN: &str = "/etc/containerd/conf.d/99-gpu.toml";
 
@@ -157,7 +157,7 @@ mod tests {
     #[test]
     fn a_containerd_that_reads_another_file_is_not_changed_by_this_one() {
         let mut host = FakeHost::ready();
-        host.says("ServiceProcess(\"containerd\")", output(true, "9"))
+        host.unit("containerd", "", "MainPID=9")
             .file("/proc/9/cmdline", "containerd\0--config\0/srv/containerd.toml\0");
         let wanted = IntendedDriver { config: "", driver: CgroupDriver::Systemd, version: "v2" };
         assert!(find(&host, &wanted).unwrap().unwrap().reason.contains("read /srv/containerd.toml instead"));

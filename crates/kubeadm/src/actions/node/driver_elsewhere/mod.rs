@@ -11,7 +11,7 @@ use toml_edit::Item;
 
 use super::containerd::parse;
 use super::crio;
-use crate::observed::service_words;
+use crate::observed::service::Service;
 
 pub(super) use containerd::find as in_containerd;
 
@@ -38,9 +38,9 @@ pub(super) fn in_crio(
     host: &dyn Observe,
     wanted: &IntendedDriver<'_>,
 ) -> Result<Option<Elsewhere>, HostError> {
-    let words = service_words::of(host, "crio");
+    let service = Service::observe(host, "crio").unwrap_or_default();
     let other = |name: &&str| *name != wanted.driver.name();
-    if let Some(name) = service_words::value(&words, &["--cgroup-manager"]).filter(other) {
+    if let Some(name) = service.flag(&["--cgroup-manager"]).filter(other) {
         return Ok(Some(Elsewhere {
             reason: format!("crio.service starts it with --cgroup-manager={name}"),
             help: "remove the flag from the unit".into(),
@@ -69,8 +69,8 @@ pub(super) fn in_crio(
 
 /// Checks Docker's flags. Docker does not start if `exec-opts` is both a flag and in its configuration.
 pub(super) fn in_docker(host: &dyn Observe, _: &IntendedDriver<'_>) -> Result<Option<Elsewhere>, HostError> {
-    let words = service_words::of(host, "docker");
-    Ok(service_words::value(&words, &["--exec-opt"]).map(|option| Elsewhere {
+    let service = Service::observe(host, "docker").unwrap_or_default();
+    Ok(service.flag(&["--exec-opt"]).map(|option| Elsewhere {
         reason: format!(
             "docker.service starts it with --exec-opt {option}, which must not be set in two places"
         ),
@@ -81,7 +81,7 @@ pub(super) fn in_docker(host: &dyn Observe, _: &IntendedDriver<'_>) -> Result<Op
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testbed::fake_host::{FakeHost, output};
+    use crate::testbed::fake_host::FakeHost;
 
     const WANTED: IntendedDriver<'_> =
         IntendedDriver { config: "", driver: CgroupDriver::Cgroupfs, version: "" };
@@ -111,7 +111,7 @@ mod tests {
             ("crio", 7, "crio\0--cgroup-manager\0systemd\0"),
             ("docker", 8, "dockerd\0--exec-opt=native.cgroupdriver=systemd\0"),
         ] {
-            host.says(&format!("ServiceProcess({service:?})"), output(true, &process.to_string()));
+            host.unit(service, "", &format!("MainPID={process}"));
             host.file(&format!("/proc/{process}/cmdline"), words);
         }
         let crio = reason(in_crio(&host, &WANTED)).unwrap();

@@ -1,0 +1,151 @@
+//! How a service is started, as systemd and its process tell. Installers differ in units, paths and files.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use host::Observe;
+use host::service::Query;
+
+/// A service that systemd has loaded. It has no `Debug`, because its environment may hold secrets.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Service {
+    /// The unit file, without its drop-ins.
+    pub unit: PathBuf,
+    /// The files that the environment comes from, also missing ones.
+    pub environment_files: Vec<PathBuf>,
+    /// The environment of the next start.
+    pub environment: BTreeMap<String, String>,
+    /// The command line of the next start.
+    pub planned: Vec<String>,
+    /// The command line of the main process; empty if there is none.
+    pub running: Vec<String>,
+}
+
+impl Service {
+    /// Returns `None` if there is no such service, or no systemd.
+    pub fn observe(host: &dyn Observe, name: &str) -> Option<Self> {
+        let answer = host.query(Query::ServiceUnit(name)).ok()?.stdout;
+        let property = |name: &'static str| {
+            answer.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix('='))
+        };
+        let text = |path: &Path| {
+            String::from_utf8_lossy(&host.read(path).ok().flatten().unwrap_or_default()).into_owned()
+        };
+        property("LoadState").find(|state| *state == "loaded")?;
+        let environment_files: Vec<PathBuf> =
+            property("EnvironmentFiles").filter_map(|it| Some(it.rsplit_once(" (")?.0.into())).collect();
+        let mut environment: BTreeMap<String, String> = property("Environment")
+            .filter_map(shlex::split)
+            .flatten()
+            .filter_map(|it| it.split_once('=').map(|(name, value)| (name.into(), value.into())))
+            .collect();
+        environment.extend(environment_files.iter().flat_map(|path| variables(&text(path))));
+        let command =
+            property("ExecStart").flat_map(|it| it.split(" ; ")).find_map(|it| it.strip_prefix("argv[]="));
+        let process =
+            property("MainPID").find(|id| *id != "0").map(|id| text(format!("/proc/{id}/cmdline").as_ref()));
+        Some(Self {
+            unit: property("FragmentPath").collect(),
+            planned: command
+                .unwrap_or_default()
+                .split_whitespace()
+                .flat_map(|word| expand(word, &environment))
+                .collect(),
+            running: process.unwrap_or_default().split_terminator('\0').map(str::to_owned).collect(),
+            environment_files,
+            environment,
+        })
+    }
+
+    /// The command line of the process, which shows what a wrapper has made of it, or else that of the next start.
+    pub fn words(&self) -> &[String] {
+        if self.running.is_empty() { &self.planned } else { &self.running }
+    }
+
+    /// The last value of a flag, under any of its names.
+    pub fn flag(&self, names: &[&str]) -> Option<&str> {
+        value(self.words(), names)
+    }
+
+    /// The path of the program, if it has this name.
+    pub fn program(&self, name: &str) -> Option<&Path> {
+        let mut programs = self.planned.first().into_iter().chain(self.running.first()).map(Path::new);
+        programs.find(|path| path.is_absolute() && path.ends_with(name))
+    }
+}
+
+/// The last value of a flag in a command line, under any of its names.
+pub(crate) fn value<'a>(words: &'a [String], names: &[&str]) -> Option<&'a str> {
+    let value = |(index, word): (usize, &'a String)| match word.split_once('=') {
+        Some((name, value)) => names.contains(&name).then_some(value),
+        None => names.contains(&word.as_str()).then(|| words.get(index + 1).map(String::as_str))?,
+    };
+    words.iter().enumerate().filter_map(value).next_back()
+}
+
+/// The assignments in an `EnvironmentFile`: see systemd.exec(5).
+fn variables(text: &str) -> Vec<(String, String)> {
+    let text = text.replace("\r\n", "\n").replace("\\\n", "");
+    let mut lines = text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';']));
+    let mut found = Vec::new();
+    while let Some((name, value)) = lines.find_map(|line| line.split_once('=')) {
+        let mut value = value.trim_start().to_owned();
+        if let Some(quote) = value.chars().next().filter(|it| matches!(it, '"' | '\'')) {
+            let mut is_open = value.matches(quote).count() == 1;
+            while is_open && let Some(line) = lines.next() {
+                value.extend(["\n", line]);
+                is_open = !line.contains(quote);
+            }
+            value = shlex::split(&value).map_or(value, |words| words.join(" "));
+        }
+        found.push((name.trim_end().to_owned(), value));
+    }
+    found
+}
+
+/// `$NAME` becomes any number of words, and `${NAME}` a part of one: see "Command lines" in systemd.service(5).
+fn expand(word: &str, environment: &BTreeMap<String, String>) -> Vec<String> {
+    let value = |name: &str| environment.get(name).map_or("", String::as_str);
+    if let Some(name) = word.strip_prefix('$').filter(|name| !name.starts_with('{')) {
+        return shlex::split(value(name)).unwrap_or_default();
+    }
+    let mut parts = word.split("${");
+    let mut expanded = parts.next().unwrap_or_default().to_owned();
+    expanded
+        .extend(parts.filter_map(|part| part.split_once('}')).flat_map(|(name, rest)| [value(name), rest]));
+    vec![expanded]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testbed::fake_host::FakeHost;
+
+    #[test]
+    fn a_stopped_service_is_read_from_its_unit() {
+        let mut host = FakeHost::ready();
+        let properties =
+            "Environment=\"A=--v=2 --name 'a b'\" B=old\nEnvironmentFiles=/env (ignore_errors=yes)";
+        host.unit("kubelet", "/opt/kubelet $A $UNSET $B --root=${C}/x", properties);
+        host.file("/env", "# C=no\r\nB=\"--config=/a \\\r\n-c\r\n/b\"\r\nC = /srv\r\n");
+        let service = Service::observe(&host, "kubelet").unwrap();
+        assert_eq!(
+            service.words(),
+            ["/opt/kubelet", "--v=2", "--name", "a b", "--config=/a", "-c", "/b", "--root=/srv/x"]
+        );
+        assert_eq!(service.flag(&["--config", "-c"]), Some("/b"));
+        assert!(Service::observe(&host, "docker").is_none());
+    }
+
+    #[test]
+    fn the_process_shows_what_a_wrapper_starts() {
+        let mut host = FakeHost::ready();
+        host.unit("kubelet", "/opt/wrapper", "MainPID=812")
+            .file("/proc/812/cmdline", "/srv/kubelet\0--config=/a\0");
+        let service = Service::observe(&host, "kubelet").unwrap();
+        assert_eq!(
+            (service.program("kubelet"), service.flag(&["--config"])),
+            (Some("/srv/kubelet".as_ref()), Some("/a"))
+        );
+    }
+}
