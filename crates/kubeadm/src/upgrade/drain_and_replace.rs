@@ -12,6 +12,7 @@ use bundle::ROOT;
 use cluster::artifacts::etcd_overrides::EtcdOverrides;
 use cluster::artifacts::static_pod::Component;
 use cri::{Limits, Runtime};
+use host::HostError;
 use host::facts::architecture;
 use host::service::ServiceAction;
 
@@ -20,6 +21,7 @@ pub(super) use windows::revive_runtime;
 use super::error::UpgradeError;
 use crate::Context;
 use crate::actions::bundled::error::PrepareError;
+use crate::actions::bundled::layout::ForeignKubelet;
 use crate::actions::bundled::{BundleRelease, Bundled, Package, Pin};
 use crate::actions::components::change::ComponentChange;
 use crate::actions::components::disruption::Outage;
@@ -172,6 +174,7 @@ async fn programs(
     let with_images = takes_images.map(|runtime| Arc::new(Package::clone(package).with_runtime(runtime)));
     // A container runtime that was not installed from a bundle is left to the administrator to upgrade.
     let brings_runtime = is_containerd && package.has_installed_runtime(host);
+    name_what_stays(context, package, brings_runtime)?;
     // A runtime that cannot import archives pulls its images instead.
     for (package, entry) in
         with_images.iter().flat_map(|package| package.images().map(move |it| (package, it)))
@@ -185,6 +188,13 @@ async fn programs(
         let replaced = REPLACED.iter().any(|prefix| inner.starts_with(prefix)) && !package.is_itself(entry);
         let is_of_runtime = package.is_of_runtime(entry);
         if !replaced || (is_of_runtime && !brings_runtime) || package.is_there(host, entry)? {
+            continue;
+        }
+        if let Some(path) = package.place(entry).filter(|_| package.layout().is_unit_of_others(host, inner)) {
+            context.say(format!(
+                "{} stays as it is: it comes from a package, or somebody has edited it.",
+                path.display()
+            ));
             continue;
         }
         restarts_runtime |= is_of_runtime;
@@ -212,6 +222,20 @@ async fn programs(
         limit,
     }));
     Ok(changes)
+}
+
+/// Says which parts of the node belong to others. Fails if not even the kubelet can be replaced.
+fn name_what_stays(context: Context<'_>, package: &Package, brings_runtime: bool) -> Result<(), HostError> {
+    match &package.layout().foreign {
+Some(ForeignKubelet { unit, program: None }) => return Err(HostError::Foreign {
+reason: format!("{} does not show which program is the kubelet", unit.display()),
+help: "replace the kubelet yourself, and upgrade without --bundle. For the images: kubewright bundle load FILE".into() }),
+Some(ForeignKubelet { unit, .. }) => context.say(format!("Only the kubelet and kubectl are replaced. Upgrade the container runtime and the CNI plugins with the installer \
+             that has written {}.", unit.display())),
+None if brings_runtime => {}
+None => context.say("The container runtime is not from a bundle, and stays. Upgrade it as it was installed."),
+}
+    Ok(())
 }
 
 #[cfg(test)]

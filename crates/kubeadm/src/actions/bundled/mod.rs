@@ -167,6 +167,11 @@ impl Package {
         release(&self.verified.manifest.kubernetes_version) == Some((version.major, version.minor))
     }
 
+    /// Where the files go.
+    pub fn layout(&self) -> &Layout {
+        &self.layout
+    }
+
     /// Returns the package with another layout.
     pub fn laid_out(self, layout: Layout) -> Self {
         Self { layout, ..self }

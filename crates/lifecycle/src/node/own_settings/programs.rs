@@ -74,6 +74,9 @@ pub(super) async fn compare(
     let has_runtime = layout.has_runtime_of(host, &wanted.files);
     for entry in &new {
         let (Some(inner), Some(path)) = (entry.path.strip_prefix(ROOT), place(entry)) else { continue };
+        if layout.is_unit_of_others(host, inner) {
+            continue;
+        }
         let name = path.display().to_string();
         if received.is_some() {
             changes

@@ -11,6 +11,7 @@ use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::bundled::layout::Layout;
 use kubeadm::actions::bundled::{Bundled, Package};
 use kubeadm::actions::node::containerd;
+use kubeadm::observed::service::Service;
 
 use super::earlier::Earlier;
 use super::facts::Facts;
@@ -24,7 +25,7 @@ pub(super) fn programs(
     facts: &Facts,
     earlier: Option<&Earlier>,
 ) -> Result<Vec<Step>, PrepareError> {
-    let has_runtime = has_runtime(package, facts, earlier);
+    let has_runtime = has_runtime(host, package, facts, earlier);
     let config = Path::new(containerd::CONFIG);
     let is_configured = host.info(config)?.is_some();
     let has_config = has_runtime || facts.is_in_use || is_configured;
@@ -54,10 +55,15 @@ pub(super) fn programs(
     Ok(steps)
 }
 
-/// Whether the machine runs a container runtime that did not come from a bundle.
-fn has_runtime(package: &Package, facts: &Facts, earlier: Option<&Earlier>) -> bool {
+/// Whether the machine has a container runtime that did not come from a bundle.
+fn has_runtime(host: &dyn Observe, package: &Package, facts: &Facts, earlier: Option<&Earlier>) -> bool {
     let was_written = |program: PathBuf| earlier.is_some_and(|earlier| earlier.has_written(&program));
-    !facts.runtimes.is_empty() && !package.place_of_runtime().is_some_and(was_written)
+    let is_stopped = || {
+        let service = Service::observe(host, "containerd").unwrap_or_default();
+        service.program("containerd").is_some_and(|it| matches!(host.canonical(it), Ok(Some(_))))
+            && !package.has_installed_runtime(host)
+    };
+    (!facts.runtimes.is_empty() || is_stopped()) && !package.place_of_runtime().is_some_and(was_written)
 }
 
 /// Returns the steps that import the images that the runtime lacks.
@@ -206,7 +212,7 @@ mod tests {
     #[test]
     fn files_go_apart_where_usr_cannot_be_written_to() {
         let files = ["usr/bin/kubelet", "usr/lib/systemd/system/kubelet.service"];
-        let layout = Layout { programs: Some("/opt/bin".into()), has_sysconfig: false };
+        let layout = Layout { programs: Some("/opt/bin".into()), has_sysconfig: false, foreign: None };
         let first = written(FakeHost::ready(), &files, layout.clone(), None);
         assert_eq!(paths(first.clone()), ["/opt/bin/kubelet", "/etc/systemd/system/kubelet.service"]);
         let unit = first[1].1.clone().unwrap();

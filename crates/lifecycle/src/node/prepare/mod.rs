@@ -148,6 +148,7 @@ async fn carry_out(
     }
     plan::require_places(host, &steps)?;
     spare_node(host, &steps)?;
+    warn_of_replaced_programs(context, &steps);
     if request.dry_run {
         tell(context, &steps, |sentence| Notice::Would(format!("Would {sentence}")));
         return Ok(Preparation::DryRun);
@@ -212,7 +213,11 @@ fn choose(context: Context<'_>, request: &PrepareRequest) -> Result<Vec<Step>, P
 
 /// Chooses where programs go. They go outside `/usr` if it is read-only, or if the system has no package manager.
 fn choose_layout(host: &dyn Observe, chosen: Option<&Path>) -> Result<Layout, PrepareError> {
-    let found = Layout::observe(host)?;
+    let mut found = Layout::observe(host)?;
+    // On a machine that is no node, the bundle's drop-in takes over a unit that another installer has left.
+    if sign_of_use(host)?.is_none() {
+        found.foreign = None;
+    }
     let is_closed = || {
         Ok::<_, HostError>(host.is_read_only(Path::new("/usr"))? || PackageManager::found(host).is_empty())
     };
@@ -249,6 +254,12 @@ fn spare_node(host: &dyn Observe, steps: &[Step]) -> Result<(), PrepareError> {
     if sign_of_use(host)?.is_none() {
         return Ok(());
     }
+    let overrides_unit = |step: &Step| {
+        matches!(step, Step::Install { .. }) || step.file().is_some_and(|it| it.ends_with("10-kubeadm.conf"))
+    };
+    if let Some(foreign) = Layout::observe(host)?.foreign.filter(|_| steps.iter().any(overrides_unit)) {
+        return Err(PrepareError::InUse { path: foreign.unit });
+    }
     for step in steps {
         let Step::Write { path, mode, .. } = step else { continue };
         let is_program = mode & 0o111 != 0 || PROGRAMS.iter().any(|programs| path.starts_with(programs));
@@ -261,6 +272,20 @@ fn spare_node(host: &dyn Observe, steps: &[Step]) -> Result<(), PrepareError> {
 
 fn tell(context: Context<'_>, steps: &[Step], notice: impl Fn(String) -> Notice) {
     steps.iter().for_each(|step| context.tell(notice(step.sentence()).into()));
+}
+
+/// A program that differs from the bundle's may be a newer one, such as runc after a security fix.
+fn warn_of_replaced_programs(context: Context<'_>, steps: &[Step]) {
+    for step in steps {
+        if let Step::Write { path, mode, .. } = step
+            && mode & 0o111 != 0
+            && matches!(context.host.info(path), Ok(Some(_)))
+        {
+            let message =
+                format!("{} is replaced by the program of the bundle, which may be older", path.display());
+            context.tell(Warning::new(message).prefixed(WarningPrefix::Phase("prepare")).into());
+        }
+    }
 }
 
 #[cfg(test)]
