@@ -56,6 +56,8 @@ pub enum Action<'a> {
         /// Written to the program's standard input.
         report: &'a [u8],
     },
+    /// Runs the `etcdutl` at this path.
+    EtcdUtility(&'a Path, &'a [String]),
     /// Imports an image archive into the container runtime, for the kubelet to use.
     ImportImages(&'a [u8], Importer),
 }
@@ -133,6 +135,9 @@ impl Action<'_> {
                 // Users often keep their SSH keys in an agent.
                 Invocation { inherited: &["SSH_AUTH_SOCK"], ..ssh }
             }
+            Self::EtcdUtility(program, arguments) => {
+                Invocation::new(&path(program), &arguments.iter().map(String::as_str).collect::<Vec<_>>())
+            }
             Self::Notify { program, .. } => Invocation::new(&path(program), &[]),
             Self::ImportImages(_, importer) => importer.invocation(),
         }
@@ -156,6 +161,8 @@ impl Action<'_> {
             Self::ImportImages(..) | Self::SwapOff(_) => 600,
             // Packages have to be downloaded.
             Self::Packages(..) => 3600,
+            // A large snapshot is copied, and read several times.
+            Self::EtcdUtility(..) => 1800,
             _ => 120,
         })
     }

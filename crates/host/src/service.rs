@@ -2,6 +2,8 @@
 //!
 //! Corresponds to upstream `cmd/kubeadm/app/util/initsystem`.
 
+use std::path::Path;
+
 use crate::commands::Invocation;
 use crate::packet_filter::PacketFilter;
 use crate::windows::ServiceState;
@@ -43,6 +45,8 @@ pub enum Query<'a> {
     Journal(&'a str),
     /// `kubelet --version`.
     KubeletVersion,
+    /// The version of the `etcd` at this path.
+    EtcdVersion(&'a Path),
     /// The version of `kubectl`, as JSON.
     KubectlVersion,
     /// Whether the clock is synchronized with a time server.
@@ -62,6 +66,7 @@ impl Query<'_> {
     pub(crate) fn invocation(self, host: &dyn Observe) -> Result<Invocation, HostError> {
         Ok(match self {
             Self::KubeletVersion => Invocation::new("kubelet", &["--version"]),
+            Self::EtcdVersion(program) => Invocation::new(&program.to_string_lossy(), &["--version"]),
             Self::KubectlVersion => Invocation::new("kubectl", &["version", "--client", "--output=json"]),
             Self::ClockSynchronized => {
                 Invocation::new("timedatectl", &["show", "--property=NTPSynchronized", "--value"])
@@ -150,6 +155,7 @@ impl ServiceManager {
             (
                 _,
                 Query::KubeletVersion
+                | Query::EtcdVersion(_)
                 | Query::KubectlVersion
                 | Query::ClockSynchronized
                 | Query::RpmPackages(_)

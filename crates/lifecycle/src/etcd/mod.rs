@@ -12,6 +12,7 @@ pub mod rejoin;
 pub mod restore;
 mod returned;
 pub mod snapshot;
+mod standstill;
 pub mod upgrade;
 pub(crate) mod utility;
 

@@ -8,9 +8,8 @@ use std::time::Duration;
 
 use cluster::etcd::Client;
 use cluster::kube::{Deadline, Poll};
-use host::service::ServiceAction;
 use kubeadm::Context;
-use kubeadm::actions::etcd::member_host::{EtcdMemberHost, SAVED, all_beside, kubelet};
+use kubeadm::actions::etcd::member_host::{EtcdMemberHost, SAVED, all_beside};
 use kubeadm::actions::etcd::take::take;
 use kubeadm::context::question::{Question, confirm};
 use kubeadm::observed::etcd::access;
@@ -20,6 +19,7 @@ use kubeadm::situation::{Operation, Permit};
 
 use super::restore::{ControlPlane, Making, QUORUM_LIMIT, RestoreError, Restored, rebuild};
 use super::returned::look_again;
+use super::standstill::Standstill;
 use crate::etcd::snapshot::encrypted;
 
 /// The timeout for the local member to respond. Without quorum it needs some seconds, and the kubelet restarts it now and then.
@@ -35,12 +35,12 @@ pub struct RecoverRequest<'a> {
 pub async fn recover(context: Context<'_>, request: RecoverRequest<'_>) -> Result<Restored, RestoreError> {
     self_hosted::refuse_without_static::<RestoreError>(context, "etcd recover")?;
     let host = context.host;
-    let site = EtcdMemberHost::observe(host)?.ok_or(RestoreError::NoMember)?;
+    let site = EtcdMemberHost::observe_any(host)?.ok_or(RestoreError::NoMember)?;
     if host.info(&site.data())?.is_none() {
         return Err(RestoreError::NoData { saved: all_beside(host, &site.directory, SAVED)?.pop() });
     }
     // An interrupted run may have left the kubelet stopped.
-    kubelet(context, ServiceAction::Start)?;
+    Standstill::prepare(context, &site).await?.end()?;
     let client = access::client(host)?;
     let (status, revision) = look(&client, &site.peer_url).await?;
     let silent = status.unanswering();

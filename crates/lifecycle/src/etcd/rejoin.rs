@@ -6,18 +6,14 @@ use std::time::Duration;
 
 use cluster::api::internal::Timeouts;
 use cluster::artifacts::layout::MANIFESTS_DIR;
-use cluster::artifacts::static_pod::Component;
 use cluster::etcd::{Client, Member};
-use cri::Runtime;
-use host::service::ServiceAction;
+use host::HostError;
 use host::{Host, Observe};
 use kubeadm::Context;
 use kubeadm::actions::components::disruption::Disruption;
 use kubeadm::actions::etcd::idle_learner::Learner;
 use kubeadm::actions::etcd::join_etcd::{Newcomer, announce, initial_cluster, promote};
-use kubeadm::actions::etcd::member_host::{
-    self, EtcdMemberHost, kubelet, start_control_plane, stored_members,
-};
+use kubeadm::actions::etcd::member_host::{EtcdMemberHost, stored_members};
 use kubeadm::actions::etcd::space::{self, SpaceError};
 use kubeadm::context::event::Notice;
 use kubeadm::context::event::etcd::EtcdNotice;
@@ -29,6 +25,7 @@ use kubeadm::situation::{Operation, Permit};
 
 use super::restore::RestoreError;
 use super::returned::look_again;
+use super::standstill::Standstill;
 
 /// The timeout for the member to catch up. Running the command again resumes.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(900);
@@ -50,8 +47,21 @@ pub async fn rejoin(
 ) -> Result<Option<PathBuf>, RestoreError> {
     self_hosted::refuse_without_static::<RestoreError>(context, "etcd rejoin")?;
     let host = context.host;
-    let site = EtcdMemberHost::observe(host)?.ok_or(RestoreError::NoMember)?;
-    let own = access::client(host)?;
+    let site = EtcdMemberHost::observe_any(host)?.ok_or(RestoreError::NoMember)?;
+    let mut own = access::client(host)?;
+    if let Some(service) = site.service() {
+        if let Some(file) = &service.file {
+            let reason = format!(
+                "etcd takes its members only from {}, which belongs to its installer",
+                file.display()
+            );
+            let help = "move the data aside, run `etcdctl member add` on the restored host, and put what it prints into that file";
+            return Err(HostError::Foreign { reason, help: help.into() }.into());
+        }
+        // The API server also lists the cluster that is to be joined.
+        own = own.at(std::slice::from_ref(&site.client_url));
+    }
+    let standstill = Standstill::prepare(context, &site).await?;
     let client = own.at(&[request.endpoint]);
     let former = former_members(host, &client, &site).await;
     let known = async || match survey(&own).await {
@@ -71,7 +81,7 @@ pub async fn rejoin(
     members::pass_without(&client, &site.peer_url).await?;
     let progress = look(host, &client, &site).await?;
     if progress == Progress::Votes {
-        start_control_plane(context).await?;
+        standstill.end_in_health().await?;
         return Ok(None);
     }
     let size = client.status().await?.db_size.try_into().unwrap_or_default();
@@ -83,17 +93,20 @@ pub async fn rejoin(
     let permit = Permit::on_host(context, Operation::EtcdRejoin)?;
     // Check again: the old members may have returned in the meantime.
     is_lost().await?;
-    let (runtime, disruption) = (site.runtime().await?, Disruption::exempt(&permit)?);
-    kubelet(context, ServiceAction::Stop)?;
-    let prepared = prepare(context, &disruption, &client, &site, &runtime, progress).await;
+    let disruption = Disruption::exempt(&permit)?;
+    standstill.begin()?;
+    let prepared = prepare(context, &disruption, &client, &site, &standstill, progress).await;
     // Start the kubelet even after a failure: the node must not be left without it.
-    let started = kubelet(context, ServiceAction::Start);
+    let started = standstill.end();
     let former = prepared?;
     started?;
     context.tell(Notice::from(EtcdNotice::CatchingUp).into());
-    let mut learner = Learner::new(host, &disruption, Path::new(MANIFESTS_DIR), runtime);
+    let mut learner = match site.service() {
+        Some(_) => Learner::of_service(&disruption),
+        None => Learner::new(host, &disruption, Path::new(MANIFESTS_DIR), site.runtime().await?),
+    };
     promote(&client, &site.peer_url, &mut learner, CATCH_UP_LIMIT).await?;
-    start_control_plane(context).await?;
+    standstill.end_in_health().await?;
     Ok(former)
 }
 
@@ -111,17 +124,17 @@ fn require_space(
     }
 }
 
-/// Prepares the member to join when the kubelet next starts it. Returns where its old data was moved.
+/// Prepares the member to join at its next start. Returns where its old data was moved.
 async fn prepare(
     context: Context<'_>,
     disruption: &Disruption,
     client: &Client,
     site: &EtcdMemberHost,
-    runtime: &Runtime,
+    standstill: &Standstill<'_>,
     progress: Progress,
 ) -> Result<Option<PathBuf>, RestoreError> {
     let host = context.host;
-    disruption.end_pods(runtime, &Component::ALL).await?;
+    standstill.stop(disruption).await?;
     let has_data = progress == Progress::CatchesUp;
     let newcomer = Newcomer { name: &site.name, url: &site.peer_url, has_data };
     let members = announce(client, &newcomer, Timeouts::default().etcd_api_call).await?;
@@ -130,10 +143,7 @@ async fn prepare(
         .map(|member| format!("{}={}", member.name, member.peer_url))
         .collect();
     // Change the arguments before moving the data: without data, the old ones could found a new cluster.
-    member_host::set_arguments(
-        host,
-        &[("initial-cluster", &members.join(",")), ("initial-cluster-state", "existing")],
-    )?;
+    standstill.expect_cluster(Some(&members.join(",")))?;
     let former = if has_data { None } else { site.move_aside(host, context.clock.now())? };
     if let Some(former) = &former {
         context.tell(Notice::from(EtcdNotice::MovedAside(former.clone())).into());

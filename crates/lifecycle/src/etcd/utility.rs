@@ -59,22 +59,22 @@ pub(crate) async fn find(
     runtime: &Runtime,
     site: &EtcdMemberHost,
 ) -> Result<Utility, RestoreError> {
-    let has_own = runtime.has_image(&site.image).await?;
+    let has_own = runtime.has_image(&site.image()).await?;
     if !has_own {
-        return Err(RestoreError::NoImage { image: site.image.clone() });
+        return Err(RestoreError::NoImage { image: site.image() });
     }
-    if is_complete(&site.image) == Some(true) {
-        return Ok(Utility::of_image(&site.image));
+    if is_complete(&site.image()) == Some(true) {
+        return Ok(Utility::of_image(&site.image()));
     }
     let images = runtime.images().await?.into_iter().flat_map(|image| image.tags);
     let mut unproven = None;
-    for candidate in candidates(context.host, &site.image, images) {
+    for candidate in candidates(context.host, &site.image(), images) {
         match works(context.host, runtime, site, &candidate).await? {
             Some(true) => return Ok(candidate),
             Some(false) => {}
             // The node's own image is the least likely to have the program.
             None => {
-                unproven = unproven.filter(|it| *it != Utility::of_image(&site.image)).or(Some(candidate))
+                unproven = unproven.filter(|it| *it != Utility::of_image(&site.image())).or(Some(candidate))
             }
         }
     }
@@ -83,8 +83,8 @@ pub(crate) async fn find(
         return Ok(candidate);
     }
     let missing =
-        |cause| RestoreError::NoUtility { image: site.image.clone(), other: successor(&site.image), cause };
-    let Some(other) = successor(&site.image) else { return Err(missing(None)) };
+        |cause| RestoreError::NoUtility { image: site.image(), other: successor(&site.image()), cause };
+    let Some(other) = successor(&site.image()) else { return Err(missing(None)) };
     runtime.pull_image(&other).await.map_err(|e| missing(Some(e)))?;
     Ok(Utility::of_image(&other))
 }
@@ -92,19 +92,19 @@ pub(crate) async fn find(
 /// Advice on how to make snapshots restorable on this node without a network. `None` if nothing is needed, or that is unknown.
 pub(crate) async fn shortage(host: &dyn Observe) -> Option<String> {
     let site = EtcdMemberHost::observe(host).ok()??;
-    if is_complete(&site.image) != Some(false) || on_host(host, &site.image).is_some() {
+    if is_complete(&site.image()) != Some(false) || on_host(host, &site.image()).is_some() {
         return None;
     }
     let runtime = Runtime::connect(&site.cri_socket, Limits::default()).await.ok()?;
     let images = runtime.images().await.ok()?.into_iter().flat_map(|image| image.tags);
-    if !relatives(&site.image, images).is_empty() {
+    if !relatives(&site.image(), images).is_empty() {
         return None;
     }
-    let other = successor(&site.image)?;
+    let other = successor(&site.image())?;
     Some(format!(
         "the image {} lacks etcdutl, which restores snapshots. To be able to do so without a network, pull one that has it: \
          crictl pull {other}",
-        site.image
+        site.image()
     ))
 }
 
@@ -129,7 +129,7 @@ async fn works(
     let works = match outcome {
         TrialResult::Done(log) => {
             let told = trial::read_log(host, &log, told_version).await;
-            Some(is_of_series(version(&site.image), told))
+            Some(is_of_series(version(&site.image()), told))
         }
         TrialResult::Refused(_) => Some(false),
         TrialResult::Unclear => None,

@@ -42,7 +42,7 @@ pub async fn reconcile(context: Context<'_>, keys: Option<&KeptKeys>) -> Result<
     let run = Run::open(context, records::RESTORE, Permit::take(context, Operation::EtcdReconcile).await?)?;
     let follows_restore = run.earlier.state == RunState::Unfinished;
     let saved = keys.map(|keys| open_saved(context, keys)).transpose()?.unwrap_or_default();
-    let member = EtcdMemberHost::observe(host)?;
+    let member = EtcdMemberHost::observe_any(host)?;
     let before = member.as_ref().and_then(|member| member.former_contents(host));
     let node = nodes::ThisNode::open(context).await?;
     // Rewriting may need webhooks, and so a cluster whose other parts are right.

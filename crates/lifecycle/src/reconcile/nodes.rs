@@ -86,7 +86,22 @@ impl ThisNode {
         if earlier.is_empty() {
             context.say("If a node has joined after the snapshot, run this on it: kubewright etcd reconcile");
         }
+        let rejoin = |own: &EtcdMemberHost| {
+            (
+                "its etcd member has the former data",
+                format!("kubewright etcd rejoin {} --force", own.client_url),
+            )
+        };
         let mut tasks = Vec::new();
+        // Services need not be named after nodes, nor run on them.
+        let service = member.filter(|own| own.service().is_some());
+        for name in earlier_members.iter().filter(|name| members.iter().all(|it| it.name != **name)) {
+            tasks.extend(service.map(rejoin).map(|(reason, command)| Task {
+                node: name.clone(),
+                reason,
+                command,
+            }));
+        }
         let missing = earlier
             .iter()
             .filter(|name| present.iter().all(|(other, _)| other != *name))
@@ -104,10 +119,7 @@ impl ThisNode {
                     "it was not in the cluster before the restore",
                     format!("if it is gone: kubectl delete node {}", ShellWord::new(name)),
                 ),
-                Some(own) if has_left_etcd => (
-                    "its etcd member has the former data",
-                    format!("kubewright etcd rejoin {} --force", own.client_url),
-                ),
+                Some(own) if has_left_etcd && service.is_none() => rejoin(own),
                 _ if role.is_none() => {
                     ("it has joined after the snapshot", "kubewright etcd reconcile".into())
                 }

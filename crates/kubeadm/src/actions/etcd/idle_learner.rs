@@ -25,7 +25,8 @@ const STATUS_TIMEOUT: Duration = Duration::from_millis(300);
 /// This node's new member, until it serves clients.
 pub struct Learner<'a> {
     disruption: &'a Disruption,
-    runtime: Runtime,
+    /// `None` for a service.
+    runtime: Option<Runtime>,
     /// The endpoint that reports whether the member has caught up, even while it does not serve clients.
     readiness: Option<HealthTarget>,
     was_restarted: bool,
@@ -39,17 +40,23 @@ impl<'a> Learner<'a> {
         let readiness = readiness.filter(|target| target.path == "/readyz");
         let readiness =
             readiness.map(|target| HealthTarget { path: "/readyz?exclude=non_learner".into(), ..target });
-        Self { disruption, runtime, readiness, was_restarted: false }
+        Self { disruption, runtime: Some(runtime), readiness, was_restarted: false }
+    }
+
+    /// A member that is a service. It is never restarted.
+    pub fn of_service(disruption: &'a Disruption) -> Self {
+        Self { disruption, runtime: None, readiness: None, was_restarted: false }
     }
 
     /// Does nothing if a container of the Pod has exited before, because the kubelet would then back off for 10 s.
     async fn restart(&self) -> Result<(), cri::Error> {
-        let (mut running, exited): (Vec<_>, Vec<_>) = containers(&self.runtime, &[Component::Etcd])
+        let Some(runtime) = &self.runtime else { return Ok(()) };
+        let (mut running, exited): (Vec<_>, Vec<_>) = containers(runtime, &[Component::Etcd])
             .await?
             .into_iter()
             .partition(|it| it.state != ContainerState::Exited);
         running.retain(|it| exited.iter().all(|other| other.sandbox != it.sandbox));
-        self.disruption.stop(&self.runtime, running, GRACE, Removal::Nothing).await
+        self.disruption.stop(runtime, running, GRACE, Removal::Nothing).await
     }
 
     /// Fails while the member does not serve clients. Restarts it once if it has caught up and still does not.

@@ -16,11 +16,13 @@ use host::service::ServiceAction;
 use host::{FileKind, Host, HostError, Observe};
 use jiff::Timestamp;
 
+use super::member_service::MemberService;
 use crate::Context;
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::components::health;
 use crate::actions::error::ChangeError;
 use crate::actions::kubelet::service;
+use crate::observed::etcd::service::EtcdService;
 use crate::observed::kubelet_settings::KubeletSettings;
 use crate::observed::manifest::Manifest;
 
@@ -35,6 +37,15 @@ pub const SAVED: &str = "recovery-";
 /// The name of the directory in which data is being restored.
 pub const STAGE: &str = "restoring";
 
+/// What runs a member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Runner {
+    /// The kubelet, from this image.
+    Pod(String),
+    /// systemd.
+    Service(MemberService),
+}
+
 /// The etcd member of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EtcdMemberHost {
@@ -42,7 +53,7 @@ pub struct EtcdMemberHost {
     pub peer_url: String,
     pub client_url: String,
     pub directory: PathBuf,
-    pub image: String,
+    pub runner: Runner,
     pub cri_socket: String,
     /// The cgroup driver to use if the container runtime does not report one.
     pub cgroup_driver: Option<CgroupDriver>,
@@ -52,21 +63,44 @@ impl EtcdMemberHost {
     /// The member whose manifest is on this node.
     pub fn observe(host: &dyn Observe) -> Result<Option<Self>, HostError> {
         let Some(manifest) = Manifest::read(host, Component::Etcd)? else { return Ok(None) };
-        let settings = KubeletSettings::observe(host);
-        let cri_socket = settings.cri_socket(host);
-        Ok((|| {
-            let argument = |name: &str| manifest.argument(name).map(str::to_owned);
+        Ok(manifest.image().and_then(|image| Self::of(host, &manifest, Runner::Pod(image.into()))))
+    }
 
-            Some(Self {
-                name: argument("name")?,
-                peer_url: argument("initial-advertise-peer-urls")?,
-                client_url: argument("advertise-client-urls")?,
-                directory: manifest.file("data-dir")?,
-                image: manifest.image()?.to_owned(),
-                cri_socket,
-                cgroup_driver: settings.cgroup_driver,
-            })
-        })())
+    /// The same, or else the member that is a service here. Only repairs of etcd touch such a member.
+    pub fn observe_any(host: &dyn Observe) -> Result<Option<Self>, HostError> {
+        let of_service =
+            |it: EtcdService| Self::of(host, &it.settings, Runner::Service(MemberService::of(host, &it)));
+        Ok(Self::observe(host)?.or_else(|| EtcdService::observe(host).and_then(of_service)))
+    }
+
+    fn of(host: &dyn Observe, manifest: &Manifest, runner: Runner) -> Option<Self> {
+        let settings = KubeletSettings::observe(host);
+        let argument = |name: &str| manifest.argument(name).map(str::to_owned);
+        Some(Self {
+            name: argument("name")?,
+            peer_url: argument("initial-advertise-peer-urls")?,
+            client_url: manifest.argument("advertise-client-urls")?.split(',').next()?.into(),
+            directory: manifest.file("data-dir")?,
+            runner,
+            cri_socket: settings.cri_socket(host),
+            cgroup_driver: settings.cgroup_driver,
+        })
+    }
+
+    /// The member's service, unless it is a Pod.
+    pub fn service(&self) -> Option<&MemberService> {
+        match &self.runner {
+            Runner::Service(service) => Some(service),
+            Runner::Pod(_) => None,
+        }
+    }
+
+    /// The member's image or, for a service, a name of the same form, such as `etcd:3.6.5`.
+    pub fn image(&self) -> String {
+        match &self.runner {
+            Runner::Pod(image) => image.clone(),
+            Runner::Service(service) => format!("etcd:{}", service.version.as_deref().unwrap_or_default()),
+        }
     }
 
     /// The member that `init` would create with this configuration; `None` if etcd is external.
@@ -78,7 +112,7 @@ impl EtcdMemberHost {
             peer_url: peer_url(&config.local_api_endpoint),
             client_url: client_url(&config.local_api_endpoint),
             directory: PathBuf::from(&etcd.data_dir),
-            image: etcd_image(&config.cluster),
+            runner: Runner::Pod(etcd_image(&config.cluster)),
             cri_socket: KubeletSettings::observe(host).cri_socket(host),
             cgroup_driver: kubelet["cgroupDriver"].as_str().and_then(CgroupDriver::of),
         })

@@ -8,6 +8,7 @@ pub mod founding;
 pub mod idle_learner;
 pub mod join_etcd;
 pub mod member_host;
+pub mod member_service;
 
 pub mod space;
 pub mod take;

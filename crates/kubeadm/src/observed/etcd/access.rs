@@ -12,6 +12,7 @@ use cluster::etcd::{Client, Identity};
 use cluster::kube::{self, Connection};
 use host::{HostError, Observe, Secret};
 
+use super::service::EtcdService;
 use crate::Context;
 use crate::observed::manifest::Manifest;
 use crate::observed::stacked_etcd::{self, EtcdAccessError};
@@ -86,7 +87,7 @@ pub fn use_tls(servers: &[String]) -> bool {
     servers.iter().all(|url| url.starts_with("https://"))
 }
 
-/// A client for the endpoints in this node's manifests.
+/// A client for the endpoints in this node's manifests, or else for its etcd service.
 pub fn client(host: &dyn Observe) -> Result<Client, EtcdAccessError> {
     for source in SOURCES {
         match Manifest::read(host, source.component)?.map(|manifest| client_of(host, &manifest)) {
@@ -94,7 +95,7 @@ pub fn client(host: &dyn Observe) -> Result<Client, EtcdAccessError> {
             Some(found) => return found,
         }
     }
-    Err(EtcdAccessError::NotHere)
+    client_of(host, &EtcdService::observe(host).ok_or(EtcdAccessError::NotHere)?.settings)
 }
 
 /// A client for the endpoints in a manifest, with the credentials that it names.

@@ -3,4 +3,5 @@
 pub mod access;
 pub mod events;
 pub mod members;
+pub mod service;
 pub mod status;

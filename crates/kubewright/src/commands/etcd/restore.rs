@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 
+use cluster::artifacts::layout::ETCD_MANIFEST;
 use host::Diagnostic;
 use kubeadm::Event;
 use kubeadm::observed::this_node::{has_control_plane, name_on_disk};
@@ -41,7 +42,9 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let restored = wait(restore(command.context, request))?.map_err(|e| Failure::of(&e))?;
     // After a forced restore, the other members may still hold the discarded data, so `etcd rejoin` needs `--force` too.
     let force = if flags.bool(names::FORCE) { " --force" } else { "" };
-    let hosts = if has_control_plane(command.context.host) { "control-plane node" } else { "etcd host" };
+    let is_stacked =
+        has_control_plane(command.context.host) && command.context.host.exists(ETCD_MANIFEST.as_ref());
+    let hosts = if is_stacked { "control-plane node" } else { "etcd host" };
     let (mut text, mut report) = (text(&restored, force, hosts), report(&restored));
     if has_control_plane(command.context.host) {
         // The data is restored whatever happens now, and the other members have to rejoin it.

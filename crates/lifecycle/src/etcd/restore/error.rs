@@ -107,6 +107,11 @@ pub enum RestoreError {
     OldHasQuorum { voters: usize },
     #[error("{member} has newer data: its member is at revision {revision}, this node's at {own}")]
     NotFreshest { member: String, revision: i64, own: i64 },
+    #[error("etcd is a service on this host, but etcdutl, which restores snapshots, is not installed")]
+    NoHostUtility,
+    /// API servers that list all members would write to two clusters.
+    #[error("other etcd members still run, and the API servers would use their data beside the restored data: {}", .members.join(", "))]
+    OthersRun { members: Vec<String>, service: &'static str },
     #[error("etcdutl failed with exit status {status}: {said}")]
     Utility {
         status: i32,
@@ -148,8 +153,8 @@ impl Explain for RestoreError {
                 "etcd.snapshot-foreign"
             }
             Self::NoImage { .. } => "etcd.no-image",
-            Self::NoUtility { .. } => "etcd.no-utility",
-            Self::HasQuorum { .. } | Self::OldHasQuorum { .. } => "etcd.has-quorum",
+            Self::NoHostUtility | Self::NoUtility { .. } => "etcd.no-utility",
+            Self::HasQuorum { .. } | Self::OthersRun { .. } | Self::OldHasQuorum { .. } => "etcd.has-quorum",
             Self::NotFreshest { .. } => "etcd.not-freshest",
             Self::NotConfirmed(_) => "etcd.not-confirmed",
             Self::Utility { .. } => "etcd.not-restored",
@@ -191,6 +196,8 @@ impl Explain for RestoreError {
             Self::NoCluster => "choose a snapshot that was saved without --events; to restore events, add --force on a host of their etcd".into(),
             Self::OtherCluster { .. } => "if the CA was replaced after the snapshot was taken, add --force".into(),
             Self::Newer { .. } => "upgrade this node first, or use a snapshot from its etcd version".into(),
+            Self::NoHostUtility => "put etcdutl of the same etcd version into /usr/local/bin, then run the command again".into(),
+            Self::OthersRun { service, .. } => format!("run `systemctl stop {service}` on their hosts, then this command again"),
             Self::NoImage { .. } => "pull it: kubewright config images pull".into(),
             Self::NoUtility { other, .. } => {
                 let image = other.as_ref().map(|other| format!("bring the image {other} to this node, or "));
@@ -227,14 +234,16 @@ impl Explain for RestoreError {
             | Self::NotFreshest { .. }
             | Self::OtherFile { .. }
             | Self::NoCluster
-            | Self::OtherCluster { .. } => ExitStatus::Unsafe,
+            | Self::OtherCluster { .. }
+            | Self::OthersRun { .. } => ExitStatus::Unsafe,
             Self::NoMember
             | Self::NoData { .. }
             | Self::NoKeys
             | Self::NoConfiguration
             | Self::Newer { .. }
             | Self::NoImage { .. }
-            | Self::NoUtility { .. } => ExitStatus::Validation,
+            | Self::NoUtility { .. }
+            | Self::NoHostUtility => ExitStatus::Validation,
             _ => self.inner().map_or(ExitStatus::General, Explain::exit_status),
         }
     }

@@ -90,7 +90,7 @@ pub(super) async fn restore(
     let mut site = EtcdMemberHost::planned(host, &config);
     let configured = site.as_ref().map(|site| site.directory.clone());
     if let Some(site) = &mut site {
-        belongs::readable(snapshot.contents.storage_version.as_deref(), &site.image)?;
+        belongs::readable(snapshot.contents.storage_version.as_deref(), &site.image())?;
         if let Some(directory) = saved(Component::Etcd).and_then(|etcd| etcd.file("data-dir")) {
             site.directory = directory;
         }

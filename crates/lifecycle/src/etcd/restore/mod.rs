@@ -11,6 +11,7 @@ mod keys;
 mod rebuild;
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::io::BufRead;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -19,6 +20,7 @@ use cluster::artifacts::ca_rotation::FORMER_ROOTS_FILE;
 use cluster::artifacts::static_pod::Component;
 use cluster::etcd::{Client, snapshot};
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
+use kubeadm::actions::etcd::member_host::stored_members;
 use kubeadm::change::Run;
 use kubeadm::context::question::{Question, confirm};
 use kubeadm::observed::etcd::status::{ClusterStatus, find_quorum, status, survey};
@@ -72,14 +74,14 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
     let source = encrypted::source::<RestoreError>(context.host, &request.snapshot, key_file)?;
     let snapshot = snapshot::open(&source).await?;
     let api_server = Manifest::read(context.host, Component::KubeApiServer)?;
-    let Some(site) = EtcdMemberHost::observe(context.host)? else {
+    let Some(site) = EtcdMemberHost::observe_any(context.host)? else {
         return match api_server {
             Some(_) => Err(RestoreError::NoMember),
             None => fresh::restore(context, &request, &source, snapshot).await,
         };
     };
     let snapshot = snapshot.verify().await?;
-    belongs::readable(snapshot.contents.storage_version.as_deref(), &site.image)?;
+    belongs::readable(snapshot.contents.storage_version.as_deref(), &site.image())?;
     let others = others(context, &site, &snapshot.contents.client_urls);
     let look = async || look(context, &site, others.as_ref()).await;
     if !request.force {
@@ -105,6 +107,7 @@ pub async fn restore(context: Context<'_>, request: RestoreRequest<'_>) -> Resul
         let working = find_quorum(&look, QUORUM_LIMIT).await;
         working.map_or(Ok(()), |status| refuse_quorum(&status, &site.name))?;
     }
+    refuse_running_services(context, &site, &snapshot.contents.client_urls).await?;
     let loan = match &api_server {
         Some(api_server) => keys::check_node(context, api_server, &source, request.keys.as_ref()).await?,
         None => keys::check_etcd_host(context, &source, request.keys.as_ref()).await.map(|()| None)?,
@@ -184,6 +187,28 @@ pub(super) async fn warn_of_events(context: Context<'_>) {
              `kubewright doctor --fix`, and then: kubewright etcd reconcile";
         context.tell(Event::warning(format!("{lost}. {help}")));
     }
+}
+
+/// Refuses while other members of a service respond. Unlike a stacked member, each of them is used by all API servers.
+async fn refuse_running_services(
+    context: Context<'_>,
+    site: &EtcdMemberHost,
+    listed: &[String],
+) -> Result<(), RestoreError> {
+    let Some(service) = site.service() else { return Ok(()) };
+    let client = access::client(context.host)?;
+    let stored =
+        stored_members(context.host, &site.directory).into_iter().flat_map(|member| member.client_urls);
+    let mut members = Vec::new();
+    for url in listed.iter().cloned().chain(stored).collect::<BTreeSet<_>>() {
+        let member = client.at(std::slice::from_ref(&url));
+        let (Ok(status), Ok(known)) = tokio::join!(member.status(), member.known_members()) else { continue };
+        let id = status.header.unwrap_or_default().member_id;
+        if known.iter().all(|it| it.id != id || it.name != site.name) {
+            members.push(url);
+        }
+    }
+    if members.is_empty() { Ok(()) } else { Err(RestoreError::OthersRun { members, service: service.name }) }
 }
 
 #[cfg(test)]

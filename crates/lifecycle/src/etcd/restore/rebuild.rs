@@ -4,16 +4,15 @@ use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::time::Duration;
 
-use cluster::artifacts::static_pod::Component;
 use cluster::etcd::snapshot::Source;
 use cri::Runtime;
-use host::service::ServiceAction;
 use host::{Host, HostError, KeepTop};
 use jiff::Timestamp;
 use kubeadm::Context;
 use kubeadm::actions::components::disruption::Disruption;
-use kubeadm::actions::etcd::founding::found_no_cluster;
-use kubeadm::actions::etcd::member_host::{DATA, EtcdMemberHost, STAGE, kubelet, start_control_plane};
+
+use host::action::Action;
+use kubeadm::actions::etcd::member_host::{DATA, EtcdMemberHost, STAGE};
 use kubeadm::actions::etcd::{alarm, space};
 use kubeadm::context::event::Notice;
 use kubeadm::context::event::etcd::EtcdNotice;
@@ -21,6 +20,7 @@ use kubeadm::situation::Permit;
 
 use super::RestoreError;
 use crate::etcd::snapshot::encrypted::write_plain;
+use crate::etcd::standstill::Standstill;
 use crate::etcd::utility::{self, Utility};
 
 /// The timeout for `etcdutl`, which copies the snapshot and reads it several times.
@@ -49,8 +49,8 @@ pub(crate) async fn rebuild(
     still_lost: impl AsyncFnOnce() -> Result<(), RestoreError>,
 ) -> Result<Option<PathBuf>, RestoreError> {
     let host = context.host;
-    let runtime = site.runtime().await?;
-    let utility = utility::find(context, &runtime, site).await?;
+    let standstill = Standstill::prepare(context, site).await?;
+    let tool = Tool::find(context, site).await?;
     let stage = site.beside(host, STAGE)?;
     host.remove_tree(&stage, KeepTop::Remove)?;
     let copies = if snapshot.is_encrypted() { 2 } else { 1 };
@@ -59,12 +59,13 @@ pub(crate) async fn rebuild(
         host.create_directories(&stage, 0o700)?;
         let plain = plain(host, snapshot, &stage).await?;
         // Stop the kubelet, because it kills containers that it does not know. Its own containers keep running.
-        kubelet(context, ServiceAction::Stop)?;
+        standstill.begin()?;
         context.tell(Notice::from(EtcdNotice::Restoring(snapshot.path().into())).into());
-        let making = make(host, &runtime, (site, &utility), (&plain, revision), &stage, context.clock.now());
+        let making = make(host, (site, &tool), (&plain, revision), &stage, context.clock.now());
         made(Box::pin(making)).await?;
-        Disruption::exempt(permit)?.end_pods(&runtime, &Component::ALL).await?;
+        standstill.stop(&Disruption::exempt(permit)?).await?;
         still_lost().await?;
+        standstill.expect_cluster(None)?;
         place(context, site, &stage)
     };
     let placed = placed.await;
@@ -72,14 +73,14 @@ pub(crate) async fn rebuild(
     let cleared = host.remove_tree(&stage, KeepTop::Remove);
     match (control_plane, placed) {
         (ControlPlane::Here, Ok(former)) => {
-            let (started, ()) = tokio::join!(start_control_plane(context), alarm::end_inherited(context));
+            let (started, ()) = tokio::join!(standstill.end_in_health(), alarm::end_inherited(context));
             started?;
             cleared?;
             Ok(former)
         }
         (ControlPlane::Here, Err(e)) => {
             // Report the original error. Do not wait for the control plane, which may have been broken before.
-            let _ = kubelet(context, ServiceAction::Start);
+            let _ = standstill.end();
             Err(e)
         }
         (ControlPlane::Planned, placed) => placed.and_then(|former| Ok(cleared.map(|()| former)?)),
@@ -106,10 +107,26 @@ pub(crate) enum ControlPlane {
     Planned,
 }
 
+/// Where `etcdutl` runs.
+enum Tool {
+    Container(Box<Runtime>, Utility),
+    Host(PathBuf),
+}
+
+impl Tool {
+    async fn find(context: Context<'_>, site: &EtcdMemberHost) -> Result<Self, RestoreError> {
+        if let Some(service) = site.service() {
+            return service.utility.clone().map(Self::Host).ok_or(RestoreError::NoHostUtility);
+        }
+        let runtime = site.runtime().await?;
+        let utility = utility::find(context, &runtime, site).await?;
+        Ok(Self::Container(runtime.into(), utility))
+    }
+}
+
 async fn make(
     host: &dyn Host,
-    runtime: &Runtime,
-    (site, utility): (&EtcdMemberHost, &Utility),
+    (site, tool): (&EtcdMemberHost, &Tool),
     (snapshot, revision): (&Path, u64),
     stage: &Path,
     now: Timestamp,
@@ -130,6 +147,10 @@ async fn make(
         format!("--bump-revision={}", bump(revision, now)),
         "--mark-compacted".to_owned(),
     ];
+    let (runtime, utility) = match tool {
+        Tool::Container(runtime, utility) => (runtime, utility),
+        Tool::Host(program) => return Ok(host.act(Action::EtcdUtility(program, &arguments))?),
+    };
     let program = utility.run(&arguments, vec![snapshot.into()], vec![stage.into()]);
     let workbench = runtime.workbench("kubewright-etcd-restore", stage, site.cgroup_driver).await?;
     let ended = workbench.run(&program, ETCDUTL_TIMEOUT).await;
@@ -155,7 +176,7 @@ fn bump(revision: u64, now: Timestamp) -> u64 {
 
 fn place(context: Context<'_>, site: &EtcdMemberHost, stage: &Path) -> Result<Option<PathBuf>, RestoreError> {
     let host = context.host;
-    found_no_cluster(host)?;
+
     let former = site.move_aside(host, context.clock.now())?;
     if let Err(e) = site.move_in(host, &stage.join("data/member")) {
         if let Some(former) = former {

@@ -50,7 +50,7 @@ async fn attempt(
     key: Option<&CertificateKey>,
 ) -> Result<Taken, SaveError> {
     let client = source(context, &access::connect_to(context, purpose).await?).await?;
-    let site = EtcdMemberHost::observe(context.host)?;
+    let site = EtcdMemberHost::observe_any(context.host)?;
     Ok(take(context.host, &client, file, key, site.as_ref().map(|site| site.directory.as_path())).await?)
 }
 

@@ -59,7 +59,7 @@ pub async fn decrypt(
 ) -> Result<Decrypted, ReadError> {
     let host = context.host;
     let source = source::<ReadError>(host, snapshot, Some(key_file))?;
-    let site = EtcdMemberHost::observe(host)?;
+    let site = EtcdMemberHost::observe_any(host)?;
     let directory = copy.parent().unwrap_or(copy);
     space::require(host, directory, source.size(), site.as_ref().map(|site| site.directory.as_path()))?;
     let hash = write_plain(host, &source, copy).await?;
