@@ -12,12 +12,14 @@ use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::etcd::{self, Member, Quorum};
 use cluster::kube::{ApiError, Client, Connection, Deadline, ObjectPath};
 use kubeadm::Context;
+use kubeadm::Event;
 use kubeadm::actions::etcd::alarm::reliable;
 use kubeadm::actions::node::drain::{self, Drain, Losses};
 use kubeadm::observed::etcd::access::connect;
 use kubeadm::observed::node_object::{internal_addresses, is_control_plane, is_ready};
 use kubeadm::observed::this_node;
 use kubeadm::reset::MemberError;
+use serde_json::Value;
 
 use super::error::NodeError;
 
@@ -80,7 +82,7 @@ pub async fn remove_node(context: Context<'_>, request: &RemoveRequest) -> Resul
     let client = administrator(context, request.kubeconfig.as_deref()).await?;
     let failed = |source| NodeError::Api { context: format!("cannot look up node {}", request.node), source };
     let nodes = ObjectPath::collection("v1", "Node", "").map_err(ApiError::from).map_err(failed)?;
-    let path = nodes.named(&request.node);
+    let path = nodes.clone().named(&request.node);
     let node = client.find(&path).await.map_err(failed)?;
     if node.as_ref().is_some_and(is_ready) && !request.is_stopped {
         return Err(NodeError::Alive {
@@ -90,7 +92,11 @@ pub async fn remove_node(context: Context<'_>, request: &RemoveRequest) -> Resul
     }
     let addresses = node.as_ref().map(internal_addresses).unwrap_or_default();
     let member = match this_node::has_control_plane(context.host) {
-        true => remove_member(context, &request.node, &addresses).await?,
+        true => {
+            let name = |node: Value| node["metadata"]["name"].as_str().map(str::to_owned);
+            let names = client.summarize(&nodes, None, name).await.map_err(failed)?;
+            remove_member(context, &request.node, &addresses, &names).await?
+        }
         // A worker node cannot remove the etcd member, which would still count toward the quorum.
         false if node.as_ref().is_some_and(is_control_plane) => {
             return Err(NodeError::ControlPlaneFirst { node: request.node.clone() });
@@ -127,11 +133,21 @@ async fn remove_member(
     context: Context<'_>,
     node: &str,
     addresses: &[String],
+    nodes: &[String],
 ) -> Result<Option<String>, NodeError> {
     let client = connect(context).await.map_err(MemberError::from)?;
     let members = client.members().await.map_err(MemberError::from)?;
-    let Some(lost) = members.iter().find(|member| is_of(member, node, addresses)) else { return Ok(None) };
+    let Some(lost) = members.iter().find(|member| is_of(member, node, addresses, nodes)) else {
+        return Ok(None);
+    };
     if client.is_alive(lost).await {
+        if lost.name != node && !lost.name.is_empty() {
+            context.tell(Event::warning(format!(
+                "the etcd member {} still runs at the address of {node}, and stays",
+                lost.name
+            )));
+            return Ok(None);
+        }
         let sign = format!("its etcd member responds at {}", lost.client_urls.join(" "));
         return Err(NodeError::Alive { node: node.to_owned(), sign });
     }
@@ -143,15 +159,17 @@ async fn remove_member(
     Ok(lost.peer_urls.first().cloned())
 }
 
-/// Whether the member belongs to the node. A member that never started has no name, so it is matched by address.
-fn is_of(member: &Member, node: &str, addresses: &[String]) -> bool {
+/// Whether the member belongs to the node. A member that never started has no name, and a service may have any, so
+/// these are matched by address.
+fn is_of(member: &Member, node: &str, addresses: &[String], nodes: &[String]) -> bool {
     let is_at = |url: &String| {
         let host =
             url.split("://").nth(1).and_then(|rest| rest.rsplit_once(':')).map_or("", |(host, _)| host);
-        addresses.iter().any(|address| address == host.trim_start_matches('[').trim_end_matches(']'))
+        host == node
+            || addresses.iter().any(|address| address == host.trim_start_matches('[').trim_end_matches(']'))
     };
-    // A member with another name belongs to whichever machine has the address now.
-    member.name == node || member.name.is_empty() && member.peer_urls.iter().any(is_at)
+    // Another node may have the address now.
+    member.name == node || !nodes.contains(&member.name) && member.peer_urls.iter().any(is_at)
 }
 
 #[cfg(test)]
@@ -167,11 +185,13 @@ mod tests {
         };
         let addresses = ["10.0.0.3".to_owned(), "fd00::3".to_owned()];
         let check = |member: Member, expected: bool| {
-            assert_eq!(is_of(&member, "cp3", &addresses), expected, "{member:?}");
+            assert_eq!(is_of(&member, "cp3", &addresses, &["cp4".into()]), expected, "{member:?}");
         };
         check(member("cp3", "https://10.0.0.9:2380"), true);
         check(member("", "https://10.0.0.3:2380"), true);
         check(member("", "https://[fd00::3]:2380"), true);
+        check(member("etcd3", "https://10.0.0.3:2380"), true);
+        check(member("etcd3", "https://cp3:2380"), true);
         check(member("cp2", "https://10.0.0.31:2380"), false);
         check(member("cp4", "https://10.0.0.3:2380"), false);
     }
