@@ -8,6 +8,7 @@ mod disagreement;
 mod feature;
 mod operation;
 mod permit;
+mod services;
 #[cfg(test)]
 mod tests;
 
@@ -22,12 +23,15 @@ pub use condition::{Condition, ENCRYPTION_PLAN, Unfinished, records};
 pub use disagreement::{Disagreement, is_stored_version_stale};
 pub use feature::{Feature, Owned, names};
 use host::Observe;
+use host::diagnostic::Explain;
 pub use operation::{Operation, Row, Rule, Stops};
 pub use permit::Permit;
 use serde::{Deserialize, Serialize};
+pub use services::Launch;
 use tokio::time::timeout;
 
 use crate::Context;
+use crate::observed::kubelet_service::KubeletService;
 use crate::observed::this_node;
 
 /// How long a server may take before a command goes on without it. Repairs must not wait for a dead one.
@@ -44,13 +48,26 @@ pub struct Situation {
     pub under_way: Vec<String>,
     /// Where this node's files, the stored configuration and etcd do not fit each other.
     pub disagreements: Vec<Disagreement>,
+    /// How the kubelet, the container runtime and etcd are started.
+    pub services: Vec<Launch>,
+    /// Why the cluster's KubeletConfiguration has no effect on this node, if it has none.
+    pub own_kubelet: Option<Remark>,
 }
 
 impl Situation {
     /// Observes the node and, from a control-plane node, the cluster. What cannot be read in time is left out.
     pub async fn observe(context: Context<'_>) -> Self {
         let features = Feature::ALL.into_iter().filter(|feature| feature.is_on(context)).collect();
-        let mut situation = Self { features, unfinished: condition::on_host(context), ..Self::default() };
+        let foreign = KubeletService::observe(context.host).require_config().err();
+        let own_kubelet =
+            foreign.map(|it| Remark { message: it.to_string(), help: it.help().unwrap_or_default() });
+        let mut situation = Self {
+            features,
+            own_kubelet,
+            services: services::observe(context.host),
+            unfinished: condition::on_host(context),
+            ..Self::default()
+        };
         let of_cluster = async {
             let Some(client) = responding_server(context.host).await else { return };
             condition::add_of_cluster(&client, &mut situation.unfinished).await;
@@ -80,6 +97,8 @@ pub struct Summary {
     pub under_way: Vec<String>,
     pub unfinished: Vec<Remark>,
     pub disagreements: Vec<Remark>,
+    pub services: Vec<Launch>,
+    pub own_kubelet: Option<Remark>,
 }
 
 /// A fact, and what to do about it.
@@ -95,6 +114,8 @@ impl From<&Situation> for Summary {
         Self {
             features: situation.features.iter().map(|feature| feature.owns().name.into()).collect(),
             under_way: situation.under_way.clone(),
+            services: situation.services.clone(),
+            own_kubelet: situation.own_kubelet.clone(),
             unfinished: situation
                 .unfinished
                 .iter()

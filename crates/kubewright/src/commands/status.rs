@@ -8,6 +8,7 @@ use host::Code;
 use jiff::Timestamp;
 use kubeadm::network::Kubelet;
 use kubeadm::observed::etcd::status::ClusterStatus;
+use kubeadm::situation::Launch;
 use kubeadm::situation::{Remark, Summary};
 use kubeadm::token::find_kubeconfig;
 use lifecycle::doctor::{Cause, Diagnosis};
@@ -315,11 +316,21 @@ pub(super) fn situation(summary: &Summary) -> Vec<(&'static str, Document)> {
     let remark = |it: &Remark| {
         Document::Object(vec![("message", Document::text(&it.message)), ("help", Document::text(&it.help))])
     };
+    let service = |it: &Launch| {
+        Document::Object(vec![
+            ("name", Document::text(&it.name)),
+            ("unit", Document::text(it.unit.to_string_lossy())),
+            ("program", Document::text(&it.program)),
+            ("reads", Document::texts(it.reads.iter().map(|path| path.to_string_lossy()))),
+        ])
+    };
     vec![
         ("features", Document::texts(&summary.features)),
         ("underWay", Document::texts(&summary.under_way)),
         ("unfinished", Document::List(summary.unfinished.iter().map(remark).collect())),
         ("disagreements", Document::List(summary.disagreements.iter().map(remark).collect())),
+        ("services", Document::List(summary.services.iter().map(service).collect())),
+        ("ownKubelet", summary.own_kubelet.as_ref().map_or(Document::Null, remark)),
     ]
 }
 

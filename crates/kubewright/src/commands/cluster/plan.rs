@@ -170,7 +170,7 @@ pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
         }
     }
     let remarks = plan.situations.iter().flat_map(|(host, it)| {
-        it.unfinished.iter().chain(&it.disagreements).map(move |remark| (host, remark))
+        it.unfinished.iter().chain(&it.disagreements).chain(&it.own_kubelet).map(move |remark| (host, remark))
     });
     let remarks: String = remarks
         .map(|(host, it)| {
