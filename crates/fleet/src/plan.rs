@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::FleetError;
+use crate::drift::{Difference, Kind};
 use crate::file::{ClusterFile, HostSpec, Role};
 pub use crate::step::{Action, Step};
 use changes::Consequences;
@@ -240,7 +241,19 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
                     steps.extend(found.steps);
                     notes.extend(found.notes);
                 }
-                steps.extend(actions.into_iter().map(|action| Step::new(&host.name, action)));
+                let replaced = seen.prepared.get(&host.name).map_or(&[][..], |it| &it.unexplained);
+                steps.extend(actions.into_iter().map(|action| {
+                    let programs = replaced.iter().filter(|_| action == Action::Prepare);
+                    let change = |name: &String| {
+                        Difference::new(
+                            Kind::Program,
+                            name,
+                            Some("the host's".into()),
+                            Some("the bundle's".into()),
+                        )
+                    };
+                    Step { changes: programs.map(change).collect(), ..Step::new(&host.name, action) }
+                }));
                 steps.extend(view.marks(host));
                 steps.extend(view.settings(host));
                 steps.extend(view.certificates(host, found));
