@@ -119,6 +119,13 @@ pub(super) fn split_host_port(text: &str) -> Result<(&str, &str), String> {
     }
 }
 
+/// The port of an address or a URL that leads to the machine on which it is used.
+pub fn loopback_port(server: &str) -> Option<u16> {
+    let (host, port) = parse_host_port(server.trim_start_matches("https://").trim_end_matches('/')).ok()?;
+    let is_here = host == "localhost" || parse_ip(&host).is_some_and(|address| address.is_loopback());
+    is_here.then(|| port.parse().ok()).flatten()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

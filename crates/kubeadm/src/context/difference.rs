@@ -329,6 +329,10 @@ pub enum Difference {
     /// - kubewright: keeps requests and limits for CPU and memory, and `maxUnavailable`, unless a patch sets them
     /// - why: a large cluster needs more than the stock values
     KeepsAddonSizes,
+    /// - kubeadm: creates kube-proxy, CoreDNS and the anonymous access to `cluster-info` again, and points kube-proxy to the endpoint
+    /// - kubewright: leaves out what was removed, and lets kube-proxy keep a load balancer on its node
+    /// - why: an administrator or an installer has chosen this
+    KeepsRemovals,
     /// - kubeadm: knows no proxy to the API servers
     /// - kubewright: lets the proxy of the node run this release
     /// - why: otherwise the proxy would keep running the old program

@@ -22,6 +22,7 @@ mod plan;
 pub mod policy;
 mod possible;
 mod reach;
+mod removals;
 mod request;
 mod resolve;
 mod roll_out;

@@ -11,6 +11,7 @@ use super::drain_and_replace;
 use super::error::UpgradeError;
 use super::interrupted::{self, BACKUPS, CERTIFICATES, VERSION, WORDS};
 use super::kubelet_files::KubeletFiles;
+use super::removals::{self, Removals};
 use super::request::UpgradeRequest;
 use super::resolve::{Upgrade, resolve, stage};
 use super::settings::{self, Settings};
@@ -138,6 +139,7 @@ impl<'a> Upgrade<'a> {
         }
         let mut rendered = self.render(keys, &inherited).await?;
         let behind = self.prepare_addons(&mut rendered, &patches).await?;
+        let removals = self.find_removals(&mut rendered).await?;
         let layout = Layout {
             certificates: (&config.cluster.certificates_dir).into(),
             admin_kubeconfig: self.kubeconfig.clone(),
@@ -155,8 +157,13 @@ impl<'a> Upgrade<'a> {
             hardened: None,
         };
         let planner = Planner::new(config, &planning);
-        let control_plane =
-            ControlPlane { artifacts: &rendered, planner: &planner, behind, notes: inherited.notes };
+        let control_plane = ControlPlane {
+            artifacts: &rendered,
+            planner: &planner,
+            removals,
+            behind,
+            notes: inherited.notes,
+        };
         let steps = plan(&inputs(Some(control_plane)));
         Ok((run, steps))
     }
@@ -207,6 +214,17 @@ impl<'a> Upgrade<'a> {
             })?);
         }
         Ok(versions.control_planes_behind(&self.config.node_registration.name, version))
+    }
+
+    /// Finds what somebody has removed, and keeps kube-proxy's way to the API servers.
+    async fn find_removals(&self, rendered: &mut Artifacts) -> Result<Removals, UpgradeError> {
+        if !self.context.does(Difference::KeepsRemovals) {
+            return Ok(Removals::default());
+        }
+        let failed =
+            |source| UpgradeError::Versions { phase: Some("addon"), stage: "cannot read the addons", source };
+        removals::keep_local_balancer(&self.client, &self.config.cluster, rendered).await.map_err(failed)?;
+        Removals::observe(&self.client).await.map_err(failed)
     }
 
     /// Executes the plan, or shows it in a dry run.

@@ -10,6 +10,7 @@ use cluster::release::Practice;
 
 use super::drain_and_replace::Around;
 use super::kubelet_files::{KubeletFiles, PAUSE_IMAGE};
+use super::removals::Removals;
 use super::settings::Settings;
 use crate::actions::cluster::change::ClusterChange;
 use crate::actions::components::change::ComponentChange;
@@ -90,6 +91,7 @@ pub(super) struct ControlPlane<'a> {
     pub planner: &'a Planner<'a>,
     /// The other control-plane nodes that still run the old version. Addons wait for them.
     pub behind: Vec<String>,
+    pub removals: Removals,
     /// What the node remembers of the new manifests.
     pub notes: ManifestNotes,
 }
@@ -155,12 +157,16 @@ fn bootstrap_token(control_plane: &ControlPlane<'_>) -> Step<Change> {
     const PHASE: &str = "bootstrap-token";
     let mut changes = vec![say(UpgradeNotice::ConfiguringTokens)];
     changes.extend(apply(&control_plane.artifacts.token_grants));
-    changes.extend(cluster_info::readers().into_iter().map(|object| {
-        Change::Cluster(ClusterChange::Object {
-            object: Box::new(object),
-            failure: "error creating RBAC rules for cluster-info",
-        })
-    }));
+    changes.extend(
+        cluster_info::readers().into_iter().filter(|_| !control_plane.removals.anonymous_discovery).map(
+            |object| {
+                Change::Cluster(ClusterChange::Object {
+                    object: Box::new(object),
+                    failure: "error creating RBAC rules for cluster-info",
+                })
+            },
+        ),
+    );
     Step { id: format!("{PHASE}/objects"), phase: PHASE, changes }
 }
 
@@ -381,16 +387,25 @@ impl Inputs<'_> {
 
     fn addons(&self, control_plane: &ControlPlane<'_>) -> Vec<Step<Change>> {
         let cluster = &self.config.cluster;
-        let is_disabled = |phase: &str| match phase {
-            "addon/coredns" => cluster.dns.disabled,
-            _ => cluster.proxy_disabled,
-        };
+
         let steps = control_plane.planner.addons().into_iter();
         steps
             .map(|step| {
                 let phase = step.phase;
-                if is_disabled(phase) {
+                let (is_disabled, is_removed) = match phase {
+                    "addon/coredns" => (cluster.dns.disabled, control_plane.removals.dns),
+                    _ => (cluster.proxy_disabled, control_plane.removals.kube_proxy),
+                };
+                if is_disabled {
                     tell(phase, UpgradeNotice::AddonSkipped { phase, reason: "The addon is disabled." })
+                } else if is_removed {
+                    tell(
+                        phase,
+                        UpgradeNotice::AddonSkipped {
+                            phase,
+                            reason: "The addon was removed; `init phase addon` installs it.",
+                        },
+                    )
                 } else if control_plane.behind.is_empty() {
                     step
                 } else {

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use cluster::api::endpoint::local_url;
+use cluster::api::endpoint::loopback_port;
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::artifacts::static_pod::Component;
 use kubeadm::Context;
@@ -10,13 +11,12 @@ use kubeadm::observed::this_node::api_server_endpoint;
 
 use super::EndpointError;
 use super::endpoint_host::read;
-use super::proxy::port_here;
 use super::reached::server;
 
 /// Reads `admin.conf`. If it points to a proxy on loopback, the result points to this node's API server instead.
 pub fn kubeconfig_for_others(context: Context<'_>) -> Result<String, EndpointError> {
     let mut kubeconfig = read(context, Path::new(ADMIN_KUBECONFIG))?;
-    if server(&kubeconfig).is_some_and(|server| port_here(&server).is_some()) {
+    if server(&kubeconfig).is_some_and(|server| loopback_port(&server).is_some()) {
         let missing = || EndpointError::NoNode { path: Component::KubeApiServer.manifest().into() };
         let url = local_url(&api_server_endpoint(context.host).ok_or_else(missing)?);
         kubeconfig.clusters.values_mut().for_each(|cluster| cluster.set_server(&url));

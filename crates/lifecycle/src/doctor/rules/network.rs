@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
 use host::{Code, ShellWord};
+
 use kubeadm::network::{self, AgentPod, Kubelet, NetworkStatus};
 use serde_json::Value;
 
@@ -134,9 +135,13 @@ fn proxy(look: &Look<'_>) -> Vec<Fault> {
         return Vec::new();
     };
     let is_proxy = |object: &&Value| object["metadata"]["name"] == "kube-proxy";
-    let help = "kubewright init phase addon kube-proxy --config FILE, or without a configuration: kubewright upgrade apply --force";
+    let help = "kubewright init phase addon kube-proxy --config FILE. If something else serves Services: kubectl \
+                --namespace kube-system delete configmap kube-proxy";
     let code = Code("doctor.proxy");
     let Some(proxy) = daemon_sets.iter().find(is_proxy) else {
+        if may_replace_proxy(look) {
+            return Vec::new();
+        }
         let fault = || {
             let message = "kube-proxy is missing, so Pods do not reach Services";
             Fault::cause(Part::Proxy, code, message)
@@ -149,7 +154,7 @@ fn proxy(look: &Look<'_>) -> Vec<Fault> {
     // The DaemonSet controller has not updated the status yet.
     let is_new = proxy["metadata"]["generation"].as_u64() > Some(count("observedGeneration"));
     let (wanted, ready) = (count("desiredNumberScheduled"), count("numberReady"));
-    if wanted == 0 && !is_new {
+    if wanted == 0 && !is_new && !may_replace_proxy(look) {
         let message = "kube-proxy is not meant for any node, so Pods do not reach Services";
         return vec![Fault::cause(Part::Proxy, code, message).fixed_by(
             "kubectl --namespace kube-system edit daemonset kube-proxy: correct its nodeSelector",
@@ -163,4 +168,12 @@ fn proxy(look: &Look<'_>) -> Vec<Fault> {
     let fault = Fault::effect(Part::Proxy, code, message)
         .fixed_by("kubectl --namespace kube-system logs daemonset/kube-proxy");
     vec![fault.unless_beginning(look, "kube-proxy")]
+}
+
+/// Whether the Pod network may serve Services itself, as Cilium, kube-router and Calico can. Flannel cannot.
+fn may_replace_proxy(look: &Look<'_>) -> bool {
+    look.status
+        .cluster
+        .as_ref()
+        .is_ok_and(|view| view.network.plugin.as_ref().is_some_and(|it| !it.title.starts_with("Flannel")))
 }

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use cluster::api::endpoint::loopback_port;
 use cluster::api::endpoint::{join_host_port, parse_host_port};
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::layout::{ADMIN_KUBECONFIG, KUBELET_KUBECONFIG};
@@ -40,7 +41,7 @@ pub(super) async fn prepare(
             continue;
         }
         let name = join_host_port(&host, &used);
-        if port_here(&name).is_some() {
+        if loopback_port(&name).is_some() {
             if port != Some(installed.listener.port()) {
                 return Err(EndpointError::InUse {
                     name,
@@ -88,13 +89,6 @@ fn take_part(host: &dyn Host, installed: &Settings, may_have: bool) -> Result<()
     Settings { virtual_address, ..installed.clone() }.write(host)
 }
 
-/// The port of a `host:port` on loopback. Such an address belongs to the proxy, not to an API server.
-pub(in crate::endpoint) fn port_here(server: &str) -> Option<u16> {
-    let (host, port) = parse_host_port(server).ok()?;
-    let is_here = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
-    is_here.then(|| port.parse().ok()).flatten()
-}
-
 #[cfg(test)]
 mod tests {
     use kubeadm::testbed::Testbed;
@@ -105,9 +99,9 @@ mod tests {
 
     #[test]
     fn a_proxy_is_no_api_server() {
-        assert_eq!(port_here("127.0.0.1:7443"), Some(7443));
-        assert_eq!(port_here("[::1]:7443"), Some(7443));
-        assert_eq!(port_here("10.0.0.11:6443"), None);
+        assert_eq!(loopback_port("127.0.0.1:7443"), Some(7443));
+        assert_eq!(loopback_port("[::1]:7443"), Some(7443));
+        assert_eq!(loopback_port("10.0.0.11:6443"), None);
     }
 
     #[test]

@@ -27,7 +27,6 @@ use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use host::Observe;
 use kubeadm::Context;
 
-pub(super) use handover::port_here;
 pub(super) use refresh::forget_server;
 pub use refresh::{refresh, refresh_if_due};
 pub use run::{State, run};
@@ -37,6 +36,7 @@ pub use virtual_address::VirtualAddress;
 use super::EndpointError;
 use super::endpoint_host::read;
 use super::reached::server;
+use cluster::api::endpoint::loopback_port;
 use kubeadm::situation::{Operation, Permit};
 use server::ApiServer;
 use settings::{Listener, Settings};
@@ -101,7 +101,7 @@ pub async fn start(context: Context<'_>, request: &ProxyRequest) -> Result<Strin
     if !servers.is_empty() {
         known::forget(context)?;
     } else if known::read(context)?.is_empty() {
-        let own_server = own_server(context).filter(|server| handover::port_here(server).is_none());
+        let own_server = own_server(context).filter(|server| loopback_port(server).is_none());
         let own_server = own_server.map(|server| ApiServer::parse(&server)).transpose()?;
         servers.extend(own_server.filter(|server| !is_itself(server)));
     }
