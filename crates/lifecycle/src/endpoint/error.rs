@@ -76,6 +76,9 @@ pub enum EndpointError {
     /// Workers are not known to have left the address.
     #[error("{name} may still be in use on these nodes: {}", .nodes.join(", "))]
     Followers { name: String, nodes: Vec<String> },
+    /// Pods, such as those of the Pod network, are told to use the address.
+    #[error("{name} is the API server of: {}", .objects.join(", "))]
+    Workloads { name: String, objects: Vec<String> },
     /// The kubelet cannot be restarted.
     #[error("the kubelet does not start with its new kubeconfig")]
     Kubelet(#[from] ChangeError),
@@ -115,7 +118,7 @@ impl Explain for EndpointError {
             Self::Address(_) | Self::Unnamed => Code("endpoint.address"),
             Self::SignedElsewhere { .. } | Self::NotServed { .. } => Code("endpoint.certificate"),
             Self::Astray { .. } => Code("endpoint.astray"),
-            Self::InUse { .. } | Self::Followers { .. } => Code("endpoint.in-use"),
+            Self::InUse { .. } | Self::Followers { .. } | Self::Workloads { .. } => Code("endpoint.in-use"),
             Self::PortTaken { .. } => Code("endpoint.port-taken"),
             Self::NoSocket(_) => Code("endpoint.no-socket"),
             Self::NoInterface { .. } => Code("endpoint.no-interface"),
@@ -150,6 +153,7 @@ impl Explain for EndpointError {
             ),
             Self::Followers { .. } => "run `kubewright endpoint set` on each; on Windows, change the \
                  server in kubelet.conf. If you know that none uses the address, add --force".into(),
+            Self::Workloads { .. } => "change KUBERNETES_SERVICE_HOST there first, or add --force".into(),
             Self::InUse { .. } => "switch the cluster to another address first: kubewright endpoint set".into(),
             Self::PortTaken { port } => {
                 format!("choose another port with --port, or find the program: ss -ltnp sport = :{port}")
@@ -174,7 +178,7 @@ impl Explain for EndpointError {
             Self::Address(_) | Self::Unnamed | Self::NoInterface { .. } | Self::NoServers => {
                 ExitStatus::Validation
             }
-            Self::InUse { .. } | Self::Followers { .. } => ExitStatus::Unsafe,
+            Self::InUse { .. } | Self::Followers { .. } | Self::Workloads { .. } => ExitStatus::Unsafe,
             _ => self.inner().map_or(ExitStatus::General, Explain::exit_status),
         }
     }

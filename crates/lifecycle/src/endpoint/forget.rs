@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use super::endpoint_host::EndpointHost;
 use super::followers;
+use super::others::naming;
 use super::{EndpointError, certificate, kubeconfigs, proxy, published, servers};
 
 /// The result of `endpoint forget`.
@@ -42,6 +43,12 @@ pub async fn forget(context: Context<'_>, name: &str, force: bool) -> Result<For
         .map_err(|source| EndpointError::Api { context: "cannot list the nodes", source })?;
     if !nodes.is_empty() && !force {
         return Err(EndpointError::Followers { name, nodes });
+    }
+    let objects = naming(&site.client, &name)
+        .await
+        .map_err(|source| EndpointError::Api { context: "cannot list the workloads", source })?;
+    if !objects.is_empty() && !force {
+        return Err(EndpointError::Workloads { name, objects });
     }
     published::store_configuration(&site.client, |text| without(text, &name)).await?;
     certificate::remove(&site, &name)?;

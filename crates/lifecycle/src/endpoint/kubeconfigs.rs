@@ -18,10 +18,15 @@ const KUBELET_RESTART_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Points each kubeconfig of a control-plane node to the server that `init` would choose: the endpoint, or
 /// the local API server.
-pub(super) async fn point_all(site: &EndpointHost<'_>) -> Result<(), EndpointError> {
+pub(super) async fn point_all(
+    site: &EndpointHost<'_>,
+    stays: &dyn Fn(&str) -> bool,
+) -> Result<(), EndpointError> {
     for spec in &KUBECONFIG_FILES {
         let path = join(KUBERNETES_DIR, spec.file);
-        if site.context.host.info(Path::new(&path))?.is_none() {
+        if site.context.host.info(Path::new(&path))?.is_none()
+            || read(site.context, Path::new(&path))?.clusters.values().any(|it| stays(it.server()))
+        {
             continue;
         }
         let (url, _) = spec.server(&site.cluster, &site.local)?;

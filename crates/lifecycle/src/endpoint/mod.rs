@@ -10,6 +10,7 @@ mod error;
 mod followers;
 mod forget;
 mod kubeconfigs;
+mod others;
 mod outside;
 pub mod proxy;
 mod published;

@@ -33,9 +33,16 @@ pub(super) async fn publish(client: &Client, url: &str) -> Result<(), EndpointEr
 }
 
 /// Points kube-proxy to the URL, if the cluster has kube-proxy.
-pub(super) async fn point_kube_proxy(client: &Client, url: &str) -> Result<(), EndpointError> {
+pub(super) async fn point_kube_proxy(
+    client: &Client,
+    url: &str,
+    stays: &dyn Fn(&str) -> bool,
+) -> Result<(), EndpointError> {
     let failure = "cannot update the kubeconfig of kube-proxy";
-    let point = |text: &str| pointed(text, url);
+    let is_kept = |text: &str| {
+        Kubeconfig::parse(text).is_ok_and(|it| it.clusters.values().any(|it| stays(it.server())))
+    };
+    let point = |text: &str| pointed(text, url).filter(|_| !is_kept(text));
     if !change(client, (KUBE_SYSTEM, KUBE_PROXY, "kubeconfig.conf"), point, failure).await? {
         return Ok(());
     }

@@ -44,7 +44,7 @@ pub(crate) async fn reconcile(
         ));
         return Ok(None);
     }
-    set::publish(&site.client, address, None).await?;
+    set::publish(&site.client, address, None, &|_| false).await?;
     Ok(Some(address.into()))
 }
 

@@ -5,12 +5,14 @@
 //! `endpoint forget`. Each step detects whether it is already done, so the same command resumes after an
 //! interruption.
 
+use cluster::api::endpoint::loopback_port;
 use cluster::api::endpoint::{control_plane_url, local_url, parse_host_port};
 use cluster::api::internal::ApiEndpoint;
 use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use cluster::kube::{ApiError, Client, Connection, ObjectPath};
 use cluster::ports::API_SERVER_PORT;
 use kubeadm::Context;
+use kubeadm::Event;
 use kubeadm::config::load;
 use kubeadm::config::stored_config::StoredMaps;
 use kubeadm::observed::{control_plane_nodes, self_hosted, this_node};
@@ -19,6 +21,7 @@ use serde_json::{Value, json};
 
 use super::endpoint_host::{EndpointHost, read};
 use super::followers;
+use super::others::{is_local_balancer, naming};
 use super::servers::{answers, host_port};
 use super::{EndpointError, certificate, kubeconfigs, published};
 
@@ -58,6 +61,9 @@ pub async fn set(context: Context<'_>, address: Option<&str>) -> Result<Settled,
 async fn set_everywhere(context: Context<'_>, address: Option<&str>) -> Result<Settled, EndpointError> {
     let mut site = EndpointHost::observe(context).await?;
     let former = std::mem::take(&mut site.cluster.control_plane_endpoint);
+    // Only an address that the user names takes the place of a load balancer on the node.
+    let spares_balancer = address.is_none() && loopback_port(&former).is_none();
+    let stays = |server: &str| spares_balancer && is_local_balancer(context.host, server);
     let address = address.unwrap_or(&former).to_owned();
     if address.is_empty() {
         return Err(EndpointError::Unnamed);
@@ -91,26 +97,33 @@ async fn set_everywhere(context: Context<'_>, address: Option<&str>) -> Result<S
     let is_shared = |former: &String| {
         *former != host && control_plane.iter().all(|node| node.server.advertise_address != *former)
     };
-    let former = parse_host_port(&former).ok().map(|(host, _)| host).filter(is_shared);
+    let former = parse_host_port(&former).ok().map(|(host, _)| host);
+    if let Some(former) = former.as_ref().filter(|it| **it != host) {
+        for object in naming(&site.client, former).await.map_err(failed)? {
+            context.tell(Event::warning(format!("{object} has the address {former}; change it yourself")));
+        }
+    }
+    let former = former.filter(is_shared);
     if let Some(former) = &former {
         followers::note_left(&site.client, former, context.clock.now()).await.map_err(failed)?;
     }
-    publish(&site.client, &address, former.as_deref()).await?;
+    publish(&site.client, &address, former.as_deref(), &stays).await?;
     site.cluster.control_plane_endpoint = address;
-    kubeconfigs::point_all(&site).await?;
+    kubeconfigs::point_all(&site, &stays).await?;
     others.retain(|name| *name != site.node);
     Ok(Settled::Used { url, others })
 }
 
-/// Gives the cluster's objects an endpoint, `host:port`.
+/// Gives the cluster's objects an endpoint, `host:port`. kube-proxy keeps a server that `stays`.
 pub(super) async fn publish(
     client: &Client,
     address: &str,
     former: Option<&str>,
+    stays: &dyn Fn(&str) -> bool,
 ) -> Result<(), EndpointError> {
     let url = format!("https://{address}");
     published::publish(client, &url).await?;
-    published::point_kube_proxy(client, &url).await?;
+    published::point_kube_proxy(client, &url, stays).await?;
     // The configuration comes last: it tells a later run whether anything is left to do.
     published::store_configuration(client, |text| edited(text, address, former)).await
 }
@@ -145,10 +158,16 @@ async fn node_names(client: &Client) -> Result<Vec<String>, ApiError> {
 /// have to work.
 async fn follow(context: Context<'_>, address: Option<&str>) -> Result<Settled, EndpointError> {
     let mut kubeconfig = read(context, KUBELET_KUBECONFIG.as_ref())?;
+    let balancer = super::reached::server(&kubeconfig)
+        .filter(|it| address.is_none() && is_local_balancer(context.host, it));
     let address = match address {
         Some(address) => address.to_owned(),
         None => stored_endpoint(context, &kubeconfig.render()).await?,
     };
+    if let Some(balancer) = balancer.filter(|_| loopback_port(&address).is_none()) {
+        context.say(format!("The kubelet keeps the load balancer on this node. To bypass it: kubewright endpoint set {address}"));
+        return Ok(Settled::Followed { url: format!("https://{balancer}") });
+    }
     let (url, _) = control_plane_url(
         &address,
         &ApiEndpoint { bind_port: API_SERVER_PORT.into(), ..ApiEndpoint::default() },
