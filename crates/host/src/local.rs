@@ -18,6 +18,7 @@ use std::os::unix::ffi::OsStringExt;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::time::SystemTime;
 
 use rustix::fs::{AtFlags, CWD, FileType, FlockOperation, Gid, Mode, OFlags, StatVfsMountFlags, Uid};
 use rustix::process::{Flock, FlockType, fcntl_getlk};
@@ -156,6 +157,10 @@ impl Observe for LocalHost {
         }
         names.sort();
         Ok(Some(names))
+    }
+
+    fn modified(&self, path: &Path) -> Option<SystemTime> {
+        path.metadata().ok()?.modified().ok()
     }
 
     fn read_link(&self, path: &Path) -> Result<PathBuf, HostError> {

@@ -5,6 +5,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::time::SystemTime;
 
 use crate::action::Action;
 use crate::commands::Output;
@@ -69,6 +70,11 @@ pub trait Observe: Send + Sync {
 
     /// The metadata of a path, without following links; `None` when it does not exist.
     fn info(&self, path: &Path) -> Result<Option<FileInfo>, HostError>;
+
+    /// When a file was last written, links followed; `None` if that is not known.
+    fn modified(&self, _path: &Path) -> Option<SystemTime> {
+        None
+    }
 
     /// The names in a directory, sorted; `None` when it does not exist.
     fn list(&self, directory: &Path) -> Result<Option<Vec<OsString>>, HostError>;

@@ -29,11 +29,13 @@ use super::successor::Renewal;
 use crate::Context;
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::components::disruption::{Disruption, Outage};
+use crate::actions::components::neighbours::{self, Outdated};
 use crate::actions::components::stopping::{Removal, containers};
 use crate::actions::components::{api_service, health};
 use crate::actions::error::ChangeError;
 use crate::actions::etcd::member_host::{EtcdMemberHost, stored_members};
 use crate::actions::kubelet::service;
+use crate::context::difference::Difference;
 use crate::context::event::Notice;
 use crate::observed::kubelet_settings::KubeletSettings;
 use crate::observed::this_node::ThisNode;
@@ -88,10 +90,15 @@ pub(super) async fn put_to_use(
 ) -> Result<Aftermath, CertsError> {
     let stale = using(new);
     if wanted == Components::Left {
+        if context.does(Difference::PutsCertificatesToUse) {
+            neighbours::refresh(context, Outdated::Name).await;
+        }
         let kubelet = (kubelet == Kubelet::HasNew).then_some("kubelet");
         let names = stale.iter().map(|stale| stale.component.name());
         return Ok(Aftermath { stale: kubelet.into_iter().chain(names).collect(), ..Aftermath::default() });
     }
+    // These come first, because one of them may hold the address of the endpoint.
+    neighbours::refresh(context, Outdated::Restart).await;
     // Before `init`, the kubelet has no configuration to start with.
     if kubelet == Kubelet::HasNew && context.host.info(Path::new(KUBELET_CONFIG))?.is_some() {
         mutation::enter("restart/kubelet");

@@ -189,22 +189,30 @@ pub fn certificates_dir(host: &dyn Observe) -> PathBuf {
     authority.as_deref().and_then(Path::parent).unwrap_or(Path::new(CERTIFICATES_DIR)).into()
 }
 
-/// Second manifests of components, such as backup copies. The kubelet reads files with any extension.
-pub fn copies(host: &dyn Observe) -> Vec<(Component, PathBuf)> {
+/// All static Pods of this host, each with its file. The kubelet reads files with any extension.
+pub(crate) fn static_pods(host: &dyn Observe) -> Vec<(PathBuf, Value)> {
     let directory = Path::new(MANIFESTS_DIR);
     let names = host.list(directory).ok().flatten().unwrap_or_default();
     let files =
         names.iter().filter(|name| !name.to_string_lossy().starts_with('.')).map(|name| directory.join(name));
-    let copy = |path: PathBuf| {
+    let read = |path: PathBuf| {
         host.info(&path).ok()?.filter(|info| matches!(info.kind, FileKind::File | FileKind::Link))?;
         let pod = yaml::parse(&String::from_utf8_lossy(&host.read_text(&path).ok()??)).ok()?.root.to_json();
+        Some((path, pod))
+    };
+    files.filter_map(read).collect()
+}
+
+/// Second manifests of components, such as backup copies.
+pub fn copies(host: &dyn Observe) -> Vec<(Component, PathBuf)> {
+    let copy = |(path, pod): (PathBuf, Value)| {
         let component = Component::ALL.into_iter().find(|it| pod["metadata"]["name"] == it.name())?;
         // The only manifest of a component is no copy, whatever its file is called.
         let usual = PathBuf::from(component.manifest());
         (path != usual && host.exists(&usual) && pod["metadata"]["namespace"] == KUBE_SYSTEM)
             .then_some((component, path))
     };
-    files.filter_map(copy).collect()
+    static_pods(host).into_iter().filter_map(copy).collect()
 }
 
 #[cfg(test)]

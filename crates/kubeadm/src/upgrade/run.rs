@@ -21,6 +21,7 @@ use super::{given, guard, kept_sizes, roll_out, windows_proxy};
 use crate::actions::act::{DryRun, Executor};
 use crate::actions::certificates::key_forge::KeyForge;
 use crate::actions::cluster::api::ApiAccess;
+use crate::actions::components::neighbours::{self, Outdated};
 use crate::actions::error::ChangeError;
 use crate::actions::etcd::founding::prevent_empty_etcd_cluster;
 use crate::actions::host::etcd_user;
@@ -76,6 +77,9 @@ pub async fn upgrade(
     let (run, plan) = upgrade.plan(request).await?;
     upgrade.execute(run, plan, request).await?;
     upgrade.forget_former(request.scope).await?;
+    if !upgrade.settings.dry_run && context.does(Difference::PutsCertificatesToUse) {
+        neighbours::refresh(context, Outdated::Restart).await;
+    }
     Ok(upgrade.report(request.scope))
 }
 

@@ -12,6 +12,7 @@ use cluster::kube::lease;
 use cluster::kube::{Deadline, Poll};
 use host::HostError;
 use kubeadm::Context;
+use kubeadm::actions::components::neighbours::{self, Outdated};
 use kubeadm::certs::{CertsError, CertsRequest, Renewed, Upkeep};
 use kubeadm::control_plane::certificate_timers;
 use kubeadm::observed::this_node::has_control_plane;
@@ -60,12 +61,15 @@ pub async fn renew_due(context: Context<'_>, request: &CertsRequest) -> Result<U
 
 async fn renew_own(context: Context<'_>, upkeep: &Upkeep<'_>) -> Result<Upkept, RenewalError> {
     if !upkeep.is_due() && upkeep.outdated().await.is_empty() {
+        // Another program may have renewed the files.
+        neighbours::refresh(context, Outdated::Restart).await;
         return Ok(Upkept::default());
     }
 
     let mut turn = take_turn(context).await?;
     // Renew even without the turn: it disturbs nothing, and certificates must not expire because other nodes are slow.
     let Renewed { certificates: renewed, copies, failures } = upkeep.renew().await?;
+    neighbours::refresh(context, Outdated::Restart).await;
     let mut upkept = Upkept { renewed, copies, failures, ..Upkept::default() };
     upkept.waiting = upkeep.outdated().await;
     if !upkept.waiting.is_empty() && turn.is_none() && upkeep.wait_for_api_server(WAIT_LIMIT).await {

@@ -12,6 +12,7 @@ use cluster::kube::{Client, Connection};
 use host::{Diagnostic, HostError, mutation};
 use kubeadm::actions::cluster::api::ApiAccess;
 use kubeadm::actions::components::disruption::{Disruption, Outage, unproven};
+use kubeadm::actions::components::neighbours::{self, Outdated};
 use kubeadm::actions::components::static_pod_host::StaticPodHost;
 use kubeadm::actions::host::etcd_user;
 use kubeadm::actions::kubelet::service::restart_kubelet;
@@ -142,6 +143,7 @@ impl<'a> ControlPlaneNode<'a> {
         if state.phase == phase && files.is_empty() && state.restarts.is_empty() {
             // A killed run may have left the copies of a hardened etcd behind.
             etcd_user::follow(self.context.host, &self.directory.join("etcd"))?;
+            neighbours::refresh(self.context, Outdated::Restart).await;
             return proof::wait_for_api_server(self, &state.keys, phase).await;
         }
         // Going back to accepting the old keys is never held up.
@@ -160,6 +162,7 @@ impl<'a> ControlPlaneNode<'a> {
         self.write(&files)?;
         self.restart(state).await?;
         proof::wait_for_api_server(self, &state.keys, phase).await?;
+        neighbours::refresh(self.context, Outdated::Restart).await;
         own_changes::end(self.context, edits_of_others).await;
         let message = format!("{}: {}", self.name, phase.describe(state.keys.is_aborted));
         self.context.tell(Item::new("node", &self.name, phase.name(), message).into());

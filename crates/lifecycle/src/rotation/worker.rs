@@ -11,6 +11,7 @@ use host::{Observe, Secret, mutation};
 use jiff::Timestamp;
 use kubeadm::Context;
 use kubeadm::actions::certificates::signing_request::{self, SigningRequest};
+use kubeadm::actions::components::neighbours::{self, Outdated};
 use kubeadm::actions::error::ChangeError;
 use kubeadm::actions::kubelet::service::restart_kubelet;
 use kubeadm::certs::stored::load_kubeconfig;
@@ -96,6 +97,7 @@ async fn install(context: Context<'_>, files: &[NewFile]) -> Result<(), Rotation
     context.say("Restarting the kubelet");
     restart_kubelet(Context { reporter: &WithoutProgress(context.reporter), ..context }, RESTART_TIMEOUT)
         .await?;
+    neighbours::refresh(context, Outdated::Restart).await;
     own_changes::end(context, edits_of_others).await;
     Ok(())
 }
