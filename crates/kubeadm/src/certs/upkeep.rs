@@ -1,6 +1,6 @@
 //! `certs renew due`: renews certificates that have less than a third of their lifetime left.
 //!
-//! A timer runs this unattended. Therefore the API server and etcd are not restarted (both reload certificates from their
+//! A timer runs this unattended. Therefore no renewal restarts the API server or etcd (both reload certificates from their
 //! files), certificates of another CA are left alone, and one failed renewal does not stop the others.
 
 use std::path::{Path, PathBuf};
@@ -26,6 +26,8 @@ use crate::situation::{Operation, Permit};
 use crate::{Context, Event};
 
 const COMMAND: &str = "certs renew due";
+/// An API server talks to itself with a certificate that it makes when it starts, and that ends after three years.
+const LONGEST_API_SERVER_RUN: SignedDuration = SignedDuration::from_hours(2 * 365 * 24);
 
 /// The automatic renewal of this node's certificates.
 pub struct Upkeep<'a> {
@@ -168,7 +170,7 @@ impl<'a> Upkeep<'a> {
 
     /// The components that still use an old certificate. They read their kubeconfig only at startup.
     pub async fn outdated(&self) -> Vec<&'static str> {
-        let outdated = components::started_before(self.context, &self.kubeconfigs()).await;
+        let outdated = components::started_before(self.context, &self.earliest_starts()).await;
         outdated.iter().filter_map(|renewable| Some(renewable.component?.name())).collect()
     }
 
@@ -176,10 +178,7 @@ impl<'a> Upkeep<'a> {
     pub async fn restart(&self, component: &str) -> Result<bool, CertsError> {
         let permit = Permit::on_host(self.context, Operation::CertsRenewDue)?;
         let mut used = renewables(&self.config.cluster);
-        used.retain(|renewable| {
-            matches!(renewable.place, Place::Kubeconfig(_))
-                && renewable.component.is_some_and(|user| user.name() == component)
-        });
+        used.retain(|renewable| renewable.component.is_some_and(|user| user.name() == component));
         Ok(components::restart_users(self.context, &permit, &self.config, &used).await?.is_empty())
     }
 
@@ -189,10 +188,13 @@ impl<'a> Upkeep<'a> {
         components::wait_until_healthy(self.context, &self.config, component, limit).await.is_ok()
     }
 
-    /// The kubeconfigs of components, each with the time when its certificate was issued.
-    fn kubeconfigs(&self) -> Vec<(Renewable, Timestamp)> {
+    /// For a certificate of each component, the time after which the component must have started: that of its kubeconfig.
+    fn earliest_starts(&self) -> Vec<(Renewable, Timestamp)> {
         let directory = Path::new(&self.config.cluster.certificates_dir);
         let made = |renewable: Renewable| {
+            if renewable.name == "apiserver" {
+                return Some((renewable, self.context.clock.now().checked_sub(LONGEST_API_SERVER_RUN).ok()?));
+            }
             let is_kubeconfig = matches!(renewable.place, Place::Kubeconfig(_));
             let stored = stored::load(self.context, directory, &renewable).ok()?;
             let made = stored.certificate.not_before().saturating_add(BACKDATE).ok()?;
