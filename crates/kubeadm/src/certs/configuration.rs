@@ -12,6 +12,7 @@ use std::time::Duration;
 use cluster::api::internal::InitConfiguration;
 use cluster::api::v1beta4::ClusterConfiguration;
 use cluster::api::{CriSockets, InitDraft, StoredConfiguration};
+use cluster::artifacts::layout::CERTIFICATES_DIR;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, Connection, Deadline, ObjectPath, Poll};
 use host::Observe;
@@ -22,6 +23,7 @@ use super::stored;
 use crate::config::load::{self, LoadError};
 use crate::config::settings::{Flags, Labels, Runtimes, load_or_default};
 use crate::context::event::Notice;
+use crate::observed::manifest::certificates_dir;
 use crate::{Context, Difference, Event};
 
 /// The timeout for retries of reading the ConfigMap.
@@ -66,6 +68,13 @@ pub(super) async fn load(
     command: &'static str,
     story: Story,
 ) -> Result<Found, LoadError> {
+    let used = certificates_dir(context.host);
+    let is_in = |directory: &Path| context.host.exists(&directory.join("apiserver.crt"));
+    let is_elsewhere = context.does(Difference::FindsCertificates)
+        && ["", CERTIFICATES_DIR].contains(&request.certificates.as_str())
+        && !is_in(CERTIFICATES_DIR.as_ref())
+        && is_in(&used);
+    let certificates = if is_elsewhere { used.display().to_string() } else { request.certificates.clone() };
     let tell = |notice: Notice| {
         if story == Story::Told {
             context.tell(notice.into());
@@ -79,8 +88,8 @@ pub(super) async fn load(
         match fetch(context, &client).await {
             Ok(mut config) => {
                 tell(Notice::ConfigurationRead);
-                if !request.certificates.is_empty() {
-                    config.cluster.certificates_dir.clone_from(&request.certificates);
+                if !certificates.is_empty() {
+                    config.cluster.certificates_dir = certificates;
                 }
                 return Ok(Found { config, origin: Origin::Known });
             }
@@ -90,8 +99,7 @@ pub(super) async fn load(
             }
         }
     }
-    let cluster =
-        ClusterConfiguration { certificates_dir: request.certificates.clone(), ..Default::default() };
+    let cluster = ClusterConfiguration { certificates_dir: certificates, ..Default::default() };
     let flags = Flags { cluster, ..Flags::default() };
     let (labels, runtimes) = (Labels::OfNoConsequence, Runtimes::OfNoConsequence);
     let mut config = load_or_default(context, request.config.as_deref(), flags, labels, runtimes).await?;

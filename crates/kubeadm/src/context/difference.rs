@@ -279,6 +279,10 @@ pub enum Difference {
     /// - kubewright: warns about it
     /// - why: the certificates are elsewhere
     WarnsAboutCertDir,
+    /// - kubeadm: `certs` looks in `/etc/kubernetes/pki`, whatever the cluster's configuration says
+    /// - kubewright: if that directory has no certificate of an API server, it takes the one that the manifest names
+    /// - why: you need no `--cert-dir`
+    FindsCertificates,
 
     // Upgrade
     /// - kubeadm: upgrades to its own patch release at most

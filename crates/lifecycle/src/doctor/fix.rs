@@ -19,6 +19,7 @@ use kubeadm::actions::host::replacement::in_place_of;
 use kubeadm::certs::{self, CertsError, CertsRequest, Components, Issuer, RenewRequest, Selection};
 use kubeadm::observed::certificates::rotation::cluster_pins;
 use kubeadm::observed::etcd::events::{self, EventsEtcdLost};
+use kubeadm::observed::manifest::certificates_dir;
 use kubeadm::situation::{Operation, Permit};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -222,7 +223,7 @@ struct Notes {
 impl Notes {
     fn load(context: Context<'_>) -> Result<Self, FixError> {
         let path = context.state_directory.join(NOTES);
-        let cluster = cluster_pins(context.host, Path::new(CERTIFICATES_DIR));
+        let cluster = cluster_pins(context.host, &certificates_dir(context.host));
         let Some(text) = context.host.read(&path)? else { return Ok(Self { runs: Vec::new(), cluster }) };
         let runs = match serde_json::from_slice(&text) {
             Ok(Stored::Runs(runs)) => runs,

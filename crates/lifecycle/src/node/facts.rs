@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use cluster::api::advertise::choose_advertise_address;
-use cluster::artifacts::layout::{CERTIFICATES_DIR, KUBELET_KUBECONFIG};
+use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use cluster::artifacts::static_pod::Component;
 use cluster::ports::KUBELET_PORT;
 use host::Observe;
@@ -15,6 +15,7 @@ use kubeadm::context::lock;
 use kubeadm::control_plane::certificate_timers;
 use kubeadm::observed::certificates::rotation::cluster_pins;
 use kubeadm::observed::manifest::Manifest;
+use kubeadm::observed::manifest::certificates_dir;
 use kubeadm::observed::this_node;
 use kubeadm::plan::{Record, RunState};
 use kubeadm::preflight::listener;
@@ -109,7 +110,7 @@ impl HostFacts {
         let machine = machine.map(|id| format!("{MACHINE_ID}{}", String::from_utf8_lossy(&id).trim()));
         let is_node = host.exists(KUBELET_KUBECONFIG.as_ref());
         let host_name = host.facts().map(|facts| facts.host_name).unwrap_or_default();
-        let mut authorities = cluster_pins(host, Path::new(CERTIFICATES_DIR)).into_iter().filter(|_| is_node);
+        let mut authorities = cluster_pins(host, &certificates_dir(host)).into_iter().filter(|_| is_node);
         let kubelet = host.query(Query::KubeletVersion).ok().filter(|answer| answer.success);
         let kubelet = kubelet.and_then(|answer| Some(answer.stdout.split_whitespace().last()?.to_owned()));
         let is_unfinished = |operation: &&str| {
