@@ -3,20 +3,16 @@
 use std::collections::BTreeSet;
 
 use cluster::kube::{ApiError, Client, ObjectPath};
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
+use kubeadm::observed::node_object::created;
 use serde_json::Value;
 
+use super::aggregated::Backends;
 use super::members::Members;
 use super::record::{Record, patiently};
 use super::workloads::{self, Workload};
 use super::{Phase, Root, old_copies, published};
 
-/// A kubelet renews a token after this part of its lifetime, and after a day at the latest.
-const TOKEN_RENEWAL_PERCENT: i64 = 80;
-const LONGEST_TOKEN_AGE: SignedDuration = SignedDuration::from_hours(24);
-const DEFAULT_TOKEN_SECONDS: i64 = 3600;
-/// Time for the kubelet to update the volume, and for the client to read it again.
-const TOKEN_RELOAD_DELAY: SignedDuration = SignedDuration::from_mins(3);
 /// The label with the day on which the token of a Secret was last used.
 const LAST_USED: &str = "kubernetes.io/legacy-token-last-used";
 /// The maximum number of names listed in one message.
@@ -150,9 +146,14 @@ pub(super) async fn stale_pods(
     now: Timestamp,
 ) -> Result<Vec<StalePod>, ApiError> {
     let deployments = workloads::deployments_by_replica_set(client).await?;
+    let backends = if record.cas.contains_key(&Root::FrontProxy) {
+        Backends::observe(client).await?
+    } else {
+        Backends::default()
+    };
     let mut pods = Vec::new();
     let visit = |pod: Value| {
-        if is_stale(&pod, record, now) {
+        if is_stale(&pod, record, now) || backends.contain(&pod) && is_from_before(&pod, record, now) {
             let node = pod["spec"]["nodeName"].as_str().unwrap_or_default().to_owned();
             pods.push(StalePod { name: name_of(&pod), node, workload: Workload::of(&pod, &deployments) });
         }
@@ -161,27 +162,25 @@ pub(super) async fn stale_pods(
     Ok(pods)
 }
 
-/// Whether a Pod may still need a replaced key. Many clients read the CA only at startup, but every working client
-/// reloads its token.
+/// Whether a Pod may still need a replaced key. Many clients read the CA only at startup. Some do so with their token, which the
+/// API server accepts for a year, and network plugins copy theirs to the node.
 pub(super) fn is_stale(pod: &Value, record: &Record, now: Timestamp) -> bool {
     let volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
-    let sources = volumes.flat_map(|volume| volume["projected"]["sources"].as_array()).flatten();
-    let lifetimes = sources.filter_map(|source| source.get("serviceAccountToken"));
-    let lifetimes =
-        lifetimes.map(|token| token["expirationSeconds"].as_i64().unwrap_or(DEFAULT_TOKEN_SECONDS));
-    let Some(lifetime) = lifetimes.max() else { return false };
-    let signed_at = record.signed_at.unwrap_or(now);
-    let created =
-        pod["metadata"]["creationTimestamp"].as_str().and_then(|text| text.parse::<Timestamp>().ok());
-    let has_ended = matches!(pod["status"]["phase"].as_str(), Some("Succeeded" | "Failed"));
-    if has_ended || record.has_marked(pod) || created.is_some_and(|created| created > signed_at) {
-        return false;
-    }
+    let mut sources = volumes.flat_map(|volume| volume["projected"]["sources"].as_array()).flatten();
     // After an abort, Pods lack the old CA only if a controller manager has published the new one alone.
     let may_lack_ca =
         record.cas.contains_key(&Root::Cluster) && (!record.is_aborted || record.furthest >= Phase::Refuse);
-    let age = SignedDuration::from_secs(lifetime / 100 * TOKEN_RENEWAL_PERCENT).min(LONGEST_TOKEN_AGE);
-    may_lack_ca || (record.token_keys.is_some() && now.duration_since(signed_at) < age + TOKEN_RELOAD_DELAY)
+    sources.any(|source| source.get("serviceAccountToken").is_some())
+        && is_from_before(pod, record, now)
+        && (may_lack_ca || record.token_keys.is_some())
+}
+
+/// Whether a Pod has been running since before the new keys began to sign.
+fn is_from_before(pod: &Value, record: &Record, now: Timestamp) -> bool {
+    let has_ended = matches!(pod["status"]["phase"].as_str(), Some("Succeeded" | "Failed"));
+    !has_ended
+        && !record.has_marked(pod)
+        && created(pod).is_none_or(|it| it <= record.signed_at.unwrap_or(now))
 }
 
 /// Returns the users in a binding that are not Kubernetes components.

@@ -5,7 +5,7 @@
 //! | file | trust | sign | refuse | done |
 //! |---|---|---|---|---|
 //! | a CA's certificate file | B X A | B X A | B X | B |
-//! | certificates that it signs | by B, X | by B, X | by B, X; the API server's without X | by B |
+//! | certificates that it signs | by B, X | by B, X | by B, X; the API server's and the front proxy's without X | by B |
 //! | CAs in kubeconfigs | B X A | B X A | B X A | B |
 //! | the controller manager's signer | as before | B | B | `ca.crt` again |
 //! | `sa.pub` | both | both | new | new |
@@ -191,7 +191,8 @@ impl Files<'_> {
             let Some(credential) = Credential::pem(self.host, &paths.certificate, &paths.key)? else {
                 continue;
             };
-            let cuts_off = self.phase == Phase::Refuse && spec.name == API_SERVER.name;
+            let cuts_off =
+                self.phase == Phase::Refuse && (spec.name == API_SERVER.name || ca.root == Root::FrontProxy);
             self.credential(ca, &credential, self.phase != Phase::Done && !cuts_off, &[])?;
         }
         if ca.root != Root::Cluster {

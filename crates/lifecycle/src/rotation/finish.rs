@@ -1,6 +1,7 @@
 //! `finish`: this node rejects the replaced keys for a trial period. If no node has rejected a client, all nodes delete
 //! those keys.
 
+use std::collections::BTreeSet;
 use std::io::BufRead;
 use std::time::{Duration, Instant};
 
@@ -10,7 +11,9 @@ use kubeadm::situation::Operation;
 use kubeadm::{Context, Event};
 use tokio::time::sleep;
 
+use super::aggregated;
 use super::dependents::Dependents;
+use super::dependents::sentence;
 use super::members::Members;
 use super::node::RESTART_TIMEOUT;
 use super::record::Record;
@@ -103,6 +106,8 @@ async fn clear_the_way(
 /// finished their trials.
 async fn hold_trial(run: &mut Run<'_>, duration: Duration) -> Result<(), RotationError> {
     let (context, name) = (run.node.context, run.node.name.clone());
+    let apis =
+        if duration.is_zero() { BTreeSet::new() } else { aggregated::names(&run.client, true).await? };
     if run.phase() != Phase::Refuse {
         begin_to_refuse(run, duration).await?;
     }
@@ -120,6 +125,15 @@ async fn hold_trial(run: &mut Run<'_>, duration: Duration) -> Result<(), Rotatio
             return Err(RotationError::TurnedAway { counted, clients, others });
         }
         let has_passed = begin.elapsed() >= own_time;
+        if has_passed
+            && !run.record.passed.contains(&name)
+            && let Some(lost) = sentence(
+                "APIServices that failed in the trial",
+                aggregated::lost(&run.client, &apis).await?.into_iter(),
+            )
+        {
+            return Err(RotationError::StillNeeded { dependents: vec![lost] });
+        }
         run.record.update(&run.client, |record| record.report_trial(&name, has_passed)).await?;
         let is_awaited = |other: &String| !run.record.passed.contains(other);
         // A node whose `finish` was killed never passes.

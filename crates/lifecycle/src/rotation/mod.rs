@@ -7,6 +7,7 @@
 //! Each control-plane node goes through the [`Phase`]s. `files.rs` defines what its files contain in each phase, and
 //! `run.rs` when it may take the next step. An aborted rotation is the same rotation with old and new swapped.
 
+mod aggregated;
 mod credential;
 mod dependents;
 

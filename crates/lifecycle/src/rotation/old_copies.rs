@@ -4,10 +4,12 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use cluster::artifacts::layout::CNI_CONFIG_DIR;
 use host::{FileKind, Observe};
 use kubeadm::{Context, Event};
 use pki::Certificate;
+use serde_json::Value;
 
 use super::record::Record;
 
@@ -36,7 +38,7 @@ fn line_of_signature(certificate: &Certificate) -> String {
     certificate.to_pem().lines().rev().nth(2).unwrap_or_default().to_owned()
 }
 
-/// Warns about Pod network kubeconfigs, and the user's own, that trust only a replaced CA.
+/// Warns about Pod network kubeconfigs, and the user's own, that trust only a replaced CA or hold an old token.
 pub(super) fn warn_of_files(context: Context<'_>, record: &Record) {
     let host: &dyn Observe = context.host;
     let below = |directory: &Path| -> Vec<PathBuf> {
@@ -55,14 +57,39 @@ pub(super) fn warn_of_files(context: Context<'_>, record: &Record) {
         let info = host.info(&path).ok().flatten();
         let is_small = info.is_some_and(|info| info.kind == FileKind::File && info.size <= LARGEST_FILE);
         let content = if is_small { host.read_text(&path).ok().flatten() } else { None };
-        if content
-            .is_some_and(|content| has_only_replaced_ca(&String::from_utf8_lossy(&content), false, record))
-        {
+        let text = String::from_utf8_lossy(content.as_deref().unwrap_or_default());
+        if record.token_keys.as_ref().is_some_and(|ids| has_token_of(&text, &ids.from)) {
+            let advice = "restart the Pods that write it before `finish`, or use --restart-workloads";
+            context.tell(Event::warning(format!(
+                "{} has a token of the replaced key; {advice}",
+                path.display()
+            )));
+        }
+        if has_only_replaced_ca(&text, false, record) {
             let message = format!(
                 "{} knows only the replaced CA, and stops working at `finish` unless it is renewed",
                 path.display()
             );
             context.tell(Event::warning(message));
         }
+    }
+}
+
+/// Whether a text contains the header of a token with this key ID.
+fn has_token_of(text: &str, key_id: &str) -> bool {
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
+    words
+        .filter_map(|word| serde_json::from_slice::<Value>(&URL_SAFE_NO_PAD.decode(word).ok()?).ok())
+        .any(|header| header["kid"] == key_id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copied_token_is_known_by_its_key() {
+        let text = format!("user:\n  token: \"{}.e30.c2ln\"", URL_SAFE_NO_PAD.encode(r#"{"kid":"old"}"#));
+        assert!(has_token_of(&text, "old") && !has_token_of(&text, "new"));
     }
 }

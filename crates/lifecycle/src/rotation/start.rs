@@ -4,7 +4,9 @@ use std::io::BufRead;
 
 use cluster::api::internal::{ClusterConfiguration, Timeouts};
 use cluster::kube::Client;
+use cluster::kube::{ApiError, ObjectPath};
 use kubeadm::Context;
+use kubeadm::Event;
 use kubeadm::config::load;
 use kubeadm::config::stored_config::StoredMaps;
 use kubeadm::context::question::{Question, confirm};
@@ -50,6 +52,7 @@ pub async fn start(
         node.check_etcd_members(&state.keys.roots(), &members).await?;
         let separate = etcd_hosts::check_start(&node, &state.keys).await?;
         context.say(announcement(&state.keys.roots(), &members, &separate));
+        warn_of_manager(&node, &client).await?;
         confirm(context, &Question::new("Start the rotation?"), request.is_agreed, answers)?;
         published::remove_uploaded_certificates(&client).await?;
         node.save(&state)?;
@@ -128,4 +131,15 @@ fn announcement(roots: &[Root], members: &Members, etcd_hosts: &[String]) -> Str
         Some("Until `finish`, old certificates, kubeconfigs, tokens and join commands keep working.".into()),
     ];
     lines.into_iter().flatten().collect::<Vec<_>>().join("\n")
+}
+
+/// Cluster API makes new machines with the copy of the keys in its management cluster.
+async fn warn_of_manager(node: &ControlPlaneNode<'_>, client: &Client) -> Result<(), ApiError> {
+    let own =
+        client.find(&ObjectPath::collection("v1", "Node", "")?.named(&node.name)).await?.unwrap_or_default();
+    if let Some(name) = own["metadata"]["annotations"]["cluster.x-k8s.io/cluster-name"].as_str() {
+        node.context.tell(Event::warning(format!("Cluster API manages this cluster, and would make new machines with the old keys. Pause it there first. After \
+             `finish`, put the new keys into its Secrets {name}-ca, -etcd, -proxy and -sa, and delete {name}-kubeconfig")));
+    }
+    Ok(())
 }

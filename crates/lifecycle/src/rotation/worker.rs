@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cluster::api::defaults::CA_CERT_PATH;
 use cluster::artifacts::ca_rotation::ANNOTATION;
-use cluster::artifacts::layout::{KUBELET_CONFIG, KUBELET_KUBECONFIG};
+use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use cluster::kube::{ApiError, Client, Connection, Deadline, ObjectPath, Poll};
 use host::{Observe, Secret, mutation};
 use jiff::Timestamp;
@@ -128,12 +128,20 @@ async fn changes(
     }
     let mut files: Vec<NewFile> = former_root(host, &ca_file, ca)?.into_iter().collect();
     for credential in Credential::of_kubelet(host)? {
-        let chain = match credential.chain.first() {
+        let mut chain = match credential.chain.first() {
             Some(leaf) if leaf.is_signed_by(&ca.from) => {
                 vec![request(context, client, ca, signed_at, leaf, &credential.key(host)?).await?]
             }
             _ => credential.chain.clone(),
         };
+        // Clients such as metrics-server have read the old CA, and do not read another before they restart.
+        if let [leaf] = chain.as_slice()
+            && leaf.extended_usages().contains(&ExtendedUsage::ServerAuth)
+            && leaf.is_signed_by(&ca.to)
+            && ca.bridge.is_bridge_to(&ca.to)
+        {
+            chain.push(ca.bridge.clone());
+        }
         files.extend(credential.with(host, &chain, &trusted)?);
     }
     let bundle = trusted.replacing(&existing);

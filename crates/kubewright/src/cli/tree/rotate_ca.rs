@@ -51,6 +51,8 @@ const CONTINUE: Command = Command::run(
             "",
             "The key that 'start' has printed, or - to read it from standard input. A control-plane node needs it once.",
         )],
+// It asks nothing, but scripts pass the flag to every step.
+&[YES],
         EVENT_OUTPUT,
     ],
 )

@@ -102,7 +102,7 @@ fn a_node_without_keys_is_complete_only_with_the_files_of_the_end() {
 }
 
 #[test]
-fn earlier_pods_need_a_restart_for_a_ca_and_only_time_for_a_token() {
+fn earlier_pods_need_a_restart_for_a_ca_and_for_a_token() {
     let minutes = SignedDuration::from_mins;
     let stale = |root, created: i64, after: i64, volumes: serde_json::Value| {
         let pod = json!({ "metadata": { "creationTimestamp": now() + minutes(created) }, "spec": { "volumes": volumes } });
@@ -113,14 +113,8 @@ fn earlier_pods_need_a_restart_for_a_ca_and_only_time_for_a_token() {
     assert!(!stale(Root::Cluster, 1, 2, token(3607)));
     assert!(!stale(Root::Cluster, -1, 2, json!([{ "emptyDir": {} }])));
     assert!(!stale(Root::Etcd, -1, 2, token(3607)));
-    assert!(
-        stale(Root::ServiceAccounts, -1, 50, token(3607))
-            && !stale(Root::ServiceAccounts, -1, 52, token(3607))
-    );
-    assert!(
-        stale(Root::ServiceAccounts, -1, 1440, token(i64::MAX))
-            && !stale(Root::ServiceAccounts, -1, 1444, token(i64::MAX))
-    );
+    assert!(stale(Root::ServiceAccounts, -1, 120, token(3607)));
+    assert!(!stale(Root::ServiceAccounts, 1, 2, token(3607)));
 }
 
 #[test]
