@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::fixture::eventually;
 
 const STARTED_FROM: &str = "/tmp/kubewright";
-const COPY: &str = "/usr/local/lib/kubewright";
+const COPY: &str = "/usr/local/libexec/kubewright";
 /// A name that systemd would read as a variable, a specifier and three words unless it is escaped.
 const DIRECTORY: &str = "/srv/my 100%h $HOME";
 

@@ -8,7 +8,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use cluster::api::version::KubernetesVersion;
+use cluster::artifacts::layout::SELINUX_ENFORCE;
 use cluster::artifacts::layout::THIS_PROGRAM;
+use host::action::Action;
 use host::files::FileSpec;
 use host::{FileKind, Host, HostError, KeepTop, Observe};
 
@@ -23,8 +25,11 @@ const MOUNTS: [&str; 5] = ["/", "/usr", "/usr/local", "/opt", "/var"];
 /// in root's `PATH`.
 const LOCAL: &str = "/usr/local";
 const STAFF: u32 = 50;
-const COPIES: &str = "/usr/local/lib/kubewright";
-const COPY: &str = "/usr/local/lib/kubewright/kubewright";
+/// The directories for the copy. The second is for a read-only `/usr/local`. Earlier releases delete all of [`FORMER_COPIES`].
+const COPIES: [&str; 2] = ["/usr/local/libexec/kubewright", "/opt/kubewright-units"];
+const FORMER_COPIES: &str = "/usr/local/lib/kubewright";
+/// Red Hat's SELinux policy lets a service connect to other hosts only if its program is in a directory with such a name.
+const UNCONFINED: [&str; 2] = ["bin", "sbin"];
 
 /// Makes sure that units can run this binary, and returns the path that they must use.
 pub fn install(host: &dyn Host) -> Result<PathBuf, HostError> {
@@ -33,8 +38,10 @@ pub fn install(host: &dyn Host) -> Result<PathBuf, HostError> {
         return Ok(program);
     }
     let unusable = |source: io::Error| HostError::UnitProgram { program, source };
-    match copy(host) {
-        Ok(None) => Ok(COPY.into()),
+    let is_closed = host.is_read_only(Path::new(LOCAL)).unwrap_or(false);
+    let place = Path::new(COPIES[usize::from(is_closed)]).join("bin/kubewright");
+    match copy(host, &place) {
+        Ok(None) => Ok(place),
         Ok(Some(exposed)) => {
             let reason = format!("users other than root can modify {}", exposed.display());
             Err(unusable(io::Error::new(io::ErrorKind::PermissionDenied, reason)))
@@ -46,22 +53,27 @@ pub fn install(host: &dyn Host) -> Result<PathBuf, HostError> {
 
 /// Removes the copy, unless a unit runs it.
 pub(crate) fn forget(host: &dyn Host) -> Result<(), HostError> {
-    if host.info(Path::new(COPIES))?.is_none() {
+    COPIES.into_iter().chain([FORMER_COPIES]).try_for_each(|copies| forget_in(host, copies))
+}
+
+fn forget_in(host: &dyn Host, copies: &str) -> Result<(), HostError> {
+    if host.info(Path::new(copies))?.is_none() {
         return Ok(());
     }
     for name in host.list(Path::new(DIRECTORY))?.unwrap_or_default() {
         let is_ours = name.to_string_lossy().starts_with("kubewright-");
         let unit = if is_ours { host.read(&Path::new(DIRECTORY).join(name))? } else { None };
-        if unit.is_some_and(|unit| String::from_utf8_lossy(&unit).contains(COPY)) {
+        if unit.is_some_and(|unit| String::from_utf8_lossy(&unit).contains(copies)) {
             return Ok(());
         }
     }
-    host.remove_tree(Path::new(COPIES), KeepTop::Remove)
+    host.remove_tree(Path::new(copies), KeepTop::Remove)
 }
 
 /// Whether units can keep running a binary: it is permanently installed, and not a copy of an earlier release.
 pub(super) fn stays(host: &dyn Observe, program: &Path) -> Result<bool, HostError> {
-    Ok(program != Path::new(COPY) && is_installed(host, program)?)
+    Ok(!COPIES.iter().chain([&FORMER_COPIES]).any(|it| program.starts_with(it))
+        && is_installed(host, program)?)
 }
 
 fn is_installed(host: &dyn Observe, program: &Path) -> Result<bool, HostError> {
@@ -70,14 +82,16 @@ fn is_installed(host: &dyn Observe, program: &Path) -> Result<bool, HostError> {
     let mount = above.max_by_key(|target| target.components().count());
     let stays = INSTALLED.iter().any(|place| program.starts_with(place))
         && mount.is_none_or(|mount| MOUNTS.iter().any(|usual| mount == Path::new(usual)));
+    let is_confined = host.exists(Path::new(SELINUX_ENFORCE))
+        && !program.parent().is_some_and(|it| UNCONFINED.iter().any(|name| it.ends_with(name)));
     // systemd rejects a program path with quotes, backslashes or line breaks.
-    Ok(stays && is_plain(program.as_os_str()) && exposed(host, program)?.is_none())
+    Ok(stays && !is_confined && is_plain(program.as_os_str()) && exposed(host, program)?.is_none())
 }
 
 /// Updates the copy to this binary. Returns the part of its path that users other than root can change, if any; nothing is
 /// copied then.
-fn copy(host: &dyn Host) -> Result<Option<PathBuf>, HostError> {
-    let (copies, copy) = (Path::new(COPIES), Path::new(COPY));
+fn copy(host: &dyn Host, copy: &Path) -> Result<Option<PathBuf>, HostError> {
+    let copies = copy.parent().unwrap_or(copy);
     host.create_directories(copies, 0o755)?;
     if let Some(exposed) = exposed(host, &host.canonical(copies)?.unwrap_or_else(|| copies.into()))? {
         return Ok(Some(exposed));
@@ -88,6 +102,10 @@ fn copy(host: &dyn Host) -> Result<Option<PathBuf>, HostError> {
     // All units share the copy, and a newer release may have given them commands that this one lacks.
     if !present.is_some_and(|present| present == program || is_newer(&present)) {
         host.write_file(&FileSpec::new(copy, 0o755, &program).owned_by(0, 0))?;
+    }
+    // A new file has the label of its directory, not that of the policy.
+    if host.exists(Path::new(SELINUX_ENFORCE)) && host.find_program("restorecon").is_some() {
+        host.act(Action::Relabel(&[copies.into(), copy.into()]))?;
     }
     Ok(None)
 }
@@ -135,6 +153,8 @@ mod tests {
         machine
     }
 
+    const COPY: &str = "/usr/local/libexec/kubewright/bin/kubewright";
+
     #[test]
     fn units_run_what_only_root_can_change_and_else_a_copy() {
         let check = |machine: &FakeHost, expected: &str| {
@@ -166,6 +186,11 @@ mod tests {
         let mut stick = machine("/opt/stick/kubewright");
         stick.mounts.extend([("/", "ext4"), ("/opt/stick", "vfat")]);
         check(&stick, COPY);
+        check(machine("/opt/k/kubewright").file(SELINUX_ENFORCE, "1"), COPY);
+        check(machine("/opt/bin/kubewright").file(SELINUX_ENFORCE, "1"), "/opt/bin/kubewright");
+        let mut closed = machine("/tmp/kubewright");
+        closed.read_only.push("/usr");
+        check(&closed, "/opt/kubewright-units/bin/kubewright");
     }
 
     #[test]

@@ -33,9 +33,9 @@ pub fn renew(host: &dyn Host) -> Result<(), HostError> {
         }
         let program = program::install(host)?;
         if program != Path::new(former) {
-            let [former, program] = [former, &program.to_string_lossy()]
-                .map(|program| format!("\nExecStart=@{program}{command}"));
-            let text = text.replacen(&former, &program, 1);
+            let [former, program] =
+                [former, &program.to_string_lossy()].map(|program| format!("=@{program} kubewright "));
+            let text = text.replace(&former, &program);
             host.write_file(&FileSpec::new(&path, 0o644, text.as_bytes()))?;
             is_changed = true;
         }
@@ -70,7 +70,7 @@ mod tests {
 
     #[test]
     fn units_of_the_first_release_run_what_only_root_can_change() {
-        const COPY: &str = "/usr/local/lib/kubewright/kubewright";
+        const COPY: &str = "/usr/local/libexec/kubewright/bin/kubewright";
         const APPROVE: &str = "certs kubelet-serving approve";
         const SAVE: &str = r#"etcd snapshot save --directory "/srv/my 100%%" --keep 28"#;
         let check = |name: &str, words: &str, former: &str, started: &str, expected: &str| {

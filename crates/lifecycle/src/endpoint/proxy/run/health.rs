@@ -41,6 +41,8 @@ enum Outcome {
     /// The connection was closed since the last check, which says nothing about the server.
     Closed,
     Silent,
+    /// This host cannot connect, as when SELinux forbids it or there is no route.
+    Failed(ErrorKind),
 }
 
 /// Tracks the state of an API server for as long as it is in the list or has connections. `pace` may change meanwhile.
@@ -51,17 +53,19 @@ pub(super) async fn follow(backend: Rc<Backend>, pace: Rc<Cell<Pace>>, tls: TlsC
     while Rc::strong_count(&backend) > 1 {
         let Pace { every, patience } = pace.get();
         let outcome = ask(server, patience, &tls, &mut kept).await;
-        silences = if outcome == Outcome::Silent { silences + 1 } else { 0 };
+        silences = if matches!(outcome, Outcome::Silent | Outcome::Failed(_)) { silences + 1 } else { 0 };
         let state = match outcome {
             Outcome::Closed => continue,
             Outcome::Ready => State::Ready,
-            Outcome::Silent if silences > 1 => State::Silent,
-            Outcome::NotReady | Outcome::Silent => State::NotReady,
+            Outcome::Failed(_) | Outcome::Silent if silences > 1 => State::Silent,
+            Outcome::NotReady | Outcome::Failed(_) | Outcome::Silent => State::NotReady,
         };
         backend.note(state);
         let is_news = former.replace(state) != Some(state);
         if is_news {
-            say(&format!("{server}: {state}\n"));
+            let cause =
+                if let Outcome::Failed(kind) = outcome { format!(" ({kind})") } else { String::new() };
+            say(&format!("{server}: {state}{cause}\n"));
         }
         // After the first timeout, check again immediately.
         if silences != 1 {
@@ -98,7 +102,7 @@ pub(super) async fn look(server: &Server, patience: Duration, tls: &TlsConnector
     match ask(server, patience, tls, &mut None).await {
         Outcome::Ready => State::Ready,
         Outcome::NotReady => State::NotReady,
-        Outcome::Closed | Outcome::Silent => State::Silent,
+        Outcome::Closed | Outcome::Failed(_) | Outcome::Silent => State::Silent,
     }
 }
 
@@ -116,7 +120,8 @@ async fn ask(
                 Ok(Ok(connection)) => (connection, true),
                 // The machine is up, and has already closed the connections of the server that is gone.
                 Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused => return Outcome::NotReady,
-                _ => return Outcome::Silent,
+                Ok(Err(e)) => return Outcome::Failed(e.kind()),
+                Err(_) => return Outcome::Silent,
             }
         }
     };
