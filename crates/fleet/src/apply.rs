@@ -71,10 +71,15 @@ impl Fleet<'_> {
         words.extend(api_servers.iter().map(String::as_str));
         words.extend(site.host.labels.get(ZONE).iter().flat_map(|zone| ["--zone", zone]));
         let shared = match &self.file.endpoint {
-            Some(Endpoint::Shared(shared)) => Some((shared.virtual_address.to_string(), &shared.interface)),
+            Some(Endpoint::Shared(shared)) => Some((
+                shared.virtual_address.to_string(),
+                &shared.interface,
+                shared.router_id.map(|id| id.to_string()),
+            )),
             _ => None,
         };
-        if let Some((address, interface)) = &shared {
+        if let Some((address, interface, id)) = &shared {
+            words.extend(id.iter().flat_map(|id| ["--router-id", id]));
             words.extend(["--virtual-address", address]);
             words.extend(interface.iter().flat_map(|interface| ["--interface", interface]));
         }

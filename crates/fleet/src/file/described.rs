@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::num::NonZeroU8;
 
 use cluster::api::schema::GoDuration;
 use serde::Serialize;
@@ -162,6 +163,12 @@ impl Described for bool {
 impl Described for u16 {
     fn schema() -> Value {
         json!({ "type": "integer", "minimum": 0, "maximum": u16::MAX })
+    }
+}
+
+impl Described for NonZeroU8 {
+    fn schema() -> Value {
+        json!({ "type": "integer", "minimum": 1, "maximum": u8::MAX })
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
+use std::num::NonZeroU8;
 
 use cluster::api::endpoint::join_host_port;
 use cluster::artifacts::node_labels;
@@ -22,6 +23,7 @@ pub(crate) const PROXY: &str = "proxy";
 pub(crate) const ZONE: &str = "proxy.zone";
 pub(crate) const VIRTUAL_ADDRESS: &str = "proxy.virtualAddress";
 pub(crate) const INTERFACE: &str = "proxy.interface";
+pub(crate) const ROUTER_ID: &str = "proxy.routerId";
 /// The zones of all control-plane nodes, as `cp1=a,cp2=b`. Only a proxy that has a zone records them.
 pub(crate) const SERVER_ZONES: &str = "proxy.apiServerZones";
 
@@ -48,6 +50,10 @@ described! {
         #[changes(PerHost, "The proxies of the control-plane nodes move the address there.")]
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub interface: Option<String>,
+        /// The VRRP router ID, which no router in that network may have. By default, the last byte of the address.
+        #[changes(PerHost, "The proxies of the control-plane nodes elect a holder anew. Without the field, they keep their ID.")]
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub router_id: Option<NonZeroU8>,
     }
 }
 
@@ -92,17 +98,17 @@ impl ClusterFile {
     /// Returns the settings of the host's proxy, or nothing if it has none. Settings that the file omits are empty
     /// strings.
     pub(crate) fn proxy_fields(&self, host: &HostSpec) -> BTreeMap<String, String> {
-        let (address, interface) = match self.endpoint.as_ref().filter(|endpoint| endpoint.is_on(host)) {
+        let (address, interface, id) = match self.endpoint.as_ref().filter(|endpoint| endpoint.is_on(host)) {
             None => return BTreeMap::new(),
             Some(Endpoint::Shared(shared)) => {
-                (Some(shared.virtual_address.to_string()), shared.interface.clone())
+                (Some(shared.virtual_address.to_string()), shared.interface.clone(), shared.router_id)
             }
-            Some(_) => (None, None),
+            Some(_) => (None, None, None),
         };
         let zone = host.labels.get(node_labels::ZONE);
         let servers = zone.map(|_| (SERVER_ZONES, Some(self.server_zones())));
         let all = [(ZONE, zone.cloned()), (VIRTUAL_ADDRESS, address), (INTERFACE, interface)];
-        let all = all.into_iter().chain(servers);
+        let all = all.into_iter().chain(servers).chain(id.map(|id| (ROUTER_ID, Some(id.to_string()))));
         all.map(|(name, value)| (name.to_owned(), value.unwrap_or_default())).collect()
     }
 

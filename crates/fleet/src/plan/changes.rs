@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::overwritten::rewrites;
 use super::{Action, FleetState, Step};
 use crate::drift::{Difference, Kind};
-use crate::file::endpoint::{INTERFACE, SERVER_ZONES, VIRTUAL_ADDRESS, ZONE, is_same_address};
+use crate::file::endpoint::{INTERFACE, ROUTER_ID, SERVER_ZONES, VIRTUAL_ADDRESS, ZONE, is_same_address};
 use crate::file::{Bundle, ClusterFile, HostSpec};
 
 /// The key under which the cluster records the endpoint that its nodes are moving to, until all of them use it.
@@ -114,7 +114,11 @@ impl Consequences {
         }
         let mut altered = Vec::new();
         for (name, to) in &wanted {
-            let Some(from) = own.fields.get(name).filter(|from| *from != to) else { continue };
+            // Only a chosen router ID is recorded.
+            let unset = (name == ROUTER_ID).then(String::new);
+            let Some(from) = own.fields.get(name).or(unset.as_ref()).filter(|from| *from != to) else {
+                continue;
+            };
             let given = |value: &String| Some(value.clone()).filter(|value| !value.is_empty());
             match (name.as_str(), given(to)) {
                 (ZONE, None) => {

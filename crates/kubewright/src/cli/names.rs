@@ -196,6 +196,7 @@ names! {
     NODES: i32 = "nodes",
     PARALLEL: i32 = "parallel",
     PORT: i32 = "port",
+    ROUTER_ID: i32 = "router-id",
     VERBOSITY: i32 = "v",
     WORKERS: i32 = "workers",
     CONTEXT_LINES: i64 = "context-lines",

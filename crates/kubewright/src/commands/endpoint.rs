@@ -1,5 +1,7 @@
 //! `endpoint`: the control-plane endpoint, through which all API servers of a cluster are reached.
 
+use std::num::NonZeroU8;
+
 use cluster::api::schema::GoDuration;
 use host::Code;
 use lifecycle::endpoint::proxy::{self, ProxyRequest, ProxyStatus, State, VirtualAddress};
@@ -100,11 +102,17 @@ fn start_proxy(command: &Command<'_>) -> Result<(String, Value), Failure> {
     let invalid = |message: &str| Failure::invalid(Code("endpoint.address"), message, None);
     let port = u16::try_from(flags.int32(names::PORT)).ok().filter(|port| *port > 0);
     let port = port.ok_or_else(|| invalid("--port must be a number from 1 to 65535"))?;
+    let router_id = u8::try_from(flags.int32(names::ROUTER_ID)).ok().and_then(NonZeroU8::new);
+    if flags.changed(names::ROUTER_ID)
+        && (router_id.is_none() || flags.string(names::VIRTUAL_ADDRESS).is_empty())
+    {
+        return Err(invalid("--router-id must be a number from 1 to 255, and needs --virtual-address"));
+    }
     let virtual_address = match flags.string(names::VIRTUAL_ADDRESS) {
         "" => None,
         address => {
             let parsed = VirtualAddress::parse(address, flags.string(names::INTERFACE));
-            Some(parsed.map_err(|e| invalid(&e.to_string()))?)
+            Some(VirtualAddress { router_id, ..parsed.map_err(|e| invalid(&e.to_string()))? })
         }
     };
     let every = check_seconds(flags.duration(names::CHECK_EVERY));

@@ -82,6 +82,9 @@ pub enum EndpointError {
     /// The kubelet cannot be restarted.
     #[error("the kubelet does not start with its new kubeconfig")]
     Kubelet(#[from] ChangeError),
+    /// A router of the site might give up its own address.
+    #[error("{router} uses the VRRP router ID {id} for another address")]
+    RouterTaken { id: u8, router: std::net::IpAddr },
     /// Another program listens on the proxy's port.
     #[error("another program listens on port {port}")]
     PortTaken { port: u16 },
@@ -119,6 +122,7 @@ impl Explain for EndpointError {
             Self::SignedElsewhere { .. } | Self::NotServed { .. } => Code("endpoint.certificate"),
             Self::Astray { .. } => Code("endpoint.astray"),
             Self::InUse { .. } | Self::Followers { .. } | Self::Workloads { .. } => Code("endpoint.in-use"),
+            Self::RouterTaken { .. } => Code("endpoint.router-taken"),
             Self::PortTaken { .. } => Code("endpoint.port-taken"),
             Self::NoSocket(_) => Code("endpoint.no-socket"),
             Self::NoInterface { .. } => Code("endpoint.no-interface"),
@@ -155,6 +159,7 @@ impl Explain for EndpointError {
                  server in kubelet.conf. If you know that none uses the address, add --force".into(),
             Self::Workloads { .. } => "change KUBERNETES_SERVICE_HOST there first, or add --force".into(),
             Self::InUse { .. } => "switch the cluster to another address first: kubewright endpoint set".into(),
+            Self::RouterTaken { .. } => "give all nodes a free ID: --router-id NUMBER, or routerId in a cluster file".into(),
             Self::PortTaken { port } => {
                 format!("choose another port with --port, or find the program: ss -ltnp sport = :{port}")
             }
@@ -178,7 +183,10 @@ impl Explain for EndpointError {
             Self::Address(_) | Self::Unnamed | Self::NoInterface { .. } | Self::NoServers => {
                 ExitStatus::Validation
             }
-            Self::InUse { .. } | Self::Followers { .. } | Self::Workloads { .. } => ExitStatus::Unsafe,
+            Self::InUse { .. }
+            | Self::Followers { .. }
+            | Self::Workloads { .. }
+            | Self::RouterTaken { .. } => ExitStatus::Unsafe,
             _ => self.inner().map_or(ExitStatus::General, Explain::exit_status),
         }
     }

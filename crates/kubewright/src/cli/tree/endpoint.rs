@@ -69,6 +69,7 @@ const PROXY: Command = Command::group(
                      nodes; machines outside the cluster can then use the proxy as well.",
                 ),
                 Flag::text("interface", "", "Network interface for the virtual address. Default: the interface in the same network."),
+                Flag::int32("router-id", 0, "VRRP router ID of the virtual address, the same on all nodes. Default: the last byte of the address."),
                 Flag::text("zone", "", "Zone of this node. API servers of other zones are used if none is ready in this one."),
                 Flag::duration(
                     "check-every",

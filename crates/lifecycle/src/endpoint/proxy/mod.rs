@@ -66,7 +66,7 @@ pub async fn start(context: Context<'_>, request: &ProxyRequest) -> Result<Strin
     for server in &request.servers {
         servers.push(ApiServer::parse(server)?);
     }
-    let new_address = match &request.virtual_address {
+    let mut new_address = match &request.virtual_address {
         Some(wanted) => {
             let missing = || EndpointError::NoInterface { address: wanted.address };
             Some(wanted.with_interface(&context.host.network()?).ok_or_else(missing)?)
@@ -80,6 +80,15 @@ pub async fn start(context: Context<'_>, request: &ProxyRequest) -> Result<Strin
         Some(_) => Listener::Everywhere(port),
         None => former.listener.at(port),
     };
+    if let Some(new) = &mut new_address {
+        let same = former.virtual_address.as_ref().filter(|it| it.address == new.address);
+        new.router_id = new.router_id.or(same.and_then(|it| it.router_id));
+        if same != Some(new)
+            && let Some(router) = run::find_stranger(new).await
+        {
+            return Err(EndpointError::RouterTaken { id: new.router(), router });
+        }
+    }
     let virtual_address = new_address.or(former.virtual_address);
     let address = virtual_address.as_ref().map(|it| it.address);
     if installed.as_ref().is_none_or(|installed| installed.listener.port() != port)

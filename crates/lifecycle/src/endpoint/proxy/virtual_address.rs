@@ -1,6 +1,7 @@
 //! The virtual address, which moves to another node when its holder fails.
 
 use std::net::IpAddr;
+use std::num::NonZeroU8;
 use std::str::FromStr;
 
 use cluster::api::endpoint::EndpointError;
@@ -14,6 +15,9 @@ pub struct VirtualAddress {
     pub address: IpAddr,
     /// The network interface, such as `eth0`. Empty means the one whose subnet contains the address.
     pub interface: String,
+    /// The VRRP router ID. `None` means the last byte of the address.
+    #[serde(default, rename = "routerId", skip_serializing_if = "Option::is_none")]
+    pub router_id: Option<NonZeroU8>,
 }
 
 impl VirtualAddress {
@@ -22,7 +26,7 @@ impl VirtualAddress {
         let parsed = IpAddr::from_str(address);
         let address =
             parsed.map_err(|_| EndpointError::Host { text: address.to_owned(), host: address.to_owned() })?;
-        Ok(Self { address, interface: interface.to_owned() })
+        Ok(Self { address, interface: interface.to_owned(), router_id: None })
     }
 
     /// Resolves the interface on this host; `None` if there is no suitable one.
@@ -38,7 +42,7 @@ impl VirtualAddress {
             "" => network.interfaces.iter().filter(|it| !it.loopback).find(is_near),
             name => network.interfaces.iter().find(|interface| interface.name == name),
         };
-        found.map(|interface| Self { address: self.address, interface: interface.name.clone() })
+        found.map(|interface| Self { interface: interface.name.clone(), ..*self })
     }
 
     /// Whether this host currently holds the address.
@@ -53,7 +57,7 @@ impl VirtualAddress {
             IpAddr::V4(address) => address.octets()[3],
             IpAddr::V6(address) => address.octets()[15],
         };
-        last.max(1)
+        self.router_id.map_or(last.max(1), u8::from)
     }
 }
 

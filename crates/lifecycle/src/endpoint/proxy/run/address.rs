@@ -101,7 +101,7 @@ impl Place {
     }
 }
 
-fn ip_address(address: &SockaddrStorage) -> Option<IpAddr> {
+pub(super) fn ip_address(address: &SockaddrStorage) -> Option<IpAddr> {
     let v4 = address.as_sockaddr_in().map(|it| IpAddr::V4(it.ip()));
     v4.or_else(|| address.as_sockaddr_in6().map(|it| IpAddr::V6(it.ip())))
 }

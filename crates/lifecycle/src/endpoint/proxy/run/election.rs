@@ -3,16 +3,24 @@
 //! the cluster.
 
 use std::io;
+use std::io::IoSliceMut;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::num::NonZeroU32;
+use std::os::fd::AsRawFd;
 use std::time::Duration;
 
+use nix::sys::socket::{
+    ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, setsockopt, sockopt as option,
+};
 use rustix::net::{
     AddressFamily, Protocol, SendFlags, SocketFlags, SocketType, bind, sendto, socket_with, sockopt,
 };
+use tokio::io::Interest;
 use tokio::net::UdpSocket;
+use tokio::time::timeout;
 use tokio::time::{Instant, sleep, sleep_until};
 
+use super::address::ip_address;
 use super::address::{LIFETIME, Place};
 use crate::endpoint::proxy::virtual_address::VirtualAddress;
 
@@ -21,6 +29,8 @@ const GROUP_V4: Ipv4Addr = Ipv4Addr::new(224, 0, 0, 18);
 const GROUP_V6: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 0x12);
 /// All nodes have the same priority, so the current holder keeps the address.
 const PRIORITY: u8 = 100;
+/// The priority beside routers of the site that have the same ID. Some of them yield to any stronger sender.
+const MODEST: u8 = 1;
 /// The priority that a node advertises when it releases the address.
 const LEAVING: u8 = 0;
 
@@ -43,21 +53,27 @@ pub(super) async fn share(wanted: VirtualAddress, say: fn(&str)) {
     }
 }
 
+/// Listens for a router of the site that has the ID of this address, and returns its address.
+pub(in crate::endpoint::proxy) async fn find_stranger(wanted: &VirtualAddress) -> Option<IpAddr> {
+    let group = Group::join(&Place::find(wanted).ok()?, wanted).ok()?;
+    let listen = async {
+        loop {
+            if let (sender, Heard::Stranger) = group.hear().await.ok()? {
+                return Some(sender);
+            }
+        }
+    };
+    timeout(HOLDER_DOWN_TIMEOUT, listen).await.ok()?
+}
+
 async fn take_part(wanted: &VirtualAddress, say: fn(&str)) -> io::Result<()> {
     let place = Place::find(wanted)?;
-    let group = Group::join(&place, wanted.router())?;
+    let group = Group::join(&place, wanted)?;
     let election = Election::new(place.own, Instant::now());
     let mut seat = Seat { place, group, election, turns: 0, say };
     loop {
         tokio::select! {
-            heard = seat.group.hear() => {
-                let (sender, priority) = heard?;
-                let had = seat.election.has_address;
-                seat.election.hear(sender, priority, Instant::now());
-                if had && !seat.election.has_address {
-                    seat.lose()?;
-                }
-            }
+            heard = seat.group.hear() => seat.hear(heard?)?,
             () = sleep_until(seat.election.deadline) => seat.act()?,
         }
     }
@@ -67,6 +83,7 @@ async fn take_part(wanted: &VirtualAddress, say: fn(&str)) -> io::Result<()> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Election {
     own: IpAddr,
+    priority: u8,
     has_address: bool,
     /// When [`Election::act`] is due.
     deadline: Instant,
@@ -75,12 +92,12 @@ struct Election {
 impl Election {
     /// Starts without the address, because another node may hold it.
     fn new(own: IpAddr, now: Instant) -> Self {
-        Self { own, has_address: false, deadline: now + HOLDER_DOWN_TIMEOUT }
+        Self { own, priority: PRIORITY, has_address: false, deadline: now + HOLDER_DOWN_TIMEOUT }
     }
 
     /// Handles an advertisement from another node.
     fn hear(&mut self, sender: IpAddr, priority: u8, now: Instant) {
-        let is_weaker = (priority, sender) < (PRIORITY, self.own);
+        let is_weaker = (priority, sender) < (self.priority, self.own);
         self.deadline = match self.has_address {
             // Advertise at once, so that the weaker node gives way.
             true if is_weaker => now,
@@ -111,6 +128,23 @@ struct Seat {
 }
 
 impl Seat {
+    fn hear(&mut self, (sender, heard): (IpAddr, Heard)) -> io::Result<()> {
+        let Heard::Node { priority } = heard else {
+            if std::mem::replace(&mut self.election.priority, MODEST) != MODEST {
+                (self.say)(&format!(
+                    "{sender} has the router ID {} too; choose another with --router-id\n",
+                    self.group.router
+                ));
+            }
+            return Ok(());
+        };
+        let had = self.election.has_address;
+        self.election.hear(sender, priority, Instant::now());
+        // The other node has announced the address, so the announcements begin again.
+        self.turns = self.turns.min(1);
+        if had && !self.election.has_address { self.lose() } else { Ok(()) }
+    }
+
     fn act(&mut self) -> io::Result<()> {
         if !self.election.act(Instant::now()) {
             return self.lose();
@@ -119,7 +153,7 @@ impl Seat {
             (self.say)(&format!("{} is on this node\n", self.place.address));
         }
         self.place.keep()?;
-        self.group.say(PRIORITY)?;
+        self.group.say(self.election.priority)?;
         // Switches and hosts may miss the first announcement, so repeat it for five seconds and then every half minute.
         if self.turns < 10 || self.turns.is_multiple_of(60) {
             self.place.announce()?;
@@ -156,7 +190,7 @@ struct Group {
 }
 
 impl Group {
-    fn join(place: &Place, router: u8) -> io::Result<Self> {
+    fn join(place: &Place, wanted: &VirtualAddress) -> io::Result<Self> {
         let (family, group) = match place.address {
             IpAddr::V4(_) => (AddressFamily::INET, IpAddr::V4(GROUP_V4)),
             IpAddr::V6(_) => (AddressFamily::INET6, IpAddr::V6(GROUP_V6)),
@@ -165,6 +199,8 @@ impl Group {
         let protocol = NonZeroU32::new(VRRP.into()).map(Protocol::from_raw);
         let socket = socket_with(family, SocketType::RAW, flags, protocol)?;
         let index = place.index;
+        // Pods and other networks reach this host through other interfaces.
+        setsockopt(&socket, option::BindToDevice, &wanted.interface.clone().into())?;
         match place.own {
             IpAddr::V4(own) => {
                 sockopt::set_ip_multicast_ttl(&socket, 255)?;
@@ -173,6 +209,8 @@ impl Group {
                 sockopt::set_ip_add_membership_with_ifindex(&socket, &GROUP_V4, &own, index)?;
             }
             IpAddr::V6(own) => {
+                setsockopt(&socket, option::Ipv6RecvHopLimit, &true)?;
+                setsockopt(&socket, option::Ipv6RecvPacketInfo, &true)?;
                 sockopt::set_ipv6_multicast_hops(&socket, 255)?;
                 sockopt::set_ipv6_multicast_loop(&socket, false)?;
                 sockopt::set_ipv6_multicast_if(&socket, index)?;
@@ -185,7 +223,7 @@ impl Group {
             everybody: SocketAddr::new(group, 0),
             own: place.own,
             address: place.address,
-            router,
+            router: wanted.router(),
         })
     }
 
@@ -195,25 +233,64 @@ impl Group {
         Ok(())
     }
 
-    /// Waits for another node's advertisement for this address, and returns its sender and priority.
-    async fn hear(&self) -> io::Result<(IpAddr, u8)> {
-        let mut packet = [0; 256];
+    /// Waits for an advertisement with this group's ID.
+    async fn hear(&self) -> io::Result<(IpAddr, Heard)> {
         loop {
-            let (length, sender) = self.socket.recv_from(&mut packet).await?;
-            let packet = &packet[..length];
-            let message = if self.address.is_ipv4() { behind_header(packet) } else { Some(packet) };
-            let priority = message.and_then(|it| parse(it, self.router, self.address, sender.ip()));
-            if let Some(priority) = priority {
-                return Ok((sender.ip(), priority));
+            if let Some(heard) = self.socket.async_io(Interest::READABLE, || self.receive()).await? {
+                return Ok(heard);
             }
         }
     }
+
+    /// Reads one packet, which counts only if it was sent to the group on this link (RFC 5798, section 7.1).
+    fn receive(&self) -> io::Result<Option<(IpAddr, Heard)>> {
+        let (mut packet, mut control) = ([0; 256], nix::cmsg_space!(i32, nix::libc::in6_pktinfo));
+        let mut parts = [IoSliceMut::new(&mut packet)];
+        let received = recvmsg::<SockaddrStorage>(
+            self.socket.as_raw_fd(),
+            &mut parts,
+            Some(&mut control),
+            MsgFlags::empty(),
+        )?;
+        let is_near = received.cmsgs()?.any(|it| it == ControlMessageOwned::Ipv6HopLimit(255))
+&& received.cmsgs()?.any(|it| matches!(it, ControlMessageOwned::Ipv6PacketInfo(to) if to.ipi6_addr.s6_addr == GROUP_V6.octets()));
+        let (sender, length) = (received.address.as_ref().and_then(ip_address), received.bytes);
+        let packet = &packet[..length];
+        let message = if self.address.is_ipv4() { behind_header(packet) } else { is_near.then_some(packet) };
+        Ok(sender.zip(message).and_then(|(sender, message)| {
+            match parse(message, self.router, self.address, sender) {
+                Some(priority) => Some((sender, Heard::Node { priority })),
+                None => {
+                    is_of_stranger(message, self.router, self.address).then_some((sender, Heard::Stranger))
+                }
+            }
+        }))
+    }
 }
 
-/// The payload of an IPv4 packet from the local network. Its TTL must be 255, because each router decrements it.
+/// Who has sent an advertisement.
+#[derive(Clone, Copy)]
+enum Heard {
+    /// A node that holds the same address.
+    Node { priority: u8 },
+    /// A router with the same ID and other addresses.
+    Stranger,
+}
+
+fn is_of_stranger(message: &[u8], router: u8, address: IpAddr) -> bool {
+    let bytes = match address {
+        IpAddr::V4(address) => address.octets().to_vec(),
+        IpAddr::V6(address) => address.octets().to_vec(),
+    };
+    matches!(message, [0x21 | 0x31, id, _, _, _, _, _, _, addresses @ ..] if *id == router && addresses.chunks(bytes.len()).all(|it| it != bytes))
+}
+
+/// The payload of an IPv4 packet to the group. Its TTL must be 255, because each router decrements it.
 fn behind_header(packet: &[u8]) -> Option<&[u8]> {
     let length = usize::from(packet.first()? & 0xf) * 4;
-    (packet.get(8) == Some(&255)).then(|| packet.get(length..)).flatten()
+    (packet.get(8) == Some(&255) && packet.get(16..20) == Some(&GROUP_V4.octets()))
+        .then(|| packet.get(length..))
+        .flatten()
 }
 
 /// A VRRP advertisement (RFC 3768, section 5.1, and RFC 5798, section 5.1).
@@ -301,6 +378,8 @@ mod tests {
     fn packets_from_other_networks_do_not_count() {
         let mut packet = vec![0; 24];
         (packet[0], packet[8], packet[20]) = (0x45, 255, 0x21);
+        assert_eq!(behind_header(&packet), None);
+        packet[16..20].copy_from_slice(&GROUP_V4.octets());
         assert_eq!(behind_header(&packet), Some(&[0x21, 0, 0, 0][..]));
         packet[8] = 254;
         assert_eq!(behind_header(&packet), None);
@@ -314,7 +393,10 @@ mod tests {
         let (low, own, high) = (ip("10.0.0.11"), ip("10.0.0.12"), ip("10.0.0.13"));
         let mut election = Election::new(own, start);
         let check = |election: &Election, has_address: bool, deadline: u64| {
-            assert_eq!(*election, Election { own, has_address, deadline: after(deadline) });
+            assert_eq!(
+                *election,
+                Election { own, has_address, priority: PRIORITY, deadline: after(deadline) }
+            );
         };
         check(&election, false, 3609);
         // The holder keeps the address, even if its own address is lower.

@@ -27,6 +27,7 @@ use crate::endpoint::EndpointError;
 use health::Pace;
 use relay::{Backend, Relay, Target};
 
+pub(super) use election::find_stranger;
 pub use relay::State;
 
 /// Timeout for an API server to respond to a readiness check.
