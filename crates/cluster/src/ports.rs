@@ -11,3 +11,6 @@ pub const ETCD_CLIENT_PORT: u16 = 2379;
 pub const ETCD_PEER_PORT: u16 = 2380;
 /// etcd's health and metrics, on loopback only.
 pub const ETCD_METRICS_PORT: u16 = 2381;
+
+/// The default port of Kubewright's proxy. The API server's own port is taken on control-plane nodes.
+pub const PROXY_PORT: u16 = 7443;

@@ -2,9 +2,11 @@
 
 use std::thread;
 use std::time::Duration;
+use std::time::Instant;
 
 use cluster::api::endpoint::parse_host_port;
 use cluster::artifacts::node_labels::ZONE;
+use host::diagnostic::Fault;
 use lifecycle::endpoint::proxy::PORT;
 use lifecycle::node::facts::HostFacts;
 use lifecycle::node::own_settings::{BundleContents, Phase, Received};
@@ -21,6 +23,10 @@ use crate::file::{Endpoint, HostSpec, Role};
 use crate::hosts::Fleet;
 use crate::invitation::Invitation;
 use crate::plan::remembered_of;
+
+/// How long a proxy listens before it takes the virtual address, and how often that is awaited.
+const ELECTION_TIME: Duration = Duration::from_secs(5);
+const ELECTIONS: usize = 3;
 
 /// The lifetime of the token that `init` creates for manual joins. It is not used, because each host gets its own
 /// token.
@@ -84,6 +90,37 @@ impl Fleet<'_> {
             words.extend(interface.iter().flat_map(|interface| ["--interface", interface]));
         }
         site.connection.ask(&words, &[]).map(drop)
+    }
+
+    /// Waits until exactly one host holds the virtual address, if there is one. Hosts that do not hear each other all take it.
+    pub(crate) fn require_one_holder(&self) -> Result<(), FleetError> {
+        let Some(Endpoint::Shared(shared)) = &self.file.endpoint else { return Ok(()) };
+        let holds = |name: &&str| {
+            let status = self
+                .connections
+                .get(*name)
+                .and_then(|it| it.ask(&["endpoint", "proxy", "status", "-o", "json"], &[]).ok());
+            status
+                .and_then(|it| serde_json::from_str::<serde_json::Value>(&it).ok())
+                .is_some_and(|it| it["virtualAddress"]["here"] == true)
+        };
+        let mut holders = Vec::new();
+        for _ in 0..ELECTIONS {
+            std::thread::sleep(ELECTION_TIME);
+            holders =
+                self.file.present(Role::ControlPlane).map(|host| host.name.as_str()).filter(holds).collect();
+            if holders.len() == 1 {
+                return Ok(());
+            }
+        }
+        let named = if holders.is_empty() { "no host".into() } else { holders.join(" and ") };
+        let message =
+            format!("the virtual address {} is on {named}, but must be on one", shared.virtual_address);
+        let help = "let VRRP (IP protocol 112) pass between the control-plane hosts; `kubewright node check` prints the commands";
+        Err(FleetError::Unreachable {
+            faults: vec![Fault { place: None, message, suggestion: None }],
+            help: Some(help.into()),
+        })
     }
 
     /// Fails if the node cannot reach its cluster at the endpoint in the cluster file.

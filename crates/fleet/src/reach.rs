@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use cluster::artifacts::addons::windows::VXLAN_PORT;
+use cluster::ports::PROXY_PORT;
 use cluster::ports::{API_SERVER_PORT, ETCD_CLIENT_PORT, ETCD_PEER_PORT, KUBELET_PORT};
 use host::diagnostic::Fault;
 use lifecycle::node::reach::{Port, Protocol, Reach, Target};
 
+use crate::file::Endpoint;
 use crate::file::{ClusterFile, HostSpec, Role, State};
 use crate::plan::{FleetState, Plan};
 
@@ -25,6 +27,7 @@ const PATHS: [(Option<Role>, Option<Role>, Port, &str); 4] = [
 /// The port that each Pod network needs, according to its documentation. Calico also uses IP in IP, which has no ports.
 const NETWORKS: [(&str, Port); 3] = [("flannel", udp(8472)), ("calico", tcp(179)), ("cilium", udp(8472))];
 const POD_NETWORK: &str = "Pod network";
+const PROXY: &str = "virtual address";
 /// A port that every node needs on every other is tested from at most this many hosts, to avoid quadratic work.
 const SAMPLED_SENDERS: usize = 4;
 /// At most this many hosts are named in one message.
@@ -60,7 +63,13 @@ pub(crate) fn ways(file: &ClusterFile, seen: &FleetState, plan: &Plan, network: 
         let port = if *name == "flannel" && seen.cluster.serves_windows { udp(VXLAN_PORT) } else { *port };
         (None, None, port, POD_NETWORK)
     });
-    let paths: Vec<_> = PATHS.into_iter().chain(network).collect();
+    let proxy = matches!(file.endpoint, Some(Endpoint::Shared(_))).then_some((
+        None,
+        Some(Role::ControlPlane),
+        tcp(PROXY_PORT),
+        PROXY,
+    ));
+    let paths: Vec<_> = PATHS.into_iter().chain(network).chain(proxy).collect();
     let control_planes: Vec<(usize, &HostSpec)> =
         present.iter().copied().enumerate().filter(|(_, host)| host.role == Role::ControlPlane).collect();
     let mut ways = Vec::new();
@@ -123,8 +132,8 @@ pub(crate) fn listeners(ways: &[Way], plan: &Plan) -> BTreeMap<String, Vec<Port>
 pub(crate) fn target(way: &Way, address: IpAddr, opened: &BTreeMap<String, Vec<Port>>) -> Option<Target> {
     let echoes = opened.get(&way.to).is_some_and(|ports| ports.contains(&way.port));
     // Without an echo, UDP does not show whether packets arrive. And a node may not listen on the Pod network's port,
-    // because the cluster may use another network than the file.
-    let is_certain = way.port.protocol == Protocol::Tcp && way.component != POD_NETWORK;
+    // because the cluster may use another network than the file. Its proxy may start only in this run.
+    let is_certain = way.port.protocol == Protocol::Tcp && ![POD_NETWORK, PROXY].contains(&way.component);
     (echoes || is_certain).then_some(Target { address, port: way.port, echoes })
 }
 

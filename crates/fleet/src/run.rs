@@ -102,7 +102,7 @@ impl Fleet<'_> {
         run.cautiously(Action::ConfigureNode);
         run.cautiously(Action::Patch);
         run.cautiously(Action::SetArguments);
-        run.each(Action::StartProxy, PARALLEL_STEPS);
+        run.start_proxies();
         run.switch_endpoint();
         run.each(Action::Init, 1);
         // Each node becomes an etcd member before the next one starts to join.
@@ -300,6 +300,20 @@ impl<'a> Run<'a> {
         self.all(last, 1);
         self.all(others, 1);
         self.all(&workers, PARALLEL_STEPS);
+    }
+
+    fn start_proxies(&self) {
+        self.each(Action::StartProxy, PARALLEL_STEPS);
+        // The proxies may be from an earlier run that this check has stopped.
+        let steps = [Action::StartProxy, Action::Init, Action::JoinControlPlane, Action::SwitchEndpoint]
+            .map(|it| self.steps(it))
+            .concat();
+        let goes_on = !self.outcome().is_cut_short;
+        if let Some(first) = steps.first().filter(|_| goes_on)
+            && let Err(error) = self.fleet.require_one_holder()
+        {
+            self.fail(first, error);
+        }
     }
 
     /// Upgrades the nodes, and at the end retries those that could not be drained.

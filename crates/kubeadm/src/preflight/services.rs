@@ -3,6 +3,7 @@
 //! Corresponds to upstream's `cmd/kubeadm/app/util/initsystem`.
 
 use cluster::artifacts::addons::windows::VXLAN_PORT;
+use cluster::ports::{ETCD_CLIENT_PORT, ETCD_PEER_PORT, KUBELET_PORT, PROXY_PORT};
 use host::Observe;
 use host::service::{self, Query, ServiceManager};
 
@@ -71,24 +72,32 @@ const LINUX_VXLAN_PORT: u16 = 8472;
 /// The firewalld commands that allow traffic between nodes, and from Pods. firewalld also rejects forwarded packets, unless
 /// their source is trusted.
 fn opened_firewalld(ports: &[i32], ranges: &[String]) -> String {
-    let ports: String = ports.iter().map(|port| format!(" --add-port={port}/tcp")).collect();
+    let vrrp =
+        if is_of_control_plane(ports) { " && firewall-cmd --permanent --add-protocol=vrrp" } else { "" };
+    let ports: String = completed(ports).iter().map(|port| format!(" --add-port={port}/tcp")).collect();
     let sources: String = ranges.iter().map(|range| format!(" --add-source={range}")).collect();
     let trusted = match sources.as_str() {
         "" => String::new(),
         sources => format!(" && firewall-cmd --permanent --zone=trusted{sources}"),
     };
     let vxlan = format!("--add-port={VXLAN_PORT}/udp --add-port={LINUX_VXLAN_PORT}/udp");
-    format!("firewall-cmd --permanent{ports} {vxlan}{trusted} && firewall-cmd --reload")
+    format!("firewall-cmd --permanent{ports} {vxlan}{vrrp}{trusted} && firewall-cmd --reload")
 }
 
 /// The ufw commands that allow traffic between nodes, and to and from Pods.
 pub fn opened_ufw(ports: &[i32], ranges: &[String]) -> String {
-    let ports = ports.iter().map(i32::to_string).collect::<Vec<_>>().join(",");
+    // Older releases of ufw know VRRP only by its multicast groups.
+    let vrrp = match (is_of_control_plane(ports), ranges.iter().any(|range| range.contains(':'))) {
+        (false, _) => "",
+        (true, false) => " && ufw allow to 224.0.0.18",
+        (true, true) => " && ufw allow to 224.0.0.18 && ufw allow to ff02::12",
+    };
+    let ports = completed(ports).iter().map(i32::to_string).collect::<Vec<_>>().join(",");
     let passed = |range: &String| {
         format!(" && ufw allow from {range} && ufw route allow from {range} && ufw route allow to {range}")
     };
     let ranges: String = ranges.iter().map(passed).collect();
-    format!("ufw allow {ports}/tcp && ufw allow {VXLAN_PORT},{LINUX_VXLAN_PORT}/udp{ranges}")
+    format!("ufw allow {ports}/tcp && ufw allow {VXLAN_PORT},{LINUX_VXLAN_PORT}/udp{vrrp}{ranges}")
 }
 
 fn manager(host: &dyn Observe) -> Result<ServiceManager, Problem> {
@@ -115,6 +124,20 @@ fn is_enabled(host: &dyn Observe, manager: ServiceManager, service: &str) -> boo
             .lines()
             .any(|line| line.split('|').next().is_some_and(|name| name.trim() == service)),
     }
+}
+
+fn is_of_control_plane(ports: &[i32]) -> bool {
+    ports != [i32::from(KUBELET_PORT)]
+}
+
+/// Adds the ports that a control-plane node needs beside others: those of etcd, and of a virtual address.
+fn completed(ports: &[i32]) -> Vec<i32> {
+    let further = [ETCD_CLIENT_PORT, ETCD_PEER_PORT, PROXY_PORT].map(i32::from);
+    ports
+        .iter()
+        .copied()
+        .chain(further.into_iter().filter(|it| is_of_control_plane(ports) && !ports.contains(it)))
+        .collect()
 }
 
 #[cfg(test)]
@@ -188,7 +211,8 @@ mod tests {
                          --zone=trusted --add-source=10.244.0.0/16 --add-source=10.96.0.0/12 && firewall-cmd --reload";
         assert_eq!(opened_firewalld(&[10250], &ranges), firewalld);
         assert!(!opened_firewalld(&[10250], &[]).contains("trusted"));
-        let ufw = "ufw allow 6443,10250/tcp && ufw allow 4789,8472/udp && ufw allow from 10.244.0.0/16 && ufw route allow from \
+        let ufw = "ufw allow 6443,10250,2379,2380,7443/tcp && ufw allow 4789,8472/udp && ufw allow to 224.0.0.18 \
+                   && ufw allow from 10.244.0.0/16 && ufw route allow from \
                    10.244.0.0/16 && ufw route allow to 10.244.0.0/16";
         assert_eq!(opened_ufw(&[6443, 10250], &ranges[..1]), ufw);
     }

@@ -27,6 +27,7 @@ use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use host::Observe;
 use kubeadm::Context;
 
+pub use cluster::ports::PROXY_PORT as PORT;
 pub(super) use refresh::forget_server;
 pub use refresh::{refresh, refresh_if_due};
 pub use run::{State, run};
@@ -40,9 +41,6 @@ use cluster::api::endpoint::loopback_port;
 use kubeadm::situation::{Operation, Permit};
 use server::ApiServer;
 use settings::{Listener, Settings};
-
-/// The default port of the proxy. The API server's own port is taken on control-plane nodes.
-pub const PORT: u16 = 7443;
 
 /// The requested settings of the proxy. Settings that are not given stay as they are.
 #[derive(Clone, Debug, Default)]
