@@ -47,6 +47,10 @@ pub enum Query<'a> {
     KubeletVersion,
     /// The version of the `etcd` at this path.
     EtcdVersion(&'a Path),
+    /// The settings that this containerd makes of a file and its imports, or of its default file.
+    ContainerdSettings { program: &'a Path, config: Option<&'a Path> },
+    /// The URLs of the repositories that apt reads, one per line.
+    AptSources,
     /// The version of `kubectl`, as JSON.
     KubectlVersion,
     /// Whether the clock is synchronized with a time server.
@@ -67,6 +71,16 @@ impl Query<'_> {
         Ok(match self {
             Self::KubeletVersion => Invocation::new("kubelet", &["--version"]),
             Self::EtcdVersion(program) => Invocation::new(&program.to_string_lossy(), &["--version"]),
+            Self::ContainerdSettings { program, config } => {
+                let config = config.map(|path| format!("--config={}", path.display()));
+                Invocation::new(
+                    &program.to_string_lossy(),
+                    &[config.as_deref().as_slice(), &["config", "dump"]].concat(),
+                )
+            }
+            Self::AptSources => {
+                Invocation::new("apt-get", &["indextargets", "--no-release-info", "--format", "$(REPO_URI)"])
+            }
             Self::KubectlVersion => Invocation::new("kubectl", &["version", "--client", "--output=json"]),
             Self::ClockSynchronized => {
                 Invocation::new("timedatectl", &["show", "--property=NTPSynchronized", "--value"])
@@ -156,6 +170,8 @@ impl ServiceManager {
                 _,
                 Query::KubeletVersion
                 | Query::EtcdVersion(_)
+                | Query::ContainerdSettings { .. }
+                | Query::AptSources
                 | Query::KubectlVersion
                 | Query::ClockSynchronized
                 | Query::RpmPackages(_)

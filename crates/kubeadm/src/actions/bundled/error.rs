@@ -63,6 +63,8 @@ pub enum PrepareError {
     Key(#[from] FetchError),
     #[error("the packages could not be installed")]
     Packages(#[source] HostError),
+    #[error("apt cannot read its sources: {said}")]
+    Sources { said: String },
     /// The file given with `--registries` is invalid.
     #[error("{path} cannot be used: {reason}")]
     Registries { path: PathBuf, reason: String },
@@ -110,7 +112,7 @@ impl Explain for PrepareError {
             Self::NoPackageManager { .. } => Code("prepare.no-package-manager"),
             Self::PackageVersion { .. } => Code("prepare.package-version"),
             Self::NoKey { .. } | Self::Key(_) => Code("prepare.package-key"),
-            Self::Packages(_) => Code("prepare.packages"),
+            Self::Sources { .. } | Self::Packages(_) => Code("prepare.packages"),
             Self::Registries { .. } => Code("prepare.registries"),
             Self::NoLegacyIptables => Code("prepare.no-legacy-iptables"),
             Self::NoInterface { .. } | Self::ServiceRange { .. } => Code("prepare.route"),
@@ -182,6 +184,13 @@ impl Explain for PrepareError {
             Self::RuntimeConfig { reason: Unfit::Registries(_), .. } => {
                 "nothing was changed; move this to the file for --registries, and run the command again".into()
             }
+            Self::RuntimeConfig { reason: Unfit::Effect { help, .. }, .. } => format!("the file is as it was; {help}"),
+            Self::RuntimeConfig { reason: Unfit::Version(_), .. } => {
+                "nothing was changed; make `version = 2` its first line, and give plugins their full names, such as \
+                 \"io.containerd.grpc.v1.cri\" for cri. containerd 2 prints a converted file: containerd config migrate"
+                    .into()
+            }
+            Self::Sources { .. } => "its lists are as they were; correct them until this works: apt-get indextargets".into(),
             Self::RuntimeConfig { .. } => "nothing was changed; fix the file, and run the command again".into(),
             _ => self.inner()?.help()?,
         })

@@ -2,6 +2,7 @@
 //!
 //! See "Configuring the systemd cgroup driver" in Kubernetes' documentation of container runtimes.
 
+pub mod effect;
 pub mod files;
 mod registries;
 
@@ -11,7 +12,10 @@ use cluster::artifacts::layout::CNI_PLUGINS_DIR;
 use cri::CgroupDriver;
 use toml_edit::{DocumentMut, Item, Table, TableLike, value};
 
-pub use registries::{directory as registries_directory, tells as tells_of_registries};
+pub use registries::{
+    are_several as has_several_registry_directories, directory as registries_directory,
+    tells as tells_of_registries,
+};
 
 /// containerd's configuration file.
 pub const CONFIG: &str = "/etc/containerd/config.toml";
@@ -45,6 +49,9 @@ pub enum Unfit {
     /// The configuration imports a file that containerd cannot use.
     #[error("it imports {}, which {reason}", path.display())]
     Import { path: PathBuf, reason: String },
+    /// containerd would not start, or not run Pods as a kubelet needs it.
+    #[error("{reason}")]
+    Effect { reason: String, help: String },
 }
 
 /// What containerd's configuration needs so that a kubelet can use it on this machine.
@@ -148,8 +155,14 @@ pub fn with_driver(config: &str, driver: CgroupDriver) -> Result<String, Unfit> 
     let plugin = plugin(&document)?;
     let plugins = inner(document.as_table_mut(), "plugins")?;
     let containerd = inner(inner(plugins, plugin)?, "containerd")?;
+    let is_default =
+        containerd.get("default_runtime_name").and_then(Item::as_str).is_none_or(|name| name == DEFAULT);
     let runtimes = inner(containerd, "runtimes")?;
-    if runtimes.is_empty() {
+    // Up to containerd 1.7, the runtimes of a file replace the built-in one.
+    let is_untyped = runtimes
+        .get(DEFAULT)
+        .is_none_or(|it| plugin == OLD_PLUGIN && it.is_table_like() && it.get("runtime_type").is_none());
+    if runtimes.is_empty() || is_default && is_untyped {
         inner(runtimes, DEFAULT)?.insert("runtime_type", value(SHIM));
     }
     for (_, runtime) in runtimes.iter_mut() {

@@ -8,12 +8,15 @@ use cluster::release::Release;
 use cri::endpoint::{CONTAINERD, CRI_DOCKERD};
 use host::HostError;
 use host::service::Query;
+use host::service::ServiceManager;
+use kubeadm::actions::node::containerd::Unfit;
 use kubeadm::preflight::extra::Extra;
 use kubeadm::preflight::{Check, checks};
 use serde_json::Value;
 
 use super::{CheckResult, Fact, HostReadiness, Look, Remark};
 use crate::node::packages;
+use crate::node::prepare::{effect, facts::serving, runtime};
 
 /// The executables of known container runtimes.
 const RUNTIMES: [&str; 3] = ["containerd", "crio", "dockerd"];
@@ -33,7 +36,10 @@ fn runtimes(look: &Look<'_>) -> Vec<Fact> {
     let installed: Vec<&str> = RUNTIMES.into_iter().filter(|name| look.has_program(name)).collect();
     let answers = look.view.runtime.0.as_ref();
     let is_turned_off = answers.is_err_and(|error| error.failure.is_unimplemented());
+    let settings = containerd_settings(look);
     let mut remarks = match look.runtimes.as_slice() {
+        _ if settings.is_some() && is_turned_off => Vec::new(),
+
         // Docker's containerd package disables the CRI plugin.
         [CONTAINERD, ..] if is_turned_off => {
             vec![Remark::new(HostReadiness::Prepare, "containerd is not configured to serve kubelets")]
@@ -47,6 +53,7 @@ fn runtimes(look: &Look<'_>) -> Vec<Fact> {
             vec![Remark::new(HostReadiness::Note, message).fixed_by("choose one of them with --cri-socket")]
         }
     };
+    remarks.extend(settings);
     if installed.contains(&"dockerd") && !look.runtimes.contains(&CRI_DOCKERD) {
         let message =
             "Docker Engine can only serve a kubelet together with cri-dockerd, so another runtime is used";
@@ -60,6 +67,18 @@ fn runtimes(look: &Look<'_>) -> Vec<Fact> {
         Fact::new("running-runtimes", CheckResult::texts(&look.versions)),
         Fact::new("cgroup-driver", driver).with(agreed),
     ]
+}
+
+/// What containerd makes of its settings.
+fn containerd_settings(look: &Look<'_>) -> Option<Remark> {
+    if serving(&look.runtimes) != CONTAINERD || look.host.service_manager() != Some(ServiceManager::Systemd) {
+        return None;
+    }
+    let (Unfit::Effect { reason, help }, is_changed) = runtime::fault(look.host, look.is_node)? else {
+        return None;
+    };
+    let remark = Remark::new(HostReadiness::Fix, reason).fixed_by(help);
+    Some(if is_changed { remark.prepared() } else { remark })
 }
 
 fn kubelet(look: &Look<'_>) -> Fact {
@@ -106,7 +125,9 @@ fn kubernetes_packages(look: &Look<'_>) -> Result<Fact, HostError> {
             .fixed_by(help)
     });
     let found = installed.iter().map(|it| format!("{} {}", it.name, it.version));
-    Ok(Fact::new("kubernetes-packages", CheckResult::texts(found)).with(remark))
+    let sources =
+        effect::apt_sources(look.host).err().map(|e| Remark::new(HostReadiness::Note, e.to_string()));
+    Ok(Fact::new("kubernetes-packages", CheckResult::texts(found)).with(remark).with(sources))
 }
 
 fn plugins(look: &Look<'_>) -> Result<Fact, HostError> {

@@ -112,7 +112,7 @@ impl Facts {
 }
 
 /// Chooses the runtime for the kubelet among those that are running.
-pub(super) fn serving(runtimes: &[&'static str]) -> &'static str {
+pub(in crate::node) fn serving(runtimes: &[&'static str]) -> &'static str {
     use cri::endpoint::{CONTAINERD, CRI_DOCKERD};
     match runtimes {
         // This containerd comes with Docker. An administrator who installed cri-dockerd intends to use Docker.

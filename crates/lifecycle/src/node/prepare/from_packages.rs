@@ -9,6 +9,7 @@ use kubeadm::Context;
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::observed::distribution::{Distribution, Family, RUNTIME_PACKAGES};
 
+use super::effect::apt_sources;
 use super::facts::{CONTAINERD, Facts};
 use super::runtime;
 use super::step::{Content, Step};
@@ -19,6 +20,7 @@ pub const PUBLISHED: &str = "https://pkgs.k8s.io/core:/stable:";
 /// The packages that every node needs. Kubewright replaces the kubeadm package.
 const NEEDED: [&str; 3] = ["kubelet", "kubectl", "kubernetes-cni"];
 const CRICTL: &str = "cri-tools";
+const APT_LIST: &str = "/etc/apt/sources.list.d/kubernetes.list";
 /// The path of the repository key on rpm-based distributions.
 const RPM_KEY: &str = "/etc/pki/rpm-gpg/RPM-GPG-KEY-kubernetes";
 /// The packages that a system upgrade must skip.
@@ -71,10 +73,11 @@ impl Packages {
         let place = format!("{}/{minor}/{kind}/", repository.address.trim_end_matches('/'));
         let published =
             if manager == PackageManager::Apt { "Release.key" } else { "repodata/repomd.xml.key" };
-        let key = key(context, repository.key.as_deref(), &format!("{place}{published}")).await?;
+        let key = async || key(context, repository.key.as_deref(), &format!("{place}{published}")).await;
         let files = match manager {
-            PackageManager::Apt => for_apt(&place, key),
-            _ => for_rpm(manager, &place, key),
+            PackageManager::Apt if is_listed_by_others(host, &place)? => Vec::new(),
+            PackageManager::Apt => for_apt(&place, key().await?),
+            _ => for_rpm(manager, &place, key().await?),
         };
         let version = patch.as_ref().map_or_else(|| minor.clone(), |patch| format!("v{patch}"));
         let has_crictl = repository.has_crictl;
@@ -185,13 +188,22 @@ async fn key(context: Context<'_>, file: Option<&Path>, address: &str) -> Result
     }
 }
 
+/// Whether apt has the repository from another file. It refuses all its sources if two entries name different keys for one.
+fn is_listed_by_others(host: &dyn Observe, place: &str) -> Result<bool, PrepareError> {
+    // apt compares without the scheme.
+    let plain = |url: &str| url.split_once(':').map(|(_, rest)| rest.trim_matches('/').to_owned());
+    let own = String::from_utf8_lossy(&host.read(Path::new(APT_LIST))?.unwrap_or_default()).into_owned();
+    let is_own = own.lines().any(|line| line.starts_with("deb") && line.contains(place));
+    Ok(apt_sources(host)?.iter().any(|url| plain(url) == plain(place)) && !is_own)
+}
+
 /// Returns the key and the source list for apt. The key is trusted for this repository only, and its extension tells
 /// apt whether it is armored.
 fn for_apt(place: &str, key: Vec<u8>) -> Vec<(PathBuf, Vec<u8>)> {
     let kind = if key.starts_with(b"-----BEGIN") { "asc" } else { "gpg" };
     let keyring = format!("/etc/apt/keyrings/kubernetes-apt-keyring.{kind}");
     let list = format!("deb [signed-by={keyring}] {place} /\n");
-    vec![(keyring.into(), key), ("/etc/apt/sources.list.d/kubernetes.list".into(), list.into())]
+    vec![(keyring.into(), key), (APT_LIST.into(), list.into())]
 }
 
 /// Returns the key and the repository file for rpm-based managers. The key is a local file, because they would

@@ -5,6 +5,7 @@
 mod brought;
 mod choices;
 mod earlier;
+pub(in crate::node) mod effect;
 mod elsewhere;
 pub(in crate::node) mod facts;
 mod from_bundle;
@@ -19,7 +20,7 @@ pub(in crate::node) mod parameters;
 mod plan;
 mod registries;
 mod route;
-mod runtime;
+pub(in crate::node) mod runtime;
 mod source;
 mod step;
 pub(in crate::node) mod swap;
@@ -159,15 +160,10 @@ async fn carry_out(
     if steps.is_empty() {
         return Ok(Preparation::NothingToDo);
     }
+    effect::try_out(host, &facts, &steps)?;
     // Record the original state first, or an interrupted run could not be undone.
     earlier.note(host, context.state_directory, &steps)?;
-    for step in &steps {
-        context.tell(doing(&step.sentence()));
-        step.perform(context, &mut earlier)?;
-    }
-    if steps.iter().any(|step| matches!(step, Step::StartRuntime(_))) {
-        runtime::await_answer(&facts).await;
-    }
+    effect::perform(context, &facts, &steps, &mut earlier).await?;
     Ok(Preparation::Done(Prepared { version: supply.version().to_owned(), identity }))
 }
 

@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use host::{Observe, Secret};
+use host::Secret;
 use kubeadm::Context;
 use kubeadm::actions::bundled::error::PrepareError;
+use kubeadm::actions::node::containerd::has_several_registry_directories;
 use kubeadm::actions::node::containerd::{CONFIG, files, registries_directory};
 use kubeadm::context::event::{Warning, WarningPrefix};
 use serde::Deserialize;
@@ -60,7 +61,7 @@ pub(super) fn steps(context: Context<'_>, file: &Path) -> Result<Vec<Step>, Prep
     })?;
     let registries: BTreeMap<String, Json> = serde_json::from_value(document.root.to_json())
         .map_err(|_| unusable("it has to begin with the host name of a registry and a colon".into()))?;
-    let directory = directory(host)?;
+    let directory = directory(context)?;
     let mut steps = Vec::new();
     for (name, registry) in &registries {
         let is_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | ':' | '_');
@@ -85,11 +86,16 @@ pub(super) fn steps(context: Context<'_>, file: &Path) -> Result<Vec<Step>, Prep
 }
 
 /// Returns the directory in which this machine's containerd looks for `hosts.toml` files.
-fn directory(host: &dyn Observe) -> Result<PathBuf, PrepareError> {
+fn directory(context: Context<'_>) -> Result<PathBuf, PrepareError> {
+    let host = context.host;
     let path = Elsewhere::observe(host).map_or_else(|| CONFIG.into(), |elsewhere| elsewhere.config);
     let config = host.read(&path)?.unwrap_or_default();
     let unfit = |reason| PrepareError::RuntimeConfig { path: path.clone(), reason };
     let files = files::read(host, &path, &String::from_utf8_lossy(&config))?.map_err(unfit)?;
+    if has_several_registry_directories(&files) {
+        let message = "containerd's config_path names several directories, with which containerd 2.2 ignores all mirrors; keep one";
+        context.tell(Warning::new(message).prefixed(WarningPrefix::Phase("prepare")).into());
+    }
     registries_directory(&files).map_err(unfit)
 }
 

@@ -8,6 +8,7 @@ use cluster::release::Release;
 use cri::{CgroupDriver, Limits, Runtime};
 use host::Observe;
 use kubeadm::actions::bundled::error::PrepareError;
+use kubeadm::actions::node::containerd::Unfit;
 use kubeadm::actions::node::containerd::{self, Needs, files};
 use kubeadm::actions::node::known_runtime::{CONTAINERD, KnownRuntime};
 
@@ -75,13 +76,13 @@ pub(super) async fn containerd_release(facts: &Facts) -> Option<String> {
     Some(runtime.version().await.ok()?.version)
 }
 
-/// Waits for a newly started runtime to respond. If it never does, `init` and `join` report why.
-pub(super) async fn await_answer(facts: &Facts) {
+/// Waits for a newly started runtime to respond.
+pub(super) async fn await_answer(facts: &Facts) -> Result<(), cri::Error> {
     let endpoint = facts.other_runtime().unwrap_or(cri::endpoint::CONTAINERD);
     let ask = async || Runtime::connect(endpoint, Limits::default()).await?.version().await;
     // Do not retry if the runtime does not implement the CRI.
     let may_pass = |e: &cri::Error| !e.failure.is_unimplemented();
-    let _ = Poll::local().retry_while(Deadline::after(RUNTIME_START_TIMEOUT), may_pass, ask).await;
+    Poll::local().retry_while(Deadline::after(RUNTIME_START_TIMEOUT), may_pass, ask).await.map(drop)
 }
 
 /// Returns this machine's runtime, if it can import image archives.
@@ -125,6 +126,15 @@ pub(super) async fn configure_other(
         steps.push(Step::StartRuntime(known));
     }
     Ok(steps)
+}
+
+/// What is wrong with containerd's present settings, and whether `node prepare` would change the file.
+pub(in crate::node) fn fault(host: &dyn Observe, is_in_use: bool) -> Option<(Unfit, bool)> {
+    let path = Elsewhere::observe(host).map_or_else(|| containerd::CONFIG.into(), |it| it.config);
+    let fault = containerd::effect::check(host, &path, !is_in_use).err()?;
+    let found = String::from_utf8_lossy(&host.read(&path).ok()?.unwrap_or_default()).into_owned();
+    let needs = Needs { pause: Some(Release::newest().pause), keeps_driver: is_in_use, ..Needs::default() };
+    Some((fault, needs.adapt(&found).is_ok_and(|wanted| wanted != found)))
 }
 
 #[cfg(test)]

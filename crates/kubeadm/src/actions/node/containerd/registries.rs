@@ -43,6 +43,11 @@ pub fn directory(files: &[File]) -> Result<PathBuf, Unfit> {
     Ok(if all.any(|it| it == REGISTRIES) { REGISTRIES } else { first }.into())
 }
 
+/// Whether `config_path` names several directories.
+pub fn are_several(files: &[File]) -> bool {
+    files.iter().rev().find_map(|file| named(&file.document)).is_some_and(|path| path.contains(':'))
+}
+
 /// The `registry` tables of a file, each with the name of its plugin.
 fn registries(document: &DocumentMut) -> impl Iterator<Item = (&'static str, &dyn TableLike)> {
     let parts: &[&str] = match version(document) {
