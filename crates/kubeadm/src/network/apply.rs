@@ -172,6 +172,11 @@ pub async fn require(context: Context<'_>, source: &Source, range: &str) -> Resu
     let ranges = PodRanges::parse(range).ok_or(NetworkError::NoPodRange)?;
     fit(&mut manifest, &ranges, source.backend()).map_err(failed)?;
     let known = manifest.agent().map_err(failed)?.known();
+    // Only Linux has these directories, and only the module makes the second.
+    let has = |path: &str| matches!(context.host.info(Path::new(path)), Ok(Some(_)));
+    if known == Some(&super::known::FLANNEL) && has("/proc/sys/net/core") && !has("/proc/sys/net/bridge") {
+        return Err(NetworkError::NoBridgeFilter);
+    }
     match configurations::of_others(context.host, known)? {
         Some(path) => Err(NetworkError::Configuration { path }),
         None => Ok(()),

@@ -128,6 +128,8 @@ pub enum NetworkError {
     Manifest { origin: String, source: ManifestError },
     #[error("this cluster has no Pod range, which every network plugin needs")]
     NoPodRange,
+    #[error("Flannel does not start without the kernel module br_netfilter, which is not loaded")]
+    NoBridgeFilter,
     /// The cluster has another network already.
     #[error("this cluster already has a Pod network, {present}: {wanted} would be a second one")]
     Second { present: String, wanted: String },
@@ -182,6 +184,7 @@ impl Explain for NetworkError {
             Self::Download { .. } | Self::Changed { .. } | Self::Rendered { .. } => "network.no-manifest",
             Self::Manifest { .. } | Self::UnknownKind { .. } => "network.manifest",
             Self::NoPodRange => "network.no-pod-range",
+            Self::NoBridgeFilter => "network.no-module",
             Self::Second { .. } | Self::Moved { .. } | Self::Configuration { .. } => "network.second",
             Self::Newer { .. } => "network.newer",
             Self::Windows(_) => "network.windows",
@@ -227,6 +230,7 @@ impl Explain for NetworkError {
             Self::Windows(source) => source.help(),
             Self::Unconfirmed(source) => source.help.clone(),
             Self::UnknownKind { .. } => "apply the file with the CustomResourceDefinition first".into(),
+            Self::NoBridgeFilter => "kubewright node prepare; on RHEL 10 first: dnf install kernel-modules-extra-$(uname -r)".into(),
             Self::NoPodRange => "add podSubnet: 10.244.0.0/16 below networking, then run the second command on each control-plane node:\n\
                  kubectl --namespace kube-system edit configmap kubeadm-config\n\
                  kubeadm upgrade node"
@@ -277,6 +281,7 @@ impl Explain for NetworkError {
             | Self::UnknownKind { .. }
             | Self::Windows(_)
             | Self::NoPodRange => ExitStatus::Validation,
+            Self::NoBridgeFilter => ExitStatus::Preflight,
             Self::Second { .. }
             | Self::Moved { .. }
             | Self::Newer { .. }

@@ -4,9 +4,11 @@ use std::path::Path;
 
 use cluster::artifacts::layout::SELINUX_ENFORCE;
 use host::{HostError, Observe};
+use kubeadm::observed::distribution::Family;
 use kubeadm::preflight::check::KubeletOf;
 use kubeadm::preflight::{Check, Hierarchy, hierarchy};
 
+use super::boot;
 use super::{CheckResult, Fact, HostReadiness, Look, Remark};
 use crate::node::prepare::parameters::{self, Parameter};
 use crate::node::prepare::{facts, swap};
@@ -27,7 +29,7 @@ pub(super) fn facts(look: &Look<'_>) -> Result<Vec<Fact>, HostError> {
     let loaded = facts::MODULES.iter().map(|(name, _)| *name).filter(|name| !missing.contains(name));
     let has_ipv6 = parameters::has_ipv6_address(host);
     let wrong = parameters::wrong(host, has_ipv6)?;
-    let modules = missing.iter().map(|name| to_prepare(format!("the module {name} is not loaded")));
+    let modules = missing.iter().map(|name| module(look, release.trim(), name));
     let has_to_be = |Parameter { name, value }: &Parameter| to_prepare(format!("{name} has to be {value}"));
     let right =
         parameters::needed(host, has_ipv6)?.into_iter().filter(|parameter| !wrong.contains(parameter));
@@ -40,10 +42,50 @@ pub(super) fn facts(look: &Look<'_>) -> Result<Vec<Fact>, HostError> {
             "kernel-parameters",
             CheckResult::texts(right.map(|it| format!("{}={}", it.name, it.value))),
         )
-        .with(wrong.iter().map(has_to_be)),
+        .with(wrong.iter().map(has_to_be))
+        .with(after_boot(host, has_ipv6)?),
         swap_space(look)?,
         selinux(host)?,
     ])
+}
+
+/// `node prepare` can load a module only if it is installed. Cloud images of RHEL 10 lack those of the packet filter.
+fn module(look: &Look<'_>, release: &str, name: &str) -> Remark {
+    let installed =
+        look.host.read(&Path::new("/lib/modules").join(release).join("modules.dep")).ok().flatten();
+    let is_lacking =
+        installed.is_some_and(|list| !String::from_utf8_lossy(&list).contains(&format!("/{name}.ko")));
+    let remark = if is_lacking {
+        Remark::new(HostReadiness::Fix, format!("the module {name} is not installed"))
+    } else {
+        to_prepare(format!("the module {name} is not loaded"))
+    };
+    remark.fixed_by(match look.distribution.family {
+Family::RedHat => format!("if `modprobe {name}` fails: dnf install kernel-modules-extra-{release}"),
+_ => format!("if `modprobe {name}` fails, install the further modules of the kernel {release}, such as linux-modules-extra"),
+})
+}
+
+/// The parameters that a file gives a wrong value at boot.
+fn after_boot(host: &dyn Observe, has_ipv6: bool) -> Result<Vec<Remark>, HostError> {
+    let at_boot = boot::parameters(host);
+    let remark = |Parameter { name, value }: Parameter| {
+        let (found, path) = at_boot.get(&name.replace('/', ".")).filter(|(found, _)| found != value)?;
+        let real = host.canonical(path).ok().flatten().unwrap_or_else(|| path.clone());
+        let remark =
+            Remark::new(HostReadiness::Fix, format!("{} sets {name} to {found} at boot", real.display()))
+                .fixed_by(format!("remove that line, or write {value} there"));
+        Some(if path.file_name() <= Path::new(parameters::FILE).file_name() {
+            remark.prepared()
+        } else {
+            remark
+        })
+    };
+    let unset = (!at_boot.is_empty() && !at_boot.contains_key(boot::FORWARDING)).then(|| {
+        Remark::new(HostReadiness::Note, format!("no file sets {} at boot", boot::FORWARDING))
+            .fixed_by("kubewright node prepare")
+    });
+    Ok(parameters::needed(host, has_ipv6)?.into_iter().filter_map(remark).chain(unset).collect())
 }
 
 fn to_prepare(message: String) -> Remark {

@@ -2,6 +2,7 @@
 //!
 //! Properties that `init` and `join` check are evaluated with the same preflight checks.
 
+mod boot;
 mod cluster;
 mod fact;
 mod kernel;

@@ -185,3 +185,15 @@ fn the_parameters_are_those_that_init_wants_for_its_address() {
     let help = adapters.remarks[0].help.as_deref().unwrap();
     assert!(help.ends_with("--apiserver-advertise-address 10.0.2.15"), "{help}");
 }
+
+#[test]
+fn a_module_that_is_not_installed_needs_its_package() {
+    let mut host = FakeHost::ready();
+    let release = host.facts().unwrap().kernel_release;
+    host.file("/etc/os-release", "ID=rhel\n").file(&format!("/lib/modules/{release}/modules.dep"), "");
+    assert_eq!(fact(&host, "kernel-modules").1, HostReadiness::Fix);
+    assert!(
+        format!("{:?}", look_at(host, &CheckRequest::default()))
+            .contains(&format!("kernel-modules-extra-{release}"))
+    );
+}

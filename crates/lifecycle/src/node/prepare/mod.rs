@@ -32,7 +32,6 @@ use cluster::artifacts::layout::{API_SERVER_MANIFEST, ETCD_MANIFEST, KUBELET_KUB
 use host::packages::PackageManager;
 use host::{HostError, Observe};
 use kubeadm::Context;
-use kubeadm::actions::bundled::doing;
 use kubeadm::actions::bundled::error::{OF_HARD_WAY, PrepareError};
 use kubeadm::actions::bundled::layout::{self, Layout};
 use kubeadm::context::event::{Notice, Warning, WarningPrefix};
@@ -145,6 +144,13 @@ async fn carry_out(
     }
     if let Some(endpoint) = facts.other_runtime().filter(|_| request.registries.is_some()) {
         let message = format!("--registries is for containerd: the runtime on {endpoint} does not read it");
+        context.tell(Warning::new(message).prefixed(WarningPrefix::Phase("prepare")).into());
+    }
+    for space in swap::unexplained(host)? {
+        let message = format!(
+            "it is not known what turns on the swap space {}; if it is back after a boot, the kubelet does not start",
+            space.display()
+        );
         context.tell(Warning::new(message).prefixed(WarningPrefix::Phase("prepare")).into());
     }
     plan::require_places(host, &steps)?;

@@ -27,7 +27,8 @@ pub(super) async fn find(context: Context<'_>) -> Vec<Obstacle> {
         let request = CheckRequest { is_worker, ..CheckRequest::default() };
         let facts = check(context, &request).await.map(|checked| checked.facts).unwrap_or_default();
         let is_refused = |name, verdict| match verdict {
-            HostReadiness::Fix => true,
+            // What `node prepare` should have mended counts too.
+            HostReadiness::Fix | HostReadiness::Prepare => true,
             _ => name == ADAPTERS && !has_address && !is_worker,
         };
         let remarks =
@@ -80,14 +81,27 @@ mod tests {
             let mut machine = FakeHost::ready();
             machine.addresses = vec![[10, 1, 2, 3].into()];
             machine.routes = vec![(("0.0.0.0".parse().unwrap(), 0), "eth0")];
+            machine.directory("/sys/module/overlay").file("/opt/cni/bin/bridge", "");
+            for family in ["ip", "ip6"] {
+                machine.file(&format!("/proc/sys/net/bridge/bridge-nf-call-{family}tables"), "1");
+            }
             change(&mut machine);
             let mut testbed = Testbed::new(machine);
             testbed.called_as = CalledAs::Kubewright;
             let (found, _) = testbed.run(async |context| find(context).await);
-            let found: Vec<_> = found.iter().map(|it| (it.message.as_str(), it.spares_workers)).collect();
+            // No runtime can answer on a host in memory.
+            let found: Vec<_> = found
+                .iter()
+                .filter(|it| it.message != "there is no container runtime")
+                .map(|it| (it.message.as_str(), it.spares_workers))
+                .collect();
             assert_eq!(found, expected);
         };
         check(|_| {}, &[]);
+        check(
+            |machine| _ = machine.file("/proc/sys/net/ipv4/ip_forward", "0"),
+            &[("net.ipv4.ip_forward has to be 1", false)],
+        );
         let message = "the number of available CPUs 1 is less than the required 2";
         check(|machine| machine.facts.processors = 1, &[(message, true)]);
         check(

@@ -9,7 +9,7 @@ use super::facts::parameters;
 use crate::node::facts::address;
 
 /// The file that sets the parameters at boot.
-pub(super) const FILE: &str = "/etc/sysctl.d/90-kubernetes.conf";
+pub(in crate::node) const FILE: &str = "/etc/sysctl.d/90-kubernetes.conf";
 /// The IPv6 routing table, one route per line.
 const ROUTES: &str = "/proc/net/ipv6_route";
 /// `RTF_ADDRCONF`, the flag of a route learned from a router advertisement.

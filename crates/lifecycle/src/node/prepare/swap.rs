@@ -21,9 +21,14 @@ const PI_GENERATOR: &str = "/usr/lib/systemd/system-generators/rpi-swap-generato
 const PI_CONFIG: &str = "/etc/rpi/swap.conf";
 const PI_FURTHER: &str = "/etc/rpi/swap.conf.d";
 const NO_PI: (&str, &str) = ("/etc/rpi/swap.conf.d/90-kubernetes.conf", "[Main]\nMechanism=none\n");
-/// Services that set up swap on older Raspberry Pi OS releases, Debian, Ubuntu and Arch Linux.
-const SERVICES: [&str; 4] =
-    ["dphys-swapfile.service", "zramswap.service", "zram-config.service", "systemd-swap.service"];
+/// Services that set up swap on older Raspberry Pi OS releases, Debian, Ubuntu, Arch Linux and Jetson.
+const SERVICES: [&str; 5] = [
+    "nvzramconfig.service",
+    "dphys-swapfile.service",
+    "zramswap.service",
+    "zram-config.service",
+    "systemd-swap.service",
+];
 /// The udev device database.
 const DEVICES: &str = "/run/udev/data";
 /// The GPT partition type for swap.
@@ -75,6 +80,17 @@ pub(in crate::node) fn at_boot(host: &dyn Observe) -> Result<Vec<AtBoot>, HostEr
         }
     }
     Ok(found)
+}
+
+/// The swap space in use that nothing known turns on at boot.
+pub(super) fn unexplained(host: &dyn Observe) -> Result<Vec<PathBuf>, HostError> {
+    let (mut used, known) = (in_use(host)?, at_boot(host)?);
+    // Compressed memory has to be set up by something, even if fstab lists other swap space.
+    let has_only_table = known.iter().all(|it| it.step.file() == Some(Path::new(fstab::PATH)));
+    used.retain(|space| {
+        known.is_empty() || has_only_table && space.to_string_lossy().starts_with("/dev/zram")
+    });
+    Ok(used)
 }
 
 /// Whether swap is disabled in the Raspberry Pi OS configuration.
