@@ -29,9 +29,16 @@ impl<'a> Agent<'a> {
     }
 
     fn installs_configuration(self) -> bool {
-        let volumes = self.pod()["volumes"].as_array().into_iter().flatten();
-        let mut paths = volumes.filter_map(|volume| volume["hostPath"]["path"].as_str());
-        paths.any(|path| path.trim_end_matches('/').ends_with(CONFIGURATIONS))
+        let mut volumes = self.pod()["volumes"].as_array().into_iter().flatten();
+        let containers = self.containers().filter_map(|it| it["volumeMounts"].as_array()).flatten();
+        let read_only: Vec<&Value> =
+            containers.filter(|it| it["readOnly"] == true).map(|it| &it["name"]).collect();
+        volumes.any(|volume| {
+            let path = volume["hostPath"]["path"].as_str().unwrap_or_default().trim_end_matches('/');
+            // Weave Net mounts all of `/etc`. Monitoring agents do so too, but only to read it.
+            path.ends_with(CONFIGURATIONS)
+                || ["/etc", "/etc/cni"].contains(&path) && !read_only.contains(&&volume["name"])
+        })
     }
 
     pub fn object(self) -> &'a Value {

@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use super::agent::{Agent, CUSTOMIZED};
 use super::error::NetworkError;
+use super::fit::needs_range;
 use super::fit::{check, fit};
 use super::manifest::{Manifest, backend_in, fields_at};
 use super::objects::Applier;
@@ -79,7 +80,9 @@ pub async fn apply(
     let client = open(context, &request.kubeconfig).await?;
     let cluster = cluster_configuration(context, &client).await?;
     let range = cluster.networking.pod_subnet.clone();
-    let ranges = PodRanges::parse(&range).ok_or(NetworkError::NoPodRange)?;
+    let ranges = PodRanges::parse(&range)
+        .or((!needs_range(&manifest)).then(PodRanges::default))
+        .ok_or(NetworkError::NoPodRange)?;
 
     let present = agents(&client).await?;
     let agent = manifest.agent().map_err(failed)?;
@@ -169,7 +172,9 @@ pub async fn require(context: Context<'_>, source: &Source, range: &str) -> Resu
     let LoadedManifest { mut manifest, origin, .. } = source.read(context).await?;
     let failed = |source| NetworkError::Manifest { origin: origin.clone(), source };
     check(&manifest).map_err(failed)?;
-    let ranges = PodRanges::parse(range).ok_or(NetworkError::NoPodRange)?;
+    let ranges = PodRanges::parse(range)
+        .or((!needs_range(&manifest)).then(PodRanges::default))
+        .ok_or(NetworkError::NoPodRange)?;
     fit(&mut manifest, &ranges, source.backend()).map_err(failed)?;
     let known = manifest.agent().map_err(failed)?.known();
     // Only Linux has these directories, and only the module makes the second.

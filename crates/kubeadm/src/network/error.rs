@@ -126,7 +126,7 @@ pub enum NetworkError {
     Rendered { title: &'static str },
     #[error("{origin} cannot be used as the network of a cluster")]
     Manifest { origin: String, source: ManifestError },
-    #[error("this cluster has no Pod range, which every network plugin needs")]
+    #[error("this cluster has no Pod range, from which this network plugin takes its addresses")]
     NoPodRange,
     #[error("Flannel does not start without the kernel module br_netfilter, which is not loaded")]
     NoBridgeFilter,

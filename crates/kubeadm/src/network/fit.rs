@@ -8,6 +8,7 @@ use super::error::ManifestError;
 use super::known::{Known, Settings};
 use super::manifest::{Manifest, fields_at};
 use super::ranges::PodRanges;
+use super::ranges::are_chosen_for;
 
 /// The annotation with a digest of the ConfigMaps. A DaemonSet replaces its Pods when its template changes, but not when a
 /// ConfigMap does.
@@ -58,8 +59,8 @@ pub(super) fn fit(
     let mut warnings = Vec::new();
     match known.map(|known| (known, known.settings)) {
         Some((_, Settings::Flannel)) => flannel(manifest, ranges, backend)?,
-        Some((known, Settings::Calico)) => calico(manifest, known, ranges)?,
-        Some((known, Settings::Cilium)) => cilium(manifest, known, ranges)?,
+        Some((known, Settings::Calico)) => calico(manifest, known, ranges, &mut warnings)?,
+        Some((known, Settings::Cilium)) => cilium(manifest, known, ranges, &mut warnings)?,
         None => warnings.push(format!(
             "{} is not known to this program: make sure that its manifest has the Pod range of the cluster",
             manifest.agent()?.title()
@@ -113,7 +114,12 @@ fn flannel(manifest: &mut Manifest, ranges: &PodRanges, backend: Option<Value>) 
 }
 
 /// Sets the variables from which Calico creates its IP pools at its first start.
-fn calico(manifest: &mut Manifest, known: &Known, ranges: &PodRanges) -> Result<(), ManifestError> {
+fn calico(
+    manifest: &mut Manifest,
+    known: &Known,
+    ranges: &PodRanges,
+    warnings: &mut Vec<String>,
+) -> Result<(), ManifestError> {
     let daemon_set = manifest.agent_mut().ok_or(ManifestError::NoAgent)?;
     let containers = daemon_set.pointer_mut("/spec/template/spec/containers").and_then(Value::as_array_mut);
     let container = containers.into_iter().flatten().find(|container| container["name"] == known.daemon_set);
@@ -126,6 +132,10 @@ fn calico(manifest: &mut Manifest, known: &Known, ranges: &PodRanges) -> Result<
     }
     for (name, range) in [("CALICO_IPV4POOL_CIDR", &ranges.v4), ("CALICO_IPV6POOL_CIDR", &ranges.v6)] {
         let Some(range) = range else { continue };
+        let given = variables.iter().find(|it| it["name"] == name).and_then(|it| it["value"].as_str());
+        if keeps_pools(name, given, range, warnings) {
+            continue;
+        }
         variables.retain(|variable| variable["name"] != name);
         variables.push(json!({ "name": name, "value": range }));
     }
@@ -133,7 +143,12 @@ fn calico(manifest: &mut Manifest, known: &Known, ranges: &PodRanges) -> Result<
 }
 
 /// Sets the ranges for `ipam: cluster-pool`. With `ipam: kubernetes`, Cilium uses the Pod CIDR of each Node.
-fn cilium(manifest: &mut Manifest, known: &Known, ranges: &PodRanges) -> Result<(), ManifestError> {
+fn cilium(
+    manifest: &mut Manifest,
+    known: &Known,
+    ranges: &PodRanges,
+    warnings: &mut Vec<String>,
+) -> Result<(), ManifestError> {
     let missing = || ManifestError::NoSettings { entry: "ipam" };
     let entries = manifest.entries_with("ipam").ok_or_else(missing)?;
     if ranges.v6.is_some() && entries.get("enable-ipv6").is_none_or(|enabled| enabled != "true") {
@@ -143,15 +158,47 @@ fn cilium(manifest: &mut Manifest, known: &Known, ranges: &PodRanges) -> Result<
     if entries.get("ipam").is_some_and(|ipam| ipam == "cluster-pool") {
         for (family, range, usual) in [("ipv4", &ranges.v4, 24), ("ipv6", &ranges.v6, 64)] {
             let Some(range) = range else { continue };
+            let pools = format!("cluster-pool-{family}-cidr");
+            if keeps_pools(&pools, entries.get(&pools).and_then(Value::as_str), range, warnings) {
+                continue;
+            }
             let mask = format!("cluster-pool-{family}-mask-size");
             let given = entries.get(&mask).and_then(|given| given.as_str()?.parse().ok());
             if let Some(Subnet { prefix, .. }) = Subnet::parse(range) {
                 entries.insert(mask, node_mask(prefix, given, usual).to_string().into());
             }
-            entries.insert(format!("cluster-pool-{family}-cidr"), range.as_str().into());
+            entries.insert(pools, range.as_str().into());
         }
     }
     Ok(())
+}
+
+/// Whether a manifest keeps pools of its own. If it loses some, a warning says so.
+fn keeps_pools(setting: &str, given: Option<&str>, range: &str, warnings: &mut Vec<String>) -> bool {
+    let Some(given) = given.filter(|it| !it.is_empty() && *it != range) else { return false };
+    let is_kept = are_chosen_for(given, range);
+    warnings.extend(
+        (!is_kept).then(|| {
+            format!("{setting} has {given}, which is not within the Pod range, and becomes {range}")
+        }),
+    );
+    is_kept
+}
+
+/// Whether the plugin takes the addresses of Pods from the cluster's range, or may have pools of its own.
+pub(super) fn needs_range(manifest: &Manifest) -> bool {
+    match manifest.agent().ok().and_then(|agent| agent.known()).map(|known| known.settings) {
+        Some(Settings::Flannel) => true,
+        Some(Settings::Cilium) => manifest.of_kind("ConfigMap").any(|it| it["data"]["ipam"] == "kubernetes"),
+        Some(Settings::Calico) => !manifest.agent().is_ok_and(|agent| {
+            agent
+                .containers()
+                .filter_map(|it| it["env"].as_array())
+                .flatten()
+                .any(|it| it["name"] == "CALICO_IPV4POOL_CIDR")
+        }),
+        None => false,
+    }
 }
 
 /// The prefix length of each node's range: the one in the manifest, or else the Kubernetes default. It must be 1 to 16 bits

@@ -28,6 +28,15 @@ impl PodRanges {
     }
 }
 
+/// Whether one of a manifest's pools, separated by spaces or commas, lies within a range. Somebody has then chosen them for it.
+pub(super) fn are_chosen_for(pools: &str, range: &str) -> bool {
+    let Some(range) = Subnet::parse(range) else { return false };
+    pools
+        .split([' ', ','])
+        .filter_map(Subnet::parse)
+        .any(|pool| pool.prefix >= range.prefix && range.contains(pool.address))
+}
+
 /// Chooses the Pod CIDRs for a new cluster with these Service CIDRs: those of an earlier run, or else ranges that no
 /// network of this host uses.
 pub fn choose(host: &dyn Observe, services: &str) -> Result<String, HostError> {

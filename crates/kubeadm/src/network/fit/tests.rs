@@ -124,3 +124,14 @@ fn a_plugin_without_permissions_or_images_is_noticed() {
     let error = check(&without_image).unwrap_err().to_string();
     assert_eq!(error, "container \"other\" of DaemonSet net/other has no image");
 }
+
+#[test]
+fn pools_that_were_chosen_for_the_range_stay() {
+    for (given, is_kept) in
+        [("10.244.0.0/18", true), ("10.244.0.0/16 10.50.0.0/16", true), ("10.0.0.0/8", false)]
+    {
+        let mut warnings = Vec::new();
+        assert_eq!(keeps_pools("pool", Some(given), "10.244.0.0/16", &mut warnings), is_kept);
+        assert_eq!(warnings.is_empty(), is_kept);
+    }
+}
