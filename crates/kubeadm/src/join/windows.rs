@@ -1,8 +1,10 @@
 //! What `kubewright` refuses on Windows before it changes anything. kubeadm tries all of it, and fails later or leaves a node that
 //! does not work.
 
+use cluster::api::endpoint::loopback_port;
 use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::kubeconfig::Kubeconfig;
+use cluster::kube::ApiError;
 use cluster::kube::{Client, Connection};
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain};
@@ -24,6 +26,8 @@ pub enum WindowsRefusal {
     Hardened,
     #[error("Windows nodes need Kubernetes v{}.{} or later, but the API server has {found}", OLDEST_SERVER.0, OLDEST_SERVER.1)]
     OldServer { found: String },
+    #[error("the cluster's endpoint {server} is a proxy on each node, and none runs on Windows")]
+    LocalEndpoint { server: String },
     #[error("the kubelet does not start on Windows with {field}, which its configuration has")]
     Setting { field: &'static str },
 }
@@ -31,7 +35,9 @@ pub enum WindowsRefusal {
 impl Explain for WindowsRefusal {
     fn code(&self) -> Code {
         match self {
-            Self::ControlPlane | Self::Hardened | Self::Setting { .. } => Code("join.not-on-windows"),
+            Self::ControlPlane | Self::Hardened | Self::LocalEndpoint { .. } | Self::Setting { .. } => {
+                Code("join.not-on-windows")
+            }
             Self::OldServer { .. } => Code("join.server-too-old"),
         }
     }
@@ -40,6 +46,10 @@ impl Explain for WindowsRefusal {
         Some(match self {
             Self::ControlPlane => {
                 "join as a worker node: leave out --control-plane, or controlPlane in the file".into()
+            }
+            Self::LocalEndpoint { .. } => {
+                "give the cluster a virtual address or a load balancer first: kubewright endpoint set --help"
+                    .into()
             }
             Self::Hardened => "leave out --hardened".into(),
             Self::OldServer { .. } => "upgrade the cluster first, then join again".into(),
@@ -52,7 +62,9 @@ impl Explain for WindowsRefusal {
     fn exit_status(&self) -> ExitStatus {
         match self {
             Self::ControlPlane | Self::Hardened => ExitStatus::Validation,
-            Self::OldServer { .. } | Self::Setting { .. } => ExitStatus::Preflight,
+            Self::OldServer { .. } | Self::LocalEndpoint { .. } | Self::Setting { .. } => {
+                ExitStatus::Preflight
+            }
         }
     }
 }
@@ -83,7 +95,12 @@ pub(super) async fn check_server(context: Context<'_>, bootstrap: &Kubeconfig) -
     let Ok(client) = Client::from_kubeconfig(&bootstrap.render(), &Connection::default()).await else {
         return Ok(());
     };
-    let answer = client.get_raw("/version").await.unwrap_or_default();
+    let answer = match client.get_raw("/version").await {
+        Err(ApiError::Unreachable { .. }) if loopback_port(client.server()).is_some() => {
+            return Err(WindowsRefusal::LocalEndpoint { server: client.server().into() });
+        }
+        answer => answer.unwrap_or_default(),
+    };
     let found = answer["gitVersion"].as_str().unwrap_or_default();
     match found.parse::<KubernetesVersion>() {
         Ok(version) if (version.major, version.minor) < OLDEST_SERVER => {

@@ -65,6 +65,8 @@ pub enum WindowsError {
     Ipv6 { ranges: String },
     #[error("they need kube-proxy, which this cluster has disabled")]
     NoKubeProxy,
+    #[error("they cannot reach the endpoint {endpoint}, because they run no proxy")]
+    LocalEndpoint { endpoint: String },
     #[error("they need Flannel's backend vxlan, not {name}")]
     Backend { name: String },
     #[error("they do not support {name} in Flannel's backend")]
@@ -78,6 +80,10 @@ impl WindowsError {
         match self {
             Self::OtherPlugin { .. } => "follow the plugin's own guide for Windows".into(),
             Self::Ipv6 { .. } => "add Windows nodes to a cluster that has only IPv4 ranges".into(),
+            Self::LocalEndpoint { .. } => {
+                "give the cluster a virtual address or a load balancer first: kubewright endpoint set --help"
+                    .into()
+            }
             Self::NoKubeProxy => "add Windows nodes to a cluster that has kube-proxy".into(),
             Self::Backend { .. } | Self::Setting { .. } => format!(
                 "correct the backend in the output of `kubewright network apply flannel --dry-run`, and apply that file \

@@ -1,5 +1,6 @@
 //! Prepares Flannel for Windows nodes: the VXLAN settings that Windows needs, and the two DaemonSets that run there.
 
+use cluster::api::endpoint::loopback_port;
 use cluster::api::internal::ClusterConfiguration;
 use cluster::artifacts::addons::windows::{
     self, FLANNEL_WINDOWS, IMAGE, KUBE_PROXY_WINDOWS, VXLAN_NETWORK, VXLAN_PORT, is_ours,
@@ -93,6 +94,9 @@ pub(super) fn check(
     let ranges = [&cluster.networking.pod_subnet, &cluster.networking.service_subnet];
     if let Some(ranges) = ranges.into_iter().find(|ranges| ranges.contains(':')) {
         return Err(WindowsError::Ipv6 { ranges: ranges.clone() });
+    }
+    if loopback_port(&cluster.control_plane_endpoint).is_some() && !installed.has_ours() {
+        return Err(WindowsError::LocalEndpoint { endpoint: cluster.control_plane_endpoint.clone() });
     }
     if cluster.proxy_disabled {
         return Err(WindowsError::NoKubeProxy);

@@ -122,6 +122,8 @@ fn a_cluster_that_windows_cannot_join_is_refused() {
         let expected = format!("their VXLAN network supports only IPv4, and this cluster has {ranges}");
         assert_eq!(refused(&manifest, &with_ipv6, &none), expected);
     }
+    let local = ClusterConfiguration { control_plane_endpoint: "127.0.0.1:7443".into(), ..cluster() };
+    assert!(refused(&manifest, &local, &none).contains("run no proxy"));
     let without_proxy = ClusterConfiguration { proxy_disabled: true, ..cluster() };
     assert_eq!(
         refused(&manifest, &without_proxy, &none),
