@@ -130,7 +130,16 @@ impl Action<'_> {
             }
             Self::Choose(name, None) => Invocation::new("update-alternatives", &["--auto", name]),
             Self::Remote { host, .. } => {
-                let options = ["-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "--"];
+                let options = [
+                    "-o",
+                    "BatchMode=yes",
+                    "-o",
+                    "ConnectTimeout=10",
+                    "-o",
+                    "RemoteCommand=none",
+                    "-T",
+                    "--",
+                ];
                 let ssh = Invocation::new("ssh", &[&options[..], &[host, AS_ROOT]].concat());
                 // Users often keep their SSH keys in an agent.
                 Invocation { inherited: &["SSH_AUTH_SOCK"], ..ssh }

@@ -16,7 +16,7 @@ const OPTIONS: [&str; 5] = [
     "-oForwardAgent=no",
 ];
 /// Options for the target host, which jump hosts do not get.
-const OF_HOST: [&str; 3] = ["-T", "-oEscapeChar=none", "-oRequestTTY=no"];
+const OF_HOST: [&str; 4] = ["-T", "-oEscapeChar=none", "-oRequestTTY=no", "-oRemoteCommand=none"];
 /// Timeouts for unreachable hosts. `ssh` uses the first value of an option, so these come after the options of the
 /// cluster file, which can override them.
 const DEFAULTS: [&str; 4] =

@@ -2,6 +2,7 @@
 
 use fleet::FleetError;
 use host::Code;
+use host::diagnostic::Explain;
 
 use super::{Command, Failure, connect, file, refuse_empty};
 use crate::cli::names;
@@ -31,7 +32,9 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         return Ok(());
     }
     for (host, error) in &failed {
-        render::print_error(&format!("{host:width$}  {}\n", Failure::of(error).reference_text));
+        let faults: Vec<String> = error.faults().into_iter().map(|fault| fault.message).collect();
+        let cause = if faults.is_empty() { Failure::of(error).reference_text } else { faults.join("; ") };
+        render::print_error(&format!("{host:width$}  {cause}\n"));
     }
     let names: Vec<&str> = failed.iter().map(|(host, _)| host.as_str()).collect();
     let message =
