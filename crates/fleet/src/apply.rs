@@ -2,7 +2,6 @@
 
 use std::thread;
 use std::time::Duration;
-use std::time::Instant;
 
 use cluster::api::endpoint::parse_host_port;
 use cluster::artifacts::node_labels::ZONE;
@@ -113,7 +112,11 @@ impl Fleet<'_> {
                 return Ok(());
             }
         }
-        let named = if holders.is_empty() { "no host".into() } else { holders.join(" and ") };
+        // The holder may be a node that is leaving, or that the file does not list.
+        if holders.is_empty() {
+            return Ok(());
+        }
+        let named = holders.join(" and ");
         let message =
             format!("the virtual address {} is on {named}, but must be on one", shared.virtual_address);
         let help = "let VRRP (IP protocol 112) pass between the control-plane hosts; `kubewright node check` prints the commands";
@@ -261,8 +264,16 @@ impl Fleet<'_> {
         let drained =
             member.operate_with_timeout(silence_timeout, &words.collect::<Vec<_>>(), &[], site.event);
         let Err(error) = drained else { return Ok(()) };
-        member.query::<()>(&Question::Uncordon { node: node.clone() })?;
+        let uncordoned = member.query::<()>(&Question::Uncordon { node: node.clone() });
         Err(match error {
+            FleetError::Command { host, command, reason, help } if uncordoned.is_err() => {
+                FleetError::Command {
+                    host,
+                    command,
+                    reason: format!("{reason}; {node} could not be uncordoned either"),
+                    help,
+                }
+            }
             FleetError::Command { reason, help, .. } => {
                 FleetError::Undrained { host: node.clone(), reason, help }
             }
