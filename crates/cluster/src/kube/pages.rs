@@ -87,9 +87,22 @@ impl Pages {
         Self { next: Some(first.clone()), first, skipped }
     }
 
+    fn after(&self, page: &Value) -> Option<String> {
+        continuation(page).map(|token| format!("{}&continue={}", self.first, encoded(token)))
+    }
+
     async fn next(&mut self, client: &Client) -> Result<Option<Vec<Value>>, ApiError> {
         let Some(url) = self.next.take() else { return Ok(None) };
         let answer = client.exchange(&client.build(Method::GET, &url, None, None)?).await?;
+        // After a compaction, the refusal has a token with which the list goes on in the present data.
+        if answer.status == http::StatusCode::GONE
+            && let Some(next) = self
+                .after(&serde_json::from_slice(&answer.body).unwrap_or_default())
+                .filter(|next| *next != url)
+        {
+            self.next = Some(next);
+            return Ok(Some(Vec::new()));
+        }
         if !answer.status.is_success() {
             return Err(ApiError::refusal(answer.status, &answer.body));
         }
@@ -98,7 +111,7 @@ impl Pages {
             url: format!("{}{url}", client.server()),
             reason: e.to_string(),
         })?;
-        self.next = continuation(&page).map(|token| format!("{}&continue={}", self.first, encoded(token)));
+        self.next = self.after(&page);
         match page.get_mut("items").map(Value::take) {
             Some(Value::Array(items)) => Ok(Some(items)),
             _ => Ok(Some(Vec::new())),
@@ -192,7 +205,8 @@ mod tests {
                 let lines = BufReader::new(&stream).lines().map(Result::unwrap);
                 let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
                 assert_eq!(head[0], format!("GET /api/v1/nodes?{query} HTTP/1.1"));
-                write!(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{page}").unwrap();
+                let status = page["code"].as_u64().unwrap_or(200);
+                write!(stream, "HTTP/1.1 {status} -\r\nConnection: close\r\n\r\n{page}").unwrap();
             }
         });
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -246,5 +260,18 @@ mod tests {
         let parse = |skipped| parse_without(whole.to_string().as_bytes(), skipped).unwrap();
         assert_eq!(parse(BULK), page(json!({ "name": "a" }), json!({ "nodeInfo": { "images": 2 } })));
         assert_eq!(parse(&[]), whole);
+    }
+
+    #[test]
+    fn a_list_goes_on_after_a_compaction() {
+        let script = vec![
+            ("limit=100", json!({"items": [{}], "metadata": {"continue": "a"}})),
+            ("limit=100&continue=a", json!({"code": 410, "metadata": {"continue": "b"}})),
+            ("limit=100&continue=b", json!({"items": [{}]})),
+        ];
+        assert_eq!(
+            with_server(script, async |client, path| client.summarize(path, None, Some).await).unwrap().len(),
+            2
+        );
     }
 }
