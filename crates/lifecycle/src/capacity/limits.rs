@@ -49,8 +49,8 @@ pub(super) fn node_range(facts: &Facts, _wanted: u64) -> Findings {
     let (max_pods, ranges) = (facts.max_pods?, facts.configuration.as_ref()?.pod_ranges());
     let bits = ranges.iter().filter_map(|(range, mask)| range.bits().checked_sub(*mask)).min();
     let finding = |bits: u8| {
-        // No Pod gets the first or the last address.
-        let addresses = (1_u64 << bits).saturating_sub(2);
+        // No Pod gets the first or the last address, or the gateway's.
+        let addresses = (1_u64 << bits).saturating_sub(3);
         let advice = format!(
             "further Pods get no address, unless the Pod network has ranges of its own; lower maxPods to {addresses}"
         );

@@ -117,8 +117,8 @@ fn max_pods_is_compared_with_110_and_with_the_range_of_a_node() {
     check(110, "24", [false, false]);
     check(111, "24", [true, false]);
     check(250, "25", [true, true]);
-    check(63, "26", [false, true]);
-    check(62, "26", [false, false]);
+    check(62, "26", [false, true]);
+    check(61, "26", [false, false]);
     check(110, "200", [false, false]);
 }
 
