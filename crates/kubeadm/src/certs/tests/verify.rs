@@ -70,8 +70,11 @@ fn what_openssl_makes_by_the_documentation_is_right() {
     assert_eq!(
         found(&verified, PkiSeverity::Harmless),
         [
+            "pki/ca.crt: key usage",
             "pki/apiserver.crt: alternative names",
             "pki/apiserver-kubelet-client.crt: organization",
+            "pki/front-proxy-ca.crt: key usage",
+            "pki/etcd/ca.crt: key usage",
             "pki/etcd/server.crt: common name",
             "pki/etcd/server.crt: alternative names",
             "pki/etcd/peer.crt: common name",

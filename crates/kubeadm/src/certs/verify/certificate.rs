@@ -86,6 +86,12 @@ fn authority(certificate: &Certificate) -> Option<Remark> {
         (true, false) => {
             Some(remark("key usage", &key_usage(certificate), "keyCertSign", PkiSeverity::Wrong))
         }
+        (true, true) if certificate.key_usage().is_none() => Some(remark(
+            "key usage",
+            "",
+            "keyCertSign, which strict clients such as Python 3.13 require",
+            PkiSeverity::Harmless,
+        )),
         (true, true) => None,
     }
 }
