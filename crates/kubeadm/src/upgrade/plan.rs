@@ -27,6 +27,7 @@ use crate::control_plane::edits::{self, Edits, Succession};
 use crate::observed::self_hosted;
 use crate::preflight::names::Kind;
 use crate::preflight::run_checks;
+use crate::preflight::{IgnoredChecks, Report};
 use crate::{Context, Difference};
 
 /// The result of `upgrade plan`.
@@ -175,7 +176,9 @@ async fn gates(
     let old = edits::present(context, |component| etcd || component != Component::Etcd)?;
     let succession = Succession { context, old, config: &config, former: former.as_ref() };
     gates.extend(succession.inherit(Edits::Stop).await?.findings);
-    Ok(Target { version, from: format!("v{from}"), gates })
+    let mut report = Report { findings: gates, verification: None };
+    report.ignore(&IgnoredChecks::new(&config.node_registration.ignore_preflight_errors));
+    Ok(Target { version, from: format!("v{from}"), gates: report.findings })
 }
 
 /// Shows the configuration of the cluster.
