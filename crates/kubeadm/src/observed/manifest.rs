@@ -167,7 +167,7 @@ impl Manifest {
     }
 
     /// The innermost mount that contains a path, and its volume.
-    pub(crate) fn mount_of(&self, path: &str) -> Option<(&Value, &Value)> {
+    pub fn mount_of(&self, path: &str) -> Option<(&Value, &Value)> {
         let container = self.component.container_in(&self.pod).unwrap_or_else(|| "/spec/containers/0".into());
         let mounts = self.pod.pointer(&container)?["volumeMounts"].as_array()?.iter();
         let within = |mount: &&Value| Path::new(path).starts_with(mount["mountPath"].as_str().unwrap_or("-"));

@@ -9,7 +9,6 @@ use cluster::artifacts::static_pod::EXTRA_CA_DIRECTORIES;
 use cluster::artifacts::{arguments, layout};
 use cluster::release::Release;
 use cri::CgroupDriver;
-use host::service::{Query, ServiceManager};
 use host::{Code, Observe};
 
 use super::check::Check;
@@ -153,7 +152,7 @@ fn other_family(config: &InitConfiguration) -> Option<Extra> {
 }
 
 /// The absolute paths in `extraArgs` that are outside of all volumes of the component's Pod.
-fn unmounted_paths(config: &InitConfiguration) -> impl Iterator<Item = Extra> {
+pub(super) fn unmounted_paths(config: &InitConfiguration) -> impl Iterator<Item = Extra> {
     let cluster = &config.cluster;
     let components = [
         ("apiServer", &cluster.api_server.component),
@@ -177,7 +176,14 @@ fn unmounted_arguments<'a>(component: &'a ControlPlaneComponent, certificates: &
     let mounted: Vec<&str> = own.chain(usual).chain(EXTRA_CA_DIRECTORIES).collect();
     let is_mounted = |path: &str| mounted.iter().any(|mount| Path::new(path).starts_with(mount));
     let arguments = component.extra_args.iter();
-    arguments.filter(|arg| arg.value.starts_with('/') && !is_mounted(&arg.value)).collect()
+    arguments
+        .filter(|arg| {
+            arg.name != "etcd-prefix"
+                && arg.name != "etcd-servers-overrides"
+                && arg.value.starts_with('/')
+                && !is_mounted(&arg.value)
+        })
+        .collect()
 }
 
 /// Runs one of our own checks.

@@ -20,8 +20,18 @@ use crate::doctor::fix::Fix;
 use crate::doctor::look::{ComponentView, Look};
 use crate::doctor::part::Part;
 
-pub(super) const RULES: &[Rule] =
-    &[missing, broken, twice, missing_files, missing_images, taken_ports, lost_address, other_etcd, failing];
+pub(super) const RULES: &[Rule] = &[
+    missing,
+    broken,
+    twice,
+    missing_files,
+    unmounted_files,
+    missing_images,
+    taken_ports,
+    lost_address,
+    other_etcd,
+    failing,
+];
 
 /// The default ports, for manifests that set none.
 const PORTS: [(Component, u16); 3] = [
@@ -147,6 +157,26 @@ fn missing_files(look: &Look<'_>) -> Vec<Fault> {
                  all, and: kubewright init phase kubeconfig all",
             )
         })
+    };
+    look.components.iter().filter_map(fault).collect()
+}
+
+/// A failing component names a file that no volume gives it. A healthy one may have the file in its image.
+fn unmounted_files(look: &Look<'_>) -> Vec<Fault> {
+    let fault = |view: &ComponentView| {
+        let manifest = view.manifest.as_ref().filter(|_| view.complaint.is_some())?;
+        let is_unmounted = |(name, path): &(&str, &str)| {
+            READ.iter().any(|end| name.ends_with(end))
+                && path.starts_with('/')
+                && manifest.mount_of(path).is_none()
+        };
+        let (name, path) = manifest.arguments().into_iter().find(is_unmounted)?;
+        let message =
+            format!("--{name} of {} names {path}, which is not mounted in its Pod", view.component.name());
+        Some(
+            cause(look, view.component, Code("doctor.file-missing"), message)
+                .fixed_by(format!("add a volume and a mount for it in {}", view.component.manifest())),
+        )
     };
     look.components.iter().filter_map(fault).collect()
 }
