@@ -23,6 +23,8 @@ mod upgrade;
 
 pub use hosts::HostLines;
 pub use json::JsonReporter;
+use std::io::{IsTerminal, stdout};
+
 use output::print_as_is;
 pub use output::{lost, print, print_error};
 pub use progress::TextProgress;
@@ -53,6 +55,11 @@ impl TextReporter {
 impl Reporter for TextReporter {
     fn event(&self, event: &Event) {
         match event {
+            Event::Notice(notice @ Notice::SystemVerification(_))
+                if self.called_as.does(Difference::UsesOwnWords) && !stdout().is_terminal() =>
+            {
+                print(&without_colours(&notices::text(notice)))
+            }
             Event::Notice(notice @ Notice::SystemVerification(_)) => print_as_is(&notices::text(notice)),
             // The prompt goes to standard error because a program may be reading standard output.
             Event::Notice(Notice::Question(question))
@@ -84,4 +91,9 @@ impl Reporter for TextReporter {
             Event::Waiting(_) | Event::Detail { .. } | Event::Phase(_) => {}
         }
     }
+}
+
+fn without_colours(text: &str) -> String {
+    let mut parts = text.split("\x1b[");
+    parts.next().into_iter().chain(parts.filter_map(|part| Some(part.split_once('m')?.1))).collect()
 }
