@@ -14,6 +14,7 @@ use host::service::ServiceManager;
 use kubeadm::network::{Dns, Kubelet, NetworkStatus};
 use kubeadm::observed::etcd::events::EventsEtcdHealth;
 use kubeadm::observed::etcd::status::{Answer, ClusterStatus, MemberStatus, Raised};
+use kubeadm::observed::kubelet_service::KubeletService;
 use kubeadm::testbed::fake_host::{FakeHost, output};
 use kubeadm::testbed::now;
 use serde_json::{Value, json};
@@ -62,11 +63,7 @@ fn healthy() -> Case {
         .file("/var/lib/kubelet/config.yaml", "kind: KubeletConfiguration\n")
         .file("/etc/kubernetes/kubelet.conf", "kind: Config\n")
         .file("/etc/cni/net.d/10-x.conflist", r#"{"plugins": [{"type": "bridge", "hairpinMode": true}]}"#)
-        .file("/opt/cni/bin/bridge", "")
-        .says(
-            "ServiceUnit(\"kubelet\")",
-            output(true, "EnvironmentFiles=/var/lib/kubelet/kubeadm-flags.env\n"),
-        );
+        .file("/opt/cni/bin/bridge", "");
     machine.manager = Some(ServiceManager::Systemd);
     let network = NetworkStatus { plugin: None, nodes: Vec::new(), dns: None };
     Case {
@@ -90,7 +87,11 @@ fn healthy() -> Case {
             missing: Vec::new(),
             kubelet_runs: Some(true),
         },
-        kubelet: KubeletView { config: json!({"kind": "KubeletConfiguration"}), complaint: None },
+        kubelet: KubeletView {
+            service: KubeletService(None),
+            config: json!({"kind": "KubeletConfiguration"}),
+            complaint: None,
+        },
         missing: Vec::new(),
         endpoint: cri::endpoint::CONTAINERD,
         unreachable: None,
@@ -442,7 +443,12 @@ fn one_member_without_snapshots_is_told() {
         case.status.backups = backups;
         case
     };
-    let backups = Backups { directory: "/backups".into(), newest: Some(now()), foreign: Default::default() };
+    let backups = Backups {
+        directory: "/backups".into(),
+        newest: Some(now()),
+        since: None,
+        foreign: Default::default(),
+    };
     assert!(has_note(case(1, None)));
     assert!(!has_note(case(1, Some(backups))) && !has_note(case(3, None)));
 }

@@ -15,6 +15,8 @@ pub(super) const RULES: &[Rule] = &[under_way, unfinished, disagreements, backup
 
 /// If the newest snapshot is older than this, the schedule is not working.
 const OLDEST_BACKUP: SignedDuration = SignedDuration::from_hours(7 * 24);
+/// How long a new schedule may take for its first snapshot.
+const FIRST_BACKUP: SignedDuration = SignedDuration::from_mins(5);
 
 fn under_way(look: &Look<'_>) -> Vec<Fault> {
     let fault = |holder: &crate::status::Holder| {
@@ -69,7 +71,9 @@ fn foreign_backups(look: &Look<'_>) -> Vec<Fault> {
 fn backups(look: &Look<'_>) -> Vec<Fault> {
     let Some(backups) = &look.status.backups else { return Vec::new() };
     let age = backups.newest.map(|newest| look.now.duration_since(newest));
-    if age.is_some_and(|age| age < OLDEST_BACKUP) {
+    if age.is_some_and(|age| age < OLDEST_BACKUP)
+        || backups.since.is_some_and(|since| look.now.duration_since(since) < FIRST_BACKUP)
+    {
         return Vec::new();
     }
     let message = format!("the scheduled snapshots in {} are not being taken", backups.directory.display());

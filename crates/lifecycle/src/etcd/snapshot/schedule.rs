@@ -55,6 +55,8 @@ pub struct Backups {
     pub directory: PathBuf,
     /// The time of the newest snapshot; `None` if there is none yet.
     pub newest: Option<Timestamp>,
+    /// When the schedule was made, if that is known.
+    pub since: Option<Timestamp>,
     /// The snapshots that retention leaves alone, because they are not known to be of this cluster.
     pub foreign: Vec<PathBuf>,
 }
@@ -66,7 +68,9 @@ pub fn observe(context: Context<'_>) -> Result<Option<Backups>, HostError> {
     let newest = retention::newest(context.host, &directory, context.clock.now())?;
     let sorted =
         Owners::noted(context, &directory).map(|it| it.sort(context.host, &directory)).transpose()?;
-    Ok(Some(Backups { directory, newest, foreign: sorted.unwrap_or_default().1 }))
+    let timer = Path::new(unit::DIRECTORY).join(format!("{SNAPSHOT_TIMER}.timer"));
+    let since = context.host.modified(&timer).and_then(|time| time.try_into().ok());
+    Ok(Some(Backups { directory, newest, since, foreign: sorted.unwrap_or_default().1 }))
 }
 
 /// Whether this node has a schedule that saves no certificates and keys.
