@@ -92,6 +92,12 @@ fn text(diagnosis: &Diagnosis, now: Timestamp, detail: Detail) -> String {
         Some(Err(_)) => lines.push(("etcd", "no response".into())),
         None => {}
     }
+    if let Some(events) = &diagnosis.events_etcd {
+        lines.push((
+            "etcd for events",
+            format!("{} of {} members respond", events.serving, events.serving + events.failures.len()),
+        ));
+    }
     if let Some((name, end)) = found.certificates.first {
         let left = human_duration::short(end.duration_since(now));
         lines.push(("Certificates", format!("the first to expire is {name}, in {left}")));
@@ -293,6 +299,12 @@ fn document(diagnosis: &Diagnosis) -> Document {
         ]),
         _ => Document::Null,
     };
+    let events = diagnosis.events_etcd.as_ref().map_or(Document::Null, |it| {
+        Document::Object(vec![
+            ("members", number(it.serving + it.failures.len())),
+            ("responding", number(it.serving)),
+        ])
+    });
     let certificate = found.certificates.first;
     let fields = [
         ("broken", Document::Bool(diagnosis.is_broken())),
@@ -301,6 +313,7 @@ fn document(diagnosis: &Diagnosis) -> Document {
         ("unreachable", optional(found.cluster.as_ref().err().map(String::as_str))),
         ("nodes", Document::List(nodes)),
         ("etcd", etcd),
+        ("eventsEtcd", events),
         ("firstCertificate", optional(certificate.map(|(name, _)| name))),
         ("firstCertificateExpires", time(certificate.map(|(_, end)| end))),
         ("newestSnapshot", time(found.backups.as_ref().and_then(|backups| backups.newest))),

@@ -35,6 +35,7 @@ pub use fault::{Fault, Weight};
 pub use part::Part;
 
 use fix::NodeState;
+use kubeadm::observed::etcd::events::EventsEtcdHealth;
 use look::Look;
 use pressure::overload;
 use rules::Rules;
@@ -46,6 +47,8 @@ const OVERLOAD_TIMEOUT_FACTOR: u32 = 4;
 #[derive(Clone, Debug)]
 pub struct Diagnosis {
     pub status: Status,
+    /// `None` unless this node's API server has a separate etcd for events.
+    pub events_etcd: Option<EventsEtcdHealth>,
     /// The root causes, in the order in which to investigate them. Notes come last.
     pub causes: Vec<Cause>,
     /// What could not be inspected, and why.
@@ -79,7 +82,8 @@ async fn diagnose_with(table: &Rules, context: Context<'_>, request: &StatusRequ
         effects.for_each(|fault| fault.weight = Weight::Note);
     }
     let unseen = unseen(&look);
-    Diagnosis { causes: chain::arrange(faults), unseen, status }
+    let events_etcd = look.events_etcd;
+    Diagnosis { events_etcd, causes: chain::arrange(faults), unseen, status }
 }
 
 /// The first fault that keeps a node or its control plane from starting. Commands call this after their wait has timed out.
