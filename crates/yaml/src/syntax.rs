@@ -171,6 +171,14 @@ pub(crate) fn explain(error: &ScanError, text: &str, first_line: usize, open: Op
         _ => place,
     };
     let reason = match kind {
+        _ if text
+            .lines()
+            .take(mark.line())
+            .skip(mark.line().saturating_sub(2))
+            .any(|line| line.trim_start_matches(' ').starts_with('\u{a0}')) =>
+        {
+            NO_BREAK_INDENT.to_owned()
+        }
         ErrorKind::MappingValueNotAllowed if follows_no_break_space(text, mark) => NO_BREAK_SPACE.to_owned(),
         _ if explanation.reason.is_empty() => kind.to_string(),
         _ => explanation.reason.to_owned(),
@@ -262,6 +270,7 @@ const NO_COMMA_OR_BRACKET: &str = "did not find expected ',' or ']'";
 const TAB: &str = "a tab cannot indent; use spaces";
 const NO_BREAK_SPACE: &str =
     "the line above has a no-break space after its colon, as in text from web pages; write a usual space";
+const NO_BREAK_INDENT: &str = "no-break spaces cannot indent, as in text from web pages; write usual spaces";
 const TAB_FOR_SPACE: &str = "found a tab character where an indentation space is expected";
 const BAD_ESCAPE: &str = "found invalid Unicode character escape code";
 

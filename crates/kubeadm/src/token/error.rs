@@ -21,6 +21,8 @@ pub enum TokenError {
         /// Whether this was a dry run.
         mode: Mode,
         reason: String,
+        /// What is wrong with its YAML, in plain words.
+        syntax: Option<String>,
     },
     #[error("failed to load {}kubeconfig: open {path}: no such file or directory", match mode { Mode::Real => "admin ", Mode::DryRun => "" })]
     NoKubeconfig {
@@ -86,6 +88,7 @@ impl Explain for TokenError {
 
     fn help(&self) -> Option<String> {
         match self {
+            Self::Kubeconfig { syntax: Some(syntax), .. } => Some(syntax.clone()),
             Self::Kubeconfig { .. } => {
                 Some("use the administrator's kubeconfig: --kubeconfig /etc/kubernetes/admin.conf".into())
             }
