@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;
 
+use cluster::api::ip::Subnet;
 use cluster::api::print;
 use cluster::artifacts::node::{CONTROL_PLANE_LABEL, CONTROL_PLANE_LABELS};
 use cluster::artifacts::node_labels::{REGION, ZONE, is_allowed};
@@ -40,6 +41,9 @@ const CONDITIONS: &str = "node.kubernetes.io/";
 const ELSEWHERE: [&str; 5] =
     ["kubernetesVersion", "controlPlaneEndpoint", "clusterCIDR", "clusterDNS", "clusterDomain"];
 
+/// The number of the address in the Service range that kubeadm gives to DNS.
+const DNS_INDEX: u32 = 10;
+
 /// What was read from the API server of a cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Objects {
@@ -75,16 +79,21 @@ pub fn from_cluster(objects: &Objects, login: &Login) -> Draft {
     (draft.exists, draft.kubernetes_version) =
         (true, objects.version.chars().filter(is_of_version).collect());
     let documents = objects.documents.iter().filter_map(|text| yaml::parse(text).ok());
-    for document in documents.map(|document| document.root.to_json()) {
+    let documents: Vec<Value> = documents.map(|document| document.root.to_json()).collect();
+    let services =
+        documents.iter().find_map(|it| it["networking"]["serviceSubnet"].as_str()?.split(',').next());
+    let usual_dns = services.and_then(|range| Some(Subnet::parse(range)?.nth(DNS_INDEX)?.to_string()));
+    for document in documents {
         let endpoint = document["controlPlaneEndpoint"].as_str().filter(|endpoint| !endpoint.is_empty());
         draft.endpoint = endpoint.map(str::to_owned).or(draft.endpoint);
-        draft.kubeadm.extend(unusual(&document, &objects.version));
+        draft.kubeadm.extend(unusual(&document, &objects.version, usual_dns.as_deref()));
     }
     for node in &objects.nodes {
         add_node(node, login, &mut draft);
     }
     // List the control-plane nodes first.
     draft.hosts.sort_by_key(|host| host.role != Role::ControlPlane);
+    note_omissions(&mut draft);
     draft
 }
 
@@ -116,7 +125,19 @@ pub fn from_described(text: &str, login: &Login) -> Result<Draft, FleetError> {
             ..host(described.name, described.role)
         });
     }
+    note_omissions(&mut draft);
     Ok(draft)
+}
+
+/// Says what the stored configuration cannot tell of all nodes.
+fn note_omissions(draft: &mut Draft) {
+    let of_nodes = "edits of manifests, patches, kubelet arguments and other static Pods are not in the file";
+    draft.note(None, format!("{of_nodes}, so new hosts do not get them"));
+    let certificate = draft.kubeadm.iter().find_map(|it| it["etcd"]["external"]["certFile"].as_str());
+    if let Some(path) = certificate.filter(|path| draft.hosts.iter().any(|host| path.contains(&host.name))) {
+        let message = format!("{path} is named after one node, but every control-plane host needs this file");
+        draft.note(None, message);
+    }
 }
 
 fn add_node(node: &Value, login: &Login, draft: &mut Draft) {
@@ -175,7 +196,7 @@ fn taints(node: &Value, role: Role) -> Option<Vec<Taint>> {
 }
 
 /// Returns the part of a document that differs from kubeadm's defaults.
-fn unusual(document: &Value, version: &str) -> Option<Value> {
+fn unusual(document: &Value, version: &str, usual_dns: Option<&str>) -> Option<Value> {
     let kind = document["kind"].as_str().filter(|kind| DOCUMENTS.contains(kind))?;
     let minor = version.parse::<cluster::api::version::KubernetesVersion>().map_or(u64::MAX, |it| it.minor);
     let components: Vec<_> = print::find_component(kind).into_iter().collect();
@@ -183,7 +204,10 @@ fn unusual(document: &Value, version: &str) -> Option<Value> {
     let defaults = yaml::parse_documents(&defaults).unwrap_or_default();
     let usual = defaults.iter().map(|usual| usual.root.to_json()).find(|usual| usual["kind"] == kind)?;
     let Value::Object(mut fields) = difference(document, &usual)? else { return None };
-    fields.retain(|name, _| !ELSEWHERE.contains(&name.as_str()));
+    let is_chosen = |name: &str, value: &Value| {
+        name == "clusterDNS" && usual_dns.is_some_and(|it| *value != Value::from([it]))
+    };
+    fields.retain(|name, value| !ELSEWHERE.contains(&name.as_str()) || is_chosen(name, value));
     if fields.is_empty() {
         return None;
     }

@@ -45,7 +45,7 @@ fn what_a_host_says_of_its_cluster_does_not_decide_what_runs_here() {
     let ssh = |address: &str| Ssh { address: Some(address.into()), ..login.at("") };
     assert_eq!((&file.hosts[0].ssh, &file.hosts[1].ssh), (&ssh("10.0.0.1"), &ssh("w1")));
     assert_eq!(file.hosts[1].labels["disk"], "ssd");
-    check_notes(&draft, &[": the cluster does not tell the IP address of w1"]);
+    check_notes(&draft, &[": the cluster does not tell the IP address of w1", ": edits of manifests"]);
 }
 
 #[test]
@@ -134,5 +134,8 @@ fn a_running_cluster_is_described_as_it_is() {
         "apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "ClusterConfiguration", "networking": { "podSubnet": "10.1.0.0/16" },
     });
     assert_eq!(file.kubeadm, [networking]);
-    check_notes(&draft, &[": the label node-role.kubernetes.io/x of free is not in the file"]);
+    check_notes(
+        &draft,
+        &[": the label node-role.kubernetes.io/x of free is not in the file", ": edits of manifests"],
+    );
 }
