@@ -9,6 +9,7 @@ running() { for node; do if is "$node" && ! is "$node-off"; then echo "$node"; f
 OTHER_PLANES=$(running cp2 cp3) WORKERS=$(running w1)
 PLANES="cp1 $OTHER_PLANES" NODES="cp1 $OTHER_PLANES $WORKERS"
 if is external; then STORE=etcd1; else STORE=cp1; fi
+if is other-certificates; then PKI=/var/lib/certs KEYS=/var/lib/certs/${KEYS##*/}; fi
 # version is|will
 version() { if $1 v1.33; then echo v1.33.4; elif $1 v1.34; then echo v1.34.3; else echo v1.37.0; fi; }
 
@@ -33,6 +34,10 @@ kill_when() { local job=$!; until "$@" &>/dev/null; do kill -0 $job; sleep 0.1; 
 
 begin() {
     mkdir -p alias; ln -s /usr/bin/kubewright alias/kubeadm
+    if is guest; then
+        ./shape $(running etcd-service linked-certificates other-certificates own-config own-drop-in admin-pod no-kube-proxy)
+        on w1 ./shape follow-certificates $(running own-config own-drop-in | xargs)
+    fi
     # A node with a registry would pull this image, which has etcdutl.
     if is v1.33; then each cp1 -- 'image=$(ctr -n k8s.io images ls -q | grep etcd:3.5); ctr -n k8s.io images tag $image ${image%:*}:3.5.24-0'; fi
 }

@@ -25,7 +25,7 @@ mod families;
 mod faults;
 mod foreign;
 mod fuzz;
-mod go_tool;
+pub mod go_tool;
 mod hard_way;
 mod hardened;
 mod installation;
