@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
+use cluster::artifacts::layout::CERTIFICATES_DIR;
 use cri::Limits;
 use host::os_text::os_text;
 use host::service::ServiceAction;
@@ -290,7 +291,13 @@ impl Cleaner<'_> {
         let mut directory = directory.to_owned();
         if host.info(&directory).map_err(reason)?.is_some_and(|info| info.kind == FileKind::Link) {
             let target = host.canonical(&directory).map_err(reason)?;
-            let is_known = |target: &PathBuf| only.is_some() && before.places.contains(&show(target));
+            // Some installers keep the certificates beside `pki`, and make that a link.
+            let is_beside = |target: &Path| {
+                directory == Path::new(CERTIFICATES_DIR) && target.parent() == directory.parent()
+            };
+            let is_known = |target: &PathBuf| {
+                only.is_some() && (is_beside(target) || before.places.contains(&show(target)))
+            };
             directory = match target.filter(is_known) {
                 Some(target) => target,
                 None => {
