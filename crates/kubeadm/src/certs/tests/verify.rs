@@ -82,7 +82,7 @@ fn what_openssl_makes_by_the_documentation_is_right() {
         ]
     );
     assert_eq!(verified.verdict(), Some(PkiSeverity::Harmless));
-    let surplus = &verified.differences[0];
+    let surplus = &verified.differences[1];
     assert_eq!((&*surplus.found, &*surplus.wanted), ("kubernetes.default.svc.cluster", "none"));
 }
 
