@@ -25,7 +25,7 @@ Acceptance tests. They need root on Linux.
   cargo run --example acceptance -- differential [FLAGS]
       run the program and the reference side by side, and compare everything they write, make and say
         --ours PATH        the program under test (default: built from this tree)
-        --release VERSION  the release to compare with (default: v1.37.0)
+        --release VERSION  the release to compare with (default: the newest)
         --reference PATH   the reference (default: from the cache of components)
         --filter TEXT      only tests whose name contains TEXT; commas separate several
         --keep DIR         write all that was compared below DIR, before masking

@@ -11,7 +11,7 @@ PLANES="cp1 $OTHER_PLANES" NODES="cp1 $OTHER_PLANES $WORKERS"
 if is external; then STORE=etcd1; else STORE=cp1; fi
 if is other-certificates; then PKI=/var/lib/certs KEYS=/var/lib/certs/${KEYS##*/}; fi
 # version is|will
-version() { if $1 v1.33; then echo v1.33.4; elif $1 v1.34; then echo v1.34.3; else echo v1.37.0; fi; }
+version() { if $1 v1.33; then echo v1.33.4; elif $1 v1.34; then echo v1.34.3; else echo $NEWEST; fi; }
 
 # on MACHINE SCRIPT: runs it there, with the same functions and variables.
 on() {

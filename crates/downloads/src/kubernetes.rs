@@ -6,7 +6,6 @@ use std::path::Path;
 
 use cluster::api::version::KubernetesVersion;
 use cluster::kube::Question;
-use cluster::release::Release;
 use serde_json::json;
 use sigstore_verify::rekor::entry::LogEntry;
 
@@ -123,17 +122,22 @@ pub async fn newest_patch(source: &Source<'_>, minor: &str) -> Result<String, Do
     let text = source.read(&url, LARGEST_TEXT).await?;
     let named = String::from_utf8_lossy(&text).trim().to_owned();
     match newer(minor, &named) {
-        Some(known) => Err(DownloadError::Outdated { url, named, known: known.tag() }),
+        Some(known) => Err(DownloadError::Outdated { url, named, known: format!("v{known}") }),
         None => Ok(named),
     }
 }
 
-/// The known release of a minor version, if it is newer than `named`.
-fn newer(minor: &str, named: &str) -> Option<&'static Release> {
+/// No server may name an earlier patch release as the newest. These do not move with upstream: a mirror that has worked
+/// must go on working.
+const OLDEST_NEWEST: [KubernetesVersion; 3] =
+    [KubernetesVersion::new(1, 34, 4), KubernetesVersion::new(1, 35, 4), KubernetesVersion::new(1, 36, 3)];
+
+/// A release of a minor version that is newer than `named`, and that every server has.
+fn newer(minor: &str, named: &str) -> Option<KubernetesVersion> {
     let named: KubernetesVersion = named.parse().ok()?;
     let is_it = |version: &KubernetesVersion| format!("{}.{}", version.major, version.minor) == minor;
-    let known = Release::all().iter().find(|release| is_it(&release.version))?;
-    named.is_older_than(&known.version).then_some(known)
+    let first = format!("{minor}.0").parse().ok();
+    OLDEST_NEWEST.into_iter().find(is_it).or(first).filter(|known| named.is_older_than(known))
 }
 
 /// Verifies that the release team signed a program, and that the program has this version, which signatures

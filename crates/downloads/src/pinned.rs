@@ -2,73 +2,45 @@
 
 use std::path::Path;
 
+use upstream::pins;
+
 use crate::archive::make_executable;
 use crate::{DownloadError, FileRequest, KnownFile, Source, unpack};
 
-const DIGESTS: &str = include_str!("pinned.tsv");
 const LARGEST: u64 = 512 << 20;
 
 /// An archive, or a single program, of another project.
 #[derive(Debug)]
 pub struct Project {
     name: &'static str,
-    /// A template with `{version}` and `{architecture}`.
-    url: &'static str,
     /// The paths of the programs to extract. Empty if the download is the program itself.
     programs: &'static [&'static str],
 }
 
 /// The container runtime, as a static build: it starts on any distribution.
-pub const CONTAINERD: Project = Project {
-    name: "containerd",
-    url: "https://github.com/containerd/containerd/releases/download/v{version}/containerd-static-{version}-linux-{architecture}.tar.gz",
-    programs: &["bin/containerd", "bin/containerd-shim-runc-v2", "bin/ctr"],
-};
+pub const CONTAINERD: Project =
+    Project { name: "containerd", programs: &["bin/containerd", "bin/containerd-shim-runc-v2", "bin/ctr"] };
 /// The OCI runtime that starts containers.
-pub const RUNC: Project = Project {
-    name: "runc",
-    url: "https://github.com/opencontainers/runc/releases/download/v{version}/runc.{architecture}",
-    programs: &[],
-};
+pub const RUNC: Project = Project { name: "runc", programs: &[] };
 /// kubeadm CNI plugins for Pod networking.
-pub const CNI_PLUGINS: Project = Project {
-    name: "cni-plugins",
-    url: "https://github.com/containernetworking/plugins/releases/download/v{version}/cni-plugins-linux-{architecture}-v{version}.tgz",
-    programs: &["bridge", "host-local", "loopback", "portmap", "ptp"],
-};
+pub const CNI_PLUGINS: Project =
+    Project { name: "cni-plugins", programs: &["bridge", "host-local", "loopback", "portmap", "ptp"] };
 /// The command-line client for the CRI.
-pub const CRICTL: Project = Project {
-    name: "crictl",
-    url: "https://github.com/kubernetes-sigs/cri-tools/releases/download/v{version}/crictl-v{version}-linux-{architecture}.tar.gz",
-    programs: &["crictl"],
-};
+pub const CRICTL: Project = Project { name: "crictl", programs: &["crictl"] };
 
 /// What Windows nodes need of other projects. Their architecture is `windows-amd64`. A single program is stored under
 /// the name of its project.
 pub const OF_WINDOWS: [&Project; 4] = [
     &Project {
         name: CONTAINERD.name,
-        url: "https://github.com/containerd/containerd/releases/download/v{version}/containerd-{version}-{architecture}.tar.gz",
         programs: &["bin/containerd.exe", "bin/containerd-shim-runhcs-v1.exe", "bin/ctr.exe"],
     },
-    &Project {
-        name: CNI_PLUGINS.name,
-        url: "https://github.com/containernetworking/plugins/releases/download/v{version}/cni-plugins-{architecture}-v{version}.tgz",
-        programs: &["host-local.exe", "win-overlay.exe"],
-    },
+    &Project { name: CNI_PLUGINS.name, programs: &["host-local.exe", "win-overlay.exe"] },
     &FLANNELD,
     &FLANNEL_PLUGIN,
 ];
-const FLANNELD: Project = Project {
-    name: "flanneld",
-    url: "https://github.com/flannel-io/flannel/releases/download/v{version}/flanneld.exe",
-    programs: &[],
-};
-const FLANNEL_PLUGIN: Project = Project {
-    name: "flannel",
-    url: "https://github.com/flannel-io/cni-plugin/releases/download/v{version}/flannel-amd64.exe",
-    programs: &[],
-};
+const FLANNELD: Project = Project { name: "flanneld", programs: &[] };
+const FLANNEL_PLUGIN: Project = Project { name: "flannel", programs: &[] };
 
 const PROJECTS: [&Project; 6] = [&CONTAINERD, &RUNC, &CNI_PLUGINS, &CRICTL, &FLANNELD, &FLANNEL_PLUGIN];
 
@@ -104,7 +76,7 @@ fn names() -> String {
 impl Default for Pins {
     /// The pins that are built into this release.
     fn default() -> Self {
-        Self::parse(DIGESTS).unwrap_or(Self(Vec::new()))
+        Self::parse(pins::TABLE).unwrap_or(Self(Vec::new()))
     }
 }
 
@@ -163,11 +135,13 @@ pub async fn fetch(
     pins: &Pins,
     architecture: &str,
 ) -> Result<Vec<KnownFile>, DownloadError> {
-    let pin = pins.find(project, architecture).ok_or_else(|| DownloadError::NotPublished {
+    let pinned = pins
+        .find(project, architecture)
+        .and_then(|pin| Some((pin, pins::url(project.name, &pin.version, architecture)?)));
+    let (pin, url) = pinned.ok_or_else(|| DownloadError::NotPublished {
         what: project.name,
         architecture: architecture.to_owned(),
     })?;
-    let url = project.url.replace("{version}", &pin.version).replace("{architecture}", architecture);
     let url = source.mirrors.place(&url);
     let directory = store.join(project.name).join(&pin.version).join(architecture);
     let programs = directory.join("programs");
@@ -225,7 +199,7 @@ mod tests {
     #[test]
     fn the_images_of_every_release_are_pinned() {
         let pins = Pins::default();
-        for release in Release::all() {
+        for release in Release::all().iter().filter(|release| !release.is_candidate()) {
             assert!(pins.image("coredns", release.coredns).is_some(), "{}", release.coredns);
             for minor in 0..=release.version.minor {
                 let etcd = release.etcd_for(&format!("v1.{minor}.0"));

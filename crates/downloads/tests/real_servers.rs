@@ -8,7 +8,6 @@ use std::fs;
 use std::io::Write as _;
 use std::time::Duration;
 
-use cluster::release::Release;
 use downloads::pinned::Pins;
 use downloads::{DownloadError, fetch_image, fetch_program, newest_patch, proven_image, proven_program};
 use flate2::Compression;
@@ -220,8 +219,8 @@ fn old_news(stage: &Stage) {
         stage.server.publish(Site { files, ..Site::default() });
         stage.fetch(async |source| newest_patch(source, "1.36").await)
     };
-    let known = Release::nearest(36).tag();
-    for current in [known.as_str(), "v1.36.99"] {
+    let known = "v1.36.3";
+    for current in [known, "v1.36.99"] {
         assert_eq!(newest(current).unwrap(), current);
     }
     for old in ["v1.36.0", "v1.35.99"] {

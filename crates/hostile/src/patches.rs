@@ -49,8 +49,10 @@ fn apply(patches: &Patches, target: PatchTarget, document: &Value) {
         PatchTarget::KubeletConfiguration => return,
         _ => "Pod",
     };
-    match complete(type_name, &patched.document) {
-        Ok(completed) => assert_eq!(complete(type_name, &completed).as_ref(), Ok(&completed)),
+    match complete(Release::newest(), type_name, &patched.document) {
+        Ok(completed) => {
+            assert_eq!(complete(Release::newest(), type_name, &completed).as_ref(), Ok(&completed))
+        }
         Err(error) => drop(shown(&error)),
     }
 }

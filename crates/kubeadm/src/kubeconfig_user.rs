@@ -136,7 +136,11 @@ pub(crate) fn kubeconfig_in(
                 usages: vec![ExtendedUsage::ClientAuth],
                 validity: validity(&authority, context.clock.now(), request.lifetime),
             };
-            let certificate = pki::issue_leaf(&authority, &authority_key, key.public_key(), &spec)
+            let certificate = config
+                .cluster
+                .release
+                .encipherment()
+                .issue_leaf(&authority, &authority_key, key.public_key(), &spec)
                 .map_err(|source| UserError::Issue { name: name(), source })?;
             Credentials::Certificate {
                 certificate: certificate.to_pem().into_bytes(),

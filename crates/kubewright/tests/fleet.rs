@@ -33,7 +33,7 @@ impl Stage {
         let programs =
             [("ssh", include_str!("fleet/ssh.sh")), ("provider", include_str!("fleet/provider.sh"))];
         for (name, text) in programs {
-            fs::write(this.path(name), text).unwrap();
+            fs::write(this.path(name), text.replace("NEWEST", upstream::NEWEST)).unwrap();
             fs::set_permissions(this.path(name), fs::Permissions::from_mode(0o755)).unwrap();
         }
         this
@@ -103,7 +103,11 @@ impl Stage {
     }
 
     fn describe_in(&self, directory: &str, hosts: &str) {
-        let head = "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nkubernetesVersion: v1.37.0\nhosts:";
+        let head = concat!(
+            "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nkubernetesVersion: ",
+            upstream::newest!(),
+            "\nhosts:"
+        );
         fs::create_dir_all(self.path(directory)).unwrap();
         let gap = if hosts.starts_with('\n') { "" } else { " " };
         fs::write(self.path(directory).join("c.yaml"), format!("{head}{gap}{hosts}")).unwrap();
@@ -260,12 +264,15 @@ fn a_host_from_an_earlier_bundle_gets_the_images_of_this_one_before_it_joins() {
     stage.host("cp1", &[]);
     stage.host("w1", &[("lacks", r#"{"images":[{"name":"pause:3","from":null,"to":"1"}]}"#)]);
     stage.describe("- {name: cp1, role: control-plane}\n- {name: w1}\nbundle: b\n");
-    bundle::create(&stage.path("a/b"), "v1.37.0", host::facts::architecture(), &[]).unwrap();
+    bundle::create(&stage.path("a/b"), upstream::NEWEST, host::facts::architecture(), &[]).unwrap();
     stage.succeeds("a", "cluster apply --yes c.yaml");
     let told = stage.told();
     let places = ["w1: bundle load", "w1: join", "w1? {\"received\""].map(|step| place(&told, step));
     assert!(places.is_sorted(), "{told:#?}");
-    assert!(told[places[2]].contains("\"bundle\":{\"version\":\"v1.37.0\""), "{told:#?}");
+    assert!(
+        told[places[2]].contains(concat!("\"bundle\":{\"version\":\"", upstream::newest!(), "\"")),
+        "{told:#?}"
+    );
     never(&told, "cp1: bundle load");
     place(&told, "cp1? {\"received\":{\"unchanged\"");
 }

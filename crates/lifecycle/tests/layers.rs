@@ -123,7 +123,7 @@ fn no_crate_depends_on_one_above_it() {
             name => format!("crates/{name}"),
         };
         let manifest = fs::read_to_string(root.join(directory).join("Cargo.toml")).unwrap();
-        let (_, dependencies) = manifest.split_once("[dependencies]").unwrap();
+        let (_, dependencies) = manifest.split_once("[dependencies]").unwrap_or_default();
         let used = dependencies.lines().skip(1).take_while(|line| !line.starts_with('['));
         let used = used.filter_map(|line| line.split([' ', '.', '=']).next());
         let above: Vec<_> = used.filter(|used| crates[..place].contains(used)).collect();

@@ -13,7 +13,7 @@ use crate::extensions::{BasicConstraints, NewExtensions};
 use crate::identity::Identity;
 use crate::key::{PrivateKey, SigningError};
 use crate::name::Name;
-use crate::public_key::PublicKey;
+use crate::public_key::{KeyType, PublicKey};
 use crate::random::RandomnessError;
 use crate::serial::SerialNumber;
 use crate::tbs::{self, Extension, SignError, TbsCertificate, VERSION_3};
@@ -102,9 +102,41 @@ impl From<SignError> for IssueError {
     }
 }
 
+/// Which certificates allow their key to encipher other keys. Only RSA keys can.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Encipherment {
+    /// All, as kubeadm has it up to 1.37.
+    AllKeys,
+    /// Those with an RSA key.
+    RsaKeys,
+}
+
+impl Encipherment {
+    /// Like [`issue_ca`], by this rule.
+    pub fn issue_ca(self, key: &PrivateKey, spec: &CaSpec) -> Result<Certificate, IssueError> {
+        ca_with_serial(SerialNumber::random()?, self, key, spec)
+    }
+
+    /// Like [`issue_leaf`], by this rule.
+    pub fn issue_leaf(
+        self,
+        ca: &Certificate,
+        ca_key: &PrivateKey,
+        subject_key: &PublicKey,
+        spec: &LeafSpec,
+    ) -> Result<Certificate, IssueError> {
+        leaf_with_serial(SerialNumber::random()?, self, ca, ca_key, subject_key, spec)
+    }
+
+    fn limit(self, usage: KeyUsage, key: &PublicKey) -> KeyUsage {
+        let enciphers = self == Self::AllKeys || matches!(key.key_type(), KeyType::Rsa { .. });
+        if enciphers { usage } else { usage.without_encipherment() }
+    }
+}
+
 /// Issues a self-signed CA certificate.
 pub fn issue_ca(key: &PrivateKey, spec: &CaSpec) -> Result<Certificate, IssueError> {
-    ca_with_serial(SerialNumber::random()?, key, spec)
+    Encipherment::RsaKeys.issue_ca(key, spec)
 }
 
 /// Issues a certificate for `subject_key`, signed by `ca`.
@@ -114,10 +146,15 @@ pub fn issue_leaf(
     subject_key: &PublicKey,
     spec: &LeafSpec,
 ) -> Result<Certificate, IssueError> {
-    leaf_with_serial(SerialNumber::random()?, ca, ca_key, subject_key, spec)
+    Encipherment::RsaKeys.issue_leaf(ca, ca_key, subject_key, spec)
 }
 
-fn ca_with_serial(serial: SerialNumber, key: &PrivateKey, spec: &CaSpec) -> Result<Certificate, IssueError> {
+fn ca_with_serial(
+    serial: SerialNumber,
+    rule: Encipherment,
+    key: &PrivateKey,
+    spec: &CaSpec,
+) -> Result<Certificate, IssueError> {
     let identity = Identity {
         common_name: spec.common_name.clone(),
         dns_names: vec![spec.common_name.clone()],
@@ -126,7 +163,7 @@ fn ca_with_serial(serial: SerialNumber, key: &PrivateKey, spec: &CaSpec) -> Resu
     check_identity(&identity)?;
     let subject = identity.subject()?;
     let extensions = NewExtensions {
-        key_usage: KeyUsage::AUTHORITY,
+        key_usage: rule.limit(KeyUsage::AUTHORITY, key.public_key()),
         extended_usages: &[],
         basic_constraints: BasicConstraints { is_ca: true, path_length: None },
         subject_key_id: &key.public_key().derived_key_id(),
@@ -141,6 +178,7 @@ fn ca_with_serial(serial: SerialNumber, key: &PrivateKey, spec: &CaSpec) -> Resu
 
 fn leaf_with_serial(
     serial: SerialNumber,
+    rule: Encipherment,
     ca: &Certificate,
     ca_key: &PrivateKey,
     subject_key: &PublicKey,
@@ -156,7 +194,7 @@ fn leaf_with_serial(
     // name counts as self-signed and gets none.
     let same_name = subject.der() == ca.subject().der();
     let extensions = NewExtensions {
-        key_usage: KeyUsage::LEAF,
+        key_usage: rule.limit(KeyUsage::LEAF, subject_key),
         extended_usages: &spec.usages,
         basic_constraints: BasicConstraints { is_ca: false, path_length: None },
         subject_key_id: &[],

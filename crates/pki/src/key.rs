@@ -10,7 +10,7 @@ use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::rsa;
 use aws_lc_rs::signature::{
     ECDSA_P256_SHA256_ASN1_SIGNING, ECDSA_P384_SHA384_ASN1_SIGNING, ECDSA_P521_SHA512_ASN1_SIGNING,
-    EcdsaKeyPair, EcdsaSigningAlgorithm, KeyPair, RSA_PKCS1_SHA256, RsaKeyPair,
+    EcdsaKeyPair, EcdsaSigningAlgorithm, KeyPair, PqdsaKeyPair, RSA_PKCS1_SHA256, RsaKeyPair,
 };
 use der::asn1::{AnyRef, ObjectIdentifier};
 use der::{Decode, Tag};
@@ -22,6 +22,7 @@ use zeroize::Zeroizing;
 
 use crate::asn1;
 use crate::key_algorithm::KeyAlgorithm;
+use crate::ml_dsa::MlDsa;
 use crate::oid;
 use crate::pem::{self, PemFault};
 use crate::public_key::{Curve, KeyType, MalformedPublicKey, PublicKey};
@@ -36,13 +37,14 @@ pub const SHORTEST_RSA: usize = 2048;
 pub struct PrivateKey {
     pair: Pair,
     public: PublicKey,
-    /// PKCS #1 or SEC 1, as written to files.
+    /// PKCS #1, SEC 1 or PKCS #8, as written to files.
     der: Zeroizing<Vec<u8>>,
 }
 
 enum Pair {
     Rsa(RsaKeyPair),
     Ecdsa(Curve, EcdsaKeyPair),
+    MlDsa(MlDsa, PqdsaKeyPair),
 }
 
 /// Key generation failed.
@@ -110,7 +112,7 @@ pub enum MalformedPrivateKey {
     /// The key's numbers are inconsistent, or the key is too short or too long.
     #[error("the numbers of the {family} private key are not accepted: {reason}")]
     Rejected {
-        /// RSA or ECDSA.
+        /// RSA, ECDSA or ML-DSA.
         family: &'static str,
         /// The reason that the cryptographic library gives.
         reason: String,
@@ -146,6 +148,9 @@ impl PrivateKey {
             KeyAlgorithm::Rsa4096 => RsaKeyPair::generate(rsa::KeySize::Rsa4096).map(Pair::Rsa),
             KeyAlgorithm::EcdsaP256 => generate_ecdsa(Curve::P256, &ECDSA_P256_SHA256_ASN1_SIGNING),
             KeyAlgorithm::EcdsaP384 => generate_ecdsa(Curve::P384, &ECDSA_P384_SHA384_ASN1_SIGNING),
+            KeyAlgorithm::MlDsa(set) => {
+                PqdsaKeyPair::generate(set.parameters().signing).map(|pair| Pair::MlDsa(set, pair))
+            }
         };
         pair.ok().and_then(|pair| Self::from_pair(pair).ok()).ok_or(KeyGenerationError { algorithm })
     }
@@ -229,7 +234,14 @@ impl PrivateKey {
                 let curve = info.algorithm.parameters.and_then(|curve| curve.decode_as().ok());
                 Self::from_sec1(info.private_key.as_bytes(), curve)
             }
-            other => Err(MalformedPrivateKey::Algorithm { oid: other.to_string() }),
+            other => {
+                let set = MlDsa::from_oid(other)
+                    .ok_or_else(|| MalformedPrivateKey::Algorithm { oid: other.to_string() })?;
+                let rejected = |reason: String| MalformedPrivateKey::Rejected { family: "ML-DSA", reason };
+                let pair = PqdsaKeyPair::from_pkcs8(set.parameters().signing, der)
+                    .map_err(|error| rejected(error.to_string()))?;
+                Self::from_pair(Pair::MlDsa(set, pair)).map_err(|error| rejected(error.to_string()))
+            }
         }
     }
 
@@ -237,25 +249,30 @@ impl PrivateKey {
         let (public, der) = match &pair {
             Pair::Rsa(key) => {
                 let bits = key.public_key().as_ref();
-                let public = PublicKey::from_parts(oid::RSA_ENCRYPTION, AnyRef::NULL, bits)?;
+                let public = PublicKey::from_parts(oid::RSA_ENCRYPTION, Some(AnyRef::NULL), bits)?;
                 let pkcs8 = key.as_der()?;
                 let pkcs1 = PrivateKeyInfoRef::from_der(pkcs8.as_ref())?.private_key.as_bytes();
                 (public, Zeroizing::new(pkcs1.to_vec()))
             }
             Pair::Ecdsa(curve, key) => {
                 let bits = key.public_key().as_ref();
-                let public = PublicKey::from_parts(oid::EC_PUBLIC_KEY, (&curve.oid()).into(), bits)?;
+                let public = PublicKey::from_parts(oid::EC_PUBLIC_KEY, Some((&curve.oid()).into()), bits)?;
                 (public, Zeroizing::new(key.private_key().as_der()?.as_ref().to_vec()))
+            }
+            Pair::MlDsa(set, key) => {
+                let public = PublicKey::from_parts(set.parameters().oid, None, key.public_key().as_ref())?;
+                (public, Zeroizing::new(key.to_pkcs8v1()?.as_ref().to_vec()))
             }
         };
         Ok(Self { pair, public, der })
     }
 
-    /// Writes the key as files hold it: PKCS #1 for RSA, SEC 1 for ECDSA.
+    /// Writes the key as files hold it: PKCS #1 for RSA, SEC 1 for ECDSA, PKCS #8 for ML-DSA.
     pub fn to_pem(&self) -> Zeroizing<String> {
         let label = match self.pair {
             Pair::Rsa(_) => RSA_LABEL,
             Pair::Ecdsa(..) => EC_LABEL,
+            Pair::MlDsa(..) => PKCS8_LABEL,
         };
         Zeroizing::new(pem::encode(label, &self.der))
     }
@@ -277,6 +294,7 @@ impl PrivateKey {
             Pair::Ecdsa(Curve::P224 | Curve::P256, _) => (oid::ECDSA_WITH_SHA256, None),
             Pair::Ecdsa(Curve::P384, _) => (oid::ECDSA_WITH_SHA384, None),
             Pair::Ecdsa(Curve::P521, _) => (oid::ECDSA_WITH_SHA512, None),
+            Pair::MlDsa(set, _) => (set.parameters().oid, None),
         };
         AlgorithmIdentifierRef { oid, parameters }
     }
@@ -290,6 +308,10 @@ impl PrivateKey {
                 key.sign(&RSA_PKCS1_SHA256, &random, message, &mut signature).map(|()| signature)
             }
             Pair::Ecdsa(_, key) => key.sign(&random, message).map(|signature| signature.as_ref().to_vec()),
+            Pair::MlDsa(_, key) => {
+                let mut signature = vec![0; key.algorithm().signature_len()];
+                key.sign(message, &mut signature).map(|_| signature)
+            }
         }
         .map_err(|_| SigningError { key: self.key_type().clone() })
     }

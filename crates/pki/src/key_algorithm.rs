@@ -7,6 +7,8 @@ use std::str::FromStr;
 
 use thiserror::Error;
 
+use crate::ml_dsa::MlDsa;
+
 /// The algorithm and size of new keys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum KeyAlgorithm {
@@ -21,6 +23,8 @@ pub enum KeyAlgorithm {
     EcdsaP256,
     /// ECDSA on the curve P-384.
     EcdsaP384,
+    /// ML-DSA, which Kubernetes knows since 1.38.
+    MlDsa(MlDsa),
 }
 
 /// A name that is not in [`KeyAlgorithm::ALL`].
@@ -33,8 +37,16 @@ pub struct UnknownKeyAlgorithm {
 
 impl KeyAlgorithm {
     /// Every algorithm, weakest first within its family.
-    pub const ALL: [Self; 5] =
-        [Self::Rsa2048, Self::Rsa3072, Self::Rsa4096, Self::EcdsaP256, Self::EcdsaP384];
+    pub const ALL: [Self; 8] = [
+        Self::Rsa2048,
+        Self::Rsa3072,
+        Self::Rsa4096,
+        Self::EcdsaP256,
+        Self::EcdsaP384,
+        Self::MlDsa(MlDsa::Set44),
+        Self::MlDsa(MlDsa::Set65),
+        Self::MlDsa(MlDsa::Set87),
+    ];
 
     /// The name used in configuration files.
     pub fn as_str(self) -> &'static str {
@@ -44,6 +56,7 @@ impl KeyAlgorithm {
             Self::Rsa4096 => "RSA-4096",
             Self::EcdsaP256 => "ECDSA-P256",
             Self::EcdsaP384 => "ECDSA-P384",
+            Self::MlDsa(set) => set.parameters().name,
         }
     }
 }

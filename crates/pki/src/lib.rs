@@ -34,6 +34,7 @@ mod issue;
 pub mod jws;
 mod key;
 mod key_algorithm;
+mod ml_dsa;
 mod name;
 mod oid;
 mod pem;
@@ -58,11 +59,12 @@ pub use extensions::ExtensionError;
 pub use hex::HexError;
 pub use host_name::HostNameError;
 pub use identity::Identity;
-pub use issue::{CaSpec, IssueError, LeafSpec, issue_ca, issue_leaf};
+pub use issue::{CaSpec, Encipherment, IssueError, LeafSpec, issue_ca, issue_leaf};
 pub use key::{
     KeyGenerationError, MalformedPrivateKey, PrivateKey, PrivateKeyError, SHORTEST_RSA, SigningError,
 };
 pub use key_algorithm::{KeyAlgorithm, UnknownKeyAlgorithm};
+pub use ml_dsa::MlDsa;
 pub use name::Name;
 pub use pem::PemFault;
 pub use pin::{NotPinned, PinError, PublicKeyPin};

@@ -10,6 +10,9 @@ pub(crate) const RSA_ENCRYPTION: ObjectIdentifier = oid("1.2.840.113549.1.1.1");
 pub(crate) const EC_PUBLIC_KEY: ObjectIdentifier = oid("1.2.840.10045.2.1");
 pub(crate) const X25519: ObjectIdentifier = oid("1.3.101.110");
 pub(crate) const ED25519: ObjectIdentifier = oid("1.3.101.112");
+pub(crate) const ML_DSA_44: ObjectIdentifier = oid("2.16.840.1.101.3.4.3.17");
+pub(crate) const ML_DSA_65: ObjectIdentifier = oid("2.16.840.1.101.3.4.3.18");
+pub(crate) const ML_DSA_87: ObjectIdentifier = oid("2.16.840.1.101.3.4.3.19");
 
 pub(crate) const SECP224R1: ObjectIdentifier = oid("1.3.132.0.33");
 pub(crate) const SECP256R1: ObjectIdentifier = oid("1.2.840.10045.3.1.7");

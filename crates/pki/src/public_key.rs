@@ -18,6 +18,7 @@ use thiserror::Error;
 use crate::asn1;
 use crate::certificate::Certificate;
 use crate::key::PrivateKey;
+use crate::ml_dsa::MlDsa;
 use crate::oid;
 use crate::pem::{self, PemFault};
 use crate::pin::PublicKeyPin;
@@ -86,6 +87,8 @@ pub enum KeyType {
     Ecdsa(Curve),
     /// Ed25519.
     Ed25519,
+    /// ML-DSA.
+    MlDsa(MlDsa),
     /// A key that this program can display but not use.
     Other {
         /// Dotted object identifier of the algorithm, or of the curve.
@@ -99,6 +102,7 @@ impl fmt::Display for KeyType {
             Self::Rsa { bits } => write!(f, "RSA-{bits}"),
             Self::Ecdsa(curve) => write!(f, "ECDSA-{curve:?}"),
             Self::Ed25519 => f.write_str("Ed25519"),
+            Self::MlDsa(set) => set.fmt(f),
             Self::Other { oid } => f.write_str(oid),
         }
     }
@@ -111,6 +115,7 @@ impl KeyType {
             Self::Rsa { .. } => "RSA",
             Self::Ecdsa(_) => "ECDSA",
             Self::Ed25519 => "Ed25519",
+            Self::MlDsa(_) => "ML-DSA",
             Self::Other { oid } => oid,
         }
     }
@@ -171,12 +176,12 @@ impl PublicKey {
     /// Wraps the public half of a key pair.
     pub(crate) fn from_parts(
         algorithm: ObjectIdentifier,
-        parameters: AnyRef<'_>,
+        parameters: Option<AnyRef<'_>>,
         bits: &[u8],
     ) -> Result<Self, MalformedPublicKey> {
         let spki = BitStringRef::from_bytes(bits)
             .and_then(|subject_public_key| {
-                let algorithm = AlgorithmIdentifierRef { oid: algorithm, parameters: Some(parameters) };
+                let algorithm = AlgorithmIdentifierRef { oid: algorithm, parameters };
                 SubjectPublicKeyInfoRef { algorithm, subject_public_key }.to_der()
             })
             .map_err(MalformedPublicKey::Structure)?;
@@ -201,7 +206,7 @@ impl PublicKey {
             .map(|key| key.public_key().clone())
             .or_else(|| Self::from_spki_der(der).ok())
             .or_else(|| Certificate::from_der(der).ok().map(|certificate| certificate.public_key().clone()))
-            .filter(|key| matches!(key.key_type, KeyType::Rsa { .. } | KeyType::Ecdsa(_)))
+            .filter(|key| matches!(key.key_type, KeyType::Rsa { .. } | KeyType::Ecdsa(_) | KeyType::MlDsa(_)))
     }
 
     /// The DER `SubjectPublicKeyInfo`.
@@ -273,7 +278,15 @@ fn key_type(algorithm: &AlgorithmIdentifierRef<'_>, bits: &[u8]) -> Result<KeyTy
             Err(MalformedPublicKey::Bits(KeyType::Ed25519))
         }
         oid::ED25519 => Ok(KeyType::Ed25519),
-        other => Ok(KeyType::Other { oid: other.to_string() }),
+        other => match MlDsa::from_oid(other) {
+            Some(set)
+                if algorithm.parameters.is_some() || bits.len() != set.parameters().public_key_length =>
+            {
+                Err(MalformedPublicKey::Bits(KeyType::MlDsa(set)))
+            }
+            Some(set) => Ok(KeyType::MlDsa(set)),
+            None => Ok(KeyType::Other { oid: other.to_string() }),
+        },
     }
 }
 

@@ -10,6 +10,7 @@ use der::{Decode, Encode, Sequence};
 use pkcs8::spki::AlgorithmIdentifierRef;
 use thiserror::Error;
 
+use crate::ml_dsa::MlDsa;
 use crate::oid;
 use crate::public_key::{Curve, KeyType, PublicKey};
 
@@ -35,6 +36,8 @@ pub enum SignatureAlgorithm {
     Ecdsa(Hash),
     /// Ed25519.
     Ed25519,
+    /// ML-DSA.
+    MlDsa(MlDsa),
     /// An algorithm that is no longer accepted.
     Insecure(&'static str),
     /// An unknown algorithm.
@@ -55,6 +58,9 @@ const ALGORITHMS: &[(ObjectIdentifier, SignatureAlgorithm)] = &[
     (oid::ECDSA_WITH_SHA384, SignatureAlgorithm::Ecdsa(Sha384)),
     (oid::ECDSA_WITH_SHA512, SignatureAlgorithm::Ecdsa(Sha512)),
     (oid::ED25519, SignatureAlgorithm::Ed25519),
+    (oid::ML_DSA_44, SignatureAlgorithm::MlDsa(MlDsa::Set44)),
+    (oid::ML_DSA_65, SignatureAlgorithm::MlDsa(MlDsa::Set65)),
+    (oid::ML_DSA_87, SignatureAlgorithm::MlDsa(MlDsa::Set87)),
     (oid::MD5_WITH_RSA, SignatureAlgorithm::Insecure("MD5-RSA")),
     (oid::SHA1_WITH_RSA, SignatureAlgorithm::Insecure("SHA1-RSA")),
     (oid::ECDSA_WITH_SHA1, SignatureAlgorithm::Insecure("ECDSA-SHA1")),
@@ -96,6 +102,7 @@ fn go_type(key: &KeyType) -> &str {
         KeyType::Rsa { .. } => "*rsa.PublicKey",
         KeyType::Ecdsa(_) => "*ecdsa.PublicKey",
         KeyType::Ed25519 => "ed25519.PublicKey",
+        KeyType::MlDsa(_) => "*mldsa.PublicKey",
         KeyType::Other { oid } => oid,
     }
 }
@@ -104,6 +111,7 @@ fn go_failure(key: &KeyType) -> &'static str {
     match key {
         KeyType::Ecdsa(_) => "x509: ECDSA verification failure",
         KeyType::Ed25519 => "x509: Ed25519 verification failure",
+        KeyType::MlDsa(_) => "x509: ML-DSA verification failure",
         KeyType::Rsa { .. } | KeyType::Other { .. } => "crypto/rsa: verification error",
     }
 }
@@ -113,8 +121,12 @@ impl SignatureAlgorithm {
         let unknown = || Self::Other { oid: identifier.oid.to_string() };
         match identifier.oid {
             oid::RSASSA_PSS => pss_hash(identifier.parameters).map_or_else(unknown, Self::RsaPss),
-            // RFC 8410, section 3: no parameters.
-            oid::ED25519 if identifier.parameters.is_some() => unknown(),
+            // RFC 8410 and RFC 9881: no parameters.
+            oid::ED25519 | oid::ML_DSA_44 | oid::ML_DSA_65 | oid::ML_DSA_87
+                if identifier.parameters.is_some() =>
+            {
+                unknown()
+            }
             wanted => ALGORITHMS
                 .iter()
                 .find(|(oid, _)| *oid == wanted)
@@ -168,6 +180,8 @@ impl SignatureAlgorithm {
                 (Curve::P521, Sha512) => &aws::ECDSA_P521_SHA512_ASN1,
             },
             (Self::Ed25519, KeyType::Ed25519) => &aws::ED25519,
+            (Self::MlDsa(set), KeyType::MlDsa(of_key)) if set == of_key => set.parameters().verification,
+            (Self::MlDsa(set), _) => return mismatch(set.parameters().name),
             (Self::Rsa(_) | Self::RsaPss(_), _) => return mismatch("RSA"),
             (Self::Ecdsa(_), _) => return mismatch("ECDSA"),
             (Self::Ed25519, _) => return mismatch("Ed25519"),
@@ -198,6 +212,7 @@ impl fmt::Display for SignatureAlgorithm {
             Self::RsaPss(hash) => write!(f, "{hash}-RSAPSS"),
             Self::Ecdsa(hash) => write!(f, "ECDSA-{hash}"),
             Self::Ed25519 => f.write_str("Ed25519"),
+            Self::MlDsa(set) => set.fmt(f),
             Self::Insecure(name) => f.write_str(name),
             Self::Other { oid } => f.write_str(oid),
         }

@@ -29,10 +29,15 @@ impl KeyUsage {
     const KEY_ENCIPHERMENT: u16 = 1 << 2;
     const CERTIFICATE_SIGN: u16 = 1 << 5;
 
-    /// What kubeadm grants to servers and clients, whatever the algorithm of their key.
+    /// What kubeadm grants to servers and clients.
     pub(crate) const LEAF: Self = Self(Self::DIGITAL_SIGNATURE | Self::KEY_ENCIPHERMENT);
     /// What kubeadm grants to CAs.
     pub(crate) const AUTHORITY: Self = Self(Self::LEAF.0 | Self::CERTIFICATE_SIGN);
+
+    /// The same for a key that cannot encipher other keys.
+    pub(crate) fn without_encipherment(self) -> Self {
+        Self(self.0 & !Self::KEY_ENCIPHERMENT)
+    }
 
     /// The names of the bits that are set.
     pub fn names(self) -> impl Iterator<Item = &'static str> {

@@ -45,7 +45,7 @@ pub fn load() -> Result<Vec<CommandLines>, DataError> {
         !line.error.is_empty() && line.v.parse().is_ok_and(|verbosity: i32| verbosity < 5)
             || !line.error.is_empty() && line.v.is_empty()
     });
-    let inventory = read(&Path::new(RECORDINGS).join("inventory.tsv"))?;
+    let inventory = read(&Path::new(upstream::DIRECTORY).join("1.37/commands.tsv"))?;
     let commands: BTreeSet<&str> = inventory.lines().filter_map(|row| row.split('\t').next()).collect();
     let help = commands
         .iter()

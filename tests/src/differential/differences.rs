@@ -48,6 +48,9 @@ struct Listed {
     /// The last minor version that has this difference.
     #[serde(default = "forever")]
     until: u64,
+    /// The first minor version for which it holds.
+    #[serde(default)]
+    since: u64,
 }
 
 impl Differences {
@@ -55,7 +58,10 @@ impl Differences {
     pub fn load(path: &Path, release: &str) -> Result<Self, DataError> {
         let file: File = load(path)?;
         let minor = minor_of(release);
-        let listed = file.difference.iter().filter(|difference| difference.until >= minor);
+        let listed = file
+            .difference
+            .iter()
+            .filter(|difference| (difference.since..=difference.until).contains(&minor));
         let differences = listed.map(Difference::new).collect::<Result<_, _>>();
         differences
             .map(Self)

@@ -50,7 +50,7 @@ pub use trees::{FLAGS as TREE_FLAGS, compare_trees};
 pub const FLAGS: &[&str] = &["--ours", "--release", "--reference", "--filter", "--keep", "--report"];
 
 /// The release that the cases are written for. For another release, its version is substituted.
-const VERSION: &str = "v1.37.0";
+const VERSION: &str = upstream::NEWEST;
 const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/differential");
 const REPORT: &str = "target/acceptance-report.json";
 

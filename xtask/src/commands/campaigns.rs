@@ -15,11 +15,11 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("Kubewright as each kubeadm release, beside that release, with clusters of each")
         .time("70 min")
         .results("Releases of kubeadm")
-        .example("--only v1.36.3"),
+        .example("--only v1.36"),
     Command::campaign("upgrades", upgrades::FLAGS, upgrades::run)
         .about("clusters upgraded by kubeadm and Kubewright in turn, while a client writes")
         .results("Upgrades")
-        .example("--from v1.36.3 --pairs 1"),
+        .example("--from v1.36.8 --pairs 1"),
     Command::campaign("upgrade-faults", upgrade_faults::FLAGS, upgrade_faults::run)
         .about("upgrades that fail, and upgrades killed at every recorded change")
         .time("15 min with `--every 30`")
@@ -123,7 +123,7 @@ pub const CAMPAIGNS: &[Command] = &[
     Command::campaign("hardened", hardened::FLAGS, hardened::run)
         .about("a cluster with `--hardened` meets the CIS benchmark")
         .results("Installation")
-        .example("--from v1.36.3"),
+        .example("--from v1.36.8"),
     Command::campaign("cluster-file", cluster_file::FLAGS, cluster_file::run)
         .about("plain Debian with an SSH server becomes a cluster by one file, and changes with it")
         .results("Clusters from one file")
@@ -157,7 +157,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("`cluster apply` upgrades over several minor versions while a client writes")
         .time("30 min")
         .results("Upgrades")
-        .example("--releases v1.36.8,v1.37.0"),
+        .example("--releases v1.36.8,v1.37.3"),
     Command::campaign("zones", zones::FLAGS, zones::run)
         .about("each of three zones is cut off while a client writes")
         .time("15 min")

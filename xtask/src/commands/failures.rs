@@ -46,9 +46,9 @@ const OF_INIT: &[Fault] = &[
     },
     Fault {
         name: "An image is missing",
-        inject: "ctr -n k8s.io images rm registry.k8s.io/kube-scheduler:v1.37.0",
+        inject: concat!("ctr -n k8s.io images rm registry.k8s.io/kube-scheduler:", upstream::newest!()),
         config: &[],
-        says: &["preflight.image-pull", "kube-scheduler:v1.37.0"],
+        says: &["preflight.image-pull", concat!("kube-scheduler:", upstream::newest!())],
     },
     Fault {
         name: "The container runtime is stopped",

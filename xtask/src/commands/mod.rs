@@ -55,6 +55,7 @@ mod upgrade_choices;
 mod upgrade_faults;
 mod upgrade_gates;
 mod upgrades;
+mod upstream;
 mod whole_machines;
 mod windows;
 mod writer;
@@ -72,9 +73,9 @@ use crate::error::Error;
 use crate::progress::Progress;
 
 /// The Kubernetes version of a cluster if `--version` is not given.
-pub const DEFAULT_VERSION: &str = "v1.37.0";
+pub const DEFAULT_VERSION: &str = ::upstream::NEWEST;
 const VERSION: Flag =
-    Flag { name: "--version", value: Some("VERSION"), help: "the Kubernetes release (default: v1.37.0)" };
+    Flag { name: "--version", value: Some("VERSION"), help: "the Kubernetes release (default: the newest)" };
 /// Selects the build that a campaign tests.
 const BUILD: Flag = Flag {
     name: "--program",

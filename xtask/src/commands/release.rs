@@ -46,6 +46,12 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let how = format!("there is no {PUBLIC_KEY}; write it with: gpg --armor --export {key} > {PUBLIC_KEY}");
     expect("everybody can have the public key", public_key.exists(), &how)?;
 
+    if super::upstream::report_newer()? > 0 {
+        eprintln!(
+            "not all that is pinned is known to be the newest; \"cargo xtask upstream\" takes over a release"
+        );
+    }
+
     let progress = Progress::begin();
     let files = packages::make(&packages::released_targets(), &machine_trees(&progress)?, &progress)?;
     let Some(digests) = files.iter().find(|file| file.ends_with(DIGESTS)) else {

@@ -1,7 +1,7 @@
 //! The commands that `cargo xtask help` lists.
 
 use super::campaigns::{self, CAMPAIGNS};
-use super::{components, docs, network_manifest, packages, release, test, through};
+use super::{components, docs, network_manifest, packages, release, test, through, upstream};
 use crate::command::{Command, Outcome, dispatch, list};
 use crate::error::Error;
 
@@ -16,7 +16,7 @@ pub const COMMANDS: &[Command] = &[
     Command::typed("up", through::run)
         .about("create a cluster on this machine, or resume an interrupted run")
         .takes("[CLUSTER] [--control-planes N] [--workers N] [--kubernetes-version VERSION] ...")
-        .example("old --control-planes 3 --kubernetes-version v1.36.3"),
+        .example("old --control-planes 3 --kubernetes-version v1.36.8"),
     Command::typed("ls", through::run).about("list clusters and their machines"),
     Command::typed("exec", through::run)
         .about("run a command in a machine, or a shell")
@@ -44,7 +44,7 @@ pub const COMMANDS: &[Command] = &[
         .example("old"),
     Command::new("components", components::FLAGS, components::run)
         .about("compile the components of a Kubernetes release that the cache lacks")
-        .example("--version v1.36.3"),
+        .example("--version v1.36.8"),
     Command::new("docs", docs::FLAGS, docs::run)
         .about("write the pages and tables that are made from this tree"),
     Command::new("packages", packages::FLAGS, packages::run)
@@ -53,6 +53,10 @@ pub const COMMANDS: &[Command] = &[
     Command::new("release", release::FLAGS, release::run)
         .about("make a release from a clean tag: packages for all processors, signed digests, notes")
         .example("--key ID"),
+    Command::new("upstream", upstream::FLAGS, upstream::run)
+        .about("take over a release of Kubernetes, or pin another version of a project")
+        .takes("[VERSION | PROJECT VERSION]")
+        .example("v1.38.0"),
     Command::new("network-manifest", network_manifest::FLAGS, network_manifest::run)
         .about("take over another version of a Pod network's manifest, or its digest")
         .takes("flannel VERSION | calico VERSION FILE")

@@ -20,7 +20,7 @@ pub const FLAGS: &[Flag] = &[
     BUILD,
 ];
 
-const FROM: &str = "v1.36.3";
+const FROM: &str = upstream::PREVIOUS;
 
 /// Whether the upgrade starts despite the problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -141,10 +141,19 @@ const CASES: &[Case] = &[
     case("etcd has raised an alarm", RAISE_ALARM, LOWER_ALARM, Verdict::Refused, &["EtcdAlarms", "NOSPACE"]),
     case(
         "an image cannot be pulled",
-        "ctr -n k8s.io images tag registry.k8s.io/kube-scheduler:v1.37.0 docker.io/library/kept:1 && ctr -n k8s.io images rm registry.k8s.io/kube-scheduler:v1.37.0",
-        "ctr -n k8s.io images tag docker.io/library/kept:1 registry.k8s.io/kube-scheduler:v1.37.0 && ctr -n k8s.io images rm docker.io/library/kept:1",
+        concat!(
+            "ctr -n k8s.io images tag registry.k8s.io/kube-scheduler:",
+            upstream::newest!(),
+            " docker.io/library/kept:1 && ctr -n k8s.io images rm registry.k8s.io/kube-scheduler:",
+            upstream::newest!()
+        ),
+        concat!(
+            "ctr -n k8s.io images tag docker.io/library/kept:1 registry.k8s.io/kube-scheduler:",
+            upstream::newest!(),
+            " && ctr -n k8s.io images rm docker.io/library/kept:1"
+        ),
         Verdict::Tried,
-        &["ImagePull", "kube-scheduler:v1.37.0"],
+        &["ImagePull", concat!("kube-scheduler:", upstream::newest!())],
     ),
     case(
         "a kubelet is newer than the new version",

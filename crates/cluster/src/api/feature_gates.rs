@@ -32,8 +32,17 @@ pub enum Stage {
 }
 
 impl FeatureGate {
-    pub const fn new(name: &'static str, stage: Stage, default: bool) -> Self {
-        Self { name, stage, default }
+    /// Reads a row of name, default and stage.
+    pub(crate) fn parse(row: &'static str) -> Option<Self> {
+        let [name, default, stage] = row.split(' ').collect::<Vec<_>>()[..] else { return None };
+        let stage = match stage {
+            "alpha" => Stage::Alpha,
+            "beta" => Stage::Beta,
+            "stable" => Stage::Stable,
+            "deprecated" => Stage::Deprecated,
+            _ => return None,
+        };
+        Some(Self { name, stage, default: default.parse().ok()? })
     }
 }
 

@@ -228,7 +228,7 @@ fn print_defaults(case: &Case<'_>, facts: &ResolveFacts) -> Result<String, Confi
         case.command.iter().flat_map(|word| word.split(',')).filter(|word| word.ends_with("Configuration"));
     let components: Vec<&Component> = kinds.map(|kind| print::find_component(kind).unwrap()).collect();
     match case.command[1] {
-        "init-defaults" => Ok(print::init_defaults(Release::newest(), &components, facts.system)),
+        "init-defaults" => Ok(print::init_defaults(recorded(), &components, facts.system)),
         "join-defaults" => print::join_defaults(&facts.host_name, facts.system),
         "reset-defaults" => print::reset_defaults(facts.system),
         _ => print::upgrade_defaults(),
@@ -237,7 +237,7 @@ fn print_defaults(case: &Case<'_>, facts: &ResolveFacts) -> Result<String, Confi
 
 #[track_caller]
 fn check_file(file: &str, text: &str) {
-    check_answers(file, &parse_cases(text, Release::newest()));
+    check_answers(file, &parse_cases(text, recorded()));
 }
 
 #[track_caller]
@@ -315,9 +315,14 @@ fn check_examples(file: &str, text: &str, release: &'static Release) {
     check_answers(file, &cases);
 }
 
+/// The release that the cases were recorded from.
+fn recorded() -> &'static Release {
+    Release::nearest(37).with_patch(0)
+}
+
 /// The last release that reads `v1beta3`.
 fn last_reader() -> &'static Release {
-    Release::nearest(36)
+    Release::nearest(36).with_patch(3)
 }
 
 #[test]
@@ -337,5 +342,5 @@ fn examples_for_v1beta3_are_converted() {
 
 #[test]
 fn examples_for_v1beta4_are_converted() {
-    check_examples("examples-v1beta4", include_str!("testdata/examples-v1beta4.cases"), Release::newest());
+    check_examples("examples-v1beta4", include_str!("testdata/examples-v1beta4.cases"), recorded());
 }

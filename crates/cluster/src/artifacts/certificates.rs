@@ -13,9 +13,7 @@ use super::service_addresses::{self, ServiceAddressError};
 use crate::api::endpoint::{self, EndpointError};
 use crate::api::internal::{ApiEndpoint, ClusterConfiguration, Etcd};
 use crate::api::ip::parse_ip;
-use crate::artifacts::kubeconfig_files::CLUSTER_ADMINS;
 use crate::artifacts::static_pod::Component;
-use crate::release::Practice;
 
 /// The description of a certificate that the program issues.
 #[derive(Debug, PartialEq, Eq)]
@@ -47,7 +45,6 @@ pub struct CertificateSpec {
 #[derive(Debug, PartialEq, Eq)]
 enum Subject {
     Named(&'static str),
-    KubeletClient,
     ApiServer,
     EtcdServer,
     EtcdPeer,
@@ -118,7 +115,7 @@ pub const API_SERVER_KUBELET_CLIENT: CertificateSpec = certificate! {
     authority: Some("ca"),
     component: Some(Component::KubeApiServer),
     usages: CLIENT,
-    subject: Subject::KubeletClient,
+    subject: Subject::Named(KUBELET_CLIENT),
 };
 
 /// The CA of the front proxy.
@@ -248,7 +245,6 @@ impl CertificateSpec {
     ) -> Result<Identity, SubjectError> {
         let mut identity = match &self.subject {
             Subject::Named(name) => Identity { common_name: (*name).to_owned(), ..Identity::default() },
-            Subject::KubeletClient => kubelet_client(cluster),
             Subject::ApiServer => api_server(cluster, node_name, local)?,
             Subject::EtcdServer | Subject::EtcdPeer => etcd_member(node_name, local)?,
         };
@@ -269,15 +265,6 @@ impl CertificateSpec {
             }
         });
         Ok(identity)
-    }
-}
-
-fn kubelet_client(cluster: &ClusterConfiguration) -> Identity {
-    let administers = cluster.release.does(Practice::MakesKubeletClientAdministrator);
-    Identity {
-        common_name: KUBELET_CLIENT.to_owned(),
-        organizations: administers.then(|| CLUSTER_ADMINS.to_owned()).into_iter().collect(),
-        ..Identity::default()
     }
 }
 

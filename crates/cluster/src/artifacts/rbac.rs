@@ -9,7 +9,6 @@ use serde_json::{Value, json};
 use super::certificates::KUBELET_CLIENT;
 use super::kubeconfig_files::{CLUSTER_ADMINS, NODES_GROUP};
 use super::object::{Object, Upsert};
-use crate::release::{Practice, Release};
 
 /// The group of nodes that join with a bootstrap token.
 pub const BOOTSTRAP_TOKEN_GROUP: &str = "system:bootstrappers:kubeadm:default-node-token";
@@ -34,18 +33,16 @@ pub struct Grant {
     role: &'static str,
     subject: Subject,
     defines_role: bool,
-    /// Releases with this practice do not need the grant.
-    unless: Option<Practice>,
 }
 
-const BOOTSTRAP_TOKEN_GRANTS: [Grant; 5] = [
+/// What the phase `bootstrap-token` grants, in its order.
+pub const BOOTSTRAP_TOKEN_GRANTS: [Grant; 5] = [
     Grant {
         announcement: "Configured RBAC rules to allow Node Bootstrap tokens to get nodes",
         binding: "kubeadm:get-nodes",
         role: "kubeadm:get-nodes",
         subject: Subject::Group(BOOTSTRAP_TOKEN_GROUP),
         defines_role: true,
-        unless: None,
     },
     Grant {
         announcement: "Configured RBAC rules to allow Node Bootstrap tokens to post CSRs in order for nodes to get \
@@ -54,7 +51,6 @@ const BOOTSTRAP_TOKEN_GRANTS: [Grant; 5] = [
         role: "system:node-bootstrapper",
         subject: Subject::Group(BOOTSTRAP_TOKEN_GROUP),
         defines_role: false,
-        unless: None,
     },
     Grant {
         announcement: "Configured RBAC rules to allow the csrapprover controller automatically approve CSRs from a \
@@ -63,7 +59,6 @@ const BOOTSTRAP_TOKEN_GRANTS: [Grant; 5] = [
         role: "system:certificates.k8s.io:certificatesigningrequests:nodeclient",
         subject: Subject::Group(BOOTSTRAP_TOKEN_GROUP),
         defines_role: false,
-        unless: None,
     },
     Grant {
         announcement: "Configured RBAC rules to allow certificate rotation for all node client certificates in the \
@@ -72,30 +67,38 @@ const BOOTSTRAP_TOKEN_GRANTS: [Grant; 5] = [
         role: "system:certificates.k8s.io:certificatesigningrequests:selfnodeclient",
         subject: Subject::Group(NODES_GROUP),
         defines_role: false,
-        unless: None,
     },
-    Grant {
-        announcement: "Configured RBAC rules to allow the API server kubelet client certificate to access the \
-                       kubelet API",
-        binding: "kubeadm:apiserver-kubelet-client",
-        role: "system:kubelet-api-admin",
-        subject: Subject::User(KUBELET_CLIENT),
-        defines_role: false,
-        unless: Some(Practice::MakesKubeletClientAdministrator),
-    },
+    KUBELET_ACCESS,
 ];
 
-/// What a release grants in the phase `bootstrap-token`, in its order.
-pub fn bootstrap_token_grants(release: &Release) -> impl Iterator<Item = &'static Grant> {
-    BOOTSTRAP_TOKEN_GRANTS.iter().filter(|grant| grant.unless.is_none_or(|practice| !release.does(practice)))
-}
+/// Lets API servers call kubelets, for logs, `exec` and the like, with a certificate that is no administrator's.
+pub const KUBELET_ACCESS: Grant = Grant {
+    announcement: "Configured RBAC rules to allow the API server kubelet client certificate to access the kubelet API",
+    binding: "kubeadm:apiserver-kubelet-client",
+    role: "system:kubelet-api-admin",
+    subject: Subject::User(KUBELET_CLIENT),
+    defines_role: false,
+};
 
 impl Grant {
     /// The binding, preceded by the role if the grant defines one.
     pub fn objects(&self) -> Vec<Object> {
         let role = self.defines_role.then(|| get_nodes(self.role));
-        let binding = Object::new(cluster_role_binding(self.binding, self.role, self.subject));
-        role.into_iter().chain([binding]).collect()
+        role.into_iter().chain([Object::new(self.binding())]).collect()
+    }
+
+    /// The ClusterRoleBinding.
+    pub fn binding(&self) -> Value {
+        cluster_role_binding(self.binding, self.role, self.subject)
+    }
+
+    /// Whether a ClusterRoleBinding gives this role to this subject, among others or not.
+    pub fn is_given_by(&self, binding: &Value) -> bool {
+        let wanted = self.subject.render();
+        let is_subject =
+            |subject: &Value| ["kind", "name"].iter().all(|field| subject[field] == wanted[field]);
+        binding["roleRef"]["name"] == self.role
+            && binding["subjects"].as_array().is_some_and(|all| all.iter().any(is_subject))
     }
 }
 

@@ -1,38 +1,32 @@
 //! The arguments that the components of a node accept. With any other argument they fail to start.
-//!
-//! `arguments.txt` has the arguments that `--help` lists in Kubernetes 1.37 and etcd 3.7, the deprecated and
-//! hidden ones, and those of the older releases that this program supports.
 
-use std::ops::RangeInclusive;
+use super::Release;
 
-/// The minor versions that the list covers. Other versions may accept other arguments.
-const RELEASES: RangeInclusive<u64> = 34..=37;
-/// The kubelet's flag for the sandbox image, and the minor version that removed it.
-const SANDBOX_IMAGE: (&str, u64) = ("pod-infra-container-image", 35);
 /// `kube-apiserver` requires both of these if any `oidc-` argument is set.
 const OIDC: [&str; 2] = ["oidc-issuer-url", "oidc-client-id"];
 
-/// Whether a component accepts an argument in a Kubernetes minor version. True for components and versions
-/// that the list does not cover.
+/// Whether a component accepts an argument in a Kubernetes minor version, be it deprecated or hidden. True for
+/// components and versions that this program does not know.
 pub fn takes_argument(program: &str, minor: u64, argument: &str) -> bool {
-    if !RELEASES.contains(&minor) {
-        return true;
-    }
     // Kubernetes components treat `_` and `-` in flag names alike.
-    let argument = argument.replace('_', "-");
-    let (sandbox_image, gone_since) = SANDBOX_IMAGE;
-    if argument == sandbox_image && minor >= gone_since {
-        return false;
-    }
-    let mut known =
-        include_str!("arguments.txt").lines().skip_while(|line| line.strip_suffix(':') != Some(program));
-    if known.next().is_none() {
-        return true;
-    }
-    known
-        .take_while(|line| line.starts_with(' '))
-        .flat_map(str::split_whitespace)
-        .any(|name| name == argument)
+    is_listed(minor, &format!("flags of {program}"), &argument.replace('_', "-"))
+}
+
+/// Whether the API server of a minor version has an admission plugin. True for versions that this program does not know.
+pub fn has_admission_plugin(minor: u64, name: &str) -> bool {
+    is_listed(minor, "admission plugins", name)
+}
+
+fn is_listed(minor: u64, section: &str, name: &str) -> bool {
+    let Some(release) = Release::of_minor(minor) else { return true };
+    let mut known = release.facts.section(section).peekable();
+    known.peek().is_none() || known.any(|known| known == name)
+}
+
+/// Whether the etcd of an image tag accepts an argument. True for versions that no release of kubeadm installs by default.
+pub fn etcd_takes_argument(tag: &str, argument: &str) -> bool {
+    let release = Release::all().iter().find(|release| release.facts.etcd() == tag);
+    release.is_none_or(|release| is_listed(release.version.minor, "flags of etcd", argument))
 }
 
 /// Detects incomplete OIDC arguments, with which `kube-apiserver` fails to start. Returns the first `oidc-`
@@ -69,10 +63,22 @@ mod tests {
         check("kube-apiserver", 37, "kubelet-read-only-port", true);
         check("kube-controller-manager", 37, "port", false);
         check("kube-scheduler", 37, "address", false);
-        check("etcd", 37, "experimental-initial-corrupt-check", false);
-        check("etcd", 37, "quota-backend-bytes", true);
+        check("kube-apiserver", 37, "watch-cache-max-events", false);
+        check("kube-apiserver", 38, "watch-cache-max-events", true);
         check("kubelet", 33, "network-plugin", true);
         check("another", 37, "anything", true);
+    }
+
+    #[test]
+    fn the_arguments_of_etcd_follow_its_own_version() {
+        let check = |tag, argument, expected| {
+            assert_eq!(etcd_takes_argument(tag, argument), expected, "{tag} {argument}")
+        };
+        check("3.7.0-0", "experimental-initial-corrupt-check", false);
+        check("3.6.8-0", "experimental-initial-corrupt-check", true);
+        check("3.7.0-0", "quota-backend-bytes", true);
+        check("3.6.8-0", "quota-bytes", false);
+        check("3.5.24-0", "enable-v2", true);
     }
 
     #[test]

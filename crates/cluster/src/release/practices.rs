@@ -13,12 +13,14 @@ pub enum Practice {
     MovesRuntimeSocket,
     /// The controller manager mounts the directory of FlexVolume drivers.
     MountsFlexVolumes,
-    /// The API server's kubelet client is a cluster administrator. Later releases grant it only what it needs.
-    MakesKubeletClientAdministrator,
+    /// A cluster may lack the binding for the API server's kubelet client, because early patch releases made none.
+    MayLackKubeletBinding,
     /// kube-proxy's DaemonSet can be patched.
     PatchesKubeProxy,
     /// Preflight warns about container runtimes that cannot report their cgroup driver.
     ChecksRuntimeVersion,
+    /// That warning announces the demand for 1.37. The other releases say 1.38.
+    AnnouncesRuntimeDemandEarly,
     /// The kube-proxy mode is always set explicitly, and the deprecated mode causes a warning.
     WritesProxyMode,
     /// kube-proxy may bind to all addresses of either family, whatever the family of the API server.
@@ -40,6 +42,23 @@ pub enum Practice {
     CapitalizesServices,
     /// In a dry run, the simulated Node has the CRI socket annotation.
     RehearsesSocketAnnotation,
+    /// Only certificates with RSA keys may be used to encipher keys.
+    EnciphersOnlyWithRsa,
+    /// `encryptionAlgorithm` may name ML-DSA.
+    KnowsMlDsa,
+    /// `dns.imageTag` is the version that a Corefile is migrated to and that a plan shows. So the plan checks CoreDNS
+    /// after it has read the configuration, and a version that the tables lack does not fail the add-on.
+    MigratesToConfiguredCoreDns,
+    /// `upgrade diff` shows the manifest of etcd, unless it would go back to an older version.
+    ComparesEtcd,
+    /// Preflight warns if `getent` is missing.
+    LooksForGetent,
+    /// The refusal of too old a version names the oldest supported one, instead of the cluster's.
+    NamesMinimumVersion,
+    /// Some errors of `upgrade` begin with a capital letter.
+    CapitalizesUpgradeErrors,
+    /// The kubelet does not start if its range of subordinate IDs reaches the highest ID.
+    LimitsSubordinateIds,
 }
 
 impl Practice {
@@ -51,8 +70,9 @@ impl Practice {
                 0..=34
             }
             Self::RemovesPauseImageFlag => 35..=35,
+            Self::AnnouncesRuntimeDemandEarly => 36..=36,
             Self::MovesRuntimeSocket => 0..=36,
-            Self::MountsFlexVolumes | Self::MakesKubeletClientAdministrator => 0..=35,
+            Self::MountsFlexVolumes | Self::MayLackKubeletBinding => 0..=35,
             Self::ChecksRuntimeVersion
             | Self::KnowsHttpEndpoints
             | Self::JudgesCgroupsByKubelet
@@ -63,6 +83,14 @@ impl Practice {
             | Self::TakesAnyProxyAddress
             | Self::ChecksPortsByAddress
             | Self::SkipsEmptyAuthorizationModes => 37..=EVER,
+            Self::CapitalizesUpgradeErrors => 0..=37,
+            Self::EnciphersOnlyWithRsa
+            | Self::KnowsMlDsa
+            | Self::MigratesToConfiguredCoreDns
+            | Self::ComparesEtcd
+            | Self::LooksForGetent
+            | Self::NamesMinimumVersion
+            | Self::LimitsSubordinateIds => 38..=EVER,
         }
     }
 }

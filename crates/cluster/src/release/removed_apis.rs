@@ -22,4 +22,18 @@ mod tests {
         assert_eq!(removed_apis(36, 37).collect::<Vec<_>>(), ["scheduling.k8s.io/v1alpha2"]);
         assert_eq!(removed_apis(37, 37).count(), 0);
     }
+
+    /// Objects of these were stored in another version.
+    const HARMLESS: [&str; 2] = ["autoscaling/v2beta1", "autoscaling/v2beta2"];
+
+    #[test]
+    fn every_api_that_a_release_drops_is_judged() {
+        for pair in upstream::RELEASES.windows(2) {
+            let kept: Vec<&str> = pair[1].section("apis").collect();
+            for api in pair[0].section("apis").filter(|api| !kept.contains(api)) {
+                let is_judged = HARMLESS.contains(&api) || REMOVED.iter().any(|(_, removed)| *removed == api);
+                assert!(is_judged, "{} drops {api}", pair[1].version());
+            }
+        }
+    }
 }

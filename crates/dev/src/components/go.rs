@@ -8,8 +8,6 @@ use std::process::Command;
 use std::time::Duration;
 use std::{env, fs};
 
-use serde_json::Value;
-
 use super::ComponentsError;
 use super::cache::{Cache, Entry, Key};
 use super::collector;
@@ -18,10 +16,10 @@ use super::estimate::{Estimate, processors};
 use super::files::{self, FileError};
 use super::go_mod::{directory_of, render_go_mod};
 use super::news::Reporter;
-use super::program::{Build, LeftOut, Linking, Probe, Purpose};
+use super::program::{Build, KUBERNETES, LeftOut, Linking, OWN, Probe, Purpose};
 use super::release::Release;
 use super::workspace::{CommandError, Workspace, answer};
-pub use published::Unpublished;
+pub use published::{Module, Unpublished};
 
 mod published;
 
@@ -33,6 +31,12 @@ const WINDOWS: &str = "windows";
 
 /// Increase this when the same inputs should produce different programs.
 const REVISION: &str = "1";
+
+/// From this minor version on, Kubernetes needs a newer Go than everything else. `go` downloads that toolchain.
+const NEWER_GO: (u64, &str) = (38, "go1.27.3");
+
+/// The linker strips debugging information, so the compiler need not spend its time on it. The user's flags follow, and win.
+const COMPILER_FLAGS: &str = "-gcflags=all=-dwarf=false";
 
 /// Go can't be used.
 #[derive(Debug, thiserror::Error)]
@@ -63,6 +67,8 @@ pub struct WrongVersion {
 pub(super) struct Go {
     program: PathBuf,
     version: String,
+    /// `GOFLAGS`.
+    flags: String,
     system: String,
     pub architecture: String,
     /// The C compiler for the architecture.
@@ -80,12 +86,13 @@ impl Go {
             .map(|directory| directory.join("go"))
             .find(|program| program.is_file())
             .ok_or(GoError::Missing)?;
-        let said = answer(Command::new(&program).args(["env", "GOVERSION", "GOOS", "GOARCH"]))?;
-        let [version, system, architecture] = said.lines().collect::<Vec<_>>()[..] else {
+        let said = answer(Command::new(&program).args(["env", "GOVERSION", "GOFLAGS", "GOOS", "GOARCH"]))?;
+        let [version, flags, system, architecture] = said.lines().collect::<Vec<_>>()[..] else {
             return Err(GoError::Unknown { go: program, said }.into());
         };
         let (version, system, architecture) = (version.into(), system.into(), architecture.into());
-        Ok(Self { program, version, system, architecture, c_compiler: "gcc", c_libraries: None })
+        let flags = format!("{COMPILER_FLAGS} {flags}");
+        Ok(Self { program, version, flags, system, architecture, c_compiler: "gcc", c_libraries: None })
     }
 
     /// The same Go, compiling for arm64. `tree` is a Debian tree for arm64 with the C libraries that programs need.
@@ -106,17 +113,6 @@ impl Go {
         Estimate::new(processors(), times)
     }
 
-    /// The source directory of a module, which is downloaded if necessary.
-    pub fn source(&self, module: &str, version: &str) -> Result<PathBuf, ComponentsError> {
-        let mut download = Command::new(&self.program);
-        download.args(["mod", "download", "-json", &format!("{module}@{version}")]).env("GOWORK", "off");
-        let said = answer(&mut download)?;
-        let described: Value = serde_json::from_str(&said).unwrap_or_default();
-        let directory = described["Dir"].as_str().map(PathBuf::from);
-        let missing = || GoError::NoSource { go: self.program.clone(), module: module.to_owned() };
-        Ok(directory.ok_or_else(missing)?)
-    }
-
     /// Returns the directory with the programs of a build.
     pub fn ensure(
         &self,
@@ -127,7 +123,8 @@ impl Go {
         let made = cache.ensure(&self.entry(release, build), |workspace| {
             self.compile(&cache.reporter, workspace, build, release)?;
             // This host cannot run programs for Windows.
-            for program in build.programs.iter().filter(|_| self.system != WINDOWS) {
+            let can_probe = self.system != WINDOWS && !matches!(build.purpose, Purpose::Own(_));
+            for program in build.programs.iter().filter(|_| can_probe) {
                 require_version(&workspace.result.join(program.name), &program.probe, release)?;
             }
             Ok(())
@@ -140,11 +137,14 @@ impl Go {
     pub fn entry(&self, release: &Release, build: &Build) -> Entry {
         let version = release.expand(build.version);
         let flags = build_flags(build, release);
-        let parts = [REVISION, &self.version, &self.system, &self.architecture, &version]
+        let go =
+            toolchain(build.module(), &version).map_or(self.version.as_str(), |(_, toolchain)| toolchain);
+        let parts = [REVISION, go, &self.system, &self.architecture, &version]
             .into_iter()
             .chain(build.modules.iter().copied())
             .chain(build.requirements.newer.iter().copied())
             .chain(build.requirements.left_out.iter().map(|left_out| left_out.source))
+            .chain(own_files(build).iter().map(|(_, text)| *text))
             .chain(flags.iter().map(String::as_str))
             .chain(packages(build))
             .chain(build.programs.iter().map(|program| program.name));
@@ -160,9 +160,10 @@ impl Go {
     ) -> Result<(), ComponentsError> {
         reporter.downloading(build.name);
         let version = release.expand(build.version);
-        let module = build.modules.first().map(|module| format!("{module}@{version}"));
+        let toolchain = toolchain(build.module(), &version);
         let mut list = Command::new(&self.program);
-        list.args(["list", "-m", "-f", "{{.GoMod}}"]).args(module);
+        list.args(["list", "-m", "-f", "{{.GoMod}}", &format!("{}@{version}", build.module())])
+            .envs(toolchain);
         let upstream = answer(isolate(&mut list, workspace))?;
         let upstream = Path::new(upstream.trim_end());
         let upstream = fs::read_to_string(upstream).map_err(files::at("read", upstream))?;
@@ -173,6 +174,9 @@ impl Go {
             files::write(&directory.join("go.mod"), format!("module {module}\n"))?;
             files::write(&directory.join(package).join("left_out.go"), source)?;
         }
+        for (name, text) in own_files(build) {
+            files::write(&workspace.scratch.join(OWN.package).join(name), text)?;
+        }
 
         let cgo = match build.linking {
             Linking::Go => "0",
@@ -182,7 +186,8 @@ impl Go {
             let mut command = workspace.contained(&self.program);
             isolate(&mut command, workspace)
                 .envs([("CGO_ENABLED", cgo), ("GOARCH", &self.architecture), ("CC", self.c_compiler)])
-                .env("GOOS", &self.system)
+                .envs([("GOOS", &self.system), ("GOFLAGS", &self.flags)])
+                .envs(toolchain)
                 .envs(self.c_libraries.iter().map(|options| ("CGO_LDFLAGS", options)))
                 .envs(collector::variables().iter().copied());
             command.arg(verb);
@@ -192,7 +197,7 @@ impl Go {
         let packages = packages(build);
         // `go test` does not log packages, so compile the tests' dependencies first, to get progress.
         let needed = match build.purpose {
-            Purpose::Use => packages.iter().map(|package| (*package).to_owned()).collect(),
+            Purpose::Use | Purpose::Own(_) => packages.iter().map(|package| (*package).to_owned()).collect(),
             Purpose::Tests => {
                 let imports = ["-f", r#"{{join .TestImports "\n"}}"#];
                 let said = answer(go("list").args(imports).args(&flags).args(&packages))?;
@@ -205,7 +210,7 @@ impl Go {
         reporter.compiling(build.name, compilation);
         let mut compile = go("build");
         compile.arg("-v");
-        if build.purpose == Purpose::Use {
+        if build.purpose != Purpose::Tests {
             compile.arg("-o").arg(&workspace.result);
         }
         workspace.run_explained(compile.args(&flags).args(&needed), |line| !names.contains(line))?;
@@ -218,6 +223,17 @@ impl Go {
         name_programs(&workspace.result, build, if self.system == WINDOWS { ".exe" } else { "" })?;
         Ok(())
     }
+}
+
+/// The variable that selects the toolchain for a module, if this host's Go is not meant to compile it.
+fn toolchain(module: &str, version: &str) -> Option<(&'static str, &'static str)> {
+    let (since, toolchain) = NEWER_GO;
+    let minor: u64 = version.split('.').nth(1)?.parse().ok()?;
+    (module == KUBERNETES.module() && minor >= since).then_some(("GOTOOLCHAIN", toolchain))
+}
+
+fn own_files(build: &Build) -> &'static [(&'static str, &'static str)] {
+    if let Purpose::Own(files) = build.purpose { files } else { &[] }
 }
 
 /// Keeps Go from using modules outside the workspace.

@@ -29,6 +29,7 @@ mod rootfs;
 #[cfg(test)]
 mod test_directory;
 mod tree_archive;
+mod unlisted;
 mod windows;
 mod workspace;
 
@@ -40,7 +41,7 @@ use cache::Cache;
 pub use disk::{DiskImage, VIRTUAL, VIRTUAL_ARM64};
 pub use files::FileError;
 use go::Go;
-pub use go::{GoError, Unpublished, WrongVersion};
+pub use go::{GoError, Module, Unpublished, WrongVersion};
 pub use host_packages::{HostPackagesError, ensure_host_packages, ensure_wine, require_tree_builder};
 use host_packages::{ensure_emulator, ensure_for_machines, ensure_tree_builder};
 pub use image::conformance::TestImages;
@@ -57,6 +58,7 @@ use release::Release;
 pub use release::UnknownRelease;
 pub use rootfs::{Debian, Init};
 pub use tree_archive::{pack_tree, tree_archive_name};
+pub use unlisted::{Compiled as CompiledModule, Project};
 pub use windows::{WindowsBuild, ensure_for_windows};
 pub use workspace::CommandError;
 
@@ -182,10 +184,8 @@ fn begin(
     let release = Release::find(version)?;
     let go = Go::locate()?;
     let root = absolute(cache).map_err(files::at("find", cache))?;
-    if let [module, ..] = build.modules
-        && !go.entry(&release, build).below(&root).exists()
-    {
-        go.require_published(module, &release.expand(build.version))?;
+    if !go.entry(&release, build).below(&root).exists() {
+        go.require_published(build.module(), &release.expand(build.version))?;
     }
     ensure_host_packages(progress)?;
     Ok((release, go, root))
@@ -230,15 +230,19 @@ fn assemble(
     Ok(ComponentSet::new(release.tag(), (rootfs, node_layer), images, &programs.of_nodes()))
 }
 
-/// One buildable release of each minor version, the newest first.
+/// One buildable release of each minor version, the newest first. Candidates are left out.
 pub fn releases() -> impl Iterator<Item = String> {
-    Release::all().map(Release::tag)
+    Release::all().filter(|release| !release.is_candidate()).map(|release| release.tag())
+}
+
+/// The release candidate of the next minor version, if one is known.
+pub fn candidate() -> Option<String> {
+    Release::all().find(Release::is_candidate).map(|release| release.tag())
 }
 
 /// The newest published patch release of a minor version such as `v1.37`.
 pub fn newest_patch(minor: &str) -> Result<String, ComponentsError> {
-    let [module, ..] = KUBERNETES.modules else { return Ok(minor.to_owned()) };
-    Ok(Go::locate()?.resolve(module, minor)?)
+    Ok(Go::locate()?.resolve(KUBERNETES.module(), minor)?)
 }
 
 /// The images that are made for nodes of a release.
@@ -303,7 +307,7 @@ pub fn ensure_conformance(
         };
         let rootfs = rootfs::ensure(&cache, conformance::DEBIAN)?;
         let version = release.tag();
-        let source = || go.source("k8s.io/kubernetes", &version);
+        let source = || Ok(go.download(KUBERNETES.module(), &version)?.directory);
         let named = (version.as_str(), go.architecture.as_str());
         let images = conformance::ensure(&cache, named, &programs, &compiled, &rootfs, source)?;
         Ok(ConformanceTests { programs, images })

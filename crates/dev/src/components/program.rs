@@ -38,6 +38,13 @@ pub(super) struct Build {
     pub seconds: u64,
 }
 
+impl Build {
+    /// The first module, whose `go.mod` counts.
+    pub fn module(&self) -> &'static str {
+        self.modules.first().copied().unwrap_or_default()
+    }
+}
+
 /// Changes to the requirements that the modules have published.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Requirements {
@@ -64,6 +71,8 @@ pub(super) enum Purpose {
     Use,
     /// The packages' tests are compiled into a program.
     Tests,
+    /// The package is ours, and has these files with their texts. It can use all that the modules offer.
+    Own(&'static [(&'static str, &'static str)]),
 }
 
 /// What is linked into a program. All programs are static, so they run in any root file system.
@@ -391,6 +400,9 @@ pub(super) const WINDOWS_NODE: Build =
 
 /// Flannel needs C only on Linux.
 pub(super) const WINDOWS_FLANNEL: Build = Build { linking: Linking::Go, tags: &[], ..FLANNEL };
+
+/// The program of a build with [`Purpose::Own`]. It has no version to probe.
+pub(super) const OWN: Program = program("own", "./own", &[], "");
 
 const LIST_IMAGES: &[&str] = &["--list-images"];
 const AGNHOST_IMAGE: &str = "registry.k8s.io/e2e-test-images/agnhost:{agnhost}";

@@ -1,98 +1,76 @@
 //! The versions of the other components that go with each Kubernetes release.
 //!
-//! etcd, CoreDNS and pause have the versions that Kubewright installs, and so downloads, for a minor version.
-//! agnhost has the version of the end-to-end tests. To add a minor version, add a row: the build compares it
-//! with upstream kubeadm's list of images, and stops if they differ. We choose the container runtime and its
-//! plugins ourselves.
+//! All come from the crate `upstream`, so test machines run what users get.
 
 use std::borrow::Cow;
 
-const CONTAINERD: &str = "2.4.2";
-const RUNC: &str = "1.5.2";
-const CNI_PLUGINS: &str = "1.9.1";
+use upstream::{Facts, pins};
 
 /// A Kubernetes release and the versions of all that runs with it, without the leading `v`.
 #[derive(Clone, Debug)]
 pub(super) struct Release {
     pub kubernetes: Cow<'static, str>,
-    pub etcd: &'static str,
+    pub etcd: Cow<'static, str>,
     pub coredns: &'static str,
     pub pause: &'static str,
     pub agnhost: &'static str,
 }
 
-/// One row per minor version, with its default patch release.
-const RELEASES: &[Release] = &[
-    Release {
-        kubernetes: Cow::Borrowed("1.37.0"),
-        etcd: "3.7.0",
-        coredns: "1.14.6",
-        pause: "3.10.2",
-        agnhost: "2.66.1",
-    },
-    Release {
-        kubernetes: Cow::Borrowed("1.36.3"),
-        etcd: "3.6.8",
-        coredns: "1.14.2",
-        pause: "3.10.2",
-        agnhost: "2.63.0",
-    },
-    Release {
-        kubernetes: Cow::Borrowed("1.35.4"),
-        etcd: "3.6.6",
-        coredns: "1.13.1",
-        pause: "3.10.1",
-        agnhost: "2.59",
-    },
-    Release {
-        kubernetes: Cow::Borrowed("1.34.4"),
-        etcd: "3.6.5",
-        coredns: "1.12.1",
-        pause: "3.10.1",
-        agnhost: "2.56",
-    },
-];
-
-/// The release before the oldest row. Kubewright upgrades its clusters, and creates none.
+/// The release before the oldest one. Kubewright upgrades its clusters, and creates none.
 pub(super) const FORMER: Release = Release {
     kubernetes: Cow::Borrowed("1.33.4"),
-    etcd: "3.5.21",
+    etcd: Cow::Borrowed("3.5.21"),
     coredns: "1.12.0",
     pause: "3.10",
     agnhost: "2.53",
 };
 
-/// A version whose minor version is not in the table.
+/// A version whose minor version is unknown.
 #[derive(Debug, thiserror::Error)]
 #[error("{version:?} can't be built; what can are patch releases of {known}")]
 pub struct UnknownRelease {
     /// The version asked for.
     pub version: String,
-    /// The minor versions of the table.
+    /// The known minor versions.
     pub known: String,
 }
 
 impl Release {
-    /// The release of each row.
-    pub fn all() -> impl Iterator<Item = &'static Self> {
-        RELEASES.iter()
+    /// One release of each minor version, the newest first. The first may be a candidate.
+    pub fn all() -> impl Iterator<Item = Self> {
+        upstream::RELEASES.iter().rev().map(Self::of)
     }
 
-    /// The component versions for a Kubernetes version such as `v1.37.0`. Does not check that the version is published.
+    fn of(facts: &Facts) -> Self {
+        Self {
+            kubernetes: facts.version().trim_start_matches('v').into(),
+            etcd: facts.etcd().trim_end_matches("-0").into(),
+            coredns: facts.value("coredns").trim_start_matches('v'),
+            pause: facts.value("pause"),
+            agnhost: facts.value("agnhost"),
+        }
+    }
+
+    /// The component versions for a Kubernetes version such as `v1.37.0` or `v1.38.0-rc.1`. Does not check that the
+    /// version is published.
     pub fn find(version: &str) -> Result<Self, UnknownRelease> {
-        let number = version.strip_prefix('v').and_then(|number| {
-            let (minor, patch) = number.rsplit_once('.')?;
-            let is_plain = patch.parse::<u32>().is_ok_and(|value| value.to_string() == patch);
-            is_plain.then_some((minor, number))
-        });
-        let release = number.and_then(|(minor, number)| {
-            let row = RELEASES.iter().find(|release| release.minor() == minor)?;
-            Some(Self { kubernetes: Cow::Owned(number.to_owned()), ..row.clone() })
+        let is_plain = |number: &str| number.parse::<u32>().is_ok_and(|value| value.to_string() == number);
+        let release = version.strip_prefix('v').and_then(|number| {
+            let (base, candidate) = number.split_once("-rc.").unwrap_or((number, "0"));
+            let (minor, patch) = base.rsplit_once('.')?;
+            let row = Self::all().find(|release| release.minor() == minor)?;
+            (is_plain(patch) && is_plain(candidate))
+                .then(|| Self { kubernetes: number.to_owned().into(), ..row })
         });
         release.ok_or_else(|| UnknownRelease {
             version: version.to_owned(),
-            known: RELEASES.iter().map(|r| format!("v{}", r.minor())).collect::<Vec<_>>().join(", "),
+            known: Self::all().map(|release| format!("v{}", release.minor())).collect::<Vec<_>>().join(", "),
         })
+    }
+
+    /// Whether it is a release candidate.
+    pub fn is_candidate(&self) -> bool {
+        self.kubernetes.contains('-')
     }
 
     /// Its version as tags have it: `v1.37.0`.
@@ -102,12 +80,13 @@ impl Release {
 
     /// Its minor version: `1.37`.
     pub fn minor(&self) -> &str {
-        self.kubernetes.rsplit_once('.').map_or("", |(minor, _)| minor)
+        let base = self.kubernetes.split('-').next().unwrap_or_default();
+        base.rsplit_once('.').map_or("", |(minor, _)| minor)
     }
 
-    /// Whether this exact patch release has a row in the table.
+    /// Whether this exact patch release is the one whose data the crate `upstream` has.
     pub fn has_row(&self) -> bool {
-        RELEASES.iter().any(|release| release.kubernetes == self.kubernetes)
+        Self::all().any(|release| release.kubernetes == self.kubernetes)
     }
 
     /// Replaces `{kubernetes}`, `{etcd}` and so on with the versions.
@@ -115,13 +94,13 @@ impl Release {
         let places = [
             ("{kubernetes}", &*self.kubernetes),
             ("{kubernetes_minor}", self.minor().split_once('.').map_or("", |(_, minor)| minor)),
-            ("{etcd}", self.etcd),
+            ("{etcd}", &self.etcd),
             ("{coredns}", self.coredns),
             ("{pause}", self.pause),
             ("{agnhost}", self.agnhost),
-            ("{containerd}", CONTAINERD),
-            ("{runc}", RUNC),
-            ("{cni_plugins}", CNI_PLUGINS),
+            ("{containerd}", pins::version("containerd")),
+            ("{runc}", pins::version("runc")),
+            ("{cni_plugins}", pins::version("cni-plugins")),
         ];
         places.iter().fold(template.to_owned(), |text, (place, version)| text.replace(place, version))
     }
@@ -135,17 +114,18 @@ mod tests {
     fn a_patch_release_has_what_its_minor_version_has() {
         let check = |version, expected: &str| {
             let release = Release::find(version).expect("a release");
-            assert_eq!((release.tag().as_str(), release.etcd), (version, expected));
+            assert_eq!((release.tag().as_str(), &*release.etcd), (version, expected));
         };
         check("v1.36.3", "3.6.8");
         check("v1.36.12", "3.6.8");
         check("v1.34.0", "3.6.5");
+        check("v1.38.0-rc.1", "3.7.3");
     }
 
     #[test]
     fn what_is_no_release_of_a_row_is_refused_with_the_minor_versions_that_have_one() {
         for version in
-            ["v1.33.1", "v1.37.01", "v1.37.0-rc.1", "v1.37", "v1.37.", "v1.37.+1", "1.37.0", "", "v"]
+            ["v1.33.1", "v1.37.01", "v1.37.0-rc.x", "v1.37", "v1.37.", "v1.37.+1", "1.37.0", "", "v"]
         {
             let error = Release::find(version).expect_err("no row").to_string();
             assert!(error.contains(&format!("{version:?}")) && error.contains("v1.37, v1.36"), "{error}");

@@ -98,7 +98,7 @@ impl Draft {
     fn take_version(&mut self, text: &str, place: Option<String>) {
         let plain = text.trim_start_matches('v').split('+').next().unwrap_or_default();
         let version = format!("v{plain}").parse::<cluster::api::version::KubernetesVersion>();
-        let of_minor = |minor| Release::all().iter().find(|it| it.version.minor == minor);
+        let of_minor = |minor| Release::of_minor(minor).filter(|release| !release.is_candidate());
         let minor_alone = plain.strip_prefix("1.").and_then(|minor| of_minor(minor.parse().ok()?));
         match (version, minor_alone) {
             (Ok(version), _) if of_minor(version.minor).is_some() => {

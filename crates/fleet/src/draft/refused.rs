@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use cluster::api::version::KubernetesVersion;
-use cluster::release::{Release, half_of_oidc, refuses_gate, takes_argument};
+use cluster::release::{
+    Release, etcd_takes_argument, half_of_oidc, has_admission_plugin, refuses_gate, takes_argument,
+};
 use serde_json::{Map, Value};
 use yaml::Node;
 
@@ -42,8 +44,8 @@ const MAX_REMOVED_FIELDS: usize = 100;
 struct Judge<'a> {
     minor: u64,
     version: &'a str,
-    /// Whether the arguments of this etcd version are known.
-    knows_etcd: bool,
+    /// The tag of the etcd image.
+    etcd: &'static str,
     /// The name of each removed setting, with the note about it.
     refused: BTreeSet<(String, String)>,
 }
@@ -68,7 +70,11 @@ impl Judge<'_> {
 
     /// Returns the value that an argument can keep, or `None` if the argument is removed.
     fn argument(&mut self, program: &str, name: &str, value: &str) -> Option<String> {
-        let is_known = program == "etcd" && !self.knows_etcd || takes_argument(program, self.minor, name);
+        let is_known = if program == "etcd" {
+            etcd_takes_argument(self.etcd, name)
+        } else {
+            takes_argument(program, self.minor, name)
+        };
         if !is_known {
             let version = self.version;
             self.refuse(
@@ -97,7 +103,7 @@ impl Judge<'_> {
                 value.trim().to_lowercase().parse().map_or(true, |value| self.takes_gate(gate.trim(), value))
             }
             _ if PLUGINS.contains(&name) => {
-                let is_known = takes_argument("admission plugins", self.minor, item.trim());
+                let is_known = has_admission_plugin(self.minor, item.trim());
                 if !is_known {
                     let message = format!(
                         "the admission plugin {item} is left out, because it does not exist any more"
@@ -149,9 +155,9 @@ impl Draft {
     pub(super) fn leave_out_refused(&mut self, place: &dyn Fn(&str) -> Option<String>) {
         let version = self.kubernetes_version.clone();
         let minor = version.parse().map_or(u64::MAX, |version: KubernetesVersion| version.minor);
-        let release = Release::all().iter().find(|it| it.version.minor == minor).unwrap_or(Release::newest());
-        let knows_etcd = release.etcd_for(&version).starts_with("3.7.");
-        let mut judge = Judge { minor, version: &version, knows_etcd, refused: BTreeSet::new() };
+        let release = Release::of_minor(minor).unwrap_or(Release::newest());
+        let etcd = release.etcd_for(&version);
+        let mut judge = Judge { minor, version: &version, etcd, refused: BTreeSet::new() };
         for host in &mut self.hosts {
             host.kubelet_extra_args.retain_mut(|argument| {
                 let left = judge.argument(KUBELET, &argument.name, &argument.value);

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use cluster::api::internal::InitConfiguration;
 use cluster::api::v1beta4::ClusterConfiguration;
-use cluster::api::{CriSockets, InitDraft, StoredConfiguration};
+use cluster::api::{CriSockets, StoredConfiguration};
 use cluster::artifacts::layout::CERTIFICATES_DIR;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, Connection, Deadline, ObjectPath, Poll};
@@ -148,9 +148,8 @@ async fn fetch(context: Context<'_>, client: &Client) -> Result<InitConfiguratio
     let text = map.pointer("/data/ClusterConfiguration").and_then(Value::as_str).ok_or(FetchFault::NoKey)?;
     let stored = StoredConfiguration { cluster: text.to_owned(), ..StoredConfiguration::default() };
     let mut warnings = Vec::new();
-    let resolved = InitDraft::load_stored(&stored, context.release, &mut warnings)
-        .map_err(FetchFault::from)
-        .and_then(|draft| {
+    let resolved =
+        load::stored_draft(context, &stored, &mut warnings).map_err(FetchFault::from).and_then(|draft| {
             let mut facts = load::resolve_facts(context.host, CriSockets::NotLookedFor)?;
             // No address is advertised here, so a host without a default route must work too.
             facts.network = None;

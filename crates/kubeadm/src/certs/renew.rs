@@ -82,6 +82,9 @@ pub async fn renew_with(
     if context.does(Difference::ChecksCasFirst) && request.issuer == Issuer::Authorities {
         successors.check_authorities(&renewables)?;
     }
+    if request.issuer == Issuer::Authorities {
+        successors.secure_kubelet_access(&renewables, &request.certificates.kubeconfig).await;
+    }
     let mut renewed = Vec::new();
     for renewable in renewables {
         mutation::enter(&format!("renew/{}", renewable.name));

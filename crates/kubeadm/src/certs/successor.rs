@@ -5,7 +5,9 @@
 use std::path::Path;
 
 use cluster::api::internal::ClusterConfiguration;
-use cluster::artifacts::certificates::{API_SERVER, CertificateSpec};
+use cluster::artifacts::certificates::{API_SERVER, API_SERVER_KUBELET_CLIENT, CA, CertificateSpec};
+use cluster::artifacts::kubeconfig_files::CLUSTER_ADMINS;
+use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::artifacts::static_pod::Component;
 use host::Diagnostic;
 use jiff::{SignedDuration, Timestamp};
@@ -15,6 +17,7 @@ use super::catalog::{Renewable, renewables};
 use super::error::CertsError;
 use super::stored;
 use crate::actions::certificates::key_forge::KeyForge;
+use crate::actions::cluster::kubelet_access;
 use crate::context::event::{Item, Notice, UpgradeNotice};
 use crate::observed::certificates::authority::{KeyPlace, key_place_of_expired, load_authority};
 use crate::observed::certificates::files::PairPaths;
@@ -71,7 +74,7 @@ impl Renewal {
 
 /// Renews the certificates of one component or, with `None`, those of no component. The caller is an upgrade, which already has
 /// the configuration and holds the lock.
-pub(crate) fn renew_of(
+pub(crate) async fn renew_of(
     context: Context<'_>,
     cluster: &ClusterConfiguration,
     component: Option<Component>,
@@ -79,6 +82,7 @@ pub(crate) fn renew_of(
     let mut renewables = renewables(cluster);
     renewables.retain(|renewable| renewable.component == component);
     let mut successors = Successors::prepare(context, cluster, &renewables);
+    successors.secure_kubelet_access(&renewables, Path::new(ADMIN_KUBECONFIG)).await;
     for renewable in renewables {
         let notice = match successors.replace_one_of_many(&renewable)? {
             RenewalOutcome::Missing | RenewalOutcome::Unreadable | RenewalOutcome::NoSigner { .. } => {
@@ -130,7 +134,8 @@ pub fn issue_elsewhere(
 ) -> Result<Vec<(Certificate, PrivateKey)>, CertsError> {
     let directory = Path::new(&cluster.certificates_dir);
     let keys = KeyForge::ahead(cluster.key_algorithm(), wanted.len(), 2);
-    let mut successors = Successors { context, cluster, directory, keys, watch: PeriodWatch::default() };
+    let mut successors =
+        Successors { context, cluster, directory, keys, watch: PeriodWatch::default(), demotes: false };
     let issue = |(spec, identity): (&CertificateSpec, _)| {
         successors.issue(spec.name, authority, spec.usages.to_vec(), identity)
     };
@@ -144,6 +149,8 @@ pub(super) struct Successors<'a> {
     directory: &'a Path,
     keys: KeyForge,
     watch: PeriodWatch,
+    /// Whether the API server's kubelet client can do without the group of administrators.
+    demotes: bool,
 }
 
 impl<'a> Successors<'a> {
@@ -156,7 +163,20 @@ impl<'a> Successors<'a> {
         let directory = Path::new(&cluster.certificates_dir);
         let present = renewables.iter().filter(|r| stored::exists(context.host, directory, &r.place));
         let keys = KeyForge::ahead(cluster.key_algorithm(), present.count(), 2);
-        Self { context, cluster, directory, keys, watch: PeriodWatch::default() }
+        Self { context, cluster, directory, keys, watch: PeriodWatch::default(), demotes: false }
+    }
+
+    /// If the API server's kubelet client is among the certificates and is an administrator, gives it a binding of its own,
+    /// so that its successor need not be one.
+    ///
+    /// DIFFERS: kubeadm keeps the group for ever.
+    pub async fn secure_kubelet_access(&mut self, renewables: &[Renewable], kubeconfig: &Path) {
+        let spec = &API_SERVER_KUBELET_CLIENT;
+        let present = || stored::load_existing(self.context.host, self.directory, spec.base_name);
+        self.demotes = renewables.iter().any(|renewable| renewable.name == spec.name)
+            && present().is_ok_and(|present| kubelet_access::is_overpowered(&present.identity()))
+            && self.context.host.exists(&PairPaths::of(self.directory, CA.base_name).key)
+            && kubelet_access::is_granted(self.context, kubeconfig).await;
     }
 
     /// Like `replace`, but an unreadable certificate, such as a hand-made one, can be skipped with a warning so that it does not
@@ -223,7 +243,11 @@ impl<'a> Successors<'a> {
         former: &Certificate,
         usual: &[ExtendedUsage],
     ) -> Result<(Certificate, PrivateKey), CertsError> {
-        self.issue(name, base_name, self.usages(former, usual), former.identity())
+        let mut identity = former.identity();
+        if self.demotes && kubelet_access::is_overpowered(&identity) {
+            identity.organizations.retain(|group| group != CLUSTER_ADMINS);
+        }
+        self.issue(name, base_name, self.usages(former, usual), identity)
     }
 
     /// The extended key usages for the replacement of `former`. `openssl x509 -req` creates certificates without any. Under the
@@ -246,7 +270,12 @@ impl<'a> Successors<'a> {
         let (authority, authority_key) = self.authority(base_name)?;
         let key = self.keys.take()?;
         let spec = LeafSpec { identity, usages, validity: self.validity() };
-        let issued = pki::issue_leaf(&authority, &authority_key, key.public_key(), &spec);
+        let issued = self.cluster.release.encipherment().issue_leaf(
+            &authority,
+            &authority_key,
+            key.public_key(),
+            &spec,
+        );
         Ok((issued.map_err(|source| CertsError::issue(name, source))?, key))
     }
 

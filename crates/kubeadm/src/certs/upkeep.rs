@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster::api::internal::{Etcd, InitConfiguration, LocalEtcd};
+use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::artifacts::static_pod::Component;
 use host::{Diagnostic, mutation};
 use jiff::{SignedDuration, Timestamp};
@@ -122,6 +123,7 @@ impl<'a> Upkeep<'a> {
         let Due { own, .. } = self.look();
         let mut renewed = Renewed::default();
         let mut successors = Successors::prepare(*context, &config.cluster, &own);
+        successors.secure_kubelet_access(&own, Path::new(ADMIN_KUBECONFIG)).await;
         for renewable in own {
             mutation::enter(&format!("renew/{}", renewable.name));
             match self.succeed(&mut successors, &renewable) {

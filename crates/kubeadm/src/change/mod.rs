@@ -6,7 +6,7 @@
 mod foresight;
 mod keys;
 mod run;
-mod static_pods;
+pub(crate) mod static_pods;
 mod upgrade;
 
 use host::Observe;

@@ -10,7 +10,7 @@ use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::etcd_overrides::EtcdOverrides;
 use cluster::artifacts::static_pod::Component;
 use host::files::FileSpec;
-use host::{Explain, Host};
+use host::{Explain, Host, Observe};
 
 use crate::Context;
 use crate::Difference;
@@ -64,10 +64,14 @@ impl StaticPods {
     }
 
     /// What a dry run shows.
-    pub(super) fn would_write(&self) -> Vec<Notice> {
-        let file = |(component, content): &(&str, String)| Notice::WouldWriteFile {
-            path: self.site.manifest(component),
-            content: content.clone(),
+    pub(super) fn would_write(&self, host: &dyn Observe) -> Vec<Notice> {
+        let file = |(component, content): &(&str, String)| {
+            let path = self.site.manifest(component);
+            let current = host.read(&path).ok().flatten().filter(|_| *component == Component::Etcd.name());
+            match current.and_then(|current| older_than(content.as_bytes(), &current)) {
+                Some((desired, current)) => UpgradeNotice::EtcdStays { desired, current }.into(),
+                None => Notice::WouldWriteFile { path, content: content.clone() },
+            }
         };
         self.manifests.iter().map(file).collect()
     }
@@ -191,7 +195,7 @@ async fn prepare(
     kept_pairs::keep(host, Path::new(&wanted.cluster.certificates_dir), &wanted.backup)?;
     if wanted.renew_certificates {
         for replacement in replacements {
-            renew(context, &wanted.cluster, Some(replacement.user))?;
+            renew(context, &wanted.cluster, Some(replacement.user)).await?;
         }
     }
     for Replacement { component, path, .. } in replacements {
@@ -270,7 +274,7 @@ fn replacements<'a>(
 }
 
 /// The image tags of both manifests, if the desired one is older than the current one.
-fn older_than(desired: &[u8], current: &[u8]) -> Option<(String, String)> {
+pub(crate) fn older_than(desired: &[u8], current: &[u8]) -> Option<(String, String)> {
     let (desired, current) = (image_tag(desired)?, image_tag(current)?);
     let parse = |tag: &str| tag.parse::<KubernetesVersion>().ok();
     parse(&desired)?.is_older_than(&parse(&current)?).then_some((desired, current))
@@ -285,12 +289,12 @@ fn say_the_same(a: &str, b: &str) -> bool {
 }
 
 /// Renews the certificates that one component uses, or with `None` those that no component uses.
-pub(super) fn renew(
+pub(super) async fn renew(
     context: Context<'_>,
     cluster: &ClusterConfiguration,
     user: Option<Component>,
 ) -> Result<(), ChangeError> {
-    renew_of(context, cluster, user).map_err(|e| ChangeError::Renewal {
+    renew_of(context, cluster, user).await.map_err(|e| ChangeError::Renewal {
         code: e.code(),
         help: e.help(),
         source: Box::new(e),

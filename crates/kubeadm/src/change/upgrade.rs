@@ -31,7 +31,7 @@ impl Act for UpgradeChange {
 
     async fn dry_run(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
         match self {
-            Self::StaticPods(pods) => run.progress.tell_all(pods.would_write()),
+            Self::StaticPods(pods) => run.progress.tell_all(pods.would_write(run.progress.context.host)),
             Self::Renew(_) | Self::Note(_) => {}
         }
         Ok(())
@@ -44,7 +44,7 @@ impl Act for UpgradeChange {
                 static_pods::perform(context, &run.permit()?.clone(), pods, &mut run.api).await
             }
             Self::Note(notes) => Ok(notes.save(context)?),
-            Self::Renew(cluster) => static_pods::renew(context, cluster, None),
+            Self::Renew(cluster) => static_pods::renew(context, cluster, None).await,
         }
     }
 }

@@ -25,6 +25,7 @@ use pki::BootstrapToken;
 use thiserror::Error;
 
 use super::limits::fit_to_processor;
+use super::newer_cluster::NewerCluster;
 use super::release_choice;
 use crate::{Context, Difference};
 
@@ -44,6 +45,8 @@ pub enum LoadError {
         identity: String,
         wanted: KubernetesVersion,
     },
+    #[error(transparent)]
+    Newer(#[from] NewerCluster),
     #[error(transparent)]
     Host(#[from] HostError),
     #[error("unable to read config from {path:?} : open {path}: no such file or directory", path = .path.display().to_string())]
@@ -77,6 +80,7 @@ impl Explain for LoadError {
     fn inner(&self) -> Option<&dyn Explain> {
         Some(match self {
             Self::Config(e) | Self::OtherRelease { config: e, .. } => e,
+            Self::Newer(e) => e,
             Self::Host(e) => e,
             _ => return None,
         })
@@ -88,7 +92,7 @@ impl Explain for LoadError {
             Self::Version(_) => Code("config.version"),
             Self::Randomness(_) => Code("host.randomness"),
             Self::NoFile { .. } | Self::Unreadable { .. } | Self::NotText { .. } => Code("config.file"),
-            Self::Config(_) | Self::OtherRelease { .. } | Self::Host(_) => self.inner_code(),
+            Self::Config(_) | Self::OtherRelease { .. } | Self::Newer(_) | Self::Host(_) => self.inner_code(),
         }
     }
 
@@ -298,6 +302,22 @@ pub fn complete(
     })
 }
 
+/// Decodes what a cluster stores, for the release of that cluster.
+pub(crate) fn stored_draft(
+    context: Context<'_>,
+    stored: &StoredConfiguration,
+    warnings: &mut Vec<Warning>,
+) -> Result<InitDraft, ConfigError> {
+    let release =
+        stored.version().map_or(context.release, |version| context.release_for(&version.to_string()));
+    // Before an upgrade, the stored text may have fields of the next release already.
+    let reader =
+        if release.version.minor > context.release.version.minor { release } else { context.release };
+    let mut draft = InitDraft::load_stored(stored, reader, warnings)?;
+    draft.release = release;
+    Ok(draft)
+}
+
 /// The configuration that a cluster stores; this node's part has defaults only.
 pub fn stored(
     context: Context<'_>,
@@ -305,8 +325,7 @@ pub fn stored(
     warnings: &mut Vec<Warning>,
 ) -> Result<InitConfiguration, LoadError> {
     let mut facts = resolve_facts(context.host, CriSockets::NotLookedFor)?;
-    let mut draft = InitDraft::load_stored(stored, context.release, warnings)?;
-    draft.release = context.release_for(&draft.cluster.kubernetes_version);
+    let draft = stored_draft(context, stored, warnings)?;
     facts.new_tokens = new_tokens(&draft)?;
     let mut config = draft.resolve_stored(&facts, warnings)?.into_internal()?;
     fit_to_processor(context, &mut config.timeouts);
@@ -330,7 +349,7 @@ mod tests {
             let (found, _) = testbed.run(async |context| version_for_cluster(context, wanted).await);
             assert_eq!(found.unwrap().as_deref(), Some(expected), "{kubelet}");
         };
-        let release = cluster::release::Release::nearest(u64::MAX).version.clone();
+        let release = cluster::release::Release::newest().version.clone();
         let older = format!("Kubernetes v1.{}.9\n", release.minor);
         let installed = format!("v1.{}.9", release.minor);
         check(CalledAs::Kubewright, KUBERNETES_VERSION, &older, &installed);

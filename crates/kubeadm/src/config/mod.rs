@@ -3,6 +3,7 @@
 pub(crate) mod intent;
 pub(crate) mod limits;
 pub mod load;
+pub mod newer_cluster;
 pub mod release_choice;
 pub mod remembered;
 pub(crate) mod selection;

@@ -95,9 +95,9 @@ pub fn choose(
 fn find(asked: &str) -> Option<&'static Release> {
     let mut numbers = asked.strip_prefix('v').unwrap_or(asked).split('.');
     let (major, minor) = (numbers.next()?, numbers.next()?.parse::<u64>().ok()?);
-    let release = Release::all().iter().find(|release| major == "1" && release.version.minor == minor)?;
+    let release = Release::of_minor(minor).filter(|_| major == "1")?;
     let patch = numbers.next().and_then(|patch| patch.parse().ok());
-    Some(patch.map_or(release, |patch| release.later_patch(patch)))
+    Some(patch.map_or(release, |patch| release.with_patch(patch)))
 }
 
 /// The minor version in a configuration file. Errors are ignored here, and reported when the file is loaded.
@@ -157,7 +157,9 @@ mod tests {
         let minor = |asked| find(asked).map(|release| release.version.minor);
         assert_eq!(minor("1.36"), Some(36));
         assert_eq!(minor("v1.34.9"), Some(34));
-        for (asked, version) in [("v1.37.2", "v1.37.2"), ("1.36", "v1.36.3"), ("1.36.1", "v1.36.3")] {
+        for (asked, version) in
+            [("v1.37.9", "v1.37.9"), ("1.36", &Release::nearest(36).tag()), ("1.36.1", "v1.36.1")]
+        {
             assert_eq!(find(asked).unwrap().tag(), version);
         }
         for asked in ["", "1", "2.36", "1.33", "1.x", "latest"] {

@@ -285,10 +285,10 @@ pub enum Difference {
     FindsCertificates,
 
     // Upgrade
-    /// - kubeadm: upgrades to its own patch release at most
-    /// - kubewright: upgrades to every patch release of the minor version
-    /// - why: Kubewright does not have a version for each of them
-    ReachesAllPatchReleases,
+    /// - kubeadm: joins and upgrades nodes of a cluster that is newer than itself, with its own images and settings
+    /// - kubewright: refuses, unless `--kubeadm-version` is given
+    /// - why: the node would get an older etcd, and lose the settings that are unknown
+    RefusesNewerClusters,
     /// - kubeadm: looks at the health of the cluster
     /// - kubewright: `upgrade plan` and `upgrade apply` first check what would stop the upgrade or break afterwards
     /// - why: nothing has changed yet

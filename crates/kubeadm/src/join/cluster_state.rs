@@ -13,6 +13,7 @@ use crate::Context;
 use crate::actions::kubelet::tls_bootstrap::JOIN_CONNECTION;
 use crate::actions::rehearsal;
 use crate::config::load::{self, LoadError};
+use crate::config::newer_cluster;
 use crate::config::stored_config::{StoredError, StoredMaps};
 use crate::context::event::Notice;
 use crate::observed::node_object::is_ready;
@@ -105,6 +106,7 @@ pub async fn fetch(
     let loaded = load::stored(context, &configuration, &mut warnings);
     context.warn(warnings);
     let mut config = loaded?;
+    newer_cluster::refuse(context, &config.cluster.kubernetes_version).map_err(LoadError::from)?;
     config.node_registration = join.node_registration.clone();
     config.timeouts = join.timeouts.clone();
     config.dry_run = join.dry_run;

@@ -9,6 +9,7 @@ use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::patches::Patches;
 use cluster::artifacts::static_pod::{EtcdUser, peer_url};
 use cluster::artifacts::upload_certs;
+use cluster::release::Practice;
 use pki::CertificateKey;
 
 use super::error::JoinError;
@@ -119,6 +120,14 @@ impl<'a> ControlPlane<'a> {
             let say = Change::say(Notice::GeneratingKubeconfigs);
             steps.push(Step::one(format!("{phase}/begin"), phase, say));
             steps.extend(under(phase, kubeconfigs.collect()));
+            // DIFFERS: kubeadm relies on an upgrade to have made the binding that this node's API server needs.
+            if self.config.cluster.release.does(Practice::MayLackKubeletBinding) {
+                steps.push(Step::one(
+                    format!("{phase}/kubelet-access"),
+                    phase,
+                    Change::Cluster(ClusterChange::KubeletAccess),
+                ));
+            }
             steps.extend(under("control-plane-prepare/control-plane", planner.control_plane()));
             steps.push(self.check_etcd(join));
             steps

@@ -2,12 +2,13 @@
 
 use cluster::api::internal::{Arg, Etcd, InitConfiguration, JoinConfiguration, NodeRegistration};
 use cluster::api::ip::{Subnet, parse_ip};
-use cluster::api::version::minimum_kubelet_version;
+use cluster::api::version::{KubernetesVersion, minimum_kubelet_version};
 use cluster::artifacts::{arguments, layout};
 use cluster::ports;
 use cluster::release::{Practice, Release};
 
 use super::check::{Check, KubeletOf};
+use super::program::GETENT;
 
 const PROCESSORS: usize = 2;
 /// The minimum memory in MiB. A machine that is sold with 2 GB has less than 2000 MiB.
@@ -44,8 +45,9 @@ pub fn size() -> Vec<Check> {
 }
 
 /// The checks that the required programs are installed.
-pub fn programs() -> Vec<Check> {
-    PROGRAMS.map(|name| Check::Program { name }).into()
+pub fn programs(release: &Release) -> Vec<Check> {
+    let getent = release.does(Practice::LooksForGetent).then_some(GETENT);
+    PROGRAMS.into_iter().chain(getent).map(|name| Check::Program { name }).collect()
 }
 
 /// The default ports that a node listens on.
@@ -115,9 +117,9 @@ pub fn upgrade(release: &Release) -> Vec<Check> {
 }
 
 fn runtime_version(release: &Release) -> Option<Check> {
-    // Every kubeadm release announces the requirement for the next minor version.
     let checks = release.does(Practice::ChecksRuntimeVersion);
-    checks.then(|| Check::RuntimeVersion { required_in: release.version.minor_release(1) })
+    let minor = if release.does(Practice::AnnouncesRuntimeDemandEarly) { 37 } else { 38 };
+    checks.then(|| Check::RuntimeVersion { required_in: KubernetesVersion::new(1, minor, 0) })
 }
 
 fn control_plane(config: &InitConfiguration) -> Vec<Check> {
@@ -159,7 +161,7 @@ fn node(registration: &NodeRegistration, control_plane: Option<String>, release:
     let kubelet =
         if release.does(Practice::JudgesCgroupsByKubelet) { KubeletOf::Now } else { KubeletOf::Nobody };
     let label = if release.does(Practice::CapitalizesServices) { "Kubelet" } else { "kubelet" };
-    checks.extend(programs());
+    checks.extend(programs(release));
     checks.extend([
         Check::System { kubelet },
         Check::Hostname { node_name: registration.name.clone() },

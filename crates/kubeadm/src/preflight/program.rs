@@ -7,10 +7,17 @@ use crate::context::finding::Problem;
 const PACKAGES: [(&str, &str); 3] =
     [("losetup", "mount (util-linux)"), ("mount", "mount (util-linux)"), ("cp", "coreutils")];
 
+/// Without it the kubelet silently ignores the IDs that are configured for user namespaces.
+pub(super) const GETENT: &str = "getent";
+
 /// Reports a program that is not installed.
 pub(super) fn check(view: &View<'_>, name: &str) -> Option<Problem> {
     if view.host.find_program(name).is_some() {
         return None;
+    }
+    if name == GETENT {
+        let suggestion = "Suggestion: install the package that provides getent, usually glibc or libc-bin";
+        return Some(Problem::warning(format!("{name} not found in system path\n{suggestion}")));
     }
     let package = PACKAGES.iter().find(|(program, _)| *program == name).map_or(name, |(_, package)| package);
     Some(
@@ -31,5 +38,16 @@ mod tests {
         host.programs.remove("losetup");
         let missing = "[ERROR FileExisting-losetup]: losetup not found in system path";
         assert_eq!(lines(&host, Check::Program { name: "losetup" }), [missing]);
+    }
+
+    #[test]
+    fn a_missing_getent_is_a_warning() {
+        let mut host = FakeHost::ready();
+        host.programs.remove("getent");
+        let found = lines(&host, Check::Program { name: "getent" }).join("\n");
+        assert!(
+            found.starts_with("[WARNING FileExisting-getent]: getent not found in system path"),
+            "{found}"
+        );
     }
 }

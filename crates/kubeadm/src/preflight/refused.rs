@@ -5,10 +5,14 @@
 
 use std::fmt;
 
+use cluster::api::image_reference;
 use cluster::api::internal::{Arg, ClusterConfiguration, Etcd, InitConfiguration, NodeRegistration};
 use cluster::api::version::KubernetesVersion;
+use cluster::artifacts::images::etcd_image;
 use cluster::artifacts::node_labels;
-use cluster::release::{half_of_oidc, refuses_gate, takes_argument};
+use cluster::release::{
+    EMULATED_VERSION, etcd_takes_argument, half_of_oidc, has_admission_plugin, refuses_gate, takes_argument,
+};
 use serde_json::Value;
 
 use super::check::Check;
@@ -53,22 +57,20 @@ pub fn checks(config: &InitConfiguration) -> Vec<Check> {
 /// The settings that the static Pods of the control plane would reject.
 pub fn of_control_plane(cluster: &ClusterConfiguration) -> Vec<Refused> {
     let Some(minor) = minor_of(&cluster.kubernetes_version) else { return Vec::new() };
-    let mut programs = vec![
+    let programs = [
         ("kube-apiserver", "apiServer.extraArgs", &cluster.api_server.component.extra_args),
         ("kube-controller-manager", "controllerManager.extraArgs", &cluster.controller_manager.extra_args),
         ("kube-scheduler", "scheduler.extraArgs", &cluster.scheduler.extra_args),
     ];
-    // Only etcd 3.7 is checked: earlier versions also accept arguments that begin with `experimental-`.
-    let is_known_etcd = cluster.release.etcd_for(&cluster.kubernetes_version).starts_with("3.7.");
-    if let Etcd::Local(etcd) = &cluster.etcd
-        && is_known_etcd
-        && etcd.image.image_tag.is_empty()
-    {
-        programs.push(("etcd", "etcd.local.extraArgs", &etcd.extra_args));
-    }
     let arguments =
         programs.into_iter().flat_map(|(program, place, all)| arguments_of(program, place, all, minor));
     let mut found: Vec<Refused> = arguments.collect();
+    if let Etcd::Local(etcd) = &cluster.etcd {
+        let image = etcd_image(cluster);
+        let unknown =
+            etcd.extra_args.iter().filter(|it| !etcd_takes_argument(image_reference::tag(&image), &it.name));
+        found.extend(unknown.map(|argument| unknown_argument("etcd", "etcd.local.extraArgs", argument)));
+    }
     found.extend(plugins(&cluster.api_server.component.extra_args, minor));
     found.extend(sign_in(&cluster.api_server.component.extra_args));
     found.extend(clouds(&cluster.controller_manager.extra_args));
@@ -105,16 +107,20 @@ fn of_node(registration: &NodeRegistration, minor: u64) -> Vec<Refused> {
 
 /// The arguments and feature gates that a component does not know.
 fn arguments_of(program: &'static str, place: &'static str, arguments: &[Arg], minor: u64) -> Vec<Refused> {
-    let refused = |setting: String| Refused { program, place, setting, remedy: "remove it" };
     let unknown = arguments.iter().filter(|argument| !takes_argument(program, minor, &argument.name));
-    let unknown =
-        unknown.map(|argument| refused(format!("the argument {}, which it does not know", argument.name)));
-    let gates = arguments.iter().filter(|argument| argument.name == GATES);
+    let unknown = unknown.map(|argument| unknown_argument(program, place, argument));
+    let emulates = arguments.iter().any(|argument| argument.name == EMULATED_VERSION);
+    let gates = arguments.iter().filter(|argument| argument.name == GATES && !emulates);
     let gates = gates.flat_map(|argument| argument.value.split(',')).filter_map(|gate| gate.split_once('='));
     // The kubelet accepts more spellings than `true` and `false`, so leave other values for it to judge.
     let gates =
         gates.filter_map(|(name, value)| Some((name.trim(), value.trim().to_lowercase().parse().ok()?)));
     unknown.chain(gates.filter_map(|(name, value)| gate(program, place, name, value, minor))).collect()
+}
+
+fn unknown_argument(program: &'static str, place: &'static str, argument: &Arg) -> Refused {
+    let setting = format!("the argument {}, which it does not know", argument.name);
+    Refused { program, place, setting, remedy: "remove it" }
 }
 
 fn gate(program: &'static str, place: &'static str, name: &str, value: bool, minor: u64) -> Option<Refused> {
@@ -131,7 +137,7 @@ fn plugins(arguments: &[Arg], minor: u64) -> Vec<Refused> {
     let lists = arguments.iter().filter(|argument| PLUGINS.contains(&argument.name.as_str()));
     let names =
         lists.flat_map(|argument| argument.value.split(',')).map(str::trim).filter(|name| !name.is_empty());
-    let unknown = names.filter(|name| !takes_argument("admission plugins", minor, name));
+    let unknown = names.filter(|name| !has_admission_plugin(minor, name));
     let refused = |name: &str| Refused {
         program: "kube-apiserver",
         place: "apiServer.extraArgs",

@@ -119,10 +119,11 @@ fn is_enabled(host: &dyn Observe, manager: ServiceManager, service: &str) -> boo
     match manager {
         ServiceManager::Systemd => output.success,
         // A table: the service, then its runlevels.
-        ServiceManager::OpenRc => output
-            .stdout
-            .lines()
-            .any(|line| line.split('|').next().is_some_and(|name| name.trim() == service)),
+        ServiceManager::OpenRc => {
+            output.stdout.lines().filter_map(|line| line.rsplit_once('|')).any(|(name, levels)| {
+                name.trim() == service && levels.split_whitespace().any(|level| level == "default")
+            })
+        }
     }
 }
 
@@ -183,6 +184,8 @@ mod tests {
         assert_eq!(lines(&host, KUBELET), Vec::<String>::new());
         host.says("ServiceEnabled(\"kubelet\")", output(true, " kubelet-exporter | default\n"));
         let disabled = "[WARNING Service-kubelet]: kubelet service is not enabled, please run 'rc-update add kubelet default'";
+        assert_eq!(lines(&host, KUBELET), [disabled]);
+        host.says("ServiceEnabled(\"kubelet\")", output(true, " kubelet | \n"));
         assert_eq!(lines(&host, KUBELET), [disabled]);
         host.says("ServiceExists(\"kubelet\")", exited(1, ""));
         assert_eq!(lines(&host, KUBELET), ["[WARNING Service-kubelet]: kubelet service does not exist"]);

@@ -22,6 +22,7 @@ pub(crate) enum UpgradeCheck {
     EtcdVersion,
     FeatureGates,
     RemovedKubeletFlags,
+    SubordinateIds,
     ManifestCopies,
     ManifestEdits,
     LossOfData,
@@ -51,6 +52,7 @@ kinds! {
         FeatureGates: "FeatureGates", Code("upgrade.feature-gates");
         ManifestEdits: "ManifestEdits", Code("upgrade.manifest-edits");
         RemovedKubeletFlags: "RemovedKubeletFlags", Code("upgrade.kubelet-flags");
+        SubordinateIds: "SubordinateIDs", Code("upgrade.subordinate-ids");
         ManifestCopies: "ManifestCopies", Code("upgrade.manifest-copies");
         LossOfData: "LossOfData", Code("upgrade.loss-of-data");
         LossOfKeys: "LossOfKeys", Code("upgrade.loss-of-keys");

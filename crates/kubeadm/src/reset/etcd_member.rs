@@ -64,6 +64,8 @@ pub(super) enum Remaining {
 
 /// The timeout for removing a member without the API server's help.
 const DIRECT_REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a member that is just starting, or electing a leader, is asked for the member list.
+const LISTING_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Explain for MemberError {
     fn inner(&self) -> Option<&dyn Explain> {
@@ -131,7 +133,12 @@ pub(super) async fn remove_unaided(context: Context<'_>, data: &Path) -> Result<
         etcd_client(context.host)
     };
     let asked = match client {
-        Ok(client) => client.known_members().await.map(|members| (client, members)).map_err(Into::into),
+        Ok(client) => {
+            let listed = Poll::shared()
+                .retry(Deadline::after(LISTING_TIMEOUT), async || client.known_members().await)
+                .await;
+            listed.map(|members| (client, members)).map_err(Into::into)
+        }
         Err(e) => Err(MemberError::from(e)),
     };
     let (others, removed) = match asked {

@@ -24,7 +24,7 @@ pub(super) enum Known {
 
 /// The kinds whose fields are all in the API type tables.
 const TYPES: [&str; 4] = ["DaemonSet", "Deployment", "Pod", "Service"];
-static SCHEMAS: LazyLock<Vec<(&str, Value)>> = LazyLock::new(|| json_schemas(Release::newest()));
+static SCHEMAS: LazyLock<Vec<(&str, Value)>> = LazyLock::new(|| json_schemas(Release::last()));
 
 const KUBECONFIG: &[&str] = &[
     "apiVersion",
@@ -154,7 +154,7 @@ impl Known {
     /// The schema of a field; `None` if the field is unknown.
     pub fn field(self, name: &str) -> Option<Self> {
         match self {
-            Self::Type(of) => fields(of)?.get(name).map(|field| Self::Shape(&field.shape)),
+            Self::Type(of) => fields(Release::last(), of)?.get(name).map(|field| Self::Shape(&field.shape)),
             Self::Shape(Shape::Object(of)) => Self::Type(of).field(name),
             Self::Shape(Shape::Pointer(target)) => Self::Shape(target).field(name),
             Self::Shape(Shape::Map(value)) => Some(Self::Shape(value)),

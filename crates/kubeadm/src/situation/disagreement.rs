@@ -31,15 +31,23 @@ pub struct Disagreement {
     pub is_failure: bool,
 }
 
-/// Compares this node's manifests with the stored configuration. `None` if either cannot be read.
-pub(super) async fn with_configuration(host: &dyn Observe, client: &Client) -> Option<Vec<Disagreement>> {
-    let manifest = |component| Manifest::read(host, component).ok().flatten();
-    let api_server = manifest(Component::KubeApiServer)?;
+/// The stored ClusterConfiguration, undecoded. `None` if it cannot be read.
+pub(super) async fn stored_configuration(client: &Client) -> Option<Value> {
     let map = client
         .get(&ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM).ok()?.named(KUBEADM_CONFIG))
         .await
         .ok()?;
-    let stored = yaml::parse(map["data"][CLUSTER_CONFIGURATION_KEY].as_str()?).ok()?.root.to_json();
+    Some(yaml::parse(map["data"][CLUSTER_CONFIGURATION_KEY].as_str()?).ok()?.root.to_json())
+}
+
+/// Compares this node's manifests with the stored configuration. `None` if they cannot be read.
+pub(super) async fn with_configuration(
+    host: &dyn Observe,
+    client: &Client,
+    stored: &Value,
+) -> Option<Vec<Disagreement>> {
+    let manifest = |component| Manifest::read(host, component).ok().flatten();
+    let api_server = manifest(Component::KubeApiServer)?;
     let mut found = Vec::new();
     let mut note =
         |message, help: &str| found.push(Disagreement { message, help: help.into(), is_failure: false });

@@ -16,6 +16,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use cluster::api::endpoint::local_url;
+use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::kube::lease::{OPERATION, TURN, holder_of};
 use cluster::kube::{Client, Connection};
@@ -48,6 +49,8 @@ pub struct Situation {
     pub under_way: Vec<String>,
     /// Where this node's files, the stored configuration and etcd do not fit each other.
     pub disagreements: Vec<Disagreement>,
+    /// The version of Kubernetes that the stored configuration names.
+    pub stored_version: Option<KubernetesVersion>,
     /// How the kubelet, the container runtime and etcd are started.
     pub services: Vec<Launch>,
     /// Why the cluster's KubeletConfiguration has no effect on this node, if it has none.
@@ -71,8 +74,13 @@ impl Situation {
         let of_cluster = async {
             let Some(client) = responding_server(context.host).await else { return };
             condition::add_of_cluster(&client, &mut situation.unfinished).await;
-            situation.disagreements =
-                disagreement::with_configuration(context.host, &client).await.unwrap_or_default();
+            if let Some(stored) = disagreement::stored_configuration(&client).await {
+                situation.stored_version =
+                    stored["kubernetesVersion"].as_str().and_then(|version| version.parse().ok());
+                situation.disagreements = disagreement::with_configuration(context.host, &client, &stored)
+                    .await
+                    .unwrap_or_default();
+            }
             for (lease, words) in [(OPERATION, ""), (TURN, "a restart or a join of ")] {
                 let found = lease.find(&client).await.ok().flatten().unwrap_or_default();
                 situation.under_way.extend(

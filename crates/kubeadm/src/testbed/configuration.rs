@@ -20,7 +20,9 @@ kubernetesVersion: v1.37.0
 ";
 
 /// The decoding policy of kubeadm.
-pub const POLICY: Policy = Policy::new(Strictness::Warn, Experimental::Refused, Release::newest());
+pub fn policy() -> Policy {
+    Policy::new(Strictness::Warn, Experimental::Refused, Release::newest())
+}
 
 /// What a host adds to a configuration.
 pub fn facts() -> ResolveFacts {
@@ -38,6 +40,6 @@ pub fn facts() -> ResolveFacts {
 /// The complete configuration of `init`, from YAML.
 pub fn init(yaml: &str) -> InitConfiguration {
     let documents = Documents::parse("init.yaml", yaml).unwrap();
-    let draft = InitDraft::load(&documents, POLICY, &mut Vec::new()).unwrap();
+    let draft = InitDraft::load(&documents, policy(), &mut Vec::new()).unwrap();
     draft.complete(&facts(), &mut Vec::new()).unwrap().into_internal().unwrap()
 }

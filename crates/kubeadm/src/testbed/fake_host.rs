@@ -101,7 +101,7 @@ impl FakeHost {
         let mut host = Self {
             facts,
             manager: Some(ServiceManager::Systemd),
-            programs: BTreeSet::from(["losetup", "mount", "cp", "kubelet"]),
+            programs: BTreeSet::from(["losetup", "mount", "getent", "cp", "kubelet"]),
             mounts: vec![("/sys/fs/cgroup", "cgroup2")],
             taken: BTreeSet::new(),
             sockets: BTreeSet::new(),

@@ -1,6 +1,7 @@
 //! The checks that run before an upgrade changes anything.
 
 use cluster::api::version::KubernetesVersion;
+use cluster::artifacts::addons::corefile_versions::Migration;
 use cluster::artifacts::static_pod::Component;
 
 use super::corefile;
@@ -42,7 +43,7 @@ impl Upgrade<'_> {
             }
             return health::report_findings(*context, findings, &settings.ignored).map_err(Into::into);
         }
-        corefile::check(*context, client, &settings.ignored).await?;
+        corefile::check(*context, client, &Migration::of(&config.cluster), &settings.ignored).await?;
         if context.does(Difference::ChecksBeforeUpgrade) {
             // The gates go first: they name a cause at once, while the health check's Job takes a minute to fail.
             let (versions, from) = self.check_version().await?;

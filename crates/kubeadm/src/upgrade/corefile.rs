@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cluster::artifacts::addons::coredns::Installed;
 use cluster::artifacts::addons::corefile::{ExistingCoreDns, plan_corefile, unsupported_plugins};
+use cluster::artifacts::addons::corefile_versions::Migration;
 use cluster::kube::{Client, Deadline};
 
 use super::health::report_findings;
@@ -23,6 +24,7 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) async fn check(
     context: Context<'_>,
     client: &Client,
+    target: &Migration,
     ignored: &[String],
 ) -> Result<(), PreflightError> {
     let (plugins, migration) = match coredns::look_up(client, Deadline::after(LOOKUP_TIMEOUT)).await {
@@ -30,7 +32,7 @@ pub(super) async fn check(
             let message = host::Diagnostic::of(&e).one_line();
             (Some(message.clone()), Some(message))
         }
-        Ok(installed) => judge(context, &installed),
+        Ok(installed) => judge(context, &installed, target),
     };
     let plugins = plugins.map(|message| UpgradeCheck::CorefilePlugins.kind().finding(message));
     let migration = migration.map(|message| UpgradeCheck::CorefileMigration.kind().finding(message));
@@ -38,8 +40,12 @@ pub(super) async fn check(
 }
 
 /// Returns the problem with the installed plugins, and the problem with migrating the Corefile.
-fn judge(context: Context<'_>, installed: &Installed) -> (Option<String>, Option<String>) {
-    let (version, target) = (installed.version(), context.release.coredns);
+fn judge(
+    context: Context<'_>,
+    installed: &Installed,
+    target: &Migration,
+) -> (Option<String>, Option<String>) {
+    let version = installed.version();
     let existing = installed.corefile.as_deref().map(|corefile| ExistingCoreDns { corefile, version });
     let plugins = match existing.filter(|existing| !existing.version.is_empty()) {
         Some(existing) => unsupported_plugins(existing, target),

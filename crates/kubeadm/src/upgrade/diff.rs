@@ -4,14 +4,16 @@ use std::path::{Path, PathBuf};
 
 use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::layout;
+use cluster::release::Practice;
 
 use super::cluster_config::Fetched;
 use super::error::UpgradeError;
 use super::{cluster_config, settings};
-use crate::Context;
+use crate::change::static_pods::older_than;
 use crate::config::selection::Selection;
 use crate::control_plane::artifacts;
 use crate::control_plane::plan::{AuthorityKeys, PHASES};
+use crate::{Context, Event};
 
 const COMPONENTS: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 
@@ -63,7 +65,18 @@ pub async fn diff(context: Context<'_>, request: &DiffRequest) -> Result<Vec<Man
         let current = read(context, &path)?;
         Ok(ManifestDiff { path, current, new: new.clone(), context_lines })
     };
-    rendered.control_plane.iter().map(compare).collect()
+    let mut diffs: Vec<ManifestDiff> =
+        rendered.control_plane.iter().map(compare).collect::<Result<_, UpgradeError>>()?;
+    if let Some(etcd) = rendered.etcd.filter(|_| config.cluster.release.does(Practice::ComparesEtcd)) {
+        let etcd = compare(&("etcd", etcd))?;
+        match older_than(etcd.new.as_bytes(), etcd.current.as_bytes()) {
+            Some((desired, current)) => context.tell(Event::warning(format!(
+                "[diff] the desired etcd version {desired:?} is older than the currently installed {current:?}. Skipping etcd upgrade"
+            ))),
+            None => diffs.push(etcd),
+        }
+    }
+    Ok(diffs)
 }
 
 fn read(context: Context<'_>, path: &str) -> Result<String, UpgradeError> {

@@ -129,11 +129,7 @@ pub enum UpgradeError {
         "the version argument is invalid due to these errors:\n\n{}\nCan be bypassed if \
          you pass the --force flag", list(.reasons)
     )]
-    Unadvisable {
-        reasons: Vec<String>,
-        /// A later patch release of kubeadm that Kubewright can act as, and that would allow the upgrade.
-        later: Option<String>,
-    },
+    Unadvisable { reasons: Vec<String> },
     /// The user did not confirm.
     #[error(transparent)]
     NotConfirmed(#[from] Unconfirmed),
@@ -237,9 +233,6 @@ impl Explain for UpgradeError {
         match self {
             Self::NoVersion => Some("`kubeadm upgrade plan` lists the available versions".into()),
             Self::FurtherWords => Some("flags take their value after =, as in --etcd-upgrade=false".into()),
-            Self::Unadvisable { later: Some(version), .. } => {
-                Some(format!("to act as kubeadm {version}, add: --kubeadm-version {version}"))
-            }
             Self::Unreachable(_) | Self::Unadvisable { .. } => {
                 Some("upgrade one minor version at a time: `kubeadm upgrade plan` shows the next".into())
             }

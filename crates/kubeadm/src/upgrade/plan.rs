@@ -3,9 +3,10 @@
 use cluster::api::internal::{ClusterConfiguration, InitConfiguration};
 use cluster::api::version::{KubernetesVersion, VersionRequest};
 use cluster::api::{ignored_checks, render_cluster_configuration};
+use cluster::artifacts::addons::corefile_versions::Migration;
 use cluster::artifacts::static_pod::Component;
 use cluster::kube::Client;
-use cluster::release::Release;
+use cluster::release::{Practice, Release};
 use host::Explain;
 
 use super::cluster_config::Fetched;
@@ -77,11 +78,19 @@ pub async fn plan(context: Context<'_>, request: &CommonRequest) -> Result<Upgra
     if !is_own {
         run_checks::root(context, &ignored)?;
     }
-    corefile::check(context, &client, &ignored).await?;
+    let follows_configuration = context.release.does(Practice::MigratesToConfiguredCoreDns);
+    if !follows_configuration {
+        corefile::check(context, &client, &Migration::to_default_of(context.release), &ignored).await?;
+    }
     let stage = "[upgrade/init config] FATAL";
     let found = cluster_config::fetch(context, &client, &config.timeouts, "upgrade/config").await;
     let Fetched { config: mut found, has_kube_proxy } =
         found.map_err(|source| UpgradeError::Cluster { stage, source })?;
+    let migration =
+        Migration::of(&ClusterConfiguration { release: context.release, ..found.cluster.clone() });
+    if follows_configuration {
+        corefile::check(context, &client, &migration, &ignored).await?;
+    }
     if is_own {
         found.node_registration.ignore_preflight_errors.clone_from(&ignored);
         run_checks::upgrade(context, &found).await?;
@@ -115,7 +124,8 @@ pub async fn plan(context: Context<'_>, request: &CommonRequest) -> Result<Upgra
     let labels = asking.labels(&current, unstable).await?;
     tell(UpgradeNotice::VersionsFetched);
     let etcd = switches.etcd_upgrade.unwrap_or(config.plan.etcd_upgrade);
-    let upgrades = possible_upgrades(&versions, &current, context.release, &labels, unstable, etcd);
+    let upgrades =
+        possible_upgrades(&versions, &current, (context.release, &migration.target), &labels, unstable, etcd);
     let target = named.clone().or_else(|| upgrades.last()?.version().map(str::to_owned)).filter(|_| is_own);
     let target = match target {
         Some(version) => {
@@ -135,7 +145,7 @@ pub async fn plan(context: Context<'_>, request: &CommonRequest) -> Result<Upgra
 }
 
 /// The kubeadm release to act as: the user's choice, else the release of the target version, else that of the cluster's
-/// next minor version.
+/// next minor version, unless that is only a candidate.
 async fn successor(context: Context<'_>, client: &Client, wanted: Option<&str>) -> &'static Release {
     if context.rule.is_choice() {
         return context.release;
@@ -147,7 +157,10 @@ async fn successor(context: Context<'_>, client: &Client, wanted: Option<&str>) 
     // Ignore errors here: the versions are queried again later, and a failure is reported then.
     let answer = client.get_raw("/version").await.unwrap_or_default();
     let running = answer["gitVersion"].as_str().and_then(|version| version.parse::<KubernetesVersion>().ok());
-    running.map_or(context.release, |version| Release::nearest(version.minor + 1))
+    running.map_or(context.release, |version| {
+        let next = Release::nearest(version.minor + 1);
+        if next.is_candidate() { Release::nearest(version.minor) } else { next }
+    })
 }
 
 /// Turns the refusal of a version into a finding.
@@ -242,6 +255,11 @@ impl Asking<'_> {
 
     /// Resolves one label. Without network access, the label resolves to the version of this kubeadm release.
     async fn ask(&self, label: &str, what: &str) -> Result<Label, String> {
+        let could_not = if self.context.release.does(Practice::CapitalizesUpgradeErrors) {
+            "Couldn't"
+        } else {
+            "couldn't"
+        };
         let text = match self.named {
             Some(version) => version.to_owned(),
             None => {
@@ -250,15 +268,15 @@ impl Asking<'_> {
                     Err(e) => Err(e.into()),
                 };
                 let answer =
-                    answer.map_err(|e| format!("Couldn't fetch latest {what} from the internet: {e}"))?;
-                answer.ok_or_else(|| format!("Couldn't fetch latest {what} from the internet"))?
+                    answer.map_err(|e| format!("{could_not} fetch latest {what} from the internet: {e}"))?;
+                answer.ok_or_else(|| format!("{could_not} fetch latest {what} from the internet"))?
             }
         };
         match text.parse() {
             Ok(version) => Ok(Label { text, version }),
             Err(e) => {
                 let what = if self.named.is_some() { "version " } else { "latest " }.to_owned() + what;
-                Err(format!("Couldn't parse {what}: {e}"))
+                Err(format!("{could_not} parse {what}: {e}"))
             }
         }
     }

@@ -3,9 +3,9 @@
 //! Corresponds to upstream's `phases/upgrade/policy.go`.
 
 use cluster::api::version::{KubernetesVersion, minimum_control_plane_version};
+use cluster::release::{Practice, Release};
 
 use super::versions::NodesByVersion;
-use crate::{CalledAs, Difference};
 
 /// How many minor versions a control plane may go up or down in one upgrade.
 const MINOR_STEP: u64 = 1;
@@ -42,17 +42,11 @@ pub struct Objections {
     pub overridable: Vec<String>,
 }
 
-/// The program version that the policy is checked against. Each patch release has its own kubeadm, but one `kubewright`
-/// serves all patch releases of a minor version.
-pub fn program<'a>(
-    called_as: CalledAs,
-    release: &'a KubernetesVersion,
-    to: &'a KubernetesVersion,
-) -> &'a KubernetesVersion {
-    let serves = called_as.does(Difference::ReachesAllPatchReleases)
-        && to.minor == release.minor
-        && release.is_older_than(to);
-    if serves { to } else { release }
+/// The program version that the policy is checked against.
+///
+/// DIFFERS: each patch release has its own kubeadm, but one program serves all patch releases of a minor version.
+pub fn program<'a>(release: &'a KubernetesVersion, to: &'a KubernetesVersion) -> &'a KubernetesVersion {
+    if to.minor == release.minor && release.is_older_than(to) { to } else { release }
 }
 
 /// Checks an upgrade against the policy.
@@ -65,12 +59,15 @@ pub fn objections(step: &Step<'_>, unstable: Unstable) -> Objections {
         let list = if serious { &mut objections.fatal } else { &mut objections.overridable };
         list.push(reason);
     };
-    if to.is_older_than(&minimum_control_plane_version(program)) {
+    let minimum = minimum_control_plane_version(program);
+    if to.is_older_than(&minimum) {
+        let names_minimum = Release::nearest(program.minor).does(Practice::NamesMinimumVersion);
+        let named = if names_minimum { minimum.to_string() } else { format!("v{from}") };
         object(
             true,
             format!(
                 "Specified version to upgrade to \"v{to}\" is equal to or lower than the minimum supported version \
-                 \"v{from}\". Please specify a higher version to upgrade to"
+                 \"{named}\". Please specify a higher version to upgrade to"
             ),
         );
     }
@@ -92,25 +89,15 @@ pub fn objections(step: &Step<'_>, unstable: Unstable) -> Objections {
             ),
         );
     }
-    if program.is_older_than(to) {
-        if to.minor > program.minor {
-            object(
-                is_release,
-                format!(
-                    "Specified version to upgrade to \"v{to}\" is at least one minor release higher than the kubeadm \
-                     minor release ({} > {}). Such an upgrade is not supported",
-                    to.minor, program.minor
-                ),
-            );
-        } else {
-            object(
-                false,
-                format!(
-                    "Specified version to upgrade to \"v{to}\" is higher than the kubeadm version \"v{program}\". Upgrade \
-                     kubeadm first using the tool you used to install kubeadm"
-                ),
-            );
-        }
+    if (to.major, to.minor) > (program.major, program.minor) {
+        object(
+            is_release,
+            format!(
+                "Specified version to upgrade to \"v{to}\" is at least one minor release higher than the kubeadm \
+                 minor release ({} > {}). Such an upgrade is not supported",
+                to.minor, program.minor
+            ),
+        );
     }
     if (program.major, program.minor) > (to.major, to.minor) {
         let (major, minor) = (program.major, program.minor);
@@ -168,15 +155,14 @@ mod tests {
     }
 
     #[test]
-    fn one_program_upgrades_to_every_patch_release_under_its_own_name() {
-        let check = |called_as, to: &str, expected: &str| {
+    fn one_program_upgrades_to_every_patch_release() {
+        let check = |to: &str, expected: &str| {
             let (release, to) = ("v1.37.0".parse().unwrap(), to.parse().unwrap());
-            assert_eq!(program(called_as, &release, &to).to_string(), expected);
+            assert_eq!(program(&release, &to).to_string(), expected);
         };
-        check(CalledAs::Kubewright, "v1.37.3", "1.37.3");
-        check(CalledAs::Kubewright, "v1.36.9", "1.37.0");
-        check(CalledAs::Kubewright, "v1.38.0", "1.37.0");
-        check(CalledAs::Kubeadm, "v1.37.3", "1.37.0");
+        check("v1.37.3", "1.37.3");
+        check("v1.36.9", "1.37.0");
+        check("v1.38.0", "1.37.0");
     }
 
     #[test]
@@ -187,7 +173,6 @@ mod tests {
         check("v1.35.4", "v1.37.0", "v1.37.0", none, 1, 0);
         check("v1.37.0", "v1.36.3", "v1.37.0", none, 0, 1);
         check("v1.37.0", "v1.38.0", "v1.37.0", none, 1, 0);
-        check("v1.37.0", "v1.37.2", "v1.37.0", none, 0, 1);
     }
 
     #[test]
@@ -200,5 +185,17 @@ mod tests {
         check("v1.36.3", "v1.37.0-rc.1", "v1.37.0", candidates, 0, 0);
         check("v1.36.3", "v1.37.0-beta.1", "v1.37.0", candidates, 0, 1);
         check("v1.36.3", "v1.37.0-beta.1", "v1.37.0", all, 0, 0);
+    }
+
+    #[test]
+    fn too_old_a_version_is_told_the_minimum() {
+        let check = |program: &str, named: &str| {
+            let [from, to, program] = ["v1.37.3", "v1.30.0", program].map(|text| text.parse().unwrap());
+            let step = Step { from: &from, to: &to, program: &program, kubelets: &NodesByVersion::new() };
+            let first = objections(&step, Unstable::default()).fatal.remove(0);
+            assert!(first.contains(&format!("minimum supported version {named:?}")), "{first}");
+        };
+        check("v1.37.3", "v1.37.3");
+        check("v1.38.0", "1.37.0");
     }
 }

@@ -57,11 +57,11 @@ pub struct Labels {
     pub previous: Option<Label>,
 }
 
-/// Lists the upgrades of a cluster. `etcd`: whether etcd would be upgraded too.
+/// Lists the upgrades of a cluster by a release, with the CoreDNS that it would install. `etcd`: whether etcd would be upgraded too.
 pub fn possible_upgrades(
     versions: &Versions,
     cluster: &KubernetesVersion,
-    release: &Release,
+    (release, coredns): (&Release, &str),
     labels: &Labels,
     unstable: Unstable,
     etcd: bool,
@@ -70,7 +70,11 @@ pub fn possible_upgrades(
     let stable = labels.stable.as_ref().unwrap_or(program);
     let mut found = Vec::new();
     let mut offer = |description: String, target: &Label, program_after: &Label| {
-        let components = components(versions, cluster, release, target, program_after, etcd);
+        // DIFFERS: no other program is needed for a later patch release.
+        let is_served = program_after.version.minor == release.version.minor
+            && release.version.is_older_than(&program_after.version);
+        let program_after = if is_served { program } else { program_after };
+        let components = components(versions, cluster, (release, coredns), target, program_after, etcd);
         found.push(PossibleUpgrade { description, components });
     };
     let mut is_minor_possible = cluster.is_older_than(&stable.version);
@@ -102,7 +106,7 @@ pub fn possible_upgrades(
 fn components(
     versions: &Versions,
     cluster: &KubernetesVersion,
-    release: &Release,
+    (release, coredns): (&Release, &str),
     target: &Label,
     program_after: &Label,
     etcd: bool,
@@ -128,7 +132,7 @@ fn components(
         }
     }
     steps.push(step("kube-proxy", "", &cluster.to_string(), &target));
-    steps.push(step("CoreDNS", "", &versions.coredns, release.coredns));
+    steps.push(step("CoreDNS", "", &versions.coredns, coredns));
     steps.push(step("kubeadm", "", &release.tag(), &program_after.text));
     steps.extend(members);
     steps
@@ -154,8 +158,14 @@ mod tests {
     fn check(cluster: &str, labels: &Labels, unstable: Unstable, expected: &[&str]) {
         let nodes = NodesByVersion::from([(cluster.to_owned(), vec!["a".to_owned()])]);
         let versions = Versions { kubelets: nodes.clone(), api_servers: nodes, ..Versions::default() };
-        let found =
-            possible_upgrades(&versions, &version(cluster), Release::nearest(37), labels, unstable, true);
+        let found = possible_upgrades(
+            &versions,
+            &version(cluster),
+            (Release::nearest(37).with_patch(0), "v1.14.6"),
+            labels,
+            unstable,
+            true,
+        );
         let described: Vec<_> = found.iter().map(|upgrade| upgrade.description.as_str()).collect();
         assert_eq!(described, expected);
     }
@@ -195,7 +205,8 @@ mod tests {
         let versions = |kubelets| Versions { kubelets, etcd: nodes("3.6.8-0"), ..Versions::default() };
         let steps = |versions: &Versions| -> Vec<String> {
             let (from, to) = (version("v1.36.3"), label("v1.37.0"));
-            let found = components(versions, &from, Release::nearest(37), &to, &to, true);
+            let found =
+                components(versions, &from, (Release::nearest(37).with_patch(0), "v1.14.6"), &to, &to, true);
             found.iter().map(|step| format!("{} {} {}", step.name, step.current, step.target)).collect()
         };
         let rest = [

@@ -25,8 +25,6 @@ pub(super) struct Reach {
     pub from: KubernetesVersion,
     /// The violations of the version skew policy.
     pub objections: Objections,
-    /// A later patch release of kubeadm that Kubewright can act as, and that would allow the upgrade.
-    later: Option<String>,
 }
 
 impl Reach {
@@ -38,13 +36,10 @@ impl Reach {
         unstable: Unstable,
     ) -> Result<Self, UpgradeError> {
         let from: KubernetesVersion = versions.server.parse()?;
-        let own = &context.release.version;
-        let program = policy::program(context.called_as, own, to);
+        let program = policy::program(&context.release.version, to);
         let objections =
             objections(&Step { from: &from, to, program, kubelets: &versions.kubelets }, unstable);
-        let is_later = to.minor == own.minor && program.is_older_than(to);
-        let later = (is_later && to.pre_release.is_empty()).then(|| format!("v{to}"));
-        Ok(Self { from, objections, later })
+        Ok(Self { from, objections })
     }
 
     /// The error for an upgrade without `--force`; `None` if the upgrade is allowed.
@@ -53,8 +48,7 @@ impl Reach {
         if !fatal.is_empty() {
             return Some(UpgradeError::Unreachable(fatal));
         }
-        let later = self.later.clone();
-        (!overridable.is_empty()).then_some(UpgradeError::Unadvisable { reasons: overridable, later })
+        (!overridable.is_empty()).then_some(UpgradeError::Unadvisable { reasons: overridable })
     }
 }
 
@@ -80,7 +74,6 @@ mod tests {
             assert!(says && refusal.is_some() == expected.is_some(), "{from} {to}: {refusal:?}");
         };
         check("v1.35.4", "v1.37.0", Some("kubeadm can upgrade only 1 minor version at a time"));
-        check("v1.36.3", "v1.38.0", Some("at least one minor release higher"));
         check("v1.36.3", "v1.99.0", Some("at least one minor release higher"));
         check("v1.36.3", "v1.37.0-rc.1", Some("unstable version"));
         check("v1.36.3", "v1.37.9", None);

@@ -16,6 +16,8 @@ use super::request::UpgradeRequest;
 use super::settings::Settings;
 use super::steps::{APPLY_PHASES, NODE_PHASES};
 use crate::actions::bundled::Package;
+use crate::config::load::LoadError;
+use crate::config::newer_cluster;
 use crate::config::remembered::Remembered;
 use crate::config::selection::Selection;
 use crate::context::event::Notice;
@@ -54,6 +56,7 @@ pub(super) async fn resolve<'a>(
     let kubeconfig = cluster_config::kubeconfig(context, request.common.kubeconfig.as_deref());
     let client = cluster_config::connect(context, &kubeconfig).await?;
     let mut config = configuration(reading_context, &client, request.scope, &settings).await?;
+    newer_cluster::refuse(context, &config.cluster.kubernetes_version).map_err(LoadError::from)?;
     let present_context = Context { release: config.cluster.release, ..context };
     if settings.print_config {
         tell_configuration(present_context, &config.cluster);

@@ -63,8 +63,8 @@ fn a_host_gets_the_program_for_its_processor_or_nothing_changes() {
 fn each_host_gets_the_bundle_for_its_processor() {
     let stage = stage();
     fs::write(stage.path(OTHER), foreign()).unwrap();
-    let own = make_bundle(&stage.path("a/own"), "v1.37.0", architecture());
-    let other = make_bundle(&stage.path("a/other"), "v1.37.0", "s390x");
+    let own = make_bundle(&stage.path("a/own"), upstream::NEWEST, architecture());
+    let other = make_bundle(&stage.path("a/other"), upstream::NEWEST, "s390x");
     ["cp1", "w1"].iter().for_each(|host| stage.host(host, &[("kubelet", "v1.35.0")]));
     stage.describe(&format!("{HOSTS}bundle: own\n"));
     stage.refuses(
@@ -90,8 +90,11 @@ fn each_host_gets_the_bundle_for_its_processor() {
     stage.describe(&format!("{HOSTS}bundle: [other, own]\nupgradeThrough: [own36]\n"));
     stage.refuses("a", "cluster plan c.yaml", "no bundle of v1.36.0 for s390x, the processor of w1");
     stage.describe(&format!("{HOSTS}bundle: own\nupgradeThrough: [own36, other36]\n"));
-    stage.refuses("a", "cluster plan c.yaml", "no bundle of v1.37.0 for s390x");
+    stage.refuses("a", "cluster plan c.yaml", concat!("no bundle of ", upstream::newest!(), " for s390x"));
     stage.describe(&format!("{HOSTS}bundle: [other, own]\nupgradeThrough: [own36, other36]\n"));
     let plan = stage.succeeds("a", "cluster plan c.yaml");
-    assert!(plan.contains("w1   upgrade the node\nthen all nodes get v1.37.0\n"), "{plan}");
+    assert!(
+        plan.contains(concat!("w1   upgrade the node\nthen all nodes get ", upstream::newest!(), "\n")),
+        "{plan}"
+    );
 }

@@ -72,7 +72,8 @@ async fn upgrade_members(
     }
     let (wanted, members) = (image_reference::tag(&image), client.endpoints().len());
     let ignored = &config.node_registration.ignore_preflight_errors;
-    check_etcd_versions(context, &versions, wanted, members, ignored)?;
+    let is_chosen = matches!(&config.cluster.etcd, Etcd::Local(etcd) if !etcd.image.image_tag.is_empty());
+    check_etcd_versions(context, &versions, (wanted, is_chosen), members, ignored)?;
     for host in silent.iter().chain(&others) {
         let target = host.destination();
         remote::put(context.host, &target, &[], "", &replace(&image, is_silent(host)))?;

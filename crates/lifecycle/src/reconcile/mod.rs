@@ -13,6 +13,7 @@ use cluster::etcd::snapshot::Contents;
 use cluster::kube::{Deadline, Poll};
 pub use error::ReconcileError;
 use kubeadm::Context;
+use kubeadm::actions::cluster::kubelet_access;
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 use kubeadm::change::Run;
 use kubeadm::observed::this_node;
@@ -49,6 +50,8 @@ pub async fn reconcile(context: Context<'_>, keys: Option<&KeptKeys>) -> Result<
     let rewritten = encryption::restore::reconcile(context, &run.permit, &saved).await;
     let rest = async {
         let mut tasks = Vec::from_iter(settings::reconcile(context, &node).await?);
+        // The snapshot may be from before the binding, and this node's certificate from after it.
+        patiently(async || kubelet_access::grant(&node.client).await).await?;
         let former_endpoint = before.as_ref().filter(|_| follows_restore).and_then(endpoint_in);
         if let Some(address) = endpoint::reconcile(context, former_endpoint.as_deref()).await? {
             context.say(format!("The cluster has the endpoint {address} again."));

@@ -44,6 +44,7 @@ fn check_leaf(ca: &[u8], ca_key: &[u8], expected: &[u8], spec: impl Fn(Validity)
     let expected = certificate(expected);
     let issued = leaf_with_serial(
         expected.serial_number().clone(),
+        Encipherment::AllKeys,
         &certificate(ca),
         &key(ca_key),
         expected.public_key(),
@@ -56,7 +57,8 @@ fn check_leaf(ca: &[u8], ca_key: &[u8], expected: &[u8], spec: impl Fn(Validity)
 fn check_ca(ca_key: &[u8], expected: &[u8]) {
     let expected = certificate(expected);
     let spec = CaSpec { common_name: "kubernetes".to_owned(), validity: expected.validity() };
-    let issued = ca_with_serial(expected.serial_number().clone(), &key(ca_key), &spec).unwrap();
+    let issued =
+        ca_with_serial(expected.serial_number().clone(), Encipherment::AllKeys, &key(ca_key), &spec).unwrap();
     assert_same(&issued, &expected);
 }
 
@@ -199,4 +201,23 @@ fn only_the_authority_itself_may_sign() {
 fn every_certificate_gets_a_number_of_its_own() {
     let (a, b) = (issue_with(|_| {}).unwrap(), issue_with(|_| {}).unwrap());
     assert_ne!(a.serial_number(), b.serial_number());
+}
+
+#[test]
+fn only_rsa_keys_encipher_unless_all_may() {
+    let now = jiff::Timestamp::now();
+    let spec =
+        CaSpec { common_name: "kubernetes".into(), validity: Validity { not_before: now, not_after: now } };
+    let check = |algorithm, rule: Encipherment, expected: bool| {
+        let key = PrivateKey::generate(algorithm).unwrap();
+        let ca = rule.issue_ca(&key, &spec).unwrap();
+        let client = leaf(ca.identity(), &[ExtendedUsage::ClientAuth], spec.validity);
+        for certificate in [rule.issue_leaf(&ca, &key, key.public_key(), &client).unwrap(), ca] {
+            let enciphers = certificate.key_usage().unwrap().names().any(|name| name == "keyEncipherment");
+            assert_eq!(enciphers, expected, "{algorithm} {rule:?}");
+        }
+    };
+    check(crate::KeyAlgorithm::EcdsaP256, Encipherment::AllKeys, true);
+    check(crate::KeyAlgorithm::EcdsaP256, Encipherment::RsaKeys, false);
+    check(crate::KeyAlgorithm::Rsa2048, Encipherment::RsaKeys, true);
 }

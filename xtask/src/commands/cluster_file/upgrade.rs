@@ -14,7 +14,7 @@ use crate::fixture::ensure_bundle;
 const RELEASES: Flag = Flag {
     name: "--releases",
     value: Some("VERSION,..."),
-    help: "one minor version after the other (default: v1.35.4,v1.36.3,v1.37.0)",
+    help: "one minor version after the other (default: the three newest)",
 };
 const CONTROL_PLANES: Flag = Flag {
     name: "--control-planes",
@@ -50,7 +50,10 @@ const PARTLY: i32 = 10;
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
     let program = build::chosen(&arguments)?;
-    let releases = arguments.text(RELEASES.name).unwrap_or("v1.35.4,v1.36.3,v1.37.0").split(',');
+    let mut newest: Vec<String> = dev::components::releases().take(3).collect();
+    newest.reverse();
+    let newest = newest.join(",");
+    let releases = arguments.text(RELEASES.name).unwrap_or(&newest).split(',');
     let bundles = releases.map(|version| Ok((version.to_owned(), ensure_bundle(&program, version, &[])?)));
     let bundles = bundles.collect::<Result<Vec<_>, Error>>()?;
     let [(first, bundle), between @ .., (last, newest)] = bundles.as_slice() else {

@@ -5,7 +5,7 @@ use crate::commands::test::expect;
 use crate::error::Error;
 
 /// A release with etcd 3.6. All images of later series include `etcdutl`.
-pub const VERSION: &str = "v1.36.3";
+pub const VERSION: &str = upstream::PREVIOUS;
 
 const SNAPSHOT: &str = "/root/etcd.db";
 /// Prints the node's etcd image.

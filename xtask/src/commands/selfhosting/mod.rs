@@ -132,7 +132,7 @@ fn alone(cluster: &Cluster<'_>, node: &Machine, story: &mut Story<'_>) -> Result
     expect("no request fails after the restart", failed == 0, &format!("{unanswered:?}"))?;
     expect_pivoted(node)?;
 
-    for command in [&["upgrade", "apply", "v1.37.0", "--yes"][..], &["certs", "renew", "all"]] {
+    for command in [&["upgrade", "apply", upstream::NEWEST, "--yes"][..], &["certs", "renew", "all"]] {
         let refused = node.command(&[&[KUBEWRIGHT], command].concat()).run()?;
         let text = refused.both();
         expect("upgrades and renewals are refused", text.contains("[selfhosting.in-force]"), &text)?;

@@ -27,7 +27,7 @@ pub struct Comparison<'a> {
     pub filter: &'a str,
 }
 
-/// Runs the tests. The cases of a release other than the default one are reported below its version.
+/// Runs the tests. The cases of a release other than the default one are reported below its minor version.
 pub fn run(comparison: Comparison<'_>, report: &mut Report) -> Result<(), Error> {
     let Comparison { comparer, program, version, reference, filter } = comparison;
     let failed = |source| Error::Build { command: comparer.display().to_string(), source };
@@ -46,7 +46,8 @@ pub fn run(comparison: Comparison<'_>, report: &mut Report) -> Result<(), Error>
         let reason = outcome.get("reason").and_then(Value::as_str).unwrap_or("see above");
         let outcome =
             if text == Some("passed") { Outcome::Passed } else { Outcome::Failed(reason.to_owned()) };
-        let place = if version == DEFAULT_VERSION { String::new() } else { format!("{version}/") };
+        let minor = version.split('.').take(2).collect::<Vec<_>>().join(".");
+        let place = if version == DEFAULT_VERSION { String::new() } else { format!("{minor}/") };
         report.add(format!("differential:{place}{name}"), outcome);
     }
     if !status.success() && report.failed() == 0 {

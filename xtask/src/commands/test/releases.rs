@@ -21,7 +21,11 @@ use crate::fixture::prepared_machines;
 use crate::progress::Progress;
 
 pub const FLAGS: &[Flag] = &[
-    Flag { name: "--only", value: Some("VERSION"), help: "only this release (default: all)" },
+    Flag {
+        name: "--only",
+        value: Some("VERSION"),
+        help: "only this release or minor version (default: all, a candidate too)",
+    },
     Flag {
         name: "--program",
         value: Some("PATH"),
@@ -36,7 +40,9 @@ const KUBELET: &str = "/usr/bin/kubelet";
 
 /// Runs all comparisons and the scenarios in `SCENARIOS` for each release.
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    arguments.check_only(|only| components::releases().any(|version| version == only))?;
+    let all = || components::candidate().into_iter().chain(components::releases());
+    let is_named = |version: &str, only: &str| version == only || version.starts_with(&format!("{only}."));
+    arguments.check_only(|only| all().any(|version| is_named(&version, only)))?;
     let progress = Progress::begin();
     let tell = |line: &str| progress.tell(line);
     components::ensure_host_packages(&mut &progress)?;
@@ -46,7 +52,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let only = arguments.text("--only");
     let mut report = CampaignReport::new(&arguments, "releases");
     let mut clean = true;
-    for version in components::releases().filter(|version| only.is_none_or(|only| only == version)) {
+    for version in all().filter(|version| only.is_none_or(|only| is_named(version, only))) {
         tell(&format!("as kubeadm {version}"));
         let set = components::ensure(&lab.dirs().cache, &version, &mut &progress)?;
         let (mut compared, mut ran) = (Report::default(), Report::default());

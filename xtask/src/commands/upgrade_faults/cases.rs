@@ -43,9 +43,17 @@ pub const FAULTS: &[Fault] = &[
     },
     Fault {
         name: "an image has no program that runs on this host",
-        inject: "ctr -n k8s.io images tag registry.k8s.io/kube-controller-manager:v1.37.0 docker.io/library/kept:1 && \
-                 ctr -n k8s.io images tag --force registry.k8s.io/pause:3.10.2 registry.k8s.io/kube-controller-manager:v1.37.0",
-        repair: "ctr -n k8s.io images tag --force docker.io/library/kept:1 registry.k8s.io/kube-controller-manager:v1.37.0",
+        inject: concat!(
+            "ctr -n k8s.io images tag registry.k8s.io/kube-controller-manager:",
+            upstream::newest!(),
+            " docker.io/library/kept:1 && \
+                 ctr -n k8s.io images tag --force registry.k8s.io/pause:3.10.2 registry.k8s.io/kube-controller-manager:",
+            upstream::newest!()
+        ),
+        repair: concat!(
+            "ctr -n k8s.io images tag --force docker.io/library/kept:1 registry.k8s.io/kube-controller-manager:",
+            upstream::newest!()
+        ),
         flags: &[],
         says: &["upgrade.arguments", "kube-controller-manager"],
     },

@@ -22,7 +22,11 @@ use cases::{FAULTS, Fault};
 use stage::{End, Stage};
 
 pub const FLAGS: &[Flag] = &[
-    Flag { name: "--from", value: Some("VERSION"), help: "the release that there is (default: v1.36.3)" },
+    Flag {
+        name: "--from",
+        value: Some("VERSION"),
+        help: "the release that there is (default: the one before the newest)",
+    },
     Flag {
         name: "--every",
         value: Some("N"),
@@ -37,7 +41,7 @@ pub const FLAGS: &[Flag] = &[
     },
 ];
 
-const FROM: &str = "v1.36.3";
+const FROM: &str = upstream::PREVIOUS;
 /// The report's sentence about what is checked after every fault and kill.
 const ALWAYS: &str = " etcd's revision had not gone back, and no manifest had been missing at any time.";
 /// The exit status that a shell reports for a process killed by SIGKILL.

@@ -19,11 +19,15 @@ use crate::error::Error;
 use crate::progress::Progress;
 use round::{Maker, Stand};
 
-const FROM: &str = "v1.36.3";
+const FROM: &str = upstream::PREVIOUS;
 
 pub const FLAGS: &[Flag] = &[
-    Flag { name: "--from", value: Some("VERSION"), help: "the release that there is (default: v1.36.3)" },
-    Flag { name: "--to", value: Some("VERSION"), help: "the one that is wanted (default: v1.37.0)" },
+    Flag {
+        name: "--from",
+        value: Some("VERSION"),
+        help: "the release that there is (default: the one before the newest)",
+    },
+    Flag { name: "--to", value: Some("VERSION"), help: "the one that is wanted (default: the newest)" },
     Flag { name: "--pairs", value: Some("N"), help: "upgrades by each program (default: 5)" },
     Flag { name: "--workers", value: Some("N"), help: "number of workers (default: 2)" },
     Flag { name: "--ours", value: None, help: "let this program make the clusters, instead of kubeadm" },

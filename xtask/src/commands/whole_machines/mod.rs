@@ -46,7 +46,7 @@ const KEEP: Flag = Flag {
 pub const FLAGS: &[Flag] = &[SUITE, KEEP, BUILD];
 
 /// The release from which clusters are upgraded.
-const EARLIER_VERSION: &str = "v1.36.3";
+const EARLIER_VERSION: &str = upstream::PREVIOUS;
 
 /// A test that needs machines with their own kernel.
 struct Scenario {

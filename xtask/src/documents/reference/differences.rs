@@ -39,6 +39,8 @@ struct Difference {
     reason: String,
     /// The last minor version for which it holds.
     until: Option<u8>,
+    /// The first minor version for which it holds.
+    since: Option<u8>,
 }
 
 /// Makes the page from `differences.toml`.
@@ -54,8 +56,10 @@ fn list(differences: &[&Difference]) -> String {
     for group in differences.chunk_by(of_one_reason) {
         let until = group.iter().find_map(|difference| difference.until);
         let until = until.map(|minor| format!(" (Up to 1.{minor}.)")).unwrap_or_default();
+        let since = group.iter().find_map(|difference| difference.since);
+        let since = since.map(|minor| format!(" (From 1.{minor}.)")).unwrap_or_default();
         let reason = group.first().map(|difference| sentence(&difference.reason)).unwrap_or_default();
-        let _ = write!(text, "\n{reason}{until}\n\n```diff\n");
+        let _ = write!(text, "\n{reason}{since}{until}\n\n```diff\n");
         for Difference { test, document, reference, ours, .. } in group {
             let _ = writeln!(text, "@@ {test}: {document}");
             let lines = reference.iter().map(|line| ('-', line)).chain(ours.iter().map(|line| ('+', line)));

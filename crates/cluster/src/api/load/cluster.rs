@@ -3,6 +3,9 @@
 //! Corresponds to `getInitConfigurationFromCluster` in upstream `cmd/kubeadm/app/util/config/cluster.go`;
 //! fetching the ConfigMaps is not done here.
 
+use pki::KeyAlgorithm;
+use serde_json::{Map, Value};
+
 use super::Origin;
 use super::documents::read_typed;
 use super::init::{InitDraft, read_component};
@@ -13,8 +16,11 @@ use crate::api::finding::Kind;
 use crate::api::internal::ComponentConfig;
 use crate::api::registry;
 use crate::api::v1beta4::InitConfiguration;
+use crate::api::version::KubernetesVersion;
 use crate::api::warning::{Warning, WarningCode};
 use crate::release::Release;
+
+const SOURCE: &str = "ConfigMap kubeadm-config";
 
 /// The texts of the ConfigMaps.
 #[derive(Clone, Debug, Default)]
@@ -35,6 +41,39 @@ pub struct StoredComponent {
     pub generated: bool,
 }
 
+impl StoredConfiguration {
+    /// The cluster's version, read without decoding anything else.
+    pub fn version(&self) -> Option<KubernetesVersion> {
+        let documents = Documents::parse(SOURCE, &self.cluster).ok()?;
+        documents.of_kind(Kind::Cluster.name())?.yaml.root.at("kubernetesVersion")?.as_str()?.parse().ok()
+    }
+
+    /// What a release can read of a configuration that a later one has stored: the known fields with known values,
+    /// whatever the API version. The configurations of components are left out.
+    fn known_part(&self, release: &'static Release) -> Self {
+        let documents = Documents::parse(SOURCE, &self.cluster).ok();
+        let document = documents.as_ref().and_then(|documents| documents.of_kind(Kind::Cluster.name()));
+        let Some(Value::Object(mut fields)) = document.map(|document| document.yaml.root.to_json()) else {
+            return self.clone();
+        };
+        let text = |mut fields: Map<String, Value>| {
+            fields.insert("apiVersion".into(), "kubeadm.k8s.io/v1beta4".into());
+            fields.insert("kind".into(), Kind::Cluster.name().into());
+            Self { cluster: yaml::to_string(&Value::Object(fields)), ..Self::default() }
+        };
+        fields.retain(|name, value| match name.as_str() {
+            "encryptionAlgorithm" => value.as_str().is_some_and(|name| name.parse::<KeyAlgorithm>().is_ok()),
+            _ => InitDraft::decode_stored(
+                &text(Map::from_iter([(name.clone(), value.clone())])),
+                release,
+                &mut Vec::new(),
+            )
+            .is_ok(),
+        });
+        text(fields)
+    }
+}
+
 impl InitDraft {
     /// A draft of the configuration that a cluster stores. The node's part has only defaults.
     pub fn load_stored(
@@ -42,8 +81,22 @@ impl InitDraft {
         release: &'static Release,
         warnings: &mut Vec<Warning>,
     ) -> Result<Self, ConfigError> {
+        match stored.version() {
+            // Unknown fields are to be expected there, and would fill the journal of every timer.
+            Some(version) if Release::is_beyond(&version) => {
+                Self::decode_stored(&stored.known_part(release), release, &mut Vec::new())
+            }
+            _ => Self::decode_stored(stored, release, warnings),
+        }
+    }
+
+    fn decode_stored(
+        stored: &StoredConfiguration,
+        release: &'static Release,
+        warnings: &mut Vec<Warning>,
+    ) -> Result<Self, ConfigError> {
         let read = |warnings: &mut Vec<Warning>| {
-            let documents = Documents::parse("ConfigMap kubeadm-config", &stored.cluster)?;
+            let documents = Documents::parse(SOURCE, &stored.cluster)?;
             let missing =
                 ConfigError::Missing("no ClusterConfiguration found in the ConfigMap kubeadm-config");
             let document = documents.of_kind(Kind::Cluster.name()).ok_or(missing)?;

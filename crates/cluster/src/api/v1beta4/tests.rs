@@ -5,7 +5,9 @@ use crate::api::{
 };
 use crate::release::Release;
 
-const POLICY: Policy = Policy::new(Strictness::Refuse, Experimental::Refused, Release::newest());
+fn policy() -> Policy {
+    Policy::new(Strictness::Refuse, Experimental::Refused, Release::newest())
+}
 
 /// The input of a recorded case, with the header of each document written out.
 fn case(text: &str, name: &str) -> Documents {
@@ -32,7 +34,7 @@ const NODE: &str = include_str!("../testdata/node.cases");
 
 #[test]
 fn init_configurations_survive_the_internal_form() {
-    let draft = InitDraft::load(&case(INIT, "every-field"), POLICY, &mut Vec::new()).unwrap();
+    let draft = InitDraft::load(&case(INIT, "every-field"), policy(), &mut Vec::new()).unwrap();
     let mut expected = draft.init.clone();
     // kubeadm writes times in whole seconds.
     expected.node_registration.taints.iter_mut().flatten().for_each(|taint| assert!(taint.key.len() == 1));
@@ -43,7 +45,7 @@ fn init_configurations_survive_the_internal_form() {
 #[test]
 fn cluster_configurations_survive_the_internal_form() {
     for name in ["every-field", "external-etcd-apart"] {
-        let mut draft = InitDraft::load(&case(CLUSTER, name), POLICY, &mut Vec::new()).unwrap();
+        let mut draft = InitDraft::load(&case(CLUSTER, name), policy(), &mut Vec::new()).unwrap();
         draft.init.bootstrap_tokens.clear();
         let before = draft.render();
         let internal = internal::InitConfiguration::try_from(draft.clone()).unwrap();
@@ -54,12 +56,12 @@ fn cluster_configurations_survive_the_internal_form() {
 
 #[test]
 fn the_other_kinds_survive_the_internal_form() {
-    let join = JoinDraft::load(&case(NODE, "join-every-field"), POLICY, &mut Vec::new()).unwrap().join;
+    let join = JoinDraft::load(&case(NODE, "join-every-field"), policy(), &mut Vec::new()).unwrap().join;
     assert_eq!(JoinConfiguration::from(internal::JoinConfiguration::from(join.clone())), join);
-    let reset = ResetDraft::load(&case(NODE, "reset-every-field"), POLICY, &mut Vec::new()).unwrap().reset;
+    let reset = ResetDraft::load(&case(NODE, "reset-every-field"), policy(), &mut Vec::new()).unwrap().reset;
     assert_eq!(ResetConfiguration::from(internal::ResetConfiguration::from(reset.clone())), reset);
     let upgrade =
-        UpgradeDraft::load(&case(NODE, "upgrade-every-field"), POLICY, &mut Vec::new()).unwrap().upgrade;
+        UpgradeDraft::load(&case(NODE, "upgrade-every-field"), policy(), &mut Vec::new()).unwrap().upgrade;
     assert_eq!(UpgradeConfiguration::from(internal::UpgradeConfiguration::from(upgrade.clone())), upgrade);
 }
 
@@ -83,8 +85,8 @@ fn what_has_no_internal_form_is_refused() {
 
 #[test]
 fn secrets_are_not_shown() {
-    let join = JoinDraft::load(&case(NODE, "join-every-field"), POLICY, &mut Vec::new()).unwrap();
-    let init = InitDraft::load(&case(INIT, "every-field"), POLICY, &mut Vec::new()).unwrap();
+    let join = JoinDraft::load(&case(NODE, "join-every-field"), policy(), &mut Vec::new()).unwrap();
+    let init = InitDraft::load(&case(INIT, "every-field"), policy(), &mut Vec::new()).unwrap();
     let internal = internal::JoinConfiguration::from(join.join.clone());
     let shown =
         format!("{join:?} {internal:?} {init:?} {:?}", internal::InitConfiguration::try_from(init.clone()));

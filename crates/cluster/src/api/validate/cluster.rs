@@ -1,5 +1,7 @@
 //! Validation of `ClusterConfiguration`.
 
+use pki::KeyAlgorithm;
+
 use super::arguments::validate_arguments;
 use super::text::{validate_absolute, validate_alternative_names, validate_host_port, validate_repository};
 use super::{MOST_SHOWN_WHOLE, etcd, network};
@@ -9,10 +11,7 @@ use crate::api::go_text;
 use crate::api::schema::GoDuration;
 use crate::api::v1beta4::ClusterConfiguration;
 use crate::api::warning::{Warning, WarningCode};
-use crate::release::Release;
-
-/// Sorted by name, as kubeadm lists them.
-const ALGORITHMS: [&str; 5] = ["ECDSA-P256", "ECDSA-P384", "RSA-2048", "RSA-3072", "RSA-4096"];
+use crate::release::{Practice, Release};
 
 pub(super) fn validate(
     cluster: &ClusterConfiguration,
@@ -40,7 +39,11 @@ pub(super) fn validate(
     findings.extend(validate_host_port(&cluster.control_plane_endpoint, &root.child("controlPlaneEndpoint")));
     findings.extend(validate_repository(&cluster.image_repository, &root.child("imageRepository")));
     findings.extend(etcd::validate(&cluster.etcd, release, &root.child("etcd")));
-    findings.extend(validate_algorithm(&cluster.encryption_algorithm, &root.child("encryptionAlgorithm")));
+    findings.extend(validate_algorithm(
+        &cluster.encryption_algorithm,
+        release,
+        &root.child("encryptionAlgorithm"),
+    ));
     warnings.extend(certificate_validity_warnings(cluster));
     findings
 }
@@ -55,11 +58,15 @@ fn validate_feature_gates(cluster: &ClusterConfiguration, release: &Release, fie
         .collect()
 }
 
-fn validate_algorithm(algorithm: &str, field: &Field) -> Option<Finding> {
+fn validate_algorithm(algorithm: &str, release: &Release, field: &Field) -> Option<Finding> {
+    let is_known =
+        |known: &KeyAlgorithm| release.does(Practice::KnowsMlDsa) || !matches!(known, KeyAlgorithm::MlDsa(_));
+    let mut known: Vec<&str> =
+        KeyAlgorithm::ALL.into_iter().filter(is_known).map(KeyAlgorithm::as_str).collect();
+    known.sort_unstable();
     let shown = go_text::quote(algorithm);
-    let detail =
-        format!("Invalid encryption algorithm {shown}. Must be one of {}", go_text::list(&ALGORITHMS));
-    (!ALGORITHMS.contains(&algorithm)).then(|| field.invalid_json(&algorithm, detail))
+    let detail = format!("Invalid encryption algorithm {shown}. Must be one of {}", go_text::list(&known));
+    (!known.contains(&algorithm)).then(|| field.invalid_json(&algorithm, detail))
 }
 
 /// Warns about validity periods that are allowed but longer than recommended.

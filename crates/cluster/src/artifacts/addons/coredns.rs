@@ -3,7 +3,7 @@
 //! Corresponds to upstream `cmd/kubeadm/app/phases/addons/dns`.
 
 use super::corefile::{CorefilePlan, ExistingCoreDns, plan_corefile};
-use super::corefile_versions::MigrationError;
+use super::corefile_versions::{Migration, MigrationError};
 use super::{AddonError, PrintedAddon, Workload, fill, read};
 use crate::api::image_reference;
 use crate::api::internal::ClusterConfiguration;
@@ -12,6 +12,7 @@ use crate::artifacts::images::coredns_image;
 use crate::artifacts::object::{Object, Upsert};
 use crate::artifacts::patches::{PatchTarget, Patches};
 use crate::artifacts::service_addresses::cluster_dns_address;
+use crate::release::Practice;
 
 /// The number of replicas in a new cluster.
 const DEFAULT_REPLICAS: i64 = 2;
@@ -41,8 +42,8 @@ pub struct CoreDnsAddon {
     /// One line for each patch that was applied.
     pub log: Vec<String>,
     pub replicas: Replicas,
-    /// The CoreDNS version that the Corefile is written for.
-    pub version: &'static str,
+    /// What the Corefile is migrated to.
+    pub migration: Migration,
 }
 
 /// Where the number of replicas comes from.
@@ -83,26 +84,39 @@ pub fn addon(cluster: &ClusterConfiguration, patches: Option<&Patches>) -> Resul
         Ok(probe) if probe.document.pointer(REPLICAS) == Some(&other.into()) => Replicas::Default,
         _ => Replicas::Patched,
     };
-    let service = complete("Service", &read("the DNS service", &manifests.service)?)
+    let service = complete(cluster.release, "Service", &read("the DNS service", &manifests.service)?)
         .map_err(|reason| AddonError::Decode { workload: "the DNS service", reason })?;
     let objects = vec![
         Object::new(read("CoreDNS ConfigMap", &manifests.config_map)?),
         Object::new(read("CoreDNS ClusterRole", CLUSTER_ROLE)?),
         Object::new(read("CoreDNS ClusterRoleBinding", CLUSTER_ROLE_BINDING)?),
         Object::new(read("CoreDNS ServiceAccount", SERVICE_ACCOUNT)?),
-        Object::new(WORKLOAD.decode(&deployment.document)?),
+        Object::new(WORKLOAD.decode(cluster.release, &deployment.document)?),
         Object::new(service).with(Upsert::CreateOrUpdateService),
     ];
-    Ok(CoreDnsAddon { objects, log: deployment.log, replicas, version: cluster.release.coredns })
+    Ok(CoreDnsAddon { objects, log: deployment.log, replicas, migration: Migration::of(cluster) })
 }
 
 impl CoreDnsAddon {
     /// The objects, adjusted to keep the user's choices in the installed CoreDNS: the number of replicas, and
-    /// a customized Corefile.
-    pub fn beside(&self, installed: &Installed) -> Result<Vec<Object>, MigrationError> {
-        let version = installed.version();
-        let existing = installed.corefile.as_deref().map(|corefile| ExistingCoreDns { corefile, version });
-        let corefile = match plan_corefile(existing, self.version)? {
+    /// a customized Corefile. If that cannot be migrated, some releases leave CoreDNS as it is, and return why.
+    pub fn beside(
+        &self,
+        installed: &Installed,
+    ) -> Result<(Vec<Object>, Option<MigrationError>), MigrationError> {
+        let corefile = installed.corefile.as_deref();
+        let plan = |version| {
+            plan_corefile(corefile.map(|corefile| ExistingCoreDns { corefile, version }), &self.migration)
+        };
+        let (plan, obstacle) = match plan(installed.version()) {
+            Err(error) if self.migration.release.does(Practice::MigratesToConfiguredCoreDns) => {
+                // A default Corefile needs no migration.
+                let plan = plan("")?;
+                (plan, (plan == CorefilePlan::Retain).then_some(error))
+            }
+            plan => (plan?, None),
+        };
+        let corefile = match plan {
             CorefilePlan::Replace => Upsert::CreateOrUpdate,
             CorefilePlan::Retain => Upsert::CreateOrRetain,
         };
@@ -110,6 +124,7 @@ impl CoreDnsAddon {
         for object in &mut objects {
             match object.kind() {
                 "ConfigMap" => object.upsert = corefile,
+                "Deployment" if obstacle.is_some() => object.upsert = Upsert::CreateOrRetain,
                 "Deployment" if self.replicas == Replicas::Default => {
                     if let (Some(replicas), Some(field)) =
                         (installed.replicas, object.document.pointer_mut(REPLICAS))
@@ -120,7 +135,7 @@ impl CoreDnsAddon {
                 _ => {}
             }
         }
-        Ok(objects)
+        Ok((objects, obstacle))
     }
 }
 
@@ -169,12 +184,17 @@ mod tests {
         };
         let objects =
             vec![object("ConfigMap", json!({})), object("Deployment", json!({"replicas": DEFAULT_REPLICAS}))];
-        CoreDnsAddon { objects, log: Vec::new(), replicas, version: "v1.14.6" }
+        CoreDnsAddon {
+            objects,
+            log: Vec::new(),
+            replicas,
+            migration: Migration::to_default_of(crate::release::Release::nearest(37)),
+        }
     }
 
     #[track_caller]
     fn check(by: Replicas, installed: &Installed, corefile: Upsert, replicas: i64) {
-        let objects = addon(by).beside(installed).unwrap();
+        let (objects, _) = addon(by).beside(installed).unwrap();
         assert_eq!(objects[0].upsert, corefile);
         assert_eq!(objects[1].document.pointer(REPLICAS), Some(&replicas.into()));
     }
@@ -207,5 +227,21 @@ mod tests {
         check("localhost:5000/coredns", "");
         check("coredns:v1@sha256:00", "v1");
         check("", "");
+    }
+
+    #[test]
+    fn a_version_that_the_tables_lack_fails_the_addon_only_up_to_1_37() {
+        let installed = Installed {
+            corefile: Some(".:53 {\n whoami\n}\n".into()),
+            image: Some("coredns:v9".into()),
+            replicas: None,
+        };
+        let check = |minor, expected: Option<Upsert>| {
+            let migration = Migration::to_default_of(crate::release::Release::nearest(minor));
+            let objects = CoreDnsAddon { migration, ..addon(Replicas::Default) }.beside(&installed);
+            assert_eq!(objects.ok().map(|(objects, _)| objects[1].upsert), expected, "{minor}");
+        };
+        check(37, None);
+        check(38, Some(Upsert::CreateOrRetain));
     }
 }

@@ -5,7 +5,7 @@
 //! `coredns/corefile-migration`. Of the latter only the comparison with the defaults is needed, because no
 //! version since CoreDNS 1.8.0 requires a change.
 
-use super::corefile_versions::{MigrationError, Way, options};
+use super::corefile_versions::{Migration, MigrationError};
 
 /// What to do with an existing Corefile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,25 +24,21 @@ pub struct ExistingCoreDns<'a> {
     pub version: &'a str,
 }
 
-/// The default Corefiles of all versions. `*` matches any word, and `***` the rest of a line.
-const DEFAULTS: &str = include_str!("default_corefiles.txt");
-
-/// Decides what to do with an existing Corefile when CoreDNS moves to the `target` version.
+/// Decides what to do with an existing Corefile when CoreDNS moves to another version.
 pub fn plan_corefile(
     existing: Option<ExistingCoreDns<'_>>,
-    target: &str,
+    migration: &Migration,
 ) -> Result<CorefilePlan, MigrationError> {
     let Some(ExistingCoreDns { corefile, version }) = existing else { return Ok(CorefilePlan::Replace) };
     // DIFFERS: kubeadm refuses to upgrade a cluster without CoreDNS.
-    let way = match version {
-        "" => None,
-        version => Some(Way::between(version, target)?),
-    };
-    if corefile.is_empty() || is_default(corefile) {
+    let way = if version.is_empty() { Vec::new() } else { migration.way_from(version)? };
+    if corefile.is_empty() || is_default(corefile, migration) {
         return Ok(CorefilePlan::Replace);
     }
-    match way {
-        Some(way) if way.changes_corefiles() => Err(MigrationError::TooOld { version: version.to_owned() }),
+    match way.first() {
+        Some(start) if migration.is_outdated(start) => {
+            Err(MigrationError::TooOld { version: version.to_owned() })
+        }
         _ => Ok(CorefilePlan::Retain),
     }
 }
@@ -50,17 +46,17 @@ pub fn plan_corefile(
 /// The plugins and plugin options in a Corefile that the newer CoreDNS is not known to support.
 pub fn unsupported_plugins(
     existing: ExistingCoreDns<'_>,
-    target: &str,
+    migration: &Migration,
 ) -> Result<Vec<String>, MigrationError> {
     let ExistingCoreDns { corefile, version } = existing;
-    let way = Way::between(version, target)?;
+    let steps = migration.way_from(version)?.into_iter().skip(1).filter(|step| !migration.is_outdated(step));
     let servers = parse(corefile).unwrap_or_default();
     let plugins: Vec<&Line> = servers.iter().flat_map(|server| &server.block).collect();
     let first = |line: &Line| line.words.first().cloned().unwrap_or_default();
-    let notices = way.steps().flat_map(|step| {
+    let notices = steps.flat_map(|step| {
         plugins.iter().flat_map(move |plugin| {
             let name = first(plugin);
-            let Some(known) = options(step, &name) else {
+            let Some(known) = migration.options(step, &name) else {
                 return vec![format!("Plugin \"{name}\" is unsupported by this migration tool in {step}.")];
             };
             let unknown = plugin.block.iter().map(first).filter(|option| !known.include(option));
@@ -74,10 +70,10 @@ pub fn unsupported_plugins(
 }
 
 /// Whether a Corefile is equivalent to one of the defaults, ignoring order.
-fn is_default(corefile: &str) -> bool {
+fn is_default(corefile: &str, migration: &Migration) -> bool {
     let Some(lines) = parse(corefile) else { return false };
-    let says_same = |default| parse(default).is_some_and(|default| matches_all(&lines, &default));
-    lines.is_empty() || DEFAULTS.split("\n\n").any(says_same)
+    let says_same = |default: String| parse(&default).is_some_and(|default| matches_all(&lines, &default));
+    lines.is_empty() || migration.defaults().any(says_same)
 }
 
 /// A line of a Corefile and the block that follows it.
@@ -157,13 +153,18 @@ fn words_match(words: &[String], default: &[String]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::release::Release;
+
+    fn migration() -> Migration {
+        Migration::to_default_of(Release::nearest(37))
+    }
 
     #[test]
     fn plugins_that_nobody_knows_are_named() {
         let corefile =
             ".:53 {\n  errors\n  whoami\n  forward . /etc/resolv.conf {\n    policy random\n  }\n}\n";
         let found = |corefile, version| {
-            unsupported_plugins(ExistingCoreDns { corefile, version }, "v1.14.6").unwrap()
+            unsupported_plugins(ExistingCoreDns { corefile, version }, &migration()).unwrap()
         };
         let notice =
             |what: &str, version: &str| format!("{what} is unsupported by this migration tool in {version}.");
@@ -198,7 +199,7 @@ mod tests {
 
     #[track_caller]
     fn check(corefile: &str, version: &str, expected: Result<CorefilePlan, &str>) {
-        let plan = plan_corefile(Some(ExistingCoreDns { corefile, version }), "v1.14.6");
+        let plan = plan_corefile(Some(ExistingCoreDns { corefile, version }), &migration());
         assert_eq!(
             plan.map_err(|error| error.to_string()),
             expected.map_err(String::from),
@@ -208,7 +209,7 @@ mod tests {
 
     #[test]
     fn a_new_cluster_gets_the_default() {
-        assert_eq!(plan_corefile(None, "v1.14.6"), Ok(CorefilePlan::Replace));
+        assert_eq!(plan_corefile(None, &migration()), Ok(CorefilePlan::Replace));
         check("", "v1.14.6", Ok(CorefilePlan::Replace));
     }
 
@@ -249,7 +250,8 @@ mod tests {
     #[test]
     fn nobody_goes_back_to_an_older_version() {
         let existing = ExistingCoreDns { corefile: PLAIN, version: "v1.14.6" };
-        let error = plan_corefile(Some(existing), "v1.13.1").unwrap_err();
+        let error = plan_corefile(Some(existing), &Migration { target: "v1.13.1".into(), ..migration() })
+            .unwrap_err();
         assert_eq!(error.to_string(), "cannot migrate up to '1.13.1' from '1.14.6'");
     }
 
@@ -257,7 +259,7 @@ mod tests {
     fn a_changed_corefile_of_old_is_an_error() {
         let changed = PLAIN.replace("cache 30", "cache 31");
         let existing = ExistingCoreDns { corefile: &changed, version: "1.6.5" };
-        let error = plan_corefile(Some(existing), "v1.14.6").unwrap_err();
+        let error = plan_corefile(Some(existing), &migration()).unwrap_err();
         assert_eq!(error, MigrationError::TooOld { version: "1.6.5".into() });
     }
 }

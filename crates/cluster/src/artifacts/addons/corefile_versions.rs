@@ -6,6 +6,9 @@ use std::net::IpAddr;
 
 use thiserror::Error;
 
+use crate::api::internal::ClusterConfiguration;
+use crate::release::{Practice, Release};
+
 /// A Corefile migration that cannot be checked or done.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum MigrationError {
@@ -23,65 +26,73 @@ pub enum MigrationError {
     TooOld { version: String },
 }
 
-/// All known versions, oldest first.
-const VERSIONS: [&str; 57] = [
-    "1.1.3", "1.1.4", "1.2.0", "1.2.1", "1.2.2", "1.2.3", "1.2.4", "1.2.5", "1.2.6", "1.3.0", "1.3.1",
-    "1.4.0", "1.5.0", "1.5.1", "1.5.2", "1.6.0", "1.6.1", "1.6.2", "1.6.3", "1.6.4", "1.6.5", "1.6.6",
-    "1.6.7", "1.6.9", "1.7.0", "1.7.1", "1.8.0", "1.8.3", "1.8.4", "1.8.5", "1.8.6", "1.8.7", "1.9.0",
-    "1.9.1", "1.9.2", "1.9.3", "1.9.4", "1.10.0", "1.10.1", "1.11.0", "1.11.1", "1.11.3", "1.11.4", "1.12.0",
-    "1.12.1", "1.12.2", "1.12.3", "1.12.4", "1.13.0", "1.13.1", "1.13.2", "1.14.0", "1.14.1", "1.14.2",
-    "1.14.3", "1.14.4", "1.14.6",
-];
 /// No later version requires a change to a Corefile.
 const UNCHANGED_SINCE: &str = "1.8.0";
 
-const PLUGINS: &str = include_str!("known_plugins.txt");
-
-/// An upgrade path from one version to another, as indices into [`VERSIONS`].
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Way {
-    from: usize,
-    to: usize,
+/// The version of CoreDNS that a cluster moves to, and the release whose tables judge the way there.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Migration {
+    /// The tag of the image.
+    pub target: String,
+    pub(super) release: &'static Release,
 }
 
-impl Way {
-    /// The path between two versions. The path from a version to itself is always valid, even for an unknown one.
-    pub fn between(from: &str, to: &str) -> Result<Self, MigrationError> {
-        let (from, to) = (from.trim_start_matches('v'), to.trim_start_matches('v'));
-        if from == to {
-            return Ok(Self { from: VERSIONS.len(), to: VERSIONS.len() });
+impl Migration {
+    /// The migration to the version that a release installs.
+    pub fn to_default_of(release: &'static Release) -> Self {
+        Self { target: release.coredns.to_owned(), release }
+    }
+
+    /// The migration for a cluster.
+    pub fn of(cluster: &ClusterConfiguration) -> Self {
+        let (release, tag) = (cluster.release, &cluster.dns.image.image_tag);
+        if tag.is_empty() || !release.does(Practice::MigratesToConfiguredCoreDns) {
+            return Self::to_default_of(release);
         }
-        let start = place(from).ok_or_else(|| MigrationError::UnknownVersion { version: from.to_owned() })?;
-        match place(to) {
-            Some(end) if start < end => Ok(Self { from: start, to: end }),
+        Self { target: tag.clone(), release }
+    }
+
+    /// The versions from the installed one to the target, both included. From a version to itself there are none, even
+    /// for an unknown one.
+    pub(super) fn way_from(&self, installed: &str) -> Result<Vec<&'static str>, MigrationError> {
+        let (from, to) = (installed.trim_start_matches('v'), self.target.trim_start_matches('v'));
+        if from == to {
+            return Ok(Vec::new());
+        }
+        let start =
+            self.place(from).ok_or_else(|| MigrationError::UnknownVersion { version: from.to_owned() })?;
+        match self.place(to) {
+            Some(end) if start < end => Ok(self.versions().take(end + 1).skip(start).collect()),
             _ => Err(MigrationError::Newer { from: from.to_owned(), to: to.to_owned() }),
         }
     }
 
-    /// Whether a version on the path requires changes to Corefiles.
-    pub fn changes_corefiles(self) -> bool {
-        place(UNCHANGED_SINCE).is_some_and(|first| self.from < first)
+    /// Whether Corefiles of a known version have to be changed. Of such a version the plugins are not known.
+    pub(super) fn is_outdated(&self, version: &str) -> bool {
+        self.place(version) < self.place(UNCHANGED_SINCE)
     }
 
-    /// The versions on the path that have plugin data, excluding the starting version.
-    pub fn steps(self) -> impl Iterator<Item = &'static str> {
-        let known = place(UNCHANGED_SINCE).unwrap_or_default();
-        VERSIONS.iter().copied().take(self.to + 1).skip((self.from + 1).max(known))
+    /// The options that a plugin has in a version; `None` if the version does not know the plugin.
+    pub(super) fn options(&self, version: &str, plugin: &str) -> Option<KnownOptions> {
+        let rows =
+            self.release.facts.section("corefile plugins").map(|row| row.split(' ').collect::<Vec<_>>());
+        let applies = |row: &Vec<&str>| matches!(row[..], [since, name, ..] if name == plugin && self.place(since) <= self.place(version));
+        let last = rows.filter(applies).last()?;
+        Some(KnownOptions(last.into_iter().skip(2).collect()))
     }
-}
 
-fn place(version: &str) -> Option<usize> {
-    VERSIONS.iter().position(|known| *known == version)
-}
+    /// The default Corefiles of all versions. `*` matches any word, and `***` the rest of a line.
+    pub(super) fn defaults(&self) -> impl Iterator<Item = String> {
+        self.release.facts.section("corefile defaults").map(|line| line.replace(';', "\n"))
+    }
 
-/// The options that a plugin has in a version; `None` if the version does not know the plugin.
-pub(super) fn options(version: &str, plugin: &str) -> Option<KnownOptions> {
-    let rows = PLUGINS.lines().filter_map(|line| {
-        let mut words = line.split(' ');
-        let since = place(words.next()?).filter(|since| Some(*since) <= place(version))?;
-        (words.next()? == plugin).then_some((since, words.collect()))
-    });
-    rows.max_by_key(|(since, _)| *since).map(|(_, options)| KnownOptions(options))
+    fn versions(&self) -> impl Iterator<Item = &'static str> {
+        self.release.facts.section("corefile versions")
+    }
+
+    fn place(&self, version: &str) -> Option<usize> {
+        self.versions().position(|known| known == version)
+    }
 }
 
 /// The known options of a plugin.

@@ -40,7 +40,7 @@ pub fn addon(
     let mut config_map = read("kube-proxy configmap", &config_map)?;
     sign_unless_user_supplied(&mut config_map, &cluster.component_configs.kube_proxy);
     let daemon_set = WORKLOAD.patch(daemon_set(cluster), patches)?;
-    let mut document = WORKLOAD.decode(&daemon_set.document)?;
+    let mut document = WORKLOAD.decode(cluster.release, &daemon_set.document)?;
     add_variables(&mut document, merge_variables(proxy_environment, &[]));
     let mut objects = vec![Object::new(config_map), Object::new(document)];
     objects.extend(access());

@@ -19,6 +19,7 @@ use super::patches::{ApplyError, PatchTarget, Patches};
 use super::service_addresses::ServiceAddressError;
 use crate::api::Warning;
 use crate::api::endpoint::EndpointError;
+use crate::release::Release;
 
 /// An addon that is ready to be applied.
 #[derive(Clone, Debug, PartialEq)]
@@ -94,8 +95,8 @@ impl Workload {
     }
 
     /// Decodes a manifest as the workload's type.
-    fn decode(&self, document: &Value) -> Result<Value, AddonError> {
-        complete(self.type_name, document)
+    fn decode(&self, release: &Release, document: &Value) -> Result<Value, AddonError> {
+        complete(release, self.type_name, document)
             .map_err(|reason| AddonError::Decode { workload: self.name, reason })
     }
 }

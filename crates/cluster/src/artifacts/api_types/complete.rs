@@ -8,6 +8,7 @@ use thiserror::Error;
 
 use super::{Omit, Shape, fields};
 use crate::api::schema::{canonical_quantity, parse_rfc3339};
+use crate::release::Release;
 
 /// A value that does not fit its field.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -33,22 +34,26 @@ pub enum DecodeError {
 }
 
 /// Decodes a document as a type from the table and encodes it again.
-pub fn complete(type_name: &'static str, document: &Value) -> Result<Value, DecodeError> {
-    Reader::default().object(type_name, document)
+pub fn complete(release: &Release, type_name: &'static str, document: &Value) -> Result<Value, DecodeError> {
+    Reader::of(release).object(type_name, document)
 }
 
-#[derive(Default)]
-pub(super) struct Reader {
+pub(super) struct Reader<'r> {
+    release: &'r Release,
     path: Vec<&'static str>,
 }
 
 /// The type that holds a value, for messages.
 type Owner = &'static str;
 
-impl Reader {
+impl<'r> Reader<'r> {
+    pub(super) fn of(release: &'r Release) -> Self {
+        Self { release, path: Vec::new() }
+    }
+
     fn object(&mut self, type_name: &'static str, value: &Value) -> Result<Value, DecodeError> {
         let mut written = Map::new();
-        for (name, field) in fields(type_name).into_iter().flatten() {
+        for (name, field) in fields(self.release, type_name).into_iter().flatten() {
             self.path.push(name);
             let value = self.value(&field.shape, value.get(name).unwrap_or(&Value::Null), type_name)?;
             self.path.pop();

@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::complete::Reader;
 use super::{DecodeError, Shape, fields};
+use crate::release::Release;
 
 /// A field that would be dropped or rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,20 +17,20 @@ pub struct DecodeFault {
 }
 
 /// The first unknown field or invalid value. Patch directives such as `$patch` do not count.
-pub fn first_fault(type_name: &'static str, document: &Value) -> Option<DecodeFault> {
-    fault(&Shape::Object(type_name), document, "")
+pub fn first_fault(release: &Release, type_name: &'static str, document: &Value) -> Option<DecodeFault> {
+    fault(release, &Shape::Object(type_name), document, "")
 }
 
-fn fault(shape: &Shape, value: &Value, path: &str) -> Option<DecodeFault> {
+fn fault(release: &Release, shape: &Shape, value: &Value, path: &str) -> Option<DecodeFault> {
     let below = |name: &str| if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
     match (shape, value) {
         (_, Value::Null) | (Shape::Raw, _) => None,
-        (Shape::Pointer(target), _) => fault(target, value, path),
+        (Shape::Pointer(target), _) => fault(release, target, value, path),
         (Shape::Object(type_name), Value::Object(given)) => {
-            let known = fields(type_name)?;
+            let known = fields(release, type_name)?;
             let mut given = given.iter().filter(|(name, _)| !name.starts_with('$'));
             given.find_map(|(name, value)| match known.get(name.as_str()) {
-                Some(field) => fault(&field.shape, value, &below(name)),
+                Some(field) => fault(release, &field.shape, value, &below(name)),
                 None => Some(DecodeFault {
                     path: below(name),
                     problem: "unknown field".into(),
@@ -39,13 +40,13 @@ fn fault(shape: &Shape, value: &Value, path: &str) -> Option<DecodeFault> {
         }
         (Shape::List(item), Value::Array(items)) => {
             let mut items = items.iter().enumerate();
-            items.find_map(|(index, value)| fault(item, value, &format!("{path}[{index}]")))
+            items.find_map(|(index, value)| fault(release, item, value, &format!("{path}[{index}]")))
         }
         (Shape::Map(target), Value::Object(entries)) => {
-            entries.iter().find_map(|(name, value)| fault(target, value, &below(name)))
+            entries.iter().find_map(|(name, value)| fault(release, target, value, &below(name)))
         }
         _ => {
-            let problem = match Reader::default().value(shape, value, "").err()? {
+            let problem = match Reader::of(release).value(shape, value, "").err()? {
                 DecodeError::Type { found, wanted, .. } => format!("wanted {wanted}, found {found}"),
                 DecodeError::Malformed { reason, .. } => reason,
             };
@@ -63,7 +64,7 @@ mod tests {
     #[test]
     fn the_first_thing_wrong_is_named_with_its_place() {
         let check = |document: Value, expected: Option<(&str, &str, Option<&str>)>| {
-            let found = first_fault("Pod", &document);
+            let found = first_fault(Release::newest(), "Pod", &document);
             let found = found.as_ref();
             let found = found.map(|it| (it.path.as_str(), it.problem.as_str(), it.suggestion.as_deref()));
             assert_eq!(found, expected, "{document}");

@@ -1,9 +1,8 @@
 //! The schemas of Kubernetes API objects, as data.
 //!
-//! `table.txt` mirrors the struct tags of `k8s.io/api` and `k8s.io/kubelet`. For each field it has the type,
+//! `types.txt` of each release mirrors the struct tags of `k8s.io/api` and `k8s.io/kubelet`. For each field it has the type,
 //! whether an empty value is omitted, and the patch strategy. Two things depend on this: how patches merge
-//! ([`super::patches`]), and which parts of a patched document are written ([`complete()`]). `generate.go`
-//! prints the table for another release.
+//! ([`super::patches`]), and which parts of a patched document are written ([`complete()`]).
 //!
 //! The configuration API has separate tables, because it has to report unknown fields.
 
@@ -14,10 +13,12 @@ mod fault;
 mod tests;
 
 use std::collections::BTreeMap;
-use std::sync::LazyLock;
+use std::sync::OnceLock;
 
 pub use complete::{DecodeError, complete};
 pub use fault::{DecodeFault, first_fault};
+
+use crate::release::Release;
 
 /// The fields of a type, by JSON name.
 pub type Fields = BTreeMap<&'static str, Field>;
@@ -77,14 +78,18 @@ pub enum Shape {
     Pointer(Box<Shape>),
 }
 
-static TABLE: LazyLock<BTreeMap<&'static str, Fields>> = LazyLock::new(|| parse(include_str!("table.txt")));
+type Table = BTreeMap<&'static str, Fields>;
 
-/// The fields of a type.
-pub fn fields(type_name: &str) -> Option<&'static Fields> {
-    TABLE.get(type_name)
+/// The table of each release, parsed on first use.
+static TABLES: [OnceLock<Table>; upstream::RELEASES.len()] = [const { OnceLock::new() }; _];
+
+/// The fields that a type has in a release.
+pub fn fields(release: &Release, type_name: &str) -> Option<&'static Fields> {
+    let index = Release::all().iter().position(|known| known.version.minor == release.version.minor)?;
+    TABLES.get(index)?.get_or_init(|| parse(release.facts.types)).get(type_name)
 }
 
-fn parse(text: &'static str) -> BTreeMap<&'static str, Fields> {
+fn parse(text: &'static str) -> Table {
     let mut table = BTreeMap::new();
     let mut current = "";
     for line in text.lines() {

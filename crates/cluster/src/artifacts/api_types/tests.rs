@@ -11,23 +11,26 @@ fn every_type_that_a_field_names_is_in_the_table() {
             _ => None,
         }
     }
-    for (type_name, fields) in TABLE.iter() {
+    let tables: Vec<Table> = Release::all().iter().map(|release| parse(release.facts.types)).collect();
+    for (table, (type_name, fields)) in
+        tables.iter().flat_map(|table| table.iter().map(move |row| (table, row)))
+    {
         for (field, description) in fields {
             if let Some(name) = name_of(&description.shape) {
-                assert!(TABLE.contains_key(name), "{type_name}.{field} is a {name}");
+                assert!(table.contains_key(name), "{type_name}.{field} is a {name}");
             }
             if let ListPatch::MergeByKey(key) = description.list_patch {
-                let element = name_of(&description.shape).and_then(|name| TABLE.get(name)).unwrap();
+                let element = name_of(&description.shape).and_then(|name| table.get(name)).unwrap();
                 assert!(element.contains_key(key), "{type_name}.{field} is merged by {key}");
             }
         }
     }
-    assert!(TABLE.len() > 150);
+    assert!(tables.iter().all(|table| table.len() > 140));
 }
 
 #[track_caller]
 fn check(type_name: &'static str, document: Value, expected: Value) {
-    assert_eq!(complete(type_name, &document).unwrap(), expected);
+    assert_eq!(complete(Release::newest(), type_name, &document).unwrap(), expected);
 }
 
 #[test]
@@ -93,7 +96,7 @@ fn a_port_has_a_number_or_a_name() {
 #[test]
 fn a_value_of_another_type_is_named_by_its_place() {
     let check = |type_name: &'static str, document: Value, expected: &str| {
-        assert_eq!(complete(type_name, &document).unwrap_err().to_string(), expected);
+        assert_eq!(complete(Release::newest(), type_name, &document).unwrap_err().to_string(), expected);
     };
     check(
         "Pod",

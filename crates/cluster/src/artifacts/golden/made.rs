@@ -18,7 +18,7 @@ use crate::artifacts::kubeconfig_files::KUBECONFIG_FILES;
 use crate::artifacts::kubelet::{self, TaintedBy};
 use crate::artifacts::object::Object;
 use crate::artifacts::patches::{PatchFile, Patches};
-use crate::artifacts::rbac::bootstrap_token_grants;
+use crate::artifacts::rbac::BOOTSTRAP_TOKEN_GRANTS;
 use crate::artifacts::static_pod::{
     self, Component, ControlPlaneInput, EXTRA_CA_DIRECTORIES, EtcdPodInput, HostFacts, StaticPod,
 };
@@ -211,7 +211,7 @@ impl Made {
             objects.extend(upload_certs::objects(&sealed.collect(), "bootstrap-token-ttlttl", ""));
         }
         objects.extend(setup.tokens.iter().map(|token| bootstrap_token::secret(token, now)));
-        objects.extend(bootstrap_token_grants(cluster.release).flat_map(|grant| grant.objects()));
+        objects.extend(BOOTSTRAP_TOKEN_GRANTS.iter().flat_map(crate::artifacts::rbac::Grant::objects));
         let (server, _) = KUBECONFIG_FILES[0].server(cluster, local)?;
         objects.extend(cluster_info::objects(Cluster::new(&server, b"ca")));
         if !cluster.dns.disabled {

@@ -65,7 +65,7 @@ pub(super) fn check(
                 path: problem.path,
             })
         }
-        _ => api_types::first_fault(target.type_name(), subject),
+        _ => api_types::first_fault(release, target.type_name(), subject),
     };
     match fault.or_else(|| without_image(before, after, &patch.value)) {
         None => Ok(()),

@@ -59,7 +59,7 @@ pub fn certificate_signer(
             *name = Value::from(CERTIFICATE_SIGNER);
         }
     }
-    StaticPod::new(Component::KubeControllerManager, &pod)
+    StaticPod::new(cluster.release, Component::KubeControllerManager, &pod)
 }
 
 fn directory_of(path: &str) -> String {

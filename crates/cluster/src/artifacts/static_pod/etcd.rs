@@ -82,7 +82,7 @@ pub fn etcd(input: &EtcdPodInput<'_>) -> Result<StaticPod, StaticPodError> {
         environment: merge_variables(&[], &input.etcd.extra_envs),
         annotation: Some((ETCD_CLIENT_URLS, client_url(input.local))),
     });
-    StaticPod::new(Component::Etcd, &pod)
+    StaticPod::new(input.cluster.release, Component::Etcd, &pod)
 }
 
 fn defaults(input: &EtcdPodInput<'_>) -> DefaultArguments {

@@ -127,7 +127,8 @@ mod tests {
         } });
         assert_eq!(EtcdUser::of_pod(&plain), None);
         let user = EtcdUser { user: 100, group: 101 };
-        let pod = StaticPod { component: Component::Etcd, document: plain }.as_etcd_user(user);
+        let pod = StaticPod { component: Component::Etcd, document: plain, release: <&_>::default() }
+            .as_etcd_user(user);
         assert_eq!(EtcdUser::of_pod(&pod.document), Some(user));
     }
 

@@ -84,7 +84,7 @@ pub fn kube_apiserver(
             join_host_port(&local.advertise_address, &local.bind_port.to_string()),
         )),
     });
-    Ok((StaticPod::new(Component::KubeApiServer, &pod)?, warnings))
+    Ok((StaticPod::new(cluster.release, Component::KubeApiServer, &pod)?, warnings))
 }
 
 impl StaticPod {

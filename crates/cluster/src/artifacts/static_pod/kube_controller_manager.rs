@@ -49,7 +49,7 @@ pub fn kube_controller_manager(input: &ControlPlaneInput<'_>) -> Result<StaticPo
         environment: merge_variables(&input.host.proxy_environment, &component.extra_envs),
         annotation: None,
     });
-    StaticPod::new(Component::KubeControllerManager, &pod)
+    StaticPod::new(cluster.release, Component::KubeControllerManager, &pod)
 }
 
 fn defaults(input: &ControlPlaneInput<'_>) -> DefaultArguments {

@@ -46,5 +46,5 @@ pub fn kube_scheduler(input: &ControlPlaneInput<'_>) -> Result<StaticPod, Static
         environment: merge_variables(&input.host.proxy_environment, &component.extra_envs),
         annotation: None,
     });
-    StaticPod::new(Component::KubeScheduler, &pod)
+    StaticPod::new(cluster.release, Component::KubeScheduler, &pod)
 }

@@ -31,6 +31,7 @@ use thiserror::Error;
 use super::api_types::{DecodeError, complete};
 use super::patches::{ApplyError, Patches};
 use crate::api::internal::{ApiEndpoint, ClusterConfiguration};
+use crate::release::Release;
 
 pub use authorization::AuthorizationWarning;
 pub use certificate_signer::{CERTIFICATE_SIGNER, certificate_signer};
@@ -83,6 +84,8 @@ pub enum CaKey {
 pub struct StaticPod {
     pub component: Component,
     pub document: Value,
+    /// The release whose fields a patch can set.
+    release: &'static Release,
 }
 
 /// A failure to build a static Pod.
@@ -113,10 +116,14 @@ pub enum StaticPodError {
 
 impl StaticPod {
     /// Builds a Pod from a component's document.
-    fn new(component: Component, document: &Value) -> Result<Self, StaticPodError> {
-        let document = complete("Pod", document)
+    fn new(
+        release: &'static Release,
+        component: Component,
+        document: &Value,
+    ) -> Result<Self, StaticPodError> {
+        let document = complete(release, "Pod", document)
             .map_err(|reason| StaticPodError::Configuration { component: component.name(), reason })?;
-        Ok(Self { component, document })
+        Ok(Self { component, document, release })
     }
 
     /// Applies patches. Also returns the line that kubeadm prints for each patch.
@@ -127,7 +134,7 @@ impl StaticPod {
         if (version, kind) != ("v1", "Pod") {
             return Err(StaticPodError::OtherKind { kind: kind.into(), version: version.into() });
         }
-        let document = complete("Pod", &patched.document)
+        let document = complete(self.release, "Pod", &patched.document)
             .map_err(|reason| StaticPodError::NotAPod { document: patched.document.to_string(), reason })?;
         Ok((Self { document, ..self }, patched.log))
     }

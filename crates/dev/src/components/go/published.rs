@@ -1,8 +1,11 @@
 //! Looks up which versions of a Go module are published.
 
+use std::path::PathBuf;
 use std::process::Command;
 
-use super::Go;
+use serde_json::Value;
+
+use super::{Go, GoError, toolchain};
 use crate::components::ComponentsError;
 use crate::components::workspace::{CommandError, answer};
 
@@ -19,11 +22,39 @@ pub struct Unpublished {
     pub source: CommandError,
 }
 
+/// A downloaded version of a module.
+#[derive(Debug)]
+pub struct Module {
+    /// Its source text.
+    pub directory: PathBuf,
+    /// Its checksum, which Go has verified.
+    pub sum: String,
+    /// The day on which it was tagged: `2026-08-26`.
+    pub published: String,
+}
+
 impl Go {
+    /// Downloads a version of a module, unless Go has it.
+    pub fn download(&self, module: &str, version: &str) -> Result<Module, ComponentsError> {
+        let said = self.ask(&["mod", "download", "-json"], module, version)?;
+        let described: Value = serde_json::from_str(&said).unwrap_or_default();
+        let missing = || GoError::NoSource { go: self.program.clone(), module: module.to_owned() };
+        Ok(Module {
+            directory: described["Dir"].as_str().ok_or_else(missing)?.into(),
+            sum: described["Sum"].as_str().unwrap_or_default().into(),
+            published: self.ask(
+                &["list", "-m", "-f", r#"{{.Time.Format "2006-01-02"}}"#],
+                module,
+                version,
+            )?,
+        })
+    }
+
     /// Checks that a version of a module is published.
     pub fn require_published(&self, module: &str, version: &str) -> Result<(), ComponentsError> {
         let Err(source) = self.resolve(module, version) else { return Ok(()) };
-        let minor = version.rsplit_once('.').map_or(version, |(minor, _)| minor);
+        let base = version.split('-').next().unwrap_or(version);
+        let minor = base.rsplit_once('.').map_or(version, |(minor, _)| minor);
         match self.resolve(module, minor) {
             Ok(newest) => {
                 let (module, version, minor) = (module.into(), version.into(), minor.into());
@@ -35,11 +66,14 @@ impl Go {
 
     /// Resolves a version or a version prefix: `v1.37` means its newest patch release.
     pub fn resolve(&self, module: &str, version: &str) -> Result<String, CommandError> {
-        let mut list = Command::new(&self.program);
+        self.ask(&["list", "-m", "-f", "{{.Version}}"], module, version)
+    }
+
+    fn ask(&self, question: &[&str], module: &str, version: &str) -> Result<String, CommandError> {
+        let mut go = Command::new(&self.program);
         // Ignore any module around the current directory.
-        list.current_dir("/").env("GOWORK", "off");
-        list.args(["list", "-m", "-f", "{{.Version}}"]).arg(format!("{module}@{version}"));
-        Ok(answer(&mut list)?.trim().to_owned())
+        go.current_dir("/").env("GOWORK", "off").envs(toolchain(module, version));
+        Ok(answer(go.args(question).arg(format!("{module}@{version}")))?.trim().to_owned())
     }
 }
 
@@ -62,6 +96,7 @@ mod tests {
         let go = Go {
             program,
             version: "".into(),
+            flags: "".into(),
             system: "".into(),
             architecture: "".into(),
             c_compiler: "",

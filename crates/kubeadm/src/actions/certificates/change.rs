@@ -2,12 +2,20 @@
 
 use std::path::{Path, PathBuf};
 
+use cluster::artifacts::certificates::API_SERVER_KUBELET_CLIENT;
+use cluster::artifacts::kubeconfig_files::CLUSTER_ADMINS;
+use cluster::artifacts::layout::ADMIN_KUBECONFIG;
+use cluster::release::Practice;
 use host::Observe;
 
 use super::issuer::{Authority, Leaf};
 use super::kubeconfig::{self, ClientKubeconfig};
+use crate::Context;
 use crate::actions::act::{Act, DryRun, Executor, Progress};
+use crate::actions::cluster::kubelet_access;
 use crate::actions::error::ChangeError;
+use crate::observed::certificates::files::PairPaths;
+use crate::observed::this_node;
 use crate::plan::Touch;
 
 /// Creates a certificate, key or kubeconfig, or uses the existing one.
@@ -50,7 +58,7 @@ impl CertificateChange {
             }
             Self::Kubeconfig(spec) => {
                 let context = progress.context;
-                let told = kubeconfig::ensure(context.host, &progress.keys, spec, context.clock.now())?;
+                let told = kubeconfig::ensure(context, &progress.keys, spec, context.clock.now())?;
                 progress.tell_all(told);
                 return Ok(());
             }
@@ -77,6 +85,24 @@ impl Act for CertificateChange {
     }
 
     async fn perform(&self, run: &mut Executor<'_>) -> Result<(), ChangeError> {
-        self.ensure(&mut run.progress)
+        match self {
+            Self::Leaf(leaf) if needs_group(run.progress.context, leaf).await => {
+                let mut leaf = leaf.clone();
+                leaf.identity.organizations.push(CLUSTER_ADMINS.to_owned());
+                Self::Leaf(leaf).ensure(&mut run.progress)
+            }
+            _ => self.ensure(&mut run.progress),
+        }
     }
+}
+
+/// Whether this is a new kubelet client for an existing control plane whose cluster may lack the binding for it.
+async fn needs_group(context: Context<'_>, leaf: &Leaf) -> bool {
+    let (host, kubeconfig) = (context.host, Path::new(ADMIN_KUBECONFIG));
+    leaf.base_name == API_SERVER_KUBELET_CLIENT.base_name
+        && context.release.does(Practice::MayLackKubeletBinding)
+        && !host.exists(&PairPaths::of(&leaf.found_in, leaf.base_name).certificate)
+        && host.exists(kubeconfig)
+        && this_node::has_control_plane(host)
+        && !kubelet_access::is_granted(context, kubeconfig).await
 }

@@ -135,7 +135,11 @@ impl Issuer<'_> {
             common_name: authority.common_name.clone(),
             validity: validity(self.now, authority.lifetime),
         };
-        let certificate = pki::issue_ca(&key, &spec)
+        let certificate = self
+            .context
+            .release
+            .encipherment()
+            .issue_ca(&key, &spec)
             .map_err(ChangeError::pki("unable to create self-signed CA certificate"))?;
         pki_files::write_certificates(self.context.host, &made.certificate, &[certificate])?;
         Ok(vec![Notice::GeneratingCertificate(name.to_owned())])
@@ -177,7 +181,11 @@ impl Issuer<'_> {
             usages: leaf.usages.clone(),
             validity: validity(self.now, leaf.lifetime),
         };
-        let certificate = pki::issue_leaf(&root, &root_key, key.public_key(), &spec)
+        let certificate = self
+            .context
+            .release
+            .encipherment()
+            .issue_leaf(&root, &root_key, key.public_key(), &spec)
             .map_err(ChangeError::pki("unable to sign certificate"))?;
         let rotating = RotatingCa::observe(self.context.host, &leaf.directory, leaf.authority);
         let chain = bridged(std::slice::from_ref(&certificate), rotating.as_ref());

@@ -10,12 +10,14 @@ use jiff::Timestamp;
 use pki::{Certificate, ExtendedUsage, Identity, LeafSpec, Validity};
 
 use super::existing_kubeconfig;
+use crate::Context;
 use crate::Event;
 use crate::actions::certificates::issuer as certificates;
 use crate::actions::certificates::key_forge::KeyForge;
 use crate::actions::error::ChangeError;
 use crate::context::event::Notice;
-use crate::observed::certificates::authority::load_authority;
+use crate::observed::certificates::authority::{PairError, load_authority};
+use crate::observed::certificates::files::FileFault;
 use crate::observed::certificates::rotation::{RotatingCa, bridged};
 
 /// A kubeconfig to create.
@@ -37,13 +39,21 @@ pub struct ClientKubeconfig {
 
 /// Creates a kubeconfig unless a usable one exists.
 pub(crate) fn ensure(
-    host: &dyn Host,
+    context: Context<'_>,
     keys: &KeyForge,
     spec: &ClientKubeconfig,
     now: Timestamp,
 ) -> Result<Vec<Event>, ChangeError> {
-    let (authority, authority_key) = load_authority(host, &spec.certificates, "ca")
-        .map_err(ChangeError::pki("couldn't create a kubeconfig; the CA files couldn't be loaded"))?;
+    let host = context.host;
+    let (authority, authority_key) = load_authority(host, &spec.certificates, "ca").map_err(|error| {
+        let (PairError::Certificate { source, .. } | PairError::Key { source, .. }) = &error;
+        ChangeError::pki(match source {
+            FileFault::Missing { .. } => {
+                "the CA files do not exist, please run `kubeadm init phase certs ca` to generate it"
+            }
+            _ => "couldn't create a kubeconfig; the CA files couldn't be loaded",
+        })(error)
+    })?;
     let trusted = std::slice::from_ref(&authority);
     if let Some(mut events) = existing_kubeconfig::check(host, &spec.path, &spec.server, trusted)? {
         events.push(Notice::ExistingKubeconfig(spec.path.clone()).into());
@@ -56,7 +66,10 @@ pub(crate) fn ensure(
     let leaf =
         LeafSpec { identity: spec.identity.clone(), usages: vec![ExtendedUsage::ClientAuth], validity };
     let user = &spec.identity.common_name;
-    let certificate = pki::issue_leaf(&authority, &authority_key, key.public_key(), &leaf)
+    let certificate = context
+        .release
+        .encipherment()
+        .issue_leaf(&authority, &authority_key, key.public_key(), &leaf)
         .map_err(ChangeError::pki(format!("failure while creating {user} client certificate")))?;
     let rotating = RotatingCa::observe(host, &spec.certificates, "ca");
     let credentials = Credentials::Certificate {

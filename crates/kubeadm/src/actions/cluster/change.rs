@@ -27,6 +27,8 @@ use crate::{Context, Event};
 pub enum ClusterChange {
     /// Gives `admin.conf` its permissions, using `super-admin.conf`.
     AdminBinding,
+    /// Lets API servers call kubelets, in a cluster that may be from before that binding.
+    KubeletAccess,
     /// Waits at most this long for the API server, then lets controller manager and scheduler acquire their Leases.
     FirstLeases(Duration),
     /// Creates the service accounts of controllers.
@@ -64,6 +66,7 @@ impl Act for ClusterChange {
     fn touch(&self) -> Option<Touch> {
         Some(match self {
             Self::AdminBinding => Touch::new("apply", "ClusterRoleBinding kubeadm:cluster-admins"),
+            Self::KubeletAccess => Touch::new("apply", "ClusterRoleBinding kubeadm:apiserver-kubelet-client"),
             Self::FirstLeases(_) => Touch::new("apply", "ClusterRole kubewright:first-leases"),
             Self::FirstLeasesTaken => Touch::new("remove", "ClusterRole kubewright:first-leases"),
             Self::ControllerAccounts { .. } => Touch::new("apply", "ServiceAccounts of controllers"),
@@ -106,6 +109,7 @@ impl Act for ClusterChange {
             }
             // kubeadm has no such step, or the plan already prints its notice.
             Self::AdminBinding
+            | Self::KubeletAccess
             | Self::FirstLeases(_)
             | Self::ControllerAccounts { .. }
             | Self::FirstLeasesTaken => Vec::new(),
@@ -130,6 +134,10 @@ impl Act for ClusterChange {
                 leave_to_others(context, first_leases::roll_back(&run.api, host).await);
                 return Ok(());
             }
+            Self::KubeletAccess => {
+                super::kubelet_access::grant_for_join(context).await;
+                return Ok(());
+            }
             Self::DownloadCerts(wanted) => {
                 return download_certs::perform(host, wanted, context.reporter).await;
             }
@@ -146,7 +154,7 @@ impl Act for ClusterChange {
         let client = run.api.administrator(host).await?;
         match self {
             Self::Object { object, failure } => api::perform(&client, object, failure, run.deadline()).await,
-            Self::CoreDns(addon) => coredns::perform(&client, addon, run.deadline()).await,
+            Self::CoreDns(addon) => coredns::perform(context, &client, addon, run.deadline()).await,
             Self::ClusterInfo { kubeconfig } => {
                 cluster_info::perform(&client, host, kubeconfig, &run.progress.tokens, run.deadline()).await
             }

@@ -9,18 +9,25 @@ use serde_json::Value;
 
 use super::api;
 use crate::actions::error::ChangeError;
+use crate::{Context, Event};
 
 /// The message that wraps errors, in kubeadm's wording.
 const FAILURE: &str = "error applying the CoreDNS addon";
 
 /// Applies CoreDNS, and keeps the user's changes to an existing installation.
 pub(crate) async fn perform(
+    context: Context<'_>,
     client: &Client,
     addon: &CoreDnsAddon,
     deadline: Deadline<'_>,
 ) -> Result<(), ChangeError> {
     let installed = look_up(client, deadline).await?;
-    let objects = addon.beside(&installed).map_err(ChangeError::Corefile)?;
+    let (objects, obstacle) = addon.beside(&installed).map_err(ChangeError::Corefile)?;
+    if let Some(reason) = obstacle {
+        context.tell(Event::warning(format!(
+            "CoreDNS stays as it is, because its Corefile cannot be migrated: {reason}"
+        )));
+    }
     for object in &objects {
         api::perform(client, object, FAILURE, deadline).await?;
     }

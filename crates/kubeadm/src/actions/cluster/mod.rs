@@ -7,4 +7,5 @@ pub(crate) mod cluster_info;
 pub(crate) mod coredns;
 pub(crate) mod download_certs;
 pub(crate) mod first_leases;
+pub mod kubelet_access;
 pub(crate) mod upload_certs;

@@ -25,7 +25,6 @@ use cluster::artifacts::static_pod::{
     KubeApiServerWarning, StaticPod,
 };
 use cluster::artifacts::{images, rbac, upload};
-use cluster::release::Release;
 use pki::Identity;
 
 pub use error::{ArtifactError, Unrendered};
@@ -132,7 +131,7 @@ pub fn render(
             upload::kubelet_config(&cluster.component_configs.kubelet),
             "error creating kubelet configuration ConfigMap",
         ),
-        token_grants: token_grants(config.cluster.release),
+        token_grants: token_grants(),
         coredns,
         kube_proxy,
         told: renderer.told,
@@ -353,9 +352,9 @@ fn plain(objects: Vec<Object>, failure: &'static str) -> Vec<MadeObject> {
     objects.into_iter().map(|object| MadeObject { told: Vec::new(), object, failure }).collect()
 }
 
-fn token_grants(release: &Release) -> Vec<MadeObject> {
+fn token_grants() -> Vec<MadeObject> {
     let mut objects = Vec::new();
-    for grant in rbac::bootstrap_token_grants(release) {
+    for grant in rbac::BOOTSTRAP_TOKEN_GRANTS {
         let mut made = plain(grant.objects(), "error creating RBAC rules for bootstrap tokens");
         if let Some(first) = made.first_mut() {
             first.told.push(Notice::TokenGrant(grant.announcement));

@@ -17,7 +17,7 @@ use super::runtime::RuntimeAnswers;
 use super::{Check, Exemptions, IgnoredChecks, PreflightError, View, checks, run};
 use crate::context::finding::{CheckName, Finding, Severity};
 use crate::context::proxies::ProxyEnvironment;
-use crate::testbed::configuration::{INIT, POLICY, facts, init};
+use crate::testbed::configuration::{INIT, facts, init, policy};
 use crate::testbed::fake_host::{FakeHost, lines, output, runtime, shown};
 
 const EXTERNAL_ETCD: &str = "
@@ -42,7 +42,7 @@ discovery:
 
 fn join(yaml: &str) -> JoinConfiguration {
     let documents = Documents::parse("join.yaml", yaml).unwrap();
-    let draft = JoinDraft::load(&documents, POLICY, &mut Vec::new()).unwrap();
+    let draft = JoinDraft::load(&documents, policy(), &mut Vec::new()).unwrap();
     draft.complete(&facts(), &mut Vec::new()).unwrap().into_internal()
 }
 

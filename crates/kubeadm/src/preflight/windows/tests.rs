@@ -10,7 +10,7 @@ use crate::actions::kubelet::windows::service;
 use crate::context::finding::Finding;
 use crate::preflight::runtime::RuntimeAnswers;
 use crate::preflight::{Exemptions, IgnoredChecks, Report, run};
-use crate::testbed::configuration::{POLICY, facts};
+use crate::testbed::configuration::{facts, policy};
 use crate::testbed::fake_host::{FakeHost, output, runtime, shown};
 
 const CA: &str = "/etc/kubernetes/pki/ca.crt";
@@ -20,7 +20,7 @@ fn of_join() -> Vec<Check> {
     let text = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: JoinConfiguration\ndiscovery:\n  bootstrapToken:\n    \
                 apiServerEndpoint: 10.1.2.9:6443\n    token: abcdef.0123456789abcdef\n    unsafeSkipCAVerification: true\n";
     let draft =
-        JoinDraft::load(&Documents::parse("join.yaml", text).unwrap(), POLICY, &mut Vec::new()).unwrap();
+        JoinDraft::load(&Documents::parse("join.yaml", text).unwrap(), policy(), &mut Vec::new()).unwrap();
     let facts = ResolveFacts { system: System::Windows, ..facts() };
     let config = draft.complete(&facts, &mut Vec::new()).unwrap().into_internal();
     checks(&FakeHost::plain_windows(), crate::preflight::checks::join(&config, Release::newest()))

@@ -122,16 +122,17 @@ const STEPS: [Step; 2] = [
 ];
 
 /// Fails if etcd members cannot go from their running versions to `wanted`. An error that is listed in `ignored` becomes a
-/// warning.
+/// warning. Only a version that the user has chosen may be an earlier patch release.
 pub fn check_etcd_versions(
     context: Context<'_>,
     running: &[String],
-    wanted: &str,
+    (wanted, is_chosen): (&str, bool),
     members: usize,
     ignored: &[String],
 ) -> Result<(), PreflightError> {
     let running = || running.iter().map(String::as_str);
-    let objection = check_way_back(running(), wanted).or_else(|| check_versions(running(), wanted, members));
+    let objection =
+        check_way_back(running(), wanted, is_chosen).or_else(|| check_versions(running(), wanted, members));
     report_findings(context, objection.into_iter().collect(), ignored)
 }
 
@@ -146,10 +147,15 @@ fn check_versions<'v>(
 }
 
 /// Refuses a downgrade: a member does not start with the data of a newer minor version.
-fn check_way_back<'v>(mut running: impl Iterator<Item = &'v str>, wanted: &str) -> Option<Finding> {
+fn check_way_back<'v>(
+    mut running: impl Iterator<Item = &'v str>,
+    wanted: &str,
+    is_chosen: bool,
+) -> Option<Finding> {
     let parse = |version: &str| version.split('-').next()?.parse::<KubernetesVersion>().ok();
     let to = parse(wanted)?;
-    let newer = running.find(|running| parse(running).is_some_and(|from| from.minor > to.minor))?;
+    let is_newer = |from: KubernetesVersion| from.minor > to.minor || (!is_chosen && to.is_older_than(&from));
+    let newer = running.find(|running| parse(running).is_some_and(is_newer))?;
     let message = format!("etcd {newer} cannot go back to {wanted}");
     Some(error(
         UpgradeCheck::EtcdVersion,
@@ -216,7 +222,7 @@ mod tests {
     fn there_is_no_way_back_to_an_earlier_minor_version() {
         let check = |wanted: &str, expected: bool| {
             assert_eq!(
-                check_way_back(["3.6.8", "3.7.0"].into_iter(), wanted).is_none(),
+                check_way_back(["3.6.8", "3.7.0"].into_iter(), wanted, true).is_none(),
                 expected,
                 "{wanted}"
             );
@@ -261,5 +267,13 @@ mod tests {
         };
         check(true, Severity::Warning);
         check(false, Severity::Error);
+    }
+
+    #[test]
+    fn an_earlier_patch_release_must_be_chosen() {
+        let refusal =
+            |is_chosen| check_way_back(["3.7.3"].into_iter(), "3.7.0-0", is_chosen).map(|it| it.message);
+        assert_eq!(refusal(false).as_deref(), Some("etcd 3.7.3 cannot go back to 3.7.0-0"));
+        assert_eq!(refusal(true), None);
     }
 }

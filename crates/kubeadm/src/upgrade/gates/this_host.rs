@@ -17,7 +17,7 @@ use crate::observed::{administrator_flags, manifest, this_node};
 use crate::preflight::upgrade_check::UpgradeCheck;
 use crate::upgrade::kubelet_files::PAUSE_IMAGE;
 
-/// Finds second manifests, and flags that the new kubelet rejects.
+/// Finds second manifests, and flags and ranges of IDs that the new kubelet rejects.
 pub(crate) fn check(host: &dyn Observe, config: &InitConfiguration) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (component, path) in manifest::copies(host) {
@@ -44,7 +44,30 @@ pub(crate) fn check(host: &dyn Observe, config: &InitConfiguration) -> Vec<Findi
             format!("remove the flag from {path}"),
         ));
     }
+    if config.cluster.release.does(Practice::LimitsSubordinateIds) {
+        findings.extend(
+            ["/etc/subuid", "/etc/subgid"].into_iter().filter_map(|path| check_subordinate_ids(host, path)),
+        );
+    }
     findings
+}
+
+/// The highest ID means "none" to the kernel, and a kubelet whose range reaches it does not start.
+fn check_subordinate_ids(host: &dyn Observe, path: &str) -> Option<Finding> {
+    let text = host.read_text(path.as_ref()).ok()??;
+    let end = |line: &str| {
+        let (first, count) = line.trim().strip_prefix("kubelet:")?.split_once(':')?;
+        first.parse::<u64>().ok()?.checked_add(count.parse().ok()?)
+    };
+    String::from_utf8_lossy(&text).lines().filter_map(end).find(|end| *end > u64::from(u32::MAX))?;
+    Some(error(
+        UpgradeCheck::SubordinateIds,
+        format!(
+            "the range of the user kubelet in {path} reaches the ID {}, so the new kubelet does not start",
+            u32::MAX
+        ),
+        format!("drain the node, and shorten the range in {path} by 65536"),
+    ))
 }
 
 /// A kubelet of another release that is installed, but not running yet, stops all static Pods when the upgrade restarts it.
@@ -67,4 +90,21 @@ pub(crate) async fn check_waiting_kubelet(
         format!("the new kubelet would restart etcd, and {refusal}"),
         refusal.help()?,
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_range_of_ids_must_end_before_the_highest() {
+        let check = |text: &str, expected: bool| {
+            let mut host = crate::testbed::fake_host::FakeHost::ready();
+            host.file("/etc/subuid", text);
+            assert_eq!(check_subordinate_ids(&host, "/etc/subuid").is_some(), expected, "{text}");
+        };
+        check("other:1:2\nkubelet:65536:4294901760\n", true);
+        check("kubelet:65536:4294836224\n", false);
+        check("other:65536:4294901760\n", false);
+    }
 }

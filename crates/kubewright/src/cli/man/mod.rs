@@ -170,7 +170,7 @@ Check whether the host can be reset.
 \fB\-\-dry\-run\fR
 Only print what would be done; change nothing.
 "#;
-        assert!(text.starts_with(expected), "{text}");
+        assert!(text.starts_with(&expected.replace("v1.37.0", upstream::NEWEST)), "{text}");
         assert!(text.ends_with(".SH SEE ALSO\n\\fBkubeadm\\-reset\\-phase\\fR(1)\n"), "{text}");
     }
 

@@ -20,17 +20,21 @@ pub struct Row {
     pub default: String,
 }
 
-/// The flags in the help of each kubeadm release, recorded from the real program.
-const RECORDED: [(u64, &str); 4] = [
-    (34, include_str!("../testdata/v1.34.4/inventory.tsv")),
-    (35, include_str!("../testdata/v1.35.4/inventory.tsv")),
-    (36, include_str!("../testdata/v1.36.3/inventory.tsv")),
-    (37, include_str!("../testdata/v1.37.0/inventory.tsv")),
-];
+/// The flags in the help of each kubeadm release, recorded from the real program, by its minor version.
+#[allow(
+    clippy::disallowed_methods,
+    reason = "only tests need these files, so the program does not include them"
+)]
+fn recordings() -> impl Iterator<Item = (u64, String)> {
+    Release::all().iter().map(|release| {
+        let minor = release.version.minor;
+        (minor, std::fs::read_to_string(format!("{}/1.{minor}/commands.tsv", upstream::DIRECTORY)).unwrap())
+    })
+}
 
 #[test]
 fn equals_that_of_each_reference() {
-    for (minor, recorded) in RECORDED {
+    for (minor, recorded) in recordings() {
         let recorded: Vec<Row> = recorded.lines().map(parse_row).collect();
         let ours = inventory(edition(CalledAs::Kubeadm, minor));
         assert!(recorded.len() > 700, "the inventory of 1.{minor} has {} rows", recorded.len());
@@ -41,7 +45,7 @@ fn equals_that_of_each_reference() {
 
 #[test]
 fn of_our_own_voice_contains_that_of_each_reference() {
-    for (minor, recorded) in RECORDED {
+    for (minor, recorded) in recordings() {
         let ours = inventory(edition(CalledAs::Kubewright, minor));
         let renamed = |row: Row| Row { command: row.command.replacen("kubeadm", "kubewright", 1), ..row };
         let theirs: Vec<Row> = recorded.lines().map(parse_row).map(renamed).collect();
@@ -219,7 +223,7 @@ fn group(command: &str) -> &str {
 
 #[test]
 fn can_be_read_from_help() {
-    for (minor, _) in RECORDED {
+    for (minor, _) in recordings() {
         for place in all_places(edition(CalledAs::Kubeadm, minor)) {
             let shown = parse_help(&place.path(), &help::render_help(&place));
             assert_eq!(shown, rows(&place), "{}", place.path());

@@ -47,16 +47,23 @@ use super::offered::Offered;
 pub static ROOT: Command = Command::topic("kubeadm", "Set up and maintain Kubernetes clusters", COMMANDS)
     .long(program::LONG)
     .persistent(&[
-        Flag::text("rootfs", "", "Use this directory as the root directory: the real root of the host, when run in a container."),
+        Flag::text(
+            "rootfs",
+            "",
+            "Use this directory as the root directory: the real root of the host, when run in a container.",
+        ),
         Flag::text(
             KUBEADM_VERSION,
             "",
-            "kubeadm release to act as: 1.34, 1.35, 1.36 or 1.37. Default: the release of the requested Kubernetes \
+            "kubeadm release to act as, such as 1.36. Default: the release of the requested Kubernetes \
              version, of the cluster or of the installed kubelet.",
         )
         .offered(OURS),
         Flag::verbosity("v", "Log verbosity, from 0 to 10.").shorthand('v'),
-        Flag::module_levels("vmodule", "Log verbosity for individual source files: pattern=N, separated by commas."),
+        Flag::module_levels(
+            "vmodule",
+            "Log verbosity for individual source files: pattern=N, separated by commas.",
+        ),
     ]);
 
 const COMMANDS: &[Command] = &[

@@ -1,5 +1,6 @@
 //! `bundle`: everything that a node needs, in one file.
 
+mod at_hand;
 mod network;
 pub(super) mod published;
 mod signatures;
@@ -25,6 +26,7 @@ use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::bundled::{BundleRelease, ITSELF, Package, Pin, import_images, verify};
 use serde_json::json;
 
+pub use at_hand::version_at_hand;
 use published::{News, Published};
 use wanted_release::WantedRelease;
 

@@ -15,7 +15,7 @@ use serde::Deserialize;
 
 use super::{parse, sockets};
 use crate::cli::names::{self, Name};
-use crate::commands::bundle::file_name;
+use crate::commands::bundle::{file_name, version_at_hand};
 use crate::commands::format::format;
 use crate::commands::{Command, Failure, wait};
 use crate::env::variable;
@@ -123,7 +123,9 @@ fn describe(command: &Command<'_>) -> Result<Described, Failure> {
     let message = match (named.next(), named.next(), has_addresses) {
         (Some((value, source)), None, false) => return source(command, value, &login),
         (None, _, true) if !control_planes.is_empty() => {
-            return Ok(finish(draft::from_addresses(&control_planes, &workers, &login)));
+            let mut draft = draft::from_addresses(&control_planes, &workers, &login);
+            draft.kubernetes_version = version_at_hand(command.context.host, "");
+            return Ok(finish(draft));
         }
         (None, _, true) => "name at least one control-plane node",
         (None, _, false) => "name the hosts, or where they are described",

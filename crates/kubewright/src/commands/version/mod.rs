@@ -88,18 +88,33 @@ fn text(called_as: CalledAs, release: &Release, build: &Build) -> String {
     let info = fields(release, build).into_iter().map(|(name, _, value)| format!("{name}:{value:?}"));
     let kubeadm = format!("kubeadm version: &version.Info{{{}}}\n", info.collect::<Vec<_>>().join(", "));
     if called_as.does(Difference::ShowsOwnVersion) {
-        format!("kubewright version: {OWN_VERSION}\n{kubeadm}")
+        format!(
+            "kubewright version: {OWN_VERSION}\n{kubeadm}{}",
+            candidate().map(told_of).unwrap_or_default()
+        )
     } else {
         kubeadm
     }
 }
 
+/// The release whose data are those of a candidate, if there is one.
+fn candidate() -> Option<&'static Release> {
+    Release::all().iter().find(|release| release.is_candidate())
+}
+
+fn told_of(candidate: &Release) -> String {
+    let (minor, tag) = (candidate.version.minor, candidate.tag());
+    format!(
+        "Kubernetes 1.{minor} is known only from the release candidate {tag}, and is never the default.\n"
+    )
+}
+
 fn document(called_as: CalledAs, release: &Release, build: &Build) -> Document {
     let given = fields(release, build).into_iter().filter(|(_, key, _)| !key.is_empty());
     let info = Document::Object(given.map(|(_, key, value)| (key, Document::text(value))).collect());
-    let own = called_as
-        .does(Difference::ShowsOwnVersion)
-        .then(|| ("kubewright", Document::Object(vec![("version", Document::text(OWN_VERSION))])));
+    let mut own = vec![("version", Document::text(OWN_VERSION))];
+    own.extend(candidate().map(|candidate| ("releaseCandidate", Document::text(candidate.tag()))));
+    let own = called_as.does(Difference::ShowsOwnVersion).then_some(("kubewright", Document::Object(own)));
     Document::Object(own.into_iter().chain([("clientVersion", info)]).collect())
 }
 
@@ -142,7 +157,10 @@ mod tests {
 
     #[track_caller]
     fn check(called_as: CalledAs, output: &str, expected: &str) {
-        assert_eq!(render(called_as, Release::newest(), output, &reference()).unwrap(), expected);
+        assert_eq!(
+            render(called_as, Release::nearest(37).with_patch(0), output, &reference()).unwrap(),
+            expected
+        );
     }
 
     #[test]
@@ -187,7 +205,7 @@ mod tests {
     fn as_kubewright_its_own_version_is_named_as_well() {
         for output in ["", "short", "json", "yaml"] {
             let text = render(CalledAs::Kubewright, Release::newest(), output, &reference()).unwrap();
-            assert!(text.contains(OWN_VERSION) && text.contains("v1.37.0"), "{text}");
+            assert!(text.contains(OWN_VERSION) && text.contains(upstream::NEWEST), "{text}");
         }
     }
 

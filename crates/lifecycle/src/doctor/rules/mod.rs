@@ -1,6 +1,7 @@
 //! The rules. Each function finds one kind of fault, and reads nothing but a [`Look`].
 
 mod administration;
+mod age;
 mod certificates;
 mod cluster;
 mod dns;
@@ -46,11 +47,12 @@ pub(super) const LINUX: &Rules = &[
     volumes::RULES,
     size::RULES,
     administration::RULES,
+    age::RULES,
 ];
 
 /// The rules on a machine with Windows: its own, and those that read no file or service of Linux.
 pub(super) const WINDOWS: &Rules =
-    &[windows_host::RULES, nodes::RULES, windows::RULES, cluster::RULES, administration::RULES];
+    &[windows_host::RULES, nodes::RULES, windows::RULES, cluster::RULES, administration::RULES, age::RULES];
 
 /// Runs rules. The faults are in no particular order.
 pub(super) fn apply(rules: &Rules, look: &Look<'_>) -> Vec<Fault> {

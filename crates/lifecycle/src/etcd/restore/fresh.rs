@@ -21,6 +21,7 @@ use kubeadm::Context;
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 use kubeadm::actions::host::former_copy;
 use kubeadm::config::load;
+use kubeadm::config::newer_cluster;
 use kubeadm::context::finding::CheckName;
 use kubeadm::control_plane::hardened;
 use kubeadm::observed::manifest::Manifest;
@@ -82,6 +83,7 @@ pub(super) async fn restore(
     let configuration = snapshot.contents.configuration().ok_or(RestoreError::NoConfiguration)?;
     let stored = StoredConfiguration { cluster, ..StoredConfiguration::default() };
     let config = load::stored(context, &stored, &mut Vec::new()).map_err(RestoreError::Configuration)?;
+    newer_cluster::warn(context, &config.cluster.kubernetes_version);
     let saved = |component| {
         let file = kept.iter().find(|file| file.path == restored::manifest(context, component))?;
         Manifest::parse(&String::from_utf8_lossy(file.content().expose()), component)

@@ -65,8 +65,8 @@ struct Look<'a> {
     is_worker: bool,
     /// The sockets on which a container runtime listens.
     runtimes: Vec<&'static str>,
-    /// The name, version and socket of each running container runtime.
-    versions: Vec<String>,
+    /// The name and version of the runtime on each of these sockets.
+    versions: Vec<Option<Version>>,
 }
 
 /// Checks a Linux machine.
@@ -97,7 +97,7 @@ async fn check_with(
     };
     let mut versions = Vec::new();
     for socket in &runtimes {
-        versions.push(describe(socket).await);
+        versions.push(version_at(socket).await);
     }
     let mut exempt = Exemptions::default();
     if is_node {
@@ -123,19 +123,19 @@ async fn check_with(
     Ok(Checked { is_node, facts })
 }
 
-/// Returns a container runtime's name, version and socket.
-async fn describe(socket: &str) -> String {
-    let version = match Runtime::connect(socket, Limits::default()).await {
-        Ok(runtime) => runtime.version().await.ok(),
-        Err(_) => None,
-    };
-    match version {
-        Some(Version { name, version, .. }) => format!("{name} {version} on {socket}"),
-        None => format!("unknown on {socket}"),
-    }
+async fn version_at(socket: &str) -> Option<Version> {
+    Runtime::connect(socket, Limits::default()).await.ok()?.version().await.ok()
 }
 
 impl Look<'_> {
+    /// The name, version and socket of each running container runtime.
+    fn running_runtimes(&self) -> CheckResult {
+        CheckResult::texts(self.runtimes.iter().zip(&self.versions).map(|(socket, version)| match version {
+            Some(Version { name, version, .. }) => format!("{name} {version} on {socket}"),
+            None => format!("unknown on {socket}"),
+        }))
+    }
+
     /// Runs preflight checks of `init` and `join`, and returns their findings.
     fn find(&self, checks: &[Check]) -> Vec<Remark> {
         let report = preflight::run(checks, &self.view, &self.ignored);

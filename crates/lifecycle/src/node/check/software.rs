@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use cluster::api::version::minimum_kubelet_version;
+use cluster::api::version::{KubernetesVersion, minimum_kubelet_version};
 use cluster::artifacts::layout::CNI_PLUGINS_DIR;
 use cluster::release::Release;
 use cri::endpoint::{CONTAINERD, CRI_DOCKERD};
@@ -24,7 +24,9 @@ const RUNTIMES: [&str; 3] = ["containerd", "crio", "dockerd"];
 pub(super) fn facts(look: &Look<'_>) -> Result<Vec<Fact>, HostError> {
     let mut facts = runtimes(look);
     facts.extend([kubelet(look), kubectl(look), kubernetes_packages(look)?, plugins(look)?]);
-    facts.push(Fact::new("programs", found_programs(look)).with(look.find(&checks::programs())));
+    facts.push(
+        Fact::new("programs", found_programs(look)).with(look.find(&checks::programs(Release::newest()))),
+    );
     Ok(facts)
 }
 
@@ -64,9 +66,22 @@ fn runtimes(look: &Look<'_>) -> Vec<Fact> {
     let agreed = look.find(&[Check::Extra(Extra::CgroupDriver { configured: "systemd".into() })]);
     vec![
         Fact::new("container-runtimes", CheckResult::texts(installed)).with(remarks),
-        Fact::new("running-runtimes", CheckResult::texts(&look.versions)),
+        Fact::new("running-runtimes", look.running_runtimes())
+            .with(look.versions.iter().flatten().filter_map(|it| unfixed(&it.name, &it.version))),
         Fact::new("cgroup-driver", driver).with(agreed),
     ]
+}
+
+/// Names a containerd that lacks the security fixes of 2.3.9. The pinned one may be among them, if no later digest was at hand.
+fn unfixed(name: &str, version: &str) -> Option<Remark> {
+    let KubernetesVersion { major, minor, patch, .. } = version.parse().ok()?;
+    (name == "containerd" && matches!((major, minor, patch), (2, 3, ..=8) | (2, 4, ..=3))).then(|| {
+        let message = format!(
+            "containerd {version} lacks the security fixes of 2.3.9 (CVE-2026-53490, CVE-2026-156993, CVE-2026-156994)"
+        );
+        Remark::new(HostReadiness::Note, message)
+            .fixed_by("install a release that has them: from your distribution, or by kubewright node prepare --pins FILE")
+    })
 }
 
 /// What containerd makes of its settings.
@@ -137,4 +152,19 @@ fn plugins(look: &Look<'_>) -> Result<Fact, HostError> {
         .then(|| Remark::new(HostReadiness::Prepare, format!("{CNI_PLUGINS_DIR} has no network plugins")));
     Ok(Fact::new("network-plugins", CheckResult::texts(names.iter().map(|name| name.to_string_lossy())))
         .with(missing))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_containerd_without_the_fixes_is_named() {
+        for (version, expected) in
+            [("v2.3.4", true), ("2.4.2", true), ("v2.3.9", false), ("v2.5.0", false), ("", false)]
+        {
+            assert_eq!(unfixed("containerd", version).is_some(), expected, "{version}");
+        }
+        assert!(unfixed("cri-o", "2.3.4").is_none());
+    }
 }

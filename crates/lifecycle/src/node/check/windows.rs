@@ -17,7 +17,7 @@ use crate::node::prepare::windows::{WindowsPrepareError, runtime};
 pub(super) fn facts(look: &Look<'_>) -> Result<Vec<Fact>, HostError> {
     let mut facts = installation(look.host)?;
     let answers = if look.runtimes.is_empty() { Vec::new() } else { look.find(&[Check::Runtime]) };
-    facts.push(Fact::new("running-runtimes", CheckResult::texts(&look.versions)).with(answers));
+    facts.push(Fact::new("running-runtimes", look.running_runtimes()).with(answers));
     facts.push(network::taken_ports(look));
     Ok(facts)
 }

@@ -20,6 +20,8 @@ use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, ObjectPath};
 use kubeadm::Context;
 use kubeadm::config::load;
+use kubeadm::config::load::LoadError;
+use kubeadm::config::newer_cluster;
 use kubeadm::config::remembered::Remembered;
 use kubeadm::config::stored_config::StoredMaps;
 use kubeadm::observed::node_object::{is_control_plane, is_windows};
@@ -303,6 +305,7 @@ fn documents(
 ) -> Result<(ByKind, Vec<Warning>), NodeError> {
     let mut warnings = Vec::new();
     let InitConfiguration { cluster, .. } = load::stored(context, stored, &mut warnings)?;
+    newer_cluster::refuse(context, &cluster.kubernetes_version).map_err(LoadError::from)?;
     let text = render_cluster_configuration(&cluster);
     let document = yaml::parse(&text).map(|document| document.root.to_json()).unwrap_or_default();
     let mut all = vec![(CLUSTER, document)];

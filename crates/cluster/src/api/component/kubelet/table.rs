@@ -1,6 +1,6 @@
 //! `kubelet.config.k8s.io/v1beta1` KubeletConfiguration as a table.
 //!
-//! Corresponds to `k8s.io/kubelet/config/v1beta1` 0.37, in its order.
+//! Corresponds to `k8s.io/kubelet/config/v1beta1`, in its order. A test compares it with the fields of each release.
 
 use crate::api::component::base::{
     BOOL, DURATION, INT32, INT64, LOGGING, OPTIONAL_BOOL, OPTIONAL_DURATION, OPTIONAL_INT32, OPTIONAL_INT64,
@@ -8,6 +8,8 @@ use crate::api::component::base::{
 };
 use crate::api::core_v1::{RESOURCE_LIST, TAINT};
 use crate::api::schema::{Field, Object, Type};
+
+const KEY_ALGORITHM: Type = Type::Pointer(&Type::Text("CertificateKeyAlgorithmType"));
 
 pub const CONFIGURATION: Object = Object {
     name: "KubeletConfiguration",
@@ -28,10 +30,12 @@ pub const CONFIGURATION: Object = Object {
         Field::optional("tlsCertFile", &STRING),
         Field::optional("tlsPrivateKeyFile", &STRING),
         Field::optional("tlsCipherSuites", &STRINGS),
-        Field::optional("tlsCurvePreferences", &Type::List(&INT32)),
+        Field::optional("tlsCurvePreferences", &Type::List(&INT32)).since_release(36),
         Field::optional("tlsMinVersion", &STRING),
         Field::optional("rotateCertificates", &BOOL),
+        Field::optional("clientCertificateKeyAlgorithm", &KEY_ALGORITHM).since_release(38),
         Field::optional("serverTLSBootstrap", &BOOL),
+        Field::optional("serverCertificateKeyAlgorithm", &KEY_ALGORITHM).since_release(38),
         Field::always("authentication", &Type::Object(&AUTHENTICATION)),
         Field::always("authorization", &Type::Object(&AUTHORIZATION)),
         Field::optional("registryPullQPS", &OPTIONAL_INT32),
@@ -121,7 +125,7 @@ pub const CONFIGURATION: Object = Object {
         Field::optional("kubeReservedCgroup", &STRING),
         Field::optional("enforceNodeAllocatable", &STRINGS),
         Field::optional("allowedUnsafeSysctls", &STRINGS),
-        Field::optional("defaultPodSysctls", &STRING_MAP),
+        Field::optional("defaultPodSysctls", &STRING_MAP).since_release(37),
         Field::optional("volumePluginDir", &STRING),
         Field::optional("providerID", &STRING),
         Field::optional("kernelMemcgNotification", &BOOL),
@@ -140,7 +144,7 @@ pub const CONFIGURATION: Object = Object {
         Field::optional("enableDebugFlagsHandler", &OPTIONAL_BOOL),
         Field::optional("seccompDefault", &OPTIONAL_BOOL),
         Field::optional("memoryThrottlingFactor", &Type::Pointer(&Type::Float64)),
-        Field::optional("memoryReservationPolicy", &Type::Text("MemoryReservationPolicy")),
+        Field::optional("memoryReservationPolicy", &Type::Text("MemoryReservationPolicy")).since_release(36),
         Field::optional("registerWithTaints", &Type::List(&TAINT)),
         Field::optional("registerNode", &OPTIONAL_BOOL),
         Field::optional("tracing", &Type::Pointer(&Type::Object(&TRACING))),

@@ -2,6 +2,7 @@
 
 use super::StrategicError;
 use crate::artifacts::api_types::{Field, ListPatch, Shape, fields};
+use crate::release::Release;
 
 /// The type and list strategy of a field of an object.
 pub(super) fn field(shape: &Shape, key: &str) -> Result<(&'static Shape, ListPatch), StrategicError> {
@@ -9,9 +10,11 @@ pub(super) fn field(shape: &Shape, key: &str) -> Result<(&'static Shape, ListPat
         Shape::Object(name) => *name,
         other => return Err(StrategicError::NotAStruct { kind: kind_of(other) }),
     };
-    let known = fields(name).into_iter().flatten();
+    // How a field merges never changes, and a field that a release lacks is dropped afterwards.
+    let fields = fields(Release::last(), name);
+    let known = fields.into_iter().flatten();
     let mut folded = known.clone().filter(|(field, _)| field.eq_ignore_ascii_case(key));
-    let exact = fields(name).and_then(|fields| fields.get(key));
+    let exact = fields.and_then(|fields| fields.get(key));
     let found: Option<&'static Field> = exact.or_else(|| folded.next().map(|(_, field)| field));
     let field =
         found.ok_or_else(|| StrategicError::UnknownField { type_name: name, field: key.to_owned() })?;

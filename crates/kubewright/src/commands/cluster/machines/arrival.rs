@@ -18,7 +18,7 @@ use super::departure::dismiss;
 use super::listed::{Listed, foreign_nodes, refuse_names};
 use super::{agree, beyond, chosen, count, existing, failed, machines, names_of, open, path, unnamed};
 use crate::cli::names;
-use crate::commands::bundle::file_name;
+use crate::commands::bundle::{file_name, version_at_hand};
 use crate::commands::cluster::apply::{Agreement, Scope, carry_out};
 use crate::commands::cluster::record::{Record, by_hand};
 use crate::commands::cluster::{batches, connect, parse, usage, warn};
@@ -306,7 +306,9 @@ fn describe(
     }
     draft.endpoint = settings.get("endpoint").and_then(Value::as_str).map(str::to_owned);
     draft.kubeadm = settings.get("kubeadm").and_then(Value::as_array).cloned().unwrap_or_default();
-    let bundle = match command.invocation.flags.string(names::BUNDLE) {
+    let named = command.invocation.flags.string(names::BUNDLE);
+    draft.kubernetes_version = version_at_hand(command.context.host, named);
+    let bundle = match named {
         "" => file_name(&draft.kubernetes_version),
         bundle => bundle.to_owned(),
     };

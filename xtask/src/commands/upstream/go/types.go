@@ -1,8 +1,4 @@
-//go:build ignore
-
-// Prints table.txt: the fields of the API types that patches and manifests go through.
-//
-// Run it in a module that requires k8s.io/api, k8s.io/kubelet and k8s.io/component-base of the wanted release.
+// The fields of the API types that patches and manifests go through, and those of configuration files.
 package main
 
 import (
@@ -18,7 +14,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	logsapi "k8s.io/component-base/logs/api/v1"
+	proxyconfig "k8s.io/kube-proxy/config/v1alpha1"
 	kubeletconfig "k8s.io/kubelet/config/v1beta1"
+	"k8s.io/kubernetes/cmd/kubeadm/app/apis/kubeadm/v1beta4"
 )
 
 var special = map[reflect.Type]string{
@@ -115,7 +113,7 @@ func rows(t reflect.Type) []row {
 	return out
 }
 
-func main() {
+func printTypes() {
 	for _, o := range []interface{}{v1.Pod{}, apps.Deployment{}, apps.DaemonSet{}, v1.Service{}, kubeletconfig.KubeletConfiguration{}} {
 		expr(reflect.TypeOf(o))
 	}
@@ -138,4 +136,40 @@ func main() {
 			fmt.Println(l)
 		}
 	}
+}
+
+// printFields prints the path of each field of the configuration files.
+func printFields() {
+	kinds := []any{
+		v1beta4.ClusterConfiguration{}, v1beta4.InitConfiguration{}, v1beta4.JoinConfiguration{},
+		v1beta4.ResetConfiguration{}, v1beta4.UpgradeConfiguration{},
+		kubeletconfig.KubeletConfiguration{}, proxyconfig.KubeProxyConfiguration{},
+	}
+	for _, kind := range kinds {
+		t := reflect.TypeOf(kind)
+		printSorted(paths(t.Name(), t))
+	}
+}
+
+// paths marks a list with []. It does not enter maps, nor types that are written as a single value.
+func paths(path string, t reflect.Type) (found []string) {
+	_, isSpecial := special[t]
+	switch {
+	case t.Kind() == reflect.Pointer:
+		return paths(path, t.Elem())
+	case t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Struct:
+		return paths(path+"[]", t.Elem())
+	case t.Kind() != reflect.Struct || isSpecial || t.Name() == "BootstrapTokenString":
+		return []string{path}
+	}
+	for i := 0; i < t.NumField(); i++ {
+		f := t.Field(i)
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if f.Anonymous && name == "" {
+			found = append(found, paths(path, f.Type)...)
+		} else if name != "-" && name != "" {
+			found = append(found, paths(path+"."+name, f.Type)...)
+		}
+	}
+	return found
 }
