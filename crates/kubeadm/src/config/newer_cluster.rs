@@ -37,7 +37,7 @@ impl Explain for NewerCluster {
     fn help(&self) -> Option<String> {
         let last = Release::last().version.minor;
         Some(format!(
-            "install a later release of Kubewright; to go on with this one, add: --kubeadm-version 1.{last}"
+            "install a later release of Kubewright; to go on with this one, run `join` or `upgrade` on the node with --kubeadm-version 1.{last}"
         ))
     }
 

@@ -136,6 +136,9 @@ pub async fn compare_settings(context: Context<'_>, wanted: &[Value]) -> Result<
         found.extend(left_over(&pending, &found, kind, before));
         edits.extend(found);
     }
+    if let Some(version) = stored.version().filter(|_| !edits.is_empty()) {
+        newer_cluster::refuse(context, &version.to_string()).map_err(LoadError::from)?;
+    }
     let changes_kube_proxy = edits.iter().any(|edit: &Edit| edit.place == KUBE_PROXY);
     let kube_proxy = after.iter().find(|(kind, _)| *kind == KUBE_PROXY && changes_kube_proxy);
     let kube_proxy = kube_proxy.map(|(_, document)| yaml::to_string(document));
@@ -305,7 +308,6 @@ fn documents(
 ) -> Result<(ByKind, Vec<Warning>), NodeError> {
     let mut warnings = Vec::new();
     let InitConfiguration { cluster, .. } = load::stored(context, stored, &mut warnings)?;
-    newer_cluster::refuse(context, &cluster.kubernetes_version).map_err(LoadError::from)?;
     let text = render_cluster_configuration(&cluster);
     let document = yaml::parse(&text).map(|document| document.root.to_json()).unwrap_or_default();
     let mut all = vec![(CLUSTER, document)];
