@@ -28,12 +28,17 @@ struct Stage(TempDir);
 
 impl Stage {
     fn new() -> Self {
+        Self::of_release(upstream::NEWEST)
+    }
+
+    /// Hosts have this version, unless their files name another.
+    fn of_release(version: &str) -> Self {
         let this = Self(tempfile::tempdir().unwrap());
         fs::create_dir(this.path("hosts")).unwrap();
         let programs =
             [("ssh", include_str!("fleet/ssh.sh")), ("provider", include_str!("fleet/provider.sh"))];
         for (name, text) in programs {
-            fs::write(this.path(name), text.replace("NEWEST", upstream::NEWEST)).unwrap();
+            fs::write(this.path(name), text.replace("RELEASE", version)).unwrap();
             fs::set_permissions(this.path(name), fs::Permissions::from_mode(0o755)).unwrap();
         }
         this
@@ -433,7 +438,7 @@ fn a_plan_accepts_what_an_import_has_written() {
 #[test]
 fn files_and_plans_of_earlier_programs_are_carried_out() {
     let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/stored/v1/cluster");
-    let stage = Stage::new();
+    let stage = Stage::of_release("v1.37.0");
     fs::create_dir(stage.path("a")).unwrap();
     for name in ["cluster.yaml", "plan.json", "machines.yaml"] {
         fs::copy(stored.join(name), stage.path("a").join(name)).unwrap();

@@ -28,9 +28,9 @@ has() { cat "$host/$1" 2>/dev/null; }
 text() { if [ -e "$host/$1" ]; then printf '"%s"' "$(has "$1")"; else printf null; fi; }
 facts() {
     role=false server=null
-    if [ -e "$host/control-plane" ]; then role=true server="\"$(has api-server || echo NEWEST)\""; fi
+    if [ -e "$host/control-plane" ]; then role=true server="\"$(has api-server || echo RELEASE)\""; fi
     printf '{"hostName":"%s","identity":["machine id: %s"],"clock":%s,"address":"127.0.0.1","kubelet":"%s","hasRuntime":true,' \
-        "$name" "$(has id || echo "$name")" "$(date +%s)" "$(has kubelet || echo NEWEST)"
+        "$name" "$(has id || echo "$name")" "$(date +%s)" "$(has kubelet || echo RELEASE)"
     printf '"node":%s,"authority":%s,"isControlPlane":%s,"apiServer":%s,"endpoint":"%s:6443",' \
         "$(text node)" "$(text ca)" $role "$server" "$name"
     printf '"proxy":%s,"reaches":%s}' "$(text proxy)" "$(text reaches)"
@@ -43,7 +43,7 @@ nodes() {
             role=false
             [ ! -e "$other/control-plane" ] || role=true
             marks=$(cat "$other/marks" 2>/dev/null || echo '{}')
-            printf '%s{"name":"%s","machine":"%s","isReady":true,"isControlPlane":%s,"version":"NEWEST","marks":%s,"applied":%s}' \
+            printf '%s{"name":"%s","machine":"%s","isReady":true,"isControlPlane":%s,"version":"RELEASE","marks":%s,"applied":%s}' \
                 "$comma" "$(cat "$other/node")" "$(cat "$other/id" 2>/dev/null || echo "${other##*/}")" $role "$marks" "$marks"
             comma=,
         fi
