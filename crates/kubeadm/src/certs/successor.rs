@@ -176,7 +176,7 @@ impl<'a> Successors<'a> {
         self.demotes = renewables.iter().any(|renewable| renewable.name == spec.name)
             && present().is_ok_and(|present| kubelet_access::is_overpowered(&present.identity()))
             && self.context.host.exists(&PairPaths::of(self.directory, CA.base_name).key)
-            && kubelet_access::is_granted(self.context, kubeconfig).await;
+            && kubelet_access::is_granted(self.context, kubeconfig, self.directory).await;
     }
 
     /// Like `replace`, but an unreadable certificate, such as a hand-made one, can be skipped with a warning so that it does not

@@ -104,5 +104,5 @@ async fn needs_group(context: Context<'_>, leaf: &Leaf) -> bool {
         && !host.exists(&PairPaths::of(&leaf.found_in, leaf.base_name).certificate)
         && host.exists(kubeconfig)
         && this_node::has_control_plane(host)
-        && !kubelet_access::is_granted(context, kubeconfig).await
+        && !kubelet_access::is_granted(context, kubeconfig, &leaf.directory).await
 }

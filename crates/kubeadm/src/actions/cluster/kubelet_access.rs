@@ -7,11 +7,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use cluster::artifacts::certificates::KUBELET_CLIENT;
+use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::kubeconfig_files::CLUSTER_ADMINS;
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::artifacts::rbac::KUBELET_ACCESS;
 use cluster::kube::{ApiError, Client, Connection, Deadline, ObjectPath, Poll};
-use pki::Identity;
+use host::Observe;
+use pki::{Identity, PublicKey};
 
 use crate::{Context, Event};
 
@@ -34,9 +36,10 @@ pub async fn grant(client: &Client) -> Result<bool, ApiError> {
     Ok(KUBELET_ACCESS.is_given_by(&found))
 }
 
-/// Like [`grant`], before a certificate is issued. If the answer is no, the certificate keeps the group, and the user is told.
-pub(crate) async fn is_granted(context: Context<'_>, kubeconfig: &Path) -> bool {
-    let is_granted = try_with(context, kubeconfig).await;
+/// Like [`grant`], before a certificate in `directory` is issued. If the answer is no, the certificate keeps the group, and the user is told.
+pub(crate) async fn is_granted(context: Context<'_>, kubeconfig: &Path, directory: &Path) -> bool {
+    let is_granted = trusts_ca_in(context.host, kubeconfig, directory) == Some(true)
+        && try_with(context, kubeconfig).await;
     if !is_granted {
         context.tell(Event::warning(format!(
             "apiserver-kubelet-client is issued with the group {CLUSTER_ADMINS}, because the binding that replaces the \
@@ -54,6 +57,20 @@ pub(crate) async fn grant_for_join(context: Context<'_>) {
              this node: kubewright etcd reconcile",
         ));
     }
+}
+
+/// Whether a kubeconfig is for the cluster of these certificates. A binding in another cluster says nothing.
+fn trusts_ca_in(host: &dyn Observe, kubeconfig: &Path, directory: &Path) -> Option<bool> {
+    let read = |path: &Path| host.read_text(path).ok()?;
+    let parsed = Kubeconfig::parse(&String::from_utf8_lossy(&read(kubeconfig)?)).ok()?;
+    let (_, cluster) = parsed.current_cluster()?;
+    let trusted = match cluster.ca_file() {
+        "" => cluster.ca_data(),
+        file => read(&kubeconfig.parent()?.join(file))?,
+    };
+    let trusted = PublicKey::parse_all_pem(&trusted).ok()?;
+    let own = PublicKey::parse_all_pem(&read(&directory.join("ca.crt"))?).ok()?;
+    Some(own.iter().any(|key| trusted.contains(key)))
 }
 
 /// Any failure counts as "no".
