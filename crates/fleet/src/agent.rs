@@ -1,13 +1,11 @@
 //! The agent: this program as it runs on a host while another machine manages the cluster. It reads one JSON question
 //! per line and writes one answer per line.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Read};
-use std::net::IpAddr;
 use std::path::Path;
+use std::thread;
 use std::time::Duration;
-use std::{fmt, thread};
 
 use cluster::artifacts::layout::THIS_PROGRAM;
 use cluster::kube::lease;
@@ -16,214 +14,35 @@ use kubeadm::actions::unit;
 use kubeadm::situation::{Situation, Summary};
 use kubeadm::{Context, Event, Reporter};
 use lifecycle::endpoint::kubeconfig_for_others;
-use lifecycle::node::addon_sizes::{AddonSizes, compare_addons, size_addons};
-use lifecycle::node::drift::{DriftDecision, Edit, begin, edits, judge, settle};
+use lifecycle::etcd::survivor;
+use lifecycle::node::addon_sizes::{compare_addons, size_addons};
+use lifecycle::node::drift::{begin, edits, judge, settle};
 use lifecycle::node::facts::HostFacts;
-use lifecycle::node::host_lock::{Turn, lock_host, reserve_cluster};
-use lifecycle::node::labels_and_taints::{MarkRequest, mark_node};
-use lifecycle::node::own_settings::{
-    Arguments, BundleContents, OwnSettings, Received, compare_own_settings, compare_prepared, follow_labels,
-    remember_own_settings, set_arguments, show_former_patches,
+use lifecycle::node::features::{
+    compare_features, find_features, harden, link_files, place_files, receive_backup_files, set_registries,
+    try_files,
 };
-use lifecycle::node::reach::{Listeners, Port, Target, reach};
+use lifecycle::node::host_lock::{Turn, lock_host, reserve_cluster};
+use lifecycle::node::labels_and_taints::mark_node;
+use lifecycle::node::lost::forget_lost;
+use lifecycle::node::own_settings::{
+    compare_own_settings, compare_prepared, follow_labels, remember_own_settings, set_arguments,
+    show_former_patches,
+};
+use lifecycle::node::reach::{Listeners, reach};
 use lifecycle::node::shared_settings::{
     announce_settings, cluster_fields, compare_settings, configure_kube_proxy, follow_names,
     has_older_manifests, remember_fields, remember_settings, settings_followed,
 };
 use lifecycle::node::{known_nodes, uncordon_node};
+use lifecycle::{backup, encryption};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use crate::invitation::Invitations;
-
-/// A request to the agent on a host.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub enum Question {
-    /// Reports the state of the host as [`HostFacts`].
-    Facts,
-    /// Reports the situation of the host, as a [`Summary`].
-    Situation,
-    /// Lets the timers and the proxy run this release, if they run a copy of an older one.
-    RenewUnits,
-    /// Lists the nodes of the host's cluster, as [`lifecycle::node::KnownNode`]s.
-    Nodes,
-    /// Returns the administrator's kubeconfig in a form that works on other machines.
-    Kubeconfig,
-    /// Takes the host lock. If another run holds it, the answer names that run.
-    Lock {
-        /// The description of this run that other runs see.
-        holder: String,
-    },
-    /// Takes the cluster lock. If another run holds it, the answer names that run.
-    Reserve {
-        /// The description of this run that other runs see.
-        holder: String,
-    },
-    /// Checks that the agent has not lost the cluster lock. If it has, the answer says that another run took over.
-    Confirm,
-    /// Creates credentials with which one host can join. The answer is an `Invitation`.
-    Invite {
-        /// Whether the host joins as a control-plane node, and so also needs a certificate key.
-        is_control_plane: bool,
-    },
-    /// Deletes the credentials of an invitation. Any that are left are deleted when the session ends.
-    Withdraw {
-        /// The id of the bootstrap token.
-        id: String,
-    },
-    /// Uncordons a node, if this program cordoned it.
-    Uncordon {
-        /// The name of the node.
-        node: String,
-    },
-    /// Sets labels and taints of a node.
-    Mark(MarkRequest),
-    /// Lists the drift, as [`Edit`]s: what others have changed on the host since its baseline was recorded.
-    Edits,
-    /// Records that a run is starting to change the host.
-    Begin {
-        /// The drift that existed before the run.
-        earlier: BTreeSet<Edit>,
-    },
-    /// Records the current state of the host as its baseline.
-    Settle {
-        /// The drift that existed before the run. It stays out of the baseline, so that it is still reported.
-        earlier: BTreeSet<Edit>,
-    },
-    /// Applies a decision about the drift on the host.
-    Judge(DriftDecision),
-    /// Compares the cluster's settings with kubeadm documents. The answer is
-    /// [`lifecycle::node::shared_settings::SettingChanges`].
-    Settings {
-        /// The kubeadm documents of the cluster file.
-        wanted: Vec<Value>,
-    },
-    /// Marks the nodes that still have to apply changed settings.
-    Announce {
-        /// The kubeadm documents of the cluster file.
-        wanted: Vec<Value>,
-        /// The settings that change.
-        edits: Vec<Edit>,
-    },
-    /// Applies settings to every kube-proxy.
-    KubeProxy {
-        /// A whole `KubeProxyConfiguration`.
-        settings: String,
-    },
-    /// Asks whether the control-plane manifests of a node still have the old settings.
-    OlderManifests {
-        /// The name of the node.
-        node: String,
-    },
-    /// Stores the kubeadm documents in the cluster as last applied, once the cluster has their settings.
-    Remember {
-        /// The kubeadm documents of the cluster file.
-        wanted: Vec<Value>,
-    },
-    /// Gives the host's API server a certificate with all names that the cluster's configuration requires.
-    Names,
-    /// Removes the mark of [`Question::Announce`] from a node that has applied the settings.
-    Followed {
-        /// The name of the node.
-        node: String,
-    },
-    /// Reports the cluster's values for the fields of the cluster file outside the kubeadm documents, as
-    /// [`lifecycle::node::shared_settings::ClusterFields`].
-    Fields {
-        /// The identity of the Pod network in the cluster file.
-        network: String,
-    },
-    /// Stores the last applied values of the fields that [`Question::Fields`] reports.
-    RememberFields {
-        /// All values, by field name.
-        fields: BTreeMap<String, String>,
-    },
-    /// Compares the cluster's add-ons with these sizes. The answer is [`lifecycle::node::addon_sizes::SizeChanges`].
-    Addons(Vec<AddonSizes>),
-    /// Gives the cluster's add-ons these sizes, except those that others have set.
-    SizeAddons(Vec<AddonSizes>),
-    /// Compares the host with its own settings in the cluster file. The answer is
-    /// [`lifecycle::node::own_settings::OwnChanges`].
-    OwnSettings(OwnSettings),
-    /// Compares a bundle with a host that is not a node yet. The answer is
-    /// [`lifecycle::node::own_settings::BundleChanges`].
-    Bundle(BundleContents),
-    /// Records which of its own settings the host has received.
-    Received(Received),
-    /// Restarts the kubelet with these arguments.
-    Arguments(Arguments),
-    /// Changes these labels in the kubelet's arguments. `None` removes a label.
-    Labels(BTreeMap<String, Option<String>>),
-    /// Saves the patches behind the current manifests, so that the next upgrade does not take their effects for manual
-    /// edits.
-    FormerPatches,
-    /// Listens on exactly these ports, and closes earlier listeners. The answer lists the ports that were free.
-    Listen {
-        /// The host's own address.
-        address: IpAddr,
-        /// The ports to listen on. An empty list only closes the earlier listeners.
-        ports: Vec<Port>,
-    },
-    /// Tests connections to other hosts. The answer has a [`lifecycle::node::reach::Reach`] for each target.
-    Reach {
-        /// The addresses and ports to connect to.
-        targets: Vec<Target>,
-    },
-}
-
-impl Question {
-    /// Returns the timeout for the answer. It is longer for questions that may wait for the API server or restart a
-    /// service.
-    pub(crate) fn answer_timeout(&self) -> Duration {
-        match self {
-            Self::Facts | Self::Lock { .. } | Self::Confirm | Self::Listen { .. } => Duration::from_secs(120),
-            _ => Duration::from_secs(900),
-        }
-    }
-}
-
-/// Describes what the host was doing, for error messages.
-impl fmt::Display for Question {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Facts => "looking at the host",
-            Self::Situation => "looking for unfinished operations",
-            Self::RenewUnits => "updating the program that timers run",
-            Self::Kubeconfig => "reading the administrator's kubeconfig",
-            Self::Nodes => "listing the nodes of its cluster",
-            Self::Lock { .. } => "locking the host",
-            Self::Reserve { .. } => "locking its cluster",
-            Self::Confirm => "keeping the lock",
-            Self::Invite { .. } => "making credentials for a new node",
-            Self::Withdraw { .. } => "deleting the credentials of a new node",
-            Self::Uncordon { .. } => "uncordoning a node",
-            Self::Mark(_) => "setting labels and taints of a node",
-            Self::Edits => "looking for changes of others",
-            Self::Begin { .. } | Self::Settle { .. } => "noting what the host is like",
-            Self::Judge(_) => "settling changes of others",
-            Self::Settings { .. } | Self::OlderManifests { .. } | Self::Fields { .. } => {
-                "comparing the settings of its cluster with the file"
-            }
-            Self::Names => "adding names to the certificate of the API server",
-            Self::Announce { .. }
-            | Self::KubeProxy { .. }
-            | Self::Remember { .. }
-            | Self::RememberFields { .. }
-            | Self::Followed { .. } => "changing the settings of its cluster",
-            Self::Addons(_) => "comparing the add-ons with the file",
-            Self::SizeAddons(_) => "setting the sizes of add-ons",
-            Self::OwnSettings(_) => "comparing the node with the file",
-            Self::Bundle(_) => "comparing the host with the bundle",
-            Self::Received(_) | Self::FormerPatches => "noting what the node has got",
-            Self::Arguments(_) | Self::Labels(_) => "changing the arguments of the kubelet",
-            Self::Listen { .. } => "listening for other hosts",
-            Self::Reach { .. } => "connecting to other hosts",
-        })
-    }
-}
+pub use crate::question::Question;
 
 /// The error that an agent returns in place of an answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -389,6 +208,35 @@ async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Re
         Question::FormerPatches => {
             serde_json::to_value(show_former_patches(context).map_err(|e| refuse(&e))?)
         }
+        Question::Features(wanted) => {
+            serde_json::to_value(compare_features(context, &wanted).map_err(|e| refuse(&e))?)
+        }
+        Question::FoundFeatures => serde_json::to_value(find_features(context)),
+        Question::Registries(files) => {
+            serde_json::to_value(set_registries(context, &files).await.map_err(|e| refuse(&e))?)
+        }
+        Question::Harden => serde_json::to_value(harden(context).map_err(|e| refuse(&e))?),
+        Question::TryFiles { files, wanted } => {
+            serde_json::to_value(try_files(context, &files, &wanted).await.map_err(|e| refuse(&e))?)
+        }
+        Question::PlaceFiles(files) => {
+            serde_json::to_value(place_files(context, &files).map_err(|e| refuse(&e))?)
+        }
+        Question::LinkFiles => serde_json::to_value(link_files(context.host).map_err(|e| refuse(&e))?),
+        Question::BackupFiles(order) => {
+            serde_json::to_value(receive_backup_files(context, &order).map_err(|e| refuse(&e))?)
+        }
+        Question::Encryption(goal) => {
+            serde_json::to_value(encryption::differs(context, &goal).await.map_err(|e| refuse(&e))?)
+        }
+        Question::ClusterUid => serde_json::to_value(backup::cluster_uid(context).await),
+        Question::Survivor => serde_json::to_value(survivor::observe(context).await.map_err(|e| refuse(&e))?),
+        Question::Halt(is_halted) => {
+            serde_json::to_value(survivor::halt(context, is_halted).await.map_err(|e| refuse(&e))?)
+        }
+        Question::ForgetLost { lost, living, is_rewound } => serde_json::to_value(
+            forget_lost(context, &lost, &living, is_rewound).await.map_err(|e| refuse(&e))?,
+        ),
         Question::Listen { address, ports } => {
             let (listeners, opened) = Listeners::open(address, &ports).await;
             held.listeners = listeners;

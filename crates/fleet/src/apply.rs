@@ -29,7 +29,7 @@ const ELECTIONS: usize = 3;
 
 /// The lifetime of the token that `init` creates for manual joins. It is not used, because each host gets its own
 /// token.
-const UNUSED_TOKEN: &str = "1s";
+pub(crate) const UNUSED_TOKEN: &str = "1s";
 /// The API version of the kubeadm documents that this module generates.
 const API_VERSION: &str = "kubeadm.k8s.io/v1beta4";
 /// The file name of the uploaded bundle on a host.
@@ -183,7 +183,10 @@ impl Fleet<'_> {
         self.with_network(site.connection, |network| {
             let words = ["init", "--config", "/dev/stdin"].into_iter();
             let words = words.chain(network.into_iter().flat_map(|network| ["--network", network]));
-            site.operate(&words.chain(self.without_timers()).collect::<Vec<_>>(), config.as_bytes())
+            site.operate(
+                &words.chain(self.without_timers()).chain(self.hardened()).collect::<Vec<_>>(),
+                config.as_bytes(),
+            )
         })?;
         self.remember_on(site.connection)?;
         site.connection.query(&Question::RememberFields { fields: remembered_of(self.file) })
@@ -225,13 +228,20 @@ impl Fleet<'_> {
             let words = ["init", "phase", "upload-certs", "--upload-certs", "--config", "/dev/stdin"];
             member.ask(&words, config.as_bytes())?;
         }
-        let words = ["join", "--config", "/dev/stdin"].into_iter().chain(self.without_timers());
+        let words = ["join", "--config", "/dev/stdin"]
+            .into_iter()
+            .chain(self.without_timers())
+            .chain(self.hardened());
         site.operate(&words.collect::<Vec<_>>(), document.to_string().as_bytes())
     }
 
     /// Returns the flag that disables the certificate timers, if the cluster file turns automatic renewal off.
-    fn without_timers(&self) -> Option<&'static str> {
+    pub(crate) fn without_timers(&self) -> Option<&'static str> {
         (!self.file.renews_certificates()).then_some("--certificate-timers=false")
+    }
+
+    fn hardened(&self) -> Option<&'static str> {
+        self.file.hardened.then_some("--hardened")
     }
 
     /// Resets the host and removes its node from the cluster.
@@ -355,6 +365,9 @@ impl Fleet<'_> {
         if member.query(&Question::OlderManifests { node: node() })? {
             self.repeat(site, Phase::ControlPlane)?;
         }
+        if !self.file.files.is_empty() {
+            site.connection.query::<()>(&Question::LinkFiles)?;
+        }
         self.repeat(site, Phase::Kubelet)?;
         member.query(&Question::Followed { node: node() })
     }
@@ -376,7 +389,7 @@ impl Fleet<'_> {
     }
 
     /// Adds the ignored preflight errors and the host's patches to a kubeadm document. Uploads the patches.
-    fn complete(&self, mut document: Value, site: Site<'_>) -> Result<Value, FleetError> {
+    pub(crate) fn complete(&self, mut document: Value, site: Site<'_>) -> Result<Value, FleetError> {
         if !self.file.ignore_preflight_errors.is_empty() {
             document["nodeRegistration"]["ignorePreflightErrors"] = json!(self.file.ignore_preflight_errors);
         }
@@ -403,6 +416,6 @@ fn init_configuration(facts: &HostFacts) -> Value {
 }
 
 /// Joins the documents into one YAML stream. They are written as JSON, which is valid YAML.
-fn documents(first: &[Value], others: &[Value]) -> String {
+pub(crate) fn documents(first: &[Value], others: &[Value]) -> String {
     first.iter().chain(others).map(|document| format!("---\n{document}\n")).collect()
 }

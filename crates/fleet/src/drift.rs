@@ -32,6 +32,8 @@ pub enum Kind {
     Program,
     /// An image from the bundle. The old and new values are digests.
     Image,
+    /// A file that may have secrets. The values say only whether it exists.
+    File,
 }
 
 impl Kind {
@@ -45,6 +47,7 @@ impl Kind {
             Self::Patch => "patch",
             Self::Program => "program",
             Self::Image => "image",
+            Self::File => "file",
         }
     }
 }
@@ -86,6 +89,8 @@ impl fmt::Display for Difference {
             (Kind::Image, ..) => return write!(f, "load image {name}"),
             (Kind::Patch, None, Some(_)) => return write!(f, "apply the new patch {name}"),
             (Kind::Patch, Some(_), Some(_)) => return write!(f, "apply the changed patch {name}"),
+            (Kind::File, None, Some(_)) => return write!(f, "add the file {name}"),
+            (Kind::File, Some(_), Some(_)) => return write!(f, "replace the file {name}"),
             (Kind::Setting, ..) => String::new(),
             (Kind::Argument, ..) => "kubelet argument ".into(),
             (kind, ..) => format!("{} ", kind.name()),

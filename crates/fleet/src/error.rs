@@ -99,6 +99,16 @@ pub enum FleetError {
         /// The names of the hosts that have changed.
         hosts: Vec<String>,
     },
+    /// Going on could lose data, or make two clusters. Nothing was changed.
+    #[error("{reason}")]
+    Refused {
+        /// The kind of danger.
+        code: Code,
+        /// What was found.
+        reason: String,
+        /// How to go on.
+        help: String,
+    },
     /// The hosts conflict with each other or with the cluster file. Nothing was changed.
     #[error("these hosts cannot become this cluster")]
     Unfit {
@@ -151,6 +161,7 @@ impl Explain for FleetError {
             Self::Busy { .. } => "cluster.busy",
             Self::Stale { .. } => "cluster.stale",
             Self::Unfit { .. } => "cluster.unfit",
+            Self::Refused { code, .. } => code.0,
         })
     }
 
@@ -161,6 +172,7 @@ impl Explain for FleetError {
             Self::Provider { .. } | Self::Undelivered { .. } => {
                 "fix the cause, and run the command again: machines that exist are used".into()
             }
+            Self::Refused { help, .. } => help.clone(),
             Self::NoClient(_) => "install the package openssh-client".into(),
             Self::Busy { .. } => "wait until that run has ended, then run the command again".into(),
             Self::Stale { .. } => {
@@ -189,6 +201,7 @@ impl Explain for FleetError {
             Self::File { .. } => ExitStatus::Validation,
             Self::Unfit { .. } | Self::Stale { .. } => ExitStatus::Preflight,
             Self::Busy { .. } => ExitStatus::Locked,
+            Self::Refused { .. } => ExitStatus::Unsafe,
             Self::Partly { .. } | Self::Undelivered { .. } => ExitStatus::Partly,
             _ => ExitStatus::General,
         }

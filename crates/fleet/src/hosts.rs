@@ -134,6 +134,12 @@ impl<'a> Fleet<'a> {
         own_notation(&facts.authority?)
     }
 
+    /// Returns the UID of a control-plane node's cluster. It is written into the cluster file, so anything else is discarded.
+    pub fn cluster_uid(&self, host: &str) -> Option<String> {
+        let uid: Option<String> = self.connections.get(host)?.query(&Question::ClusterUid).ok()?;
+        uid.filter(|uid| uid.len() == 36 && uid.chars().all(|c| c.is_ascii_hexdigit() || c == '-'))
+    }
+
     /// Waits for commands that an interrupted run left running, and returns the updated facts.
     fn wait_for_leftovers(
         &self,

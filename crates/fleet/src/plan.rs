@@ -1,6 +1,7 @@
 //! Plans the steps that bring the hosts in line with the cluster file. Has no side effects.
 
 mod changes;
+mod features;
 mod overwritten;
 mod teardown;
 mod versions;
@@ -13,6 +14,7 @@ use lifecycle::node::KnownNode;
 use lifecycle::node::addon_sizes::SizeChanges;
 use lifecycle::node::drift::Edit;
 use lifecycle::node::facts::{HostFacts, INTERFACE};
+use lifecycle::node::features::FeatureChanges;
 use lifecycle::node::own_settings::{BundleChanges, OwnChanges};
 use lifecycle::node::shared_settings::{ClusterFields, SettingChanges};
 use serde::{Deserialize, Serialize};
@@ -56,6 +58,10 @@ pub struct FleetState {
     pub addons: SizeChanges,
     /// How each node differs from its own settings in the file, by host.
     pub own: BTreeMap<String, OwnChanges>,
+    /// How each node differs from `hardened`, `files`, `registries` and `backup`, by host.
+    pub features: BTreeMap<String, FeatureChanges>,
+    /// How the cluster is encrypted, if that differs from the file.
+    pub encryption: Option<String>,
     /// How the bundle differs from each host that has Kubernetes installed and has yet to become a node.
     pub prepared: BTreeMap<String, BundleChanges>,
     /// What is on, unfinished or at odds on each node, by host.
@@ -241,6 +247,15 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
                     steps.extend(found.steps);
                     notes.extend(found.notes);
                 }
+                let features = match seen.features.get(&host.name) {
+                    Some(changes) => Consequences::of_features(host, changes),
+                    None if actions.iter().any(|action| action.creates_node()) => {
+                        Consequences::of_newcomer(file, host)
+                    }
+                    None => Consequences::default(),
+                };
+                steps.extend(features.steps);
+                notes.extend(features.notes);
                 let replaced = seen.prepared.get(&host.name).map_or(&[][..], |it| &it.unexplained);
                 steps.extend(actions.into_iter().map(|action| {
                     let programs = replaced.iter().filter(|_| action == Action::Prepare);
@@ -272,6 +287,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         let sizes = Consequences::of_addons(file, seen, host, &steps);
         steps.extend(sizes.steps);
         notes.extend(sizes.notes);
+        steps.extend(Consequences::of_encryption(file, seen, host, view.member.is_none()).steps);
     }
     // Workers come after control-plane nodes, so that no kubelet gets newer than an API server.
     let is_of_worker = |step: &Step| host_of(step).is_some_and(|host| host.role == Role::Worker);

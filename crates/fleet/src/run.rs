@@ -25,7 +25,7 @@ use crate::plan::{Action, Plan, Step};
 use crate::rolling::spread;
 
 /// The number of hosts that are changed at once. It is low because all images come from one place.
-const PARALLEL_STEPS: usize = 10;
+pub(crate) const PARALLEL_STEPS: usize = 10;
 
 /// What happens on a host.
 #[derive(Clone, Copy, Debug)]
@@ -98,6 +98,9 @@ impl Fleet<'_> {
         run.drained(Action::UpgradeNode);
         run.each(Action::AddImages, PARALLEL_STEPS);
         run.drained(Action::ReplacePrograms);
+        run.cautiously(Action::SetRegistries);
+        run.each(Action::PlaceFiles, PARALLEL_STEPS);
+        run.each(Action::Harden, PARALLEL_STEPS);
         run.each(Action::ConfigureCluster, 1);
         run.cautiously(Action::ConfigureNode);
         run.cautiously(Action::Patch);
@@ -105,6 +108,7 @@ impl Fleet<'_> {
         run.start_proxies();
         run.switch_endpoint();
         run.each(Action::Init, 1);
+        run.each(Action::Encrypt, 1);
         // Each node becomes an etcd member before the next one starts to join.
         run.each(Action::JoinControlPlane, 1);
         run.join_workers();
@@ -121,6 +125,7 @@ impl Fleet<'_> {
         run.each(Action::Mark, PARALLEL_STEPS);
         run.each(Action::RenewCertificates, PARALLEL_STEPS);
         run.each(Action::LeaveCertificates, PARALLEL_STEPS);
+        run.each(Action::ScheduleBackups, 1);
         run.record_baselines();
         run.outcome.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
@@ -433,7 +438,7 @@ impl<'a> Run<'a> {
             (Action::LeaveCertificates, ..) => {
                 site.connection.ask(&["certs", "renew", "unschedule"], &[]).map(drop)
             }
-            _ => Ok(()),
+            (action, ..) => fleet.set_feature(site, action),
         }
     }
 

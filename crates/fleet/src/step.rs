@@ -54,6 +54,12 @@ pub enum Action {
     AddImages,
     /// Drains the node, and installs the programs and images of a different bundle of the same version.
     ReplacePrograms,
+    /// Gives containerd the registries of the file.
+    SetRegistries,
+    /// Stores the files for the API server, which does not see them yet.
+    PlaceFiles,
+    /// Gives the host what the hardened settings need.
+    Harden,
     /// Stores the cluster-wide settings of the file in the cluster.
     ConfigureCluster,
     /// Applies the cluster-wide settings on the node.
@@ -68,6 +74,22 @@ pub enum Action {
     SwitchEndpoint,
     /// Creates the cluster, with this host as its first node.
     Init,
+    /// Stops the host's etcd member and control plane, before the data is replaced elsewhere.
+    Halt,
+    /// Replaces the data of the host's etcd member with a copy.
+    Restore,
+    /// Makes a new etcd cluster of the host's member.
+    Recover,
+    /// Joins the host's etcd member to the restored cluster.
+    Rejoin,
+    /// Brings the node together with a restored external etcd.
+    Reconcile,
+    /// Restores a copy on the empty host, and makes it the first control-plane node.
+    Refound,
+    /// Removes lost nodes from a restored cluster, and takes over its backups.
+    ForgetLost,
+    /// Changes how resources are encrypted, on all control-plane nodes.
+    Encrypt,
     /// Joins the host as a control-plane node.
     JoinControlPlane,
     /// Joins the host as a worker node.
@@ -92,6 +114,8 @@ pub enum Action {
     RenewCertificates,
     /// Removes the timers that renew the node's certificates.
     LeaveCertificates,
+    /// Installs the timers that send copies away, once a copy has been read back.
+    ScheduleBackups,
 }
 
 impl Action {
@@ -103,6 +127,14 @@ impl Action {
     /// Whether the host gets something from the bundle.
     pub fn needs_bundle(self) -> bool {
         self <= Self::ReplacePrograms
+    }
+
+    /// Whether the action is for `registries`, `files`, `hardened`, `encryption` or `backup`.
+    pub fn is_of_feature(self) -> bool {
+        matches!(
+            self,
+            Self::SetRegistries | Self::PlaceFiles | Self::Harden | Self::Encrypt | Self::ScheduleBackups
+        )
     }
 
     /// Whether all control-plane nodes have it done before the first worker node.
@@ -138,6 +170,18 @@ impl Action {
             Self::Mark => "mark",
             Self::RenewCertificates => "renew-certificates",
             Self::LeaveCertificates => "leave-certificates",
+            Self::SetRegistries => "set-registries",
+            Self::PlaceFiles => "place-files",
+            Self::Harden => "harden",
+            Self::Halt => "halt",
+            Self::Restore => "restore",
+            Self::Recover => "recover",
+            Self::Rejoin => "rejoin",
+            Self::Reconcile => "reconcile",
+            Self::Refound => "refound",
+            Self::ForgetLost => "forget-lost",
+            Self::Encrypt => "encrypt",
+            Self::ScheduleBackups => "schedule-backups",
         }
     }
 }
@@ -170,6 +214,18 @@ impl fmt::Display for Action {
             Self::Uncordon => "take Pods again, after an interrupted upgrade",
             Self::RenewCertificates => "renew certificates automatically",
             Self::LeaveCertificates => "no longer renew certificates automatically",
+            Self::SetRegistries => "set the registries",
+            Self::PlaceFiles => "store the files for the API server",
+            Self::Harden => "harden the host",
+            Self::Halt => "stop etcd and the control plane",
+            Self::Restore => "restore the copy, and keep the present data aside",
+            Self::Recover => "make a new etcd cluster of this member's data",
+            Self::Rejoin => "join the new etcd cluster, and keep the present data aside",
+            Self::Reconcile => "bring the node and the restored data together",
+            Self::Refound => "restore the copy, and become the first control-plane node",
+            Self::ForgetLost => "remove lost nodes, and take over the backups",
+            Self::Encrypt => "encrypt Secrets in etcd",
+            Self::ScheduleBackups => "send backups",
         })
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use lifecycle::node::features::{FeatureChanges, Features};
 use lifecycle::node::own_settings::{BundleChanges, OwnChanges};
 use lifecycle::node::shared_settings::ClusterFields;
 use serde::de::DeserializeOwned;
@@ -39,6 +40,10 @@ impl Fleet<'_> {
             }
             seen.own = self.ask_nodes(&seen.hosts, &member.name)?;
             seen.situations = ask_each(&self.for_each_node(&seen, &Question::Situation))?;
+            seen.features = self.ask_features(&seen)?;
+            if let Some(wanted) = &self.file.encryption {
+                seen.encryption = member.query(&Question::Encryption(wanted.goal()))?;
+            }
         }
         Ok(seen)
     }
@@ -46,6 +51,21 @@ impl Fleet<'_> {
     /// Lets the timers and proxies of all nodes run this release.
     pub fn renew_units(&self, seen: &FleetState) -> Result<(), FleetError> {
         ask_each::<()>(&self.for_each_node(seen, &Question::RenewUnits)).map(drop)
+    }
+
+    /// The question has secrets, so only the nodes of the member's cluster get it.
+    fn ask_features(&self, seen: &FleetState) -> Result<BTreeMap<String, FeatureChanges>, FleetError> {
+        let nodes = self.file.hosts.iter().filter(|host| seen.own.contains_key(&host.name));
+        let wanted = nodes
+            .map(|host| (host, self.file.features(host)))
+            .filter(|(_, wanted)| *wanted != Features::default());
+        ask_each(
+            &wanted
+                .filter_map(|(host, wanted)| {
+                    Some((self.connections.get(&host.name)?, Question::Features(wanted.into())))
+                })
+                .collect::<Vec<_>>(),
+        )
     }
 
     fn for_each_node(&self, seen: &FleetState, question: &Question) -> Vec<(&Connection, Question)> {

@@ -60,6 +60,26 @@ pub enum Action<'a> {
     EtcdUtility(&'a Path, &'a [String]),
     /// Imports an image archive into the container runtime, for the kubelet to use.
     ImportImages(&'a [u8], Importer),
+    /// Mounts an image of containerd read-only at a directory.
+    MountImage {
+        socket: &'a str,
+        image: &'a str,
+        directory: &'a Path,
+    },
+    /// Undoes [`Action::MountImage`].
+    UnmountImage {
+        socket: &'a str,
+        directory: &'a Path,
+    },
+    /// Turns on the loopback interface of a new network namespace.
+    RaiseLoopback,
+    /// Runs `sftp`, or the user's program, to list or move backups.
+    Transfer {
+        program: &'a str,
+        arguments: &'a [String],
+        input: &'a [u8],
+        limit: Duration,
+    },
 }
 
 /// Starts a root shell on the remote host, whatever the login user and the login shell are.
@@ -149,6 +169,18 @@ impl Action<'_> {
             }
             Self::Notify { program, .. } => Invocation::new(&path(program), &[]),
             Self::ImportImages(_, importer) => importer.invocation(),
+            Self::MountImage { socket, image, directory } => {
+                ctr_images(socket, &["mount", image, &path(directory)])
+            }
+            Self::UnmountImage { socket, directory } => {
+                ctr_images(socket, &["unmount", "--rm", &path(directory)])
+            }
+            Self::RaiseLoopback => Invocation::new("ip", &["link", "set", "lo", "up"]),
+            Self::Transfer { program, arguments, .. } => Invocation {
+                program: (*program).into(),
+                arguments: arguments.to_vec(),
+                inherited: &["HOME", "SSH_AUTH_SOCK"],
+            },
         }
     }
 
@@ -159,6 +191,7 @@ impl Action<'_> {
             Self::ImportImages(archive, _) => archive,
             Self::Remote { script, .. } => script,
             Self::Notify { report, .. } => report,
+            Self::Transfer { input, .. } => input,
             _ => &[],
         }
     }
@@ -172,9 +205,14 @@ impl Action<'_> {
             Self::Packages(..) => 3600,
             // A large snapshot is copied, and read several times.
             Self::EtcdUtility(..) => 1800,
+            Self::Transfer { limit, .. } => limit.as_secs(),
             _ => 120,
         })
     }
+}
+
+fn ctr_images(socket: &str, words: &[&str]) -> Invocation {
+    Invocation::new("ctr", &[&["--address", socket, "--namespace", "k8s.io", "images"], words].concat())
 }
 
 #[cfg(test)]

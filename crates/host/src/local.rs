@@ -352,10 +352,13 @@ impl Host for LocalHost {
     }
 
     fn act(&self, action: Action<'_>) -> Result<(), HostError> {
+        self.act_and_read(action).map(drop)
+    }
+
+    fn act_and_read(&self, action: Action<'_>) -> Result<String, HostError> {
         let invocation = action.invocation();
         let _mutation = Mutation::begin("run", invocation.line());
-        self.run(&invocation, action.input(), action.limit())?.require_success(&invocation)?;
-        Ok(())
+        Ok(self.run(&invocation, action.input(), action.limit())?.require_success(&invocation)?.stdout)
     }
 
     fn append_synced(&self, path: &Path, bytes: &[u8]) -> Result<(), HostError> {

@@ -222,6 +222,11 @@ pub trait Host: Observe {
     /// Runs one of the closed list of programs that change a host.
     fn act(&self, action: Action<'_>) -> Result<(), HostError>;
 
+    /// Like [`Host::act`], and returns what the program has printed.
+    fn act_and_read(&self, action: Action<'_>) -> Result<String, HostError> {
+        self.act(action).map(|()| String::new())
+    }
+
     /// Makes a change that only Windows knows.
     fn change_windows(&self, _change: windows::Change<'_>) -> Result<(), HostError> {
         let action = "change a setting of Windows".into();

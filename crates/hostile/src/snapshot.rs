@@ -19,7 +19,8 @@ pub fn check(input: &[u8]) {
     let runtime = Builder::new_current_thread().build().expect("it needs nothing that could be missing");
     let host = LocalHost::new(None);
     let key = CertificateKey::from_hex(&"00".repeat(32)).expect("it is a key");
-    let source = match Source::open::<SnapshotError>(&host, file.path(), || Ok(Some(key))) {
+    let source = match Source::open::<SnapshotError>(&host, file.path(), || Ok(pki::BackupKey::of(key).ok()))
+    {
         Ok(source) => source,
         Err(error) => return drop(shown(&error)),
     };

@@ -5,6 +5,7 @@
 
 #![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
 
+pub mod backup;
 pub mod capacity;
 pub mod doctor;
 pub mod encryption;
@@ -14,8 +15,10 @@ pub mod hard_way;
 pub mod kubelet_serving;
 pub mod node;
 pub mod reconcile;
+pub mod rehearsal;
 pub mod renewal;
 pub mod rotation;
+pub mod sandbox;
 pub mod selfhosting;
 pub mod simulated_nodes;
 pub mod status;

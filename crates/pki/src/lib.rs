@@ -10,7 +10,7 @@
 //!   [`CertificateRequest`], trusted after [`verify_chain`] and [`Certificate::check_host_name`].
 //! - Replacing a CA: [`issue_bridge`], [`reissue`].
 //! - Joining: [`BootstrapToken`], [`jws`], [`CertificateKey`].
-//! - Encrypted files of any size: [`StreamSealer`], [`StreamOpener`].
+//! - Encrypted files of any size: [`StreamSealer`], [`StreamOpener`], [`BackupKey`].
 //!
 //! Errors use kubeadm's wording. Where that is vague, the error's cause says more.
 
@@ -22,8 +22,10 @@ macro_rules! testdata {
     };
 }
 
+mod age;
 mod alternative_names;
 mod asn1;
+mod backup_key;
 mod certificate;
 mod constraints;
 mod extensions;
@@ -53,6 +55,8 @@ mod usage;
 mod validity;
 mod verify;
 
+pub use age::AgeIdentity;
+pub use backup_key::{BackupKey, BackupKeyError};
 pub use certificate::{Certificate, CertificateError, MalformedCertificate};
 pub use constraints::ConstraintError;
 pub use extensions::ExtensionError;

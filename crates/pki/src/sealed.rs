@@ -16,7 +16,7 @@ const KEY_LENGTH: usize = 32;
 
 /// The key that seals certificates. Never printed, wiped when dropped.
 #[derive(Clone, PartialEq, Eq)]
-pub struct CertificateKey(Zeroizing<[u8; KEY_LENGTH]>);
+pub struct CertificateKey(pub(crate) Zeroizing<[u8; KEY_LENGTH]>);
 
 /// An invalid certificate key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]

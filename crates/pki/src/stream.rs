@@ -12,6 +12,9 @@
 //!
 //! The nonce of a part is its number, counted from 0, in 11 bytes, then 1 for the last part, or 0. The 80 bytes in front of the parts are
 //! authenticated with each of them. So a part opens only in its own file and place, and a file that lost its end has no last part.
+//!
+//! The payload of an [age file](crate::age) is the same construction, with ChaCha20-Poly1305, parts of 64 KiB, and no further
+//! authenticated data.
 
 use std::mem;
 use std::ops::Range;
@@ -19,6 +22,8 @@ use std::ops::Range;
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, MAX_TAG_LEN, NONCE_LEN, Nonce, UnboundKey};
 use thiserror::Error;
 
+use crate::age::{self, AgeIdentity};
+use crate::backup_key::BackupKey;
 use crate::random;
 use crate::sealed::{CertificateKey, SealError};
 
@@ -29,7 +34,8 @@ const FILE_KEY: usize = 32;
 const BEGINNING: usize = 20;
 const HEADER: usize = BEGINNING + NONCE_LEN + FILE_KEY + MAX_TAG_LEN;
 const PART: usize = 1 << 20;
-const SEALED_PART: u64 = (PART + MAX_TAG_LEN) as u64;
+const AGE_PART: usize = 64 << 10;
+const TAG: u64 = MAX_TAG_LEN as u64;
 
 /// Why a sealed stream cannot be opened.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -41,7 +47,7 @@ pub enum StreamError {
         version: u32,
     },
     /// The file was sealed with another key, or its header was changed.
-    #[error("it was encrypted with another key, or its first {HEADER} bytes were changed")]
+    #[error("it was encrypted with another key, or its first bytes were changed")]
     OtherKey,
     /// The file ends between two parts, or inside the tag of a part.
     #[error("its end is missing")]
@@ -61,10 +67,34 @@ enum Position {
     Last = 1,
 }
 
-/// Seals a stream, buffering one part at a time.
-pub struct StreamSealer {
+/// What sealing and opening a stream have in common.
+struct Framing {
     key: LessSafeKey,
     header: Vec<u8>,
+    /// What is authenticated with each part.
+    associated: Vec<u8>,
+    /// The size of a part's content.
+    part: usize,
+}
+
+impl Framing {
+    fn own(key: &[u8], header: &[u8]) -> Option<Self> {
+        let key = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, key).ok()?);
+        Some(Self { key, header: header.into(), associated: header.into(), part: PART })
+    }
+
+    fn age(header: age::Header) -> Self {
+        Self { key: header.key, header: header.bytes, associated: Vec::new(), part: AGE_PART }
+    }
+
+    fn sealed_part(&self) -> u64 {
+        self.part as u64 + TAG
+    }
+}
+
+/// Seals a stream, buffering one part at a time.
+pub struct StreamSealer {
+    framing: Framing,
     number: u64,
     part: Vec<u8>,
 }
@@ -76,23 +106,32 @@ impl StreamSealer {
         let mut header = [MAGIC, &VERSION.to_be_bytes()].concat();
         let sealed = key.seal_for(&header, own.as_slice())?;
         header.extend(sealed);
-        Ok(Self { key: part_key(own.as_slice())?, header, number: 0, part: empty_part() })
+        Framing::own(own.as_slice(), &header).map(Self::of).ok_or(SealError::Failed)
+    }
+
+    /// Starts an age file.
+    pub fn age(identity: &AgeIdentity) -> Result<Self, SealError> {
+        identity.new_header().map(Framing::age).map(Self::of).map_err(|_| SealError::Failed)
+    }
+
+    fn of(framing: Framing) -> Self {
+        Self { part: empty_part(framing.part), framing, number: 0 }
     }
 
     /// The header, which must be written before the output of [`Self::seal`] and [`Self::finish`].
     pub fn header(&self) -> &[u8] {
-        &self.header
+        &self.framing.header
     }
 
     /// Adds content, and returns the sealed parts that are now complete.
     pub fn seal(&mut self, mut content: &[u8]) -> Result<Vec<u8>, SealError> {
-        let mut complete = Vec::new();
+        let mut complete = Vec::with_capacity(content.len());
         while !content.is_empty() {
             // A full part is sealed only when more content arrives, because until then it could be the last.
-            if self.part.len() == PART {
+            if self.part.len() == self.framing.part {
                 complete.append(&mut self.end_part(Position::Within)?);
             }
-            let (now, later) = content.split_at(content.len().min(PART - self.part.len()));
+            let (now, later) = content.split_at(content.len().min(self.framing.part - self.part.len()));
             self.part.extend_from_slice(now);
             content = later;
         }
@@ -105,9 +144,11 @@ impl StreamSealer {
     }
 
     fn end_part(&mut self, position: Position) -> Result<Vec<u8>, SealError> {
-        let mut part = mem::replace(&mut self.part, empty_part());
-        let (nonce, header) = (nonce(self.number, position), Aad::from(&self.header));
-        self.key.seal_in_place_append_tag(nonce, header, &mut part).map_err(|_| SealError::Failed)?;
+        let Framing { key, associated, part, .. } = &self.framing;
+        let mut part = mem::replace(&mut self.part, empty_part(*part));
+        let nonce = nonce(self.number, position);
+        key.seal_in_place_append_tag(nonce, Aad::from(associated), &mut part)
+            .map_err(|_| SealError::Failed)?;
         self.number += 1;
         Ok(part)
     }
@@ -115,65 +156,64 @@ impl StreamSealer {
 
 /// Opens parts of a sealed stream, in any order.
 pub struct StreamOpener {
-    key: LessSafeKey,
-    header: Vec<u8>,
+    framing: Framing,
     /// The size of the file in bytes.
     size: u64,
 }
 
 impl StreamOpener {
-    /// The number of bytes that [`Self::new`] needs from the start of a file.
-    pub const HEADER: usize = HEADER;
+    /// The number of bytes that [`Self::new`] needs from the start of a file. An age file may have many recipients.
+    pub const HEADER: usize = 16 << 10;
 
-    /// Whether a file that begins like this is a sealed stream.
+    /// Whether a file that begins like this is a sealed stream, of either format.
     pub fn recognizes(beginning: &[u8]) -> bool {
-        beginning.starts_with(MAGIC)
+        beginning.starts_with(MAGIC) || Self::is_age(beginning)
     }
 
-    /// Opens a stream, given its first [`Self::HEADER`] bytes and the size of the file.
-    pub fn new(key: &CertificateKey, header: &[u8], size: u64) -> Result<Self, StreamError> {
-        let version = header.get(MAGIC.len()..).and_then(|rest| rest.first_chunk().copied());
-        match version.map(u32::from_be_bytes) {
-            None => return Err(StreamError::NoEnd),
-            Some(VERSION) => {}
-            Some(version) => return Err(StreamError::Version { version }),
-        }
+    /// Whether a file that begins like this is an age file.
+    pub fn is_age(beginning: &[u8]) -> bool {
+        beginning.starts_with(age::MAGIC.as_bytes())
+    }
+
+    /// Opens a stream, given up to [`Self::HEADER`] bytes from its start and the size of the file.
+    pub fn new(key: &BackupKey, beginning: &[u8], size: u64) -> Result<Self, StreamError> {
+        let framing = if Self::is_age(beginning) {
+            age::open_header(&key.identities(), beginning).map(Framing::age).ok_or(StreamError::OtherKey)?
+        } else {
+            open_header(key.certificate_key(), beginning)?
+        };
         // The second condition of `is_cut` is needed because a stump of a part could pass for an empty last
         // part, which no reader would open.
-        let parts = size.saturating_sub(HEADER as u64);
-        let last = parts % SEALED_PART;
-        let is_cut =
-            parts < MAX_TAG_LEN as u64 || parts > SEALED_PART && (1..=MAX_TAG_LEN as u64).contains(&last);
-        if header.len() < HEADER || is_cut {
-            return Err(StreamError::NoEnd);
-        }
-        let (beginning, sealed) = header[..HEADER].split_at(BEGINNING);
-        let own = key.open_for(beginning, sealed).map_err(|_| StreamError::OtherKey)?;
-        let key = part_key(&own).map_err(|_| StreamError::OtherKey)?;
-        Ok(Self { key, header: header[..HEADER].to_vec(), size })
+        let (parts, sealed) = (size.saturating_sub(framing.header.len() as u64), framing.sealed_part());
+        let is_cut = parts < TAG || parts > sealed && (1..=TAG).contains(&(parts % sealed));
+        if is_cut { Err(StreamError::NoEnd) } else { Ok(Self { framing, size }) }
     }
 
     /// The size of the plaintext in bytes.
     pub fn content_size(&self) -> u64 {
-        let parts = self.size - HEADER as u64;
-        parts - parts.div_ceil(SEALED_PART) * MAX_TAG_LEN as u64
+        let parts = self.size - self.framing.header.len() as u64;
+        parts - parts.div_ceil(self.framing.sealed_part()) * TAG
     }
 
     /// The byte range in the file of the part that contains this plaintext offset.
     pub fn place(&self, offset: u64) -> Range<u64> {
-        let start =
-            (HEADER as u64).saturating_add((offset / PART as u64).saturating_mul(SEALED_PART)).min(self.size);
-        start..start.saturating_add(SEALED_PART).min(self.size)
+        let (header, sealed) = (self.framing.header.len() as u64, self.framing.sealed_part());
+        let start = header.saturating_add(self.number(offset).saturating_mul(sealed)).min(self.size);
+        start..start.saturating_add(sealed).min(self.size)
     }
 
     /// The plaintext offset at which the part that contains `offset` begins.
-    pub fn start(offset: u64) -> u64 {
-        offset - offset % PART as u64
+    pub fn start(&self, offset: u64) -> u64 {
+        self.number(offset) * self.framing.part as u64
+    }
+
+    fn number(&self, offset: u64) -> u64 {
+        offset / self.framing.part as u64
     }
 
     /// Decrypts the part that contains this plaintext offset.
     pub fn open(&self, offset: u64, part: Vec<u8>) -> Result<Vec<u8>, StreamError> {
-        let (number, place) = (offset / PART as u64, self.place(offset));
+        let (number, place) = (self.number(offset), self.place(offset));
         if place.end < self.size {
             return self.open_as(number, Position::Within, part).ok_or(StreamError::Part { place });
         }
@@ -185,7 +225,8 @@ impl StreamOpener {
     }
 
     fn open_as(&self, number: u64, position: Position, mut part: Vec<u8>) -> Option<Vec<u8>> {
-        let opened = self.key.open_in_place(nonce(number, position), Aad::from(&self.header), &mut part);
+        let Framing { key, associated, .. } = &self.framing;
+        let opened = key.open_in_place(nonce(number, position), Aad::from(associated), &mut part);
         let length = opened.ok()?.len();
         part.truncate(length);
         Some(part)
@@ -193,12 +234,21 @@ impl StreamOpener {
 }
 
 /// A buffer with room for a whole part and its tag.
-fn empty_part() -> Vec<u8> {
-    Vec::with_capacity(PART + MAX_TAG_LEN)
+fn empty_part(size: usize) -> Vec<u8> {
+    Vec::with_capacity(size + MAX_TAG_LEN)
 }
 
-fn part_key(own: &[u8]) -> Result<LessSafeKey, SealError> {
-    UnboundKey::new(&AES_256_GCM, own).map(LessSafeKey::new).map_err(|_| SealError::Failed)
+fn open_header(key: &CertificateKey, beginning: &[u8]) -> Result<Framing, StreamError> {
+    let version = beginning.get(MAGIC.len()..).and_then(|rest| rest.first_chunk().copied());
+    match version.map(u32::from_be_bytes) {
+        None => return Err(StreamError::NoEnd),
+        Some(VERSION) => {}
+        Some(version) => return Err(StreamError::Version { version }),
+    }
+    let header = beginning.get(..HEADER).ok_or(StreamError::NoEnd)?;
+    let (beginning, sealed) = header.split_at(BEGINNING);
+    let own = key.open_for(beginning, sealed).map_err(|_| StreamError::OtherKey)?;
+    Framing::own(&own, header).ok_or(StreamError::OtherKey)
 }
 
 fn nonce(number: u64, position: Position) -> Nonce {
@@ -211,6 +261,8 @@ fn nonce(number: u64, position: Position) -> Nonce {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const SEALED_PART: u64 = PART as u64 + TAG;
 
     fn key(digit: char) -> CertificateKey {
         CertificateKey::from_hex(&digit.to_string().repeat(64)).unwrap()
@@ -233,8 +285,8 @@ mod tests {
     }
 
     fn open(key: &CertificateKey, sealed: &[u8]) -> Result<Vec<u8>, StreamError> {
-        let header = &sealed[..sealed.len().min(HEADER)];
-        let opener = StreamOpener::new(key, header, sealed.len() as u64)?;
+        let header = &sealed[..sealed.len().min(StreamOpener::HEADER)];
+        let opener = StreamOpener::new(&BackupKey::of(key.clone()).unwrap(), header, sealed.len() as u64)?;
         let mut content = Vec::new();
         loop {
             let place = opener.place(content.len() as u64);
@@ -341,5 +393,22 @@ mod tests {
     #[test]
     fn another_key_opens_nothing() {
         assert_eq!(open(&key('2'), &seal(b"x", 1)), Err(StreamError::OtherKey));
+    }
+
+    #[test]
+    fn an_age_file_opens_only_whole_and_with_its_identity() {
+        for length in [0, 1, AGE_PART, AGE_PART + 1, 3 * AGE_PART] {
+            let mut sealer = StreamSealer::age(BackupKey::of(key('1')).unwrap().identity()).unwrap();
+            let (header, content) = (sealer.header().to_vec(), content(length));
+            let sealed = [header.clone(), sealer.seal(&content).unwrap(), sealer.finish().unwrap()].concat();
+            assert!(open(&key('1'), &sealed).unwrap() == content);
+            assert_eq!(open(&key('2'), &sealed), Err(StreamError::OtherKey));
+            assert!(open(&key('1'), &sealed[..sealed.len() - 1]).is_err());
+            for place in (0..header.len() + 16).filter(|_| length == 1) {
+                let mut changed = sealed.clone();
+                changed[place] ^= 1;
+                assert!(open(&key('1'), &changed).is_err(), "{place}");
+            }
+        }
     }
 }

@@ -17,6 +17,7 @@ use super::messages::{
     Alarm, AlarmAction, AlarmKind, AlarmRequest, Alarms, CompactionRequest, DefragmentRequest, Done,
     HashRequest, KeyHash, SnapshotRequest, SnapshotResponse, Status, StatusRequest,
 };
+use super::snapshot::HASH_LENGTH;
 use super::{Client, EtcdError, connection};
 
 const ALARM: &str = "/etcdserverpb.Maintenance/Alarm";
@@ -102,9 +103,11 @@ impl Client {
 
     /// Streams a member's snapshot to `keep` in chunks. `etcdutl snapshot restore` can restore the result. Needs no
     /// quorum.
+    ///
+    /// With each part, `keep` gets the size of the whole snapshot.
     pub async fn snapshot<E: From<EtcdError>>(
         &self,
-        mut keep: impl FnMut(&[u8]) -> Result<(), E>,
+        mut keep: impl FnMut(&[u8], u64) -> Result<(), E>,
     ) -> Result<(), E> {
         let endpoint = self.endpoints.first().ok_or(EtcdError::NoEndpoint)?;
         let failed = |refusal: Refusal| EtcdError::Unreachable {
@@ -119,16 +122,18 @@ impl Client {
         let answer = grpc.server_streaming(Request::new(SnapshotRequest {}), path, codec);
         let answer = timeout(SNAPSHOT_STALL_TIMEOUT, answer).await.map_err(late)?;
         let mut parts = answer.map_err(failed)?.into_inner();
-        let mut waiting = Vec::with_capacity(2 * PART);
+        let (mut waiting, mut size) = (Vec::with_capacity(2 * PART), None);
         while let Some(part) =
             timeout(SNAPSHOT_STALL_TIMEOUT, parts.message()).await.map_err(late)?.map_err(failed)?
         {
+            let size = *size
+                .get_or_insert(part.remaining_bytes.saturating_add(part.blob.len() as u64 + HASH_LENGTH));
             waiting.extend_from_slice(&part.blob);
             if waiting.len() >= PART {
-                keep(&waiting)?;
+                keep(&waiting, size)?;
                 waiting.clear();
             }
         }
-        keep(&waiting)
+        keep(&waiting, size.unwrap_or_default())
     }
 }

@@ -69,6 +69,9 @@ pub(super) struct SnapshotRequest {}
 
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(super) struct SnapshotResponse {
+    /// What follows this message, without the trailing hash.
+    #[prost(uint64, tag = "2")]
+    pub remaining_bytes: u64,
     // `Bytes` avoids copying the data out of the message.
     #[prost(bytes = "bytes", tag = "3")]
     pub blob: prost::bytes::Bytes,

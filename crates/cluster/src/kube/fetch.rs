@@ -1,8 +1,9 @@
 //! An HTTPS client for release labels, discovery files and downloads. It follows redirects.
 
+use std::sync::OnceLock;
 use std::time::Duration;
 
-use http::{HeaderMap, HeaderName, Request, StatusCode, Uri, header};
+use http::{HeaderMap, HeaderName, Request, Response, StatusCode, Uri, header};
 use http_body_util::{BodyExt, Limited};
 use kube::client::Body;
 use thiserror::Error;
@@ -133,15 +134,7 @@ async fn send(question: &Question<'_>, url: &str, proxies: &Proxies<'_>) -> Resu
     let uri: Uri = url.parse().map_err(|_| bad())?;
     let (Some("https"), Some(authority)) = (uri.scheme_str(), uri.authority()) else { return Err(bad()) };
     let root: Uri = format!("https://{authority}").parse().map_err(|_| bad())?;
-    let mut config = kube::Config::new(root);
-    // The caller decides about retries.
-    config.default_retry = false;
-    let host = authority.host().trim_matches(['[', ']']);
-    if let Some(proxy) = proxies(host, authority.port_u16().unwrap_or(443)) {
-        config.proxy_url = Some(config::proxy(&proxy).map_err(connection)?);
-    }
-    let proxy = config.proxy_url.clone();
-    let client = transport::client(config).map_err(|e| connection(e.to_string()))?;
+    let server = WebServer::new(root, None, url, proxies)?;
     let path = uri.path_and_query().map_or("/", |path| path.as_str());
     let mut request = match &question.json {
         Some(_) => Request::post(path).header(header::CONTENT_TYPE, "application/json"),
@@ -155,15 +148,54 @@ async fn send(question: &Question<'_>, url: &str, proxies: &Proxies<'_>) -> Resu
     }
     let body = question.json.clone().map_or_else(Body::empty, |json| Body::from(json.into_bytes()));
     let request = request.body(body).map_err(|e| connection(e.to_string()))?;
-    let response = client.send(request).await.map_err(|e| match distrust(&e) {
-        Some((why, reason)) => FetchError::Untrusted { url: url.to_owned(), why, reason },
-        None => {
-            let Innermost { place, cause } = innermost(&e, url, proxy.as_ref());
-            connection(format!("{place}{cause}"))
-        }
-    })?;
+    let response = server.send(request, url).await?;
     let (parts, body) = response.into_parts();
     Ok(Answer { url: url.to_owned(), status: parts.status, headers: parts.headers, body })
+}
+
+/// A client of one web server, which keeps its connections.
+pub struct WebServer {
+    config: kube::Config,
+    /// Made by the first request, because that needs a runtime.
+    client: OnceLock<Result<kube::Client, String>>,
+}
+
+impl WebServer {
+    /// Opens no connection. `authorities` are DER, and replace the host's. Errors name `url`.
+    pub fn new(
+        root: Uri,
+        authorities: Option<Vec<Vec<u8>>>,
+        url: &str,
+        proxies: &Proxies<'_>,
+    ) -> Result<Self, FetchError> {
+        let connection = |reason: String| FetchError::Connection { url: url.to_owned(), reason };
+        let encrypts = root.scheme_str() == Some("https");
+        let host = root.host().unwrap_or_default().trim_matches(['[', ']']);
+        let proxy = proxies(host, root.port_u16().unwrap_or(443)).filter(|_| encrypts);
+        let proxy = proxy.map(|proxy| config::proxy(&proxy)).transpose().map_err(connection)?;
+        let mut config = kube::Config::new(root);
+        // The caller decides about retries.
+        config.default_retry = false;
+        config.proxy_url = proxy;
+        config.root_cert = if encrypts { authorities } else { Some(Vec::new()) };
+        Ok(Self { config, client: OnceLock::new() })
+    }
+
+    /// Sends a request whose URI is only a path and a query. Errors name `url`.
+    pub async fn send(&self, request: Request<Body>, url: &str) -> Result<Response<Body>, FetchError> {
+        let client =
+            self.client.get_or_init(|| transport::client(self.config.clone()).map_err(|e| e.to_string()));
+        let client = client
+            .as_ref()
+            .map_err(|reason| FetchError::Connection { url: url.to_owned(), reason: reason.clone() })?;
+        client.send(request).await.map_err(|e| match distrust(&e) {
+            Some((why, reason)) => FetchError::Untrusted { url: url.to_owned(), why, reason },
+            None => {
+                let Innermost { place, cause } = innermost(&e, url, self.config.proxy_url.as_ref());
+                FetchError::Connection { url: url.to_owned(), reason: format!("{place}{cause}") }
+            }
+        })
+    }
 }
 
 /// The target URL of a redirect.

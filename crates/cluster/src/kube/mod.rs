@@ -24,8 +24,9 @@ mod user;
 
 pub use client::{Client, Connection, Trust};
 pub use error::{ApiError, ConnectError};
-pub use fetch::{Answer, FetchError, Proxies, Question, ask, fetch_text};
+pub use fetch::{Answer, FetchError, Proxies, Question, WebServer, ask, fetch_text};
 pub use follow::Changes;
+pub use kube::client::Body;
 pub use object::{ObjectPath, PathError};
 pub use pages::PAGE_SIZE;
 pub use patience::{Listener, Patience, Wait};

@@ -6,6 +6,7 @@
 mod addresses;
 mod adoption;
 mod certificates;
+mod features;
 mod foreign;
 mod k0sctl;
 mod kubelet_arguments;
@@ -26,6 +27,7 @@ use crate::file::{Effect, HostSpec, Role, State, Taint};
 
 pub use addresses::{Login, from_addresses};
 pub use adoption::{Objects, from_cluster, from_described};
+pub use features::of_features;
 pub use k0sctl::from_k0sctl;
 pub use kubespray::from_kubespray;
 pub use render::item;

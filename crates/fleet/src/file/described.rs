@@ -138,12 +138,13 @@ pub(super) fn choice<T: Serialize>(words: &[T]) -> Value {
     json!({ "enum": words })
 }
 
-/// Converts a field name as serde's `rename_all = "camelCase"` does.
+/// Converts a field name as serde's `rename_all = "camelCase"` does, but for `UID`, which is renamed.
 pub(super) fn camel_case(name: &str) -> String {
     let mut words = name.split('_');
     let first = words.next().unwrap_or_default().to_owned();
     words.fold(first, |name, word| {
-        let (initial, rest) = word.split_at_checked(1).unwrap_or((word, ""));
+        let (initial, rest) =
+            if word == "uid" { (word, "") } else { word.split_at_checked(1).unwrap_or((word, "")) };
         name + &initial.to_uppercase() + rest
     })
 }

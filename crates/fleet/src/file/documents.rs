@@ -53,6 +53,17 @@ impl From<Vec<Json>> for KubeadmDocuments {
     }
 }
 
+impl KubeadmDocuments {
+    /// The document of a kind. If there is none, one is added in this API version.
+    pub(super) fn document(&mut self, (api_version, kind): (&str, &str)) -> &mut Json {
+        let place = self.all.iter().position(|document| document["kind"] == kind).unwrap_or_else(|| {
+            self.all.push(json!({ "apiVersion": api_version, "kind": kind }));
+            self.all.len() - 1
+        });
+        &mut self.all[place]
+    }
+}
+
 impl Deref for KubeadmDocuments {
     type Target = Vec<Json>;
 

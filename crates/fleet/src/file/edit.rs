@@ -15,7 +15,9 @@ struct Place {
 }
 
 /// The field with the hash of the cluster's CA.
-const CA: &str = "caCertHash";
+pub const CA: &str = "caCertHash";
+/// The field with the UID of the cluster.
+pub const UID: &str = "clusterUID";
 
 /// The text of a cluster file, parsed for editing its list of hosts.
 pub struct Hosts<'a> {
@@ -116,13 +118,13 @@ impl<'a> Hosts<'a> {
         before.copied().chain(new).chain(after.copied()).map(|line| format!("{line}{}", self.end)).collect()
     }
 
-    /// Returns the text with the CA hash set or, for `None`, removed. Returns `None` if the layout cannot be edited
+    /// Returns the text with the field [`CA`] or [`UID`] set or, for `None`, removed. Returns `None` if the layout cannot be edited
     /// safely.
-    pub fn with_ca(&self, hash: Option<&str>) -> Option<String> {
-        let line: Vec<String> = hash.iter().map(|hash| format!("{CA}: {hash}")).collect();
-        match self.field(CA) {
+    pub fn with_identity(&self, field: &str, value: Option<&str>) -> Option<String> {
+        let line: Vec<String> = value.iter().map(|value| format!("{field}: {value}")).collect();
+        match self.field(field) {
             Some(_) => {
-                let place = self.line_of(CA)?;
+                let place = self.line_of(field)?;
                 Some(self.with(place, place + 1, &line))
             }
             None => {
@@ -234,11 +236,14 @@ mod tests {
     #[test]
     fn the_file_keeps_which_cluster_it_is_of() {
         let text = "apiVersion: v1\nkind: Cluster   # mine\nhosts: []\n";
-        let kept = edit(text, |file| file.with_ca(Some("sha256:1"))).unwrap();
+        let kept = edit(text, |file| file.with_identity(CA, Some("sha256:1"))).unwrap();
         assert_eq!(kept, "apiVersion: v1\nkind: Cluster   # mine\ncaCertHash: sha256:1\nhosts: []\n");
-        assert_eq!(edit(&kept, |file| file.with_ca(Some("sha256:2"))).unwrap(), kept.replace(":1", ":2"));
-        assert_eq!(edit(&kept, |file| file.with_ca(None)).unwrap(), text);
-        assert_eq!(edit("{kind: Cluster, hosts: []}", |file| file.with_ca(Some("sha256:1"))), None);
+        assert_eq!(
+            edit(&kept, |file| file.with_identity(CA, Some("sha256:2"))).unwrap(),
+            kept.replace(":1", ":2")
+        );
+        assert_eq!(edit(&kept, |file| file.with_identity(CA, None)).unwrap(), text);
+        assert_eq!(edit("{kind: Cluster, hosts: []}", |file| file.with_identity(CA, Some("sha256:1"))), None);
     }
 
     #[test]

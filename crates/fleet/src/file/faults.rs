@@ -7,7 +7,7 @@ use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::node_labels::{REGION, ZONE};
 use pki::PublicKeyPin;
 
-use super::{API_VERSION, ClusterFile, DOCUMENTS, HostSpec, KIND, Role, labels};
+use super::{API_VERSION, Backup, ClusterFile, DOCUMENTS, Encryption, HostSpec, KIND, Role, labels};
 
 /// The path to a field: names and list indexes.
 type Field = Vec<String>;
@@ -72,7 +72,23 @@ impl ClusterFile {
                 say(&["addons", &number.to_string(), name], message);
             }
         }
+        for (name, message) in self.backup.iter().flat_map(Backup::faults) {
+            say(&["backup", name], message);
+        }
+        if let Some(message) = self.encryption.as_ref().and_then(Encryption::fault) {
+            say(&["encryption"], message.into());
+        }
+        for (number, name, message) in self.faults_of_files() {
+            say(&["files", &number.to_string(), name], message);
+        }
         let mut names = BTreeSet::new();
+        for (number, host) in self.etcd_hosts.iter().enumerate().filter(|(_, host)| !names.insert(&host.name))
+        {
+            say(
+                &["etcdHosts", &number.to_string(), "name"],
+                format!("two hosts have the name {}", host.name),
+            );
+        }
         for (number, host) in self.hosts.iter().enumerate() {
             let number = number.to_string();
             let mut say = |steps: &[&str], message| say(&[&["hosts", &number], steps].concat(), message);

@@ -1,15 +1,19 @@
 //! The cluster file: its fields, how it is parsed, and the settings that each host gets from it.
 
 mod addons;
+mod backup;
 mod bundle;
 mod described;
 mod documents;
 mod edit;
+mod encryption;
 pub(crate) mod endpoint;
 mod faults;
+mod features;
 mod groups;
 mod host_spec;
 mod labels;
+mod named_file;
 mod network;
 mod node;
 mod reference;
@@ -31,10 +35,13 @@ use crate::{FleetError, document};
 use addons::Addon;
 use described::described;
 use documents::KubeadmDocuments;
+use features::{ApiServerFile, Registries};
 use network::Network;
 
+pub use backup::Backup;
 pub use bundle::{Bundle, Bundles};
-pub use edit::Hosts;
+pub use edit::{CA, Hosts, UID};
+pub use encryption::Encryption;
 pub(crate) use endpoint::PROXY;
 pub use endpoint::{Endpoint, SharedAddress};
 pub use host_spec::{Argument, Effect, HostSpec, Role, Ssh, State, Taint};
@@ -65,6 +72,11 @@ described! {
         #[changes(Fixed, "Nodes with another CA are refused. If you have replaced the CA, delete the line.")]
         #[serde(default)]
         pub ca_cert_hash: Option<String>,
+        /// Identifies the cluster's backups: the UID of its namespace kube-system. Written by kubewright cluster apply, if the file has
+        /// the field backup.
+        #[changes(Fixed, "`cluster restore` takes only copies of this cluster.")]
+        #[serde(default, rename = "clusterUID")]
+        pub cluster_uid: Option<String>,
         /// The Kubernetes version of all nodes, for example v1.37.0.
         #[changes(Rolling, "Each node is drained and upgraded. An older version is refused.")]
         pub kubernetes_version: String,
@@ -101,6 +113,31 @@ described! {
         #[changes(PerHost, "The timers are installed or removed.")]
         #[serde(default)]
         pub renew_certificates: Option<bool>,
+        /// Whether the cluster has the settings of `init --hardened`, as far as the kubeadm documents have no others.
+        #[changes(Rolling, "Static Pods and kubelets restart; until a kubelet has, `kubectl logs` fails for its node. etcd keeps the user that \
+            it has. If you delete the field, the settings that it has made are removed.")]
+        #[serde(default)]
+        pub hardened: bool,
+        /// Whether Secrets are encrypted in etcd, and how.
+        #[changes(Rolling, "Each API server restarts once, and all Secrets are rewritten. If you delete the field, the cluster stays as it is.")]
+        #[serde(default)]
+        pub encryption: Option<Encryption>,
+        /// Encrypted copies of the cluster away from its nodes, for `kubewright cluster restore`.
+        #[changes(ByField, "If you delete the field, the nodes go on; `etcd snapshot unschedule` stops them.")]
+        #[serde(default)]
+        pub backup: Option<Backup>,
+        /// A file beside this one with mirrors and credentials of image registries, as `node prepare --registries` takes it.
+        #[changes(Rolling, "containerd restarts, and Pods keep running. A registry that you delete stays on the nodes.")]
+        #[serde(default)]
+        pub registries: Option<Registries>,
+        /// Files for the API server, such as an audit policy.
+        #[changes(Rolling, "New content is tried in a sandbox; then the API servers restart.")]
+        #[serde(default)]
+        pub files: Vec<ApiServerFile>,
+        /// The hosts of an external etcd that `kubewright etcd create` has made, for `kubewright cluster restore`.
+        #[changes(ThisRun)]
+        #[serde(default)]
+        pub etcd_hosts: Vec<EtcdHost>,
         /// Configuration documents of kubeadm, with settings for all nodes.
         #[changes(Rolling, "Kubelets and static Pods restart as needed. Some settings are fixed, such as address ranges; `plan` names \
             them.")]
@@ -129,6 +166,19 @@ described! {
         /// The machines of the cluster.
         #[changes(PerHost, "A new host joins. A host that you only delete from the file stays in the cluster, and `plan` says so.")]
         pub hosts: Vec<HostSpec>,
+    }
+}
+
+described! {
+    /// A host of an external etcd.
+    pub struct EtcdHost {
+        /// The name of its member.
+        #[changes(ThisRun)]
+        pub name: String,
+        /// How to reach the host with SSH. By default, by its name.
+        #[changes(ThisRun)]
+        #[serde(default)]
+        pub ssh: Ssh,
     }
 }
 
@@ -294,6 +344,12 @@ impl ClusterFile {
         // Several hosts can inherit the same patches from a group.
         faults.dedup();
         if faults.is_empty() { Ok(()) } else { Err(FleetError::File { path: path.into(), faults }) }
+    }
+
+    /// A file whose only hosts are those in `etcdHosts`, to connect to them.
+    pub fn of_etcd_hosts(&self) -> Self {
+        let host = |EtcdHost { name, ssh }| HostSpec { name, ssh, ..HostSpec::default() };
+        Self { hosts: self.etcd_hosts.iter().cloned().map(host).collect(), ..Self::default() }
     }
 
     /// Whether certificates are renewed automatically.

@@ -225,3 +225,29 @@ fn the_schema_says_what_the_reader_takes() {
     }
     assert_eq!(at("/$defs/KubeletConfiguration/properties/maxPods/minimum"), i64::from(i32::MIN));
 }
+
+#[test]
+fn files_and_hardening_become_settings_that_yield_to_the_users() {
+    let text = format!(
+        "{GOOD}hardened: true\nfiles: [{{from: audit.yaml, flag: audit-policy-file}}]\nkubeadm:\n- {{apiVersion: kubeadm.k8s.io/v1beta4, \
+         kind: ClusterConfiguration, apiServer: {{extraArgs: [{{name: profiling, value: 'true'}}]}}}}\n"
+    );
+    let api_server = |policy: &[u8]| {
+        let (directory, local) = (tempfile::tempdir().unwrap(), host::LocalHost::new(None));
+        host::Host::write_file(&local, &host::files::FileSpec::new(&directory.path().join("audit.yaml"), 0o600, policy)).unwrap();
+        let path = directory.path().join("c.yaml");
+        let mut file = ClusterFile::parse(&path, &text).unwrap();
+        file.read_features(&path, &local).unwrap();
+        file.kubeadm.document(("kubeadm.k8s.io/v1beta4", "ClusterConfiguration"))["apiServer"].clone()
+    };
+    let first = api_server(b"kind: Policy");
+    let values = |name: &str| -> Vec<_> {
+        first["extraArgs"].as_array().unwrap().iter().filter(|it| it["name"] == name).map(|it| &it["value"]).collect()
+    };
+    assert_eq!(values("audit-policy-file"), ["/etc/kubernetes/files/audit.yaml"]);
+    assert_eq!(values("profiling"), ["true"]);
+    assert_eq!(values("kubelet-certificate-authority").len(), 1);
+    // Other content is another volume, so the API server restarts. A byte order mark is no content.
+    assert_ne!(first["extraVolumes"], api_server(b"kind: Other")["extraVolumes"]);
+    assert_eq!(first, api_server(b"\xef\xbb\xbfkind: Policy"));
+}

@@ -40,13 +40,13 @@ pub(super) struct Consequences {
 }
 
 impl Consequences {
-    fn note(&mut self, host: Option<&HostSpec>, field: &str, message: String, help: &str) {
+    pub(super) fn note(&mut self, host: Option<&HostSpec>, field: &str, message: String, help: &str) {
         let host = host.map(|host| host.name.clone());
         self.notes.push(Note { host, field: field.into(), message, help: help.into() });
     }
 
     /// Adds a step, unless it would change nothing.
-    fn step(&mut self, host: &HostSpec, action: Action, kind: Kind, all: &[Altered]) {
+    pub(super) fn step(&mut self, host: &HostSpec, action: Action, kind: Kind, all: &[Altered]) {
         let difference = |it: &Altered| Difference::new(kind, &it.name, it.from.clone(), it.to.clone());
         let changes: Vec<Difference> = all.iter().map(difference).collect();
         if !changes.is_empty() {

@@ -21,7 +21,7 @@ use crate::actions::components::static_pod_host::{Manifest, StaticPodHost, image
 use crate::actions::components::witness::Witness;
 use crate::actions::error::ChangeError;
 use crate::actions::etcd::member_host::EtcdMemberHost;
-use crate::actions::etcd::take::take;
+use crate::actions::etcd::take::{Form, take};
 use crate::actions::kubelet::service;
 use crate::certs::renew_of;
 use crate::context::WithoutProgress;
@@ -242,7 +242,7 @@ async fn save_etcd(host: &dyn Host, wanted: &StaticPods, api: &mut ApiAccess) ->
     }
     let file = wanted.backup.join(SNAPSHOT);
     let data = EtcdMemberHost::observe(host)?.map(|member| member.directory);
-    take(host, &client, &file, None, data.as_deref()).await?;
+    take(host, &client, &file, Form::Plain, data.as_deref()).await?;
     Ok(())
 }
 

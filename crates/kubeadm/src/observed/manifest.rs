@@ -125,6 +125,14 @@ impl Manifest {
         put(&mut self.pod["spec"]["volumes"], volume, &has_name);
     }
 
+    /// The component's container.
+    pub fn container(&self) -> &Value {
+        self.component
+            .container_in(&self.pod)
+            .and_then(|place| self.pod.pointer(&place))
+            .unwrap_or(&Value::Null)
+    }
+
     fn container_mut(&mut self) -> Option<&mut Value> {
         let place = self.component.container_in(&self.pod)?;
         self.pod.pointer_mut(&place)

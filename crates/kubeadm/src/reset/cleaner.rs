@@ -124,7 +124,8 @@ impl Interpreter for Cleaner<'_> {
             }
             ResetChange::RemoveAdditions => {
                 let restored = host.remove_file(Path::new(restored::CONFIGURATION)).map(drop);
-                let removed = features::end_timers(self.context).and(restored);
+                let removed =
+                    features::end_timers(self.context).and(restored).and(features::remove_files(host));
                 let failure = hardened::remove(host).and(removed.map_err(Into::into)).err();
                 self.warn_of(OWN, "Failed to remove something that Kubewright added", failure);
             }

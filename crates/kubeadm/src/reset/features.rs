@@ -2,12 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use host::{HostError, KeepTop};
+use host::{Host, HostError, KeepTop};
 
 use super::warning;
 use crate::actions::unit::timer::end as end_timer;
 use crate::plan::{Record, RecordError};
-use crate::situation::{Feature, records};
+use crate::situation::{Feature, names, records};
 use crate::{Context, Difference};
 
 /// The keys that something outside this node may still need.
@@ -44,6 +44,16 @@ pub fn end_timers(context: Context<'_>) -> Result<(), HostError> {
         .iter()
         .flat_map(|it| it.owns().timers)
         .try_for_each(|name| end_timer(context.host, name).map(drop))
+}
+
+/// Removes the files that a cluster file has given the API server. They may have secrets.
+pub(super) fn remove_files(host: &dyn Host) -> Result<(), HostError> {
+    let (link, versions) = (Path::new(names::FILES), Path::new(names::FILE_VERSIONS));
+    if !host.read_link(link).is_ok_and(|target| target.starts_with(versions)) {
+        return Ok(());
+    }
+    host.remove_tree(versions, KeepTop::Remove)?;
+    host.remove_file(link).map(drop)
 }
 
 /// Removes the notes and records, which describe a node that no longer exists.

@@ -16,6 +16,14 @@ pub mod names {
     pub const APPROVER_TIMER: &str = "kubewright-approver";
     pub const RENEWAL_TIMER: &str = "kubewright-certs-renewal";
     pub const SNAPSHOT_TIMER: &str = "kubewright-etcd-snapshot";
+    pub const BACKUP_TIMER: &str = "kubewright-etcd-backup";
+    pub const DRILL_TIMER: &str = "kubewright-etcd-drill";
+    /// The settings of backups, and what `cluster apply` has brought for them, in the state directory.
+    pub const BACKUPS: &str = "backup";
+    /// Where the API server finds the `files` of a cluster file. On the node, it is a link into [`FILE_VERSIONS`].
+    pub const FILES: &str = "/etc/kubernetes/files";
+    /// Has a directory for each version of these files.
+    pub const FILE_VERSIONS: &str = "/etc/kubernetes/files.d";
     pub const AUDIT_POLICY: &str = "/etc/kubernetes/audit-policy.yaml";
     /// Only the API server writes to this directory, and only root can read it.
     pub const AUDIT_LOGS: &str = "/var/log/kubernetes/audit";
@@ -37,6 +45,7 @@ pub enum Feature {
     KubeletServing,
     Renewal,
     Snapshots,
+    Backups,
     EtcdHosts,
     KeptEdits,
     ClusterFile,
@@ -67,12 +76,13 @@ pub struct Owned {
 
 impl Feature {
     /// All features.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Encryption,
         Self::Hardened,
         Self::KubeletServing,
         Self::Renewal,
         Self::Snapshots,
+        Self::Backups,
         Self::EtcdHosts,
         Self::KeptEdits,
         Self::ClusterFile,
@@ -104,6 +114,12 @@ impl Feature {
                 after_reset: "it goes on when this host has a control plane again. To end it: kubewright \
                      etcd snapshot unschedule",
                 ..named("snapshots")
+            },
+            // Unlike snapshots on the node, this ends with a reset: a host that has left must not keep the key to the cluster.
+            Self::Backups => Owned {
+                notes: &[names::BACKUPS],
+                timers: &[names::BACKUP_TIMER, names::DRILL_TIMER],
+                ..named("backups")
             },
             Self::EtcdHosts => Owned {
                 keys: &[names::ETCD_HOSTS, names::EVENTS_ETCD_HOSTS, "etcd/ca.crt", "etcd/ca.key"],
@@ -139,7 +155,7 @@ impl Feature {
                 yaml::parse(&String::from_utf8_lossy(&text))
                     .is_ok_and(|it| it.root.to_json()[names::SERVER_TLS_BOOTSTRAP] == true)
             }
-            Self::Renewal | Self::Snapshots => {
+            Self::Renewal | Self::Snapshots | Self::Backups => {
                 let mut timers = owned.timers.iter().chain(owned.lasting_timers);
                 timers.any(|name| host.exists(&Path::new(SYSTEMD_UNITS_DIR).join(format!("{name}.timer"))))
             }

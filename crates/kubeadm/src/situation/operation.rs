@@ -69,6 +69,7 @@ operations! {
     JoinControlPlane    "join --control-plane"          [Go     Go     Go     Go     Go     Refuse Go    ] Exempt("its new member has no vote yet");
     Upgrade             "upgrade"                       [Warn   Go     Go     Refuse Refuse Go     Refuse] Planned;
     UpgradeSettle       "upgrade settle"                [Go     Go     Go     Go     Go     Go     Go    ] Exempt("a rollback repairs this node");
+    UpgradeRehearse     "upgrade rehearse"              [Go     Refuse Go     Refuse Refuse Go     Go    ] Nothing;
     Undo                "undo"                          [Go     Go     Go     Go     Go     Go     Go    ] Exempt("a rollback repairs this node");
     Reset               "reset"                         [Go     Go     Go     Go     Go     Go     Go    ] Exempt("its member leaves etcd first, if the others keep their quorum");
     BundleLoad          "bundle load"                   [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
@@ -89,6 +90,8 @@ operations! {
     EtcdCreate          "etcd create"                   [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
     EtcdUpgrade         "etcd upgrade"                  [Go     Go     Go     Go     Go     Go     Go    ] Planned;
     EtcdDefrag          "etcd defrag"                   [Go     Go     Go     Go     Go     Go     Go    ] Planned;
+    EtcdSend            "etcd snapshot send"            [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
+    EtcdDrill           "etcd drill"                    [Go     Refuse Go     Refuse Refuse Go     Go    ] Nothing;
     EtcdRestore         "etcd restore"                  [Warn   Warn   Warn   Warn   Go     Warn   Warn  ] Exempt("it replaces the whole etcd cluster");
     EtcdRecover         "etcd recover"                  [Warn   Warn   Warn   Warn   Go     Go     Go    ] Exempt("the quorum is lost already");
     EtcdRejoin          "etcd rejoin"                   [Warn   Warn   Warn   Warn   Go     Go     Go    ] Exempt("its member has no vote in the new etcd cluster");
@@ -97,6 +100,10 @@ operations! {
     NodePrepare         "node prepare"                  [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
     NodeUnprepare       "node unprepare"                [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
     KubeletArguments    "cluster apply"                 [Go     Refuse Go     Refuse Go     Go     Go    ] Nothing;
+    Harden              "cluster apply (hardened)"      [Go     Refuse Go     Refuse Refuse Go     Go    ] Nothing;
+    ApiServerFiles      "cluster apply (files)"         [Go     Go     Go     Refuse Go     Go     Go    ] Nothing;
+    Registries          "cluster apply (registries)"    [Go     Go     Go     Refuse Go     Go     Go    ] Nothing;
+    ClusterRestore      "cluster restore"               [Warn   Warn   Warn   Warn   Go     Warn   Warn  ] Exempt("its member is about to leave the former etcd cluster");
     DriftRevert         "cluster drift --revert"        [Refuse Refuse Refuse Refuse Refuse Go     Refuse] Planned;
     DoctorFix           "doctor --fix"                  [Go     Warn   Go     Go     Go     Go     Go    ] Planned;
     DoctorUndo          "doctor undo"                   [Go     Warn   Go     Go     Go     Go     Go    ] Nothing;

@@ -43,6 +43,14 @@ macro_rules! names {
 
 names! {
     ACCEPT_LOSS: bool = "accept-loss",
+    COPY: str = "copy",
+    CREDENTIALS: str = "credentials",
+    DRILL_EVERY: GoDuration = "drill-every",
+    GONE: [String] = "gone",
+    RECOVER: bool = "recover",
+    TAKE_OVER: bool = "take-over",
+    TO: str = "to",
+    TRUST: str = "trust",
     CSR_DIR: str = "csr-dir",
     ADDRESS: str = "address",
     APISERVER_ADVERTISE_ADDRESS: str = "apiserver-advertise-address",

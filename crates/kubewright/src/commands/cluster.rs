@@ -10,7 +10,9 @@ mod patches;
 mod plan;
 mod record;
 mod reset;
+mod restore;
 mod rotate_ca;
+mod rotate_key;
 mod sockets;
 mod stages;
 mod status;
@@ -58,7 +60,9 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         Some("kubeconfig") => kubeconfig::run(command),
         Some("patches") => patches::run(command),
         Some("reset") => reset::run(command),
+        Some("restore") => restore::run(command),
         Some("rotate-ca") => rotate_ca::run(command),
+        Some("rotate-key") => rotate_key::run(command),
         Some("schema") => {
             render::print(&format!("{:#}\n", fleet::file::schema(command.context.release)));
             Ok(())
@@ -93,6 +97,13 @@ fn parse(command: &Command<'_>, path: &Path, text: &str) -> Result<ClusterFile, 
     found.read_patches(path, command.context.host, release).map_err(|e| Failure::of(&e))?;
     found.read_bundles(path, command.context.host).map_err(|e| Failure::of(&e))?;
     found.read_documents(path, text, command.context.host, release).map_err(|e| Failure::of(&e))?;
+    // Whoever only looks at a cluster need not have its secrets.
+    if matches!(
+        command.invocation.command.get(1),
+        Some(&("plan" | "apply" | "restore" | "up" | "scale" | "down"))
+    ) {
+        warn(command, found.read_features(path, command.context.host).map_err(|e| Failure::of(&e))?);
+    }
     Ok(found)
 }
 

@@ -67,9 +67,31 @@ ignorePreflightErrors: []
 # Timers on the control-plane nodes renew certificates before they expire, and approve those of kubelets.
 renewCertificates: true
 
+# The settings of `init --hardened`.
+hardened: false
+
+# Secrets encrypted in etcd: true, or {provider: secretbox, resources: [secrets]}, or {kms: unix:///run/kms.sock}. Without the field,
+# the cluster stays as it is.
+# encryption: true
+
+# Encrypted copies away from the nodes, for `kubewright cluster restore`. The files stand beside this one; `age-keygen` makes a key.
+# backup: {to: s3://backups/prod, key: backup.key, credentials: s3.env, trust: s3-ca.crt, every: 6h, keep: 28, drillEvery: 24h}
+
+# Mirrors and credentials of image registries: `kubewright node prepare --help` shows such a file.
+# registries: registries.yaml
+
+# Files for the API server. It finds them in /etc/kubernetes/files.
+files: []
+# - {from: audit-policy.yaml, flag: audit-policy-file}
+
+# The hosts of an external etcd that `kubewright etcd create` has made, for `kubewright cluster restore`.
+etcdHosts: []
+# - {name: etcd1, ssh: {address: 10.0.0.31}}
+
 # Documents of kubeadm, for everything else: ClusterConfiguration, KubeletConfiguration, KubeProxyConfiguration.
 kubeadm: []
 
 # Written by Kubewright:
 # caCertHash: sha256:...                            # by `cluster apply`: the cluster to which this file belongs
+# clusterUID: 6f1c...                               # by `cluster apply`: the folder with its backups
 # provider: {program: local, cluster: dev-x7k2pa}   # by `cluster up`: who makes the machines

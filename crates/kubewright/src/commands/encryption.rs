@@ -36,6 +36,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             ("Nothing to do.\n".into(), json!({ "result": "already-done", "otherNodes": [] }))
         }
         EncryptionOutcome::Finished { key, rewritten } => {
+            lifecycle::backup::hasten(command.context);
             let report =
                 json!({ "result": "done", "key": key.to_string(), "rewritten": rewritten, "otherNodes": [] });
             (finished(&key), report)

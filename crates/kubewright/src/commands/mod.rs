@@ -33,6 +33,7 @@ pub mod system;
 mod token;
 mod undo;
 mod upgrade;
+mod verdict;
 mod version;
 mod windows;
 mod zone;

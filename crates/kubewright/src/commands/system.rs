@@ -43,6 +43,7 @@ fn is_for_operators(command: &[&str]) -> bool {
         | ["cluster" | "config" | "kubeconfig" | "network" | "token" | "zone", ..]
         | ["bundle", "list" | "verify"]
         | ["certs", "certificate-key"]
+        | ["etcd", "snapshot", "get" | "list"]
         | ["certs", "kubelet-serving", "approve" | "list"]
         | ["node", "drain" | "remove"] => true,
         _ => false,

@@ -81,6 +81,7 @@ fn healthy() -> Case {
             etcd_unseen: None,
             certificates: Certificates::default(),
             backups: None,
+            copies: None,
             under_way: None,
             situation: Default::default(),
             has_control_plane: false,

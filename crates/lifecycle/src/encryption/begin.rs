@@ -1,6 +1,7 @@
 //! `encryption enable`, `rotate` and `disable`: runs the checks and stores the plan.
 
 use std::io::BufRead;
+use std::time::Duration;
 
 use cluster::api::image_reference;
 use cluster::api::version::KubernetesVersion;
@@ -10,6 +11,7 @@ use jiff::Timestamp;
 use kubeadm::actions::components::disruption::Outage;
 use kubeadm::context::question::{Question, confirm};
 use kubeadm::observed::encryption::{Cipher, Provider, ProviderChoice, hash};
+use kubeadm::observed::manifest::Manifest;
 use kubeadm::situation::{Operation, Permit};
 use kubeadm::{Context, Event};
 
@@ -96,6 +98,39 @@ pub async fn begin(
         return Err(EncryptionError::Overtaken);
     }
     carry_out(&site, &permit, limits).await
+}
+
+/// How the cluster is encrypted, if `enable` or `disable` would change it. An unfinished change with another goal goes first.
+pub async fn differs(
+    context: Context<'_>,
+    wanted: &EncryptionGoal,
+) -> Result<Option<String>, EncryptionError> {
+    let site = Site::observe(context, Duration::ZERO).await?;
+    if let Some(unfinished) = Plan::load(&site).await? {
+        return Ok((unfinished.wanted == *wanted).then(|| "unfinished".into()));
+    }
+    let used = site.used_file()?;
+    let before = used.as_ref().map(UsedFile::keyring).transpose()?.unwrap_or_default();
+    let (target, resources) = target(wanted, &before, context.clock.now())?;
+    let first = Plan::new(wanted.clone(), &before, (&target, &resources), None)
+        .and_then(|plan| plan.keyring(Step::Read));
+    let present = match used.as_ref().filter(|_| !before.resources.is_empty()) {
+        None => "off".into(),
+        Some(used) if used.is_managed() => {
+            format!("{} with {}", before.resources.join(", "), before.writer.key())
+        }
+        Some(used) => format!("set up by hand in {}", used.path.display()),
+    };
+    Ok((!is_settled(wanted, (&before, &first.map_err(|fault| site.unusable(fault))?), used.as_ref()))
+        .then_some(present))
+}
+
+/// The provider and the resources, if Kubewright has encrypted the cluster of this node.
+pub fn managed(context: Context<'_>) -> Option<(ProviderChoice, Vec<String>)> {
+    let api_server = Manifest::read(context.host, Component::KubeApiServer).ok()??;
+    let keyring =
+        UsedFile::read(context.host, &api_server).ok()?.filter(UsedFile::is_managed)?.keyring().ok()?;
+    Some((keyring.writer.choice()?, keyring.resources))
 }
 
 /// Returns the provider that remains after the change, and the additional resources to encrypt.

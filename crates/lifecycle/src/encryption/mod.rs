@@ -20,7 +20,7 @@ mod status;
 mod wiring;
 
 pub use abort::abort;
-pub use begin::{ChangeRequest, begin};
+pub use begin::{ChangeRequest, begin, differs, managed};
 pub use error::EncryptionError;
 
 pub use kubeadm::observed::encryption::{Cipher, ProviderChoice};

@@ -13,6 +13,7 @@ pub mod restore;
 mod returned;
 pub mod snapshot;
 mod standstill;
+pub mod survivor;
 pub mod upgrade;
 pub(crate) mod utility;
 

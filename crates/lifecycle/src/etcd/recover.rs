@@ -10,7 +10,7 @@ use cluster::etcd::Client;
 use cluster::kube::{Deadline, Poll};
 use kubeadm::Context;
 use kubeadm::actions::etcd::member_host::{EtcdMemberHost, SAVED, all_beside};
-use kubeadm::actions::etcd::take::take;
+use kubeadm::actions::etcd::take::{Form, take};
 use kubeadm::context::question::{Question, confirm};
 use kubeadm::observed::etcd::access;
 use kubeadm::observed::etcd::status::{ClusterStatus, await_quorum, survey};
@@ -61,7 +61,7 @@ pub async fn recover(context: Context<'_>, request: RecoverRequest<'_>) -> Resul
     let name = context.clock.now().strftime("%Y%m%dT%H%M%SZ.db").to_string();
     let snapshot = site.beside(host, &format!("{SAVED}{name}"))?;
     let own = client.at(std::slice::from_ref(&site.client_url));
-    take(host, &own, &snapshot, None, Some(&site.directory)).await?;
+    take(host, &own, &snapshot, Form::Plain, Some(&site.directory)).await?;
     let mut is_needed = false;
     let made = async |made: Making<'_>| {
         made.await?;

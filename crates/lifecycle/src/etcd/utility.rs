@@ -168,7 +168,7 @@ fn relatives(image: &str, images: impl Iterator<Item = String>) -> Vec<String> {
 }
 
 /// The first image of the same repository and series that has the program.
-fn successor(image: &str) -> Option<String> {
+pub(crate) fn successor(image: &str) -> Option<String> {
     let own = version(image)?;
     let (series, patch) = COMPLETE.iter().find(|(series, _)| *series == own.series)?;
     Some(format!("{}:{}.{}.{patch}-0", repository(image), series.0, series.1))

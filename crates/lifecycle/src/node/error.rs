@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use cluster::kube::{ApiError, ConnectError};
 use host::diagnostic::{ExitStatus, Fault};
 use host::{Code, Explain, HostError};
+use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::error::ChangeError;
 use kubeadm::actions::node::containerd::Unfit;
 use kubeadm::certs::CertsError;
@@ -13,6 +14,7 @@ use kubeadm::config::stored_config::StoredError;
 use kubeadm::observed::self_hosted::SelfHosted;
 use kubeadm::plan::{RecordError, RunError};
 use kubeadm::reset::MemberError;
+use kubeadm::upgrade::UpgradeError;
 use thiserror::Error;
 
 #[derive(Debug, Error)]
@@ -22,6 +24,10 @@ pub enum NodeError {
     Host(#[from] HostError),
     #[error(transparent)]
     SelfHosted(#[from] SelfHosted),
+    #[error(transparent)]
+    Prepare(#[from] PrepareError),
+    #[error(transparent)]
+    Upgrade(#[from] Box<UpgradeError>),
 
     #[error("this host is not a node of a cluster: {path} does not exist")]
     NoNode { path: PathBuf },
@@ -129,6 +135,8 @@ impl Explain for NodeError {
         Some(match self {
             Self::Host(e) => e,
             Self::SelfHosted(e) => e,
+            Self::Prepare(e) => e,
+            Self::Upgrade(e) => e.as_ref(),
 
             Self::Connect(e) => e,
             Self::Api { source, .. } => source,
@@ -163,6 +171,8 @@ impl Explain for NodeError {
             Self::Record(_) | Self::Notes { .. } => Code("record.unusable"),
             Self::Host(_)
             | Self::SelfHosted(_)
+            | Self::Prepare(_)
+            | Self::Upgrade(_)
             | Self::Connect(_)
             | Self::Api { .. }
             | Self::Member(_)

@@ -19,6 +19,7 @@ use kubeadm::situation::Situation;
 use serde_json::Value;
 use tokio::time::timeout;
 
+use crate::backup::{self, Copies};
 use crate::etcd::snapshot::schedule::Backups;
 
 pub use kubeadm::context::lock::Holder;
@@ -49,6 +50,8 @@ pub struct Status {
     pub certificates: Certificates,
     /// `None` if no snapshots are scheduled on this machine.
     pub backups: Option<Backups>,
+    /// `None` if this machine sends no copies away.
+    pub copies: Option<Copies>,
     /// The command that is changing this machine now.
     pub under_way: Option<Holder>,
     /// The features that are on, and what is unfinished or does not fit.
@@ -100,6 +103,8 @@ pub async fn status(context: Context<'_>, request: &StatusRequest) -> Status {
         etcd_unseen,
         certificates,
         backups: this_host::backups(context),
+        // `sftp` would hold up the other requests.
+        copies: backup::observe(context, request.patience).await,
         under_way: lock::under_way(context.host),
         situation,
         has_control_plane,

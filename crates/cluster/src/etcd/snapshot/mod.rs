@@ -3,6 +3,7 @@
 //! A snapshot is a member's database at one instant, followed by its SHA-256. Corresponds to `etcdutl snapshot status`,
 //! which would need etcd's own tools on the host.
 
+pub mod archive;
 mod contents;
 mod database;
 mod error;

@@ -4,8 +4,9 @@ use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 
 use host::Observe;
-use pki::{CertificateKey, StreamError, StreamOpener};
+use pki::{BackupKey, StreamError, StreamOpener};
 
+use super::archive::{self, SavedFile};
 use super::{SnapshotError, TrailingHash};
 
 /// The chunk size for reading and hashing. All other tasks are blocked during one chunk.
@@ -19,6 +20,9 @@ pub struct Source<'a> {
     file: PathBuf,
     size: u64,
     encrypted: Option<Encrypted>,
+    /// Where the snapshot begins in an archive.
+    start: u64,
+    files: Vec<SavedFile>,
 }
 
 struct Encrypted {
@@ -47,7 +51,7 @@ impl<'a> Source<'a> {
     pub fn open<E: From<SnapshotError>>(
         host: &'a dyn Observe,
         path: &Path,
-        key: impl FnOnce() -> Result<Option<CertificateKey>, E>,
+        key: impl FnOnce() -> Result<Option<BackupKey>, E>,
     ) -> Result<Self, E> {
         let plain = Self::plain(host, path)?;
         let beginning = plain.read(0, StreamOpener::HEADER)?;
@@ -63,16 +67,25 @@ impl<'a> Source<'a> {
         let missing = || SnapshotError::Missing { path: path.into() };
         let file = host.canonical(path)?.ok_or_else(missing)?;
         let size = host.info(&file)?.ok_or_else(missing)?.size;
-        Ok(Self { host, path: path.into(), file, size, encrypted: None })
+        Ok(Self { host, path: path.into(), file, size, encrypted: None, start: 0, files: Vec::new() })
     }
 
-    fn decrypted(mut self, key: &CertificateKey, beginning: &[u8]) -> Result<Self, SnapshotError> {
+    fn decrypted(mut self, key: &BackupKey, beginning: &[u8]) -> Result<Self, SnapshotError> {
         let opener = StreamOpener::new(key, beginning, self.size).map_err(|e| self.sealed(e))?;
         self.size = opener.content_size();
         self.encrypted = Some(Encrypted { opener, recent: RefCell::default() });
         // Read the last byte now, so that a truncated file is rejected before any of it is used.
         self.read(self.size.saturating_sub(1), 1)?;
+        if StreamOpener::is_age(beginning) {
+            let (snapshot, files) = archive::index(&self)?;
+            (self.start, self.size, self.files) = (snapshot.start, snapshot.end - snapshot.start, files);
+        }
         Ok(self)
+    }
+
+    /// The files that an archive has besides the snapshot; none for other files.
+    pub fn files(&self) -> &[SavedFile] {
+        &self.files
     }
 
     fn sealed(&self, source: StreamError) -> SnapshotError {
@@ -98,8 +111,8 @@ impl<'a> Source<'a> {
         let Some(Encrypted { opener, recent }) = &self.encrypted else {
             return Ok(self.host.read_part(&self.file, offset, length)?);
         };
-        let end = offset.saturating_add(length as u64).min(self.size);
-        let (mut found, mut offset) = (Vec::new(), offset);
+        let end = offset.saturating_add(length as u64).min(self.size) + self.start;
+        let (mut found, mut offset) = (Vec::new(), offset.saturating_add(self.start));
         let mut recent = recent.borrow_mut();
         while offset < end {
             if recent.rest(offset).is_empty() {
@@ -107,7 +120,7 @@ impl<'a> Source<'a> {
                 let length = usize::try_from(place.end - place.start).unwrap_or_default();
                 let part = self.host.read_part(&self.file, place.start, length)?;
                 let content = opener.open(offset, part).map_err(|e| self.sealed(e))?;
-                *recent = Part { start: StreamOpener::start(offset), content };
+                *recent = Part { start: opener.start(offset), content };
             }
             let part = recent.rest(offset);
             let part = &part[..part.len().min(usize::try_from(end - offset).unwrap_or(usize::MAX))];

@@ -20,7 +20,7 @@ fn check_with(content: &[u8], key: Option<char>) -> Result<Snapshot, String> {
     fs::write(&path, content).unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     let host = LocalHost::new(None);
-    let source = Source::open::<SnapshotError>(&host, &path, || Ok(key.map(key_of)));
+    let source = Source::open::<SnapshotError>(&host, &path, || Ok(key.and_then(backup_key)));
     source
         .and_then(|source| runtime.block_on(verify(&source)))
         .map_err(|e| one_line(&e).replace(&path.display().to_string(), "FILE"))
@@ -197,7 +197,7 @@ fn every_part_of_an_encrypted_snapshot_is_found() {
     let path = directory.path().join("snapshot.db");
     fs::write(&path, encrypted(&content)).unwrap();
     let host = LocalHost::new(None);
-    let source = Source::open::<SnapshotError>(&host, &path, || Ok(Some(key_of('1')))).unwrap();
+    let source = Source::open::<SnapshotError>(&host, &path, || Ok(backup_key('1'))).unwrap();
     assert_eq!(source.size(), content.len() as u64);
     let mib = 1 << 20;
     for (offset, length) in
@@ -208,4 +208,8 @@ fn every_part_of_an_encrypted_snapshot_is_found() {
     }
     assert_eq!(source.read(content.len() as u64, 1).unwrap(), b"");
     assert_eq!(source.read(u64::MAX, 1).unwrap(), b"");
+}
+
+fn backup_key(digit: char) -> Option<pki::BackupKey> {
+    pki::BackupKey::of(key_of(digit)).ok()
 }

@@ -3,10 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use cluster::etcd::snapshot::TrailingHash;
+use cluster::etcd::snapshot::archive::{self, SavedFile};
 use cluster::etcd::{Client, EtcdError};
 use host::files::PartialFile;
 use host::{Code, Explain, Host, HostError};
-use pki::{CertificateKey, StreamSealer};
+use jiff::Timestamp;
+use pki::{AgeIdentity, CertificateKey, StreamSealer};
 use thiserror::Error;
 
 use crate::actions::error::ChangeError;
@@ -18,6 +20,15 @@ pub struct Taken {
     pub size: u64,
     /// The SHA-256 at the end of the snapshot, in hexadecimal.
     pub hash: String,
+}
+
+/// The form of a snapshot's file.
+#[derive(Clone, Copy)]
+pub enum Form<'a> {
+    Plain,
+    Encrypted(&'a CertificateKey),
+    /// An [archive] with other files, as of this time.
+    Archive(&'a AgeIdentity, &'a [SavedFile], Timestamp),
 }
 
 /// Why a snapshot was not saved. No file is left behind.
@@ -80,20 +91,20 @@ impl From<TakeError> for ChangeError {
     }
 }
 
-/// Streams a snapshot to a file, encrypted if a key is given. The file gets its final name only when it is complete, on
+/// Streams a snapshot to a file. The file gets its final name only when it is complete, on
 /// disk, and verified. `data` is the data directory of this node's member, if space must stay free for it.
 pub async fn take(
     host: &dyn Host,
     client: &Client,
     path: &Path,
-    key: Option<&CertificateKey>,
+    form: Form<'_>,
     data: Option<&Path>,
 ) -> Result<Taken, TakeError> {
     // Begin the file first: that removes the partial file of a killed run, and frees its space.
-    let mut arriving = Arriving::begin(host, path, key)?;
+    let mut arriving = Arriving::begin(host, path, form)?;
     let size = client.status().await?.db_size.try_into().unwrap_or_default();
     space::require(host, path.parent().unwrap_or(path), size, data)?;
-    client.snapshot(|part| arriving.add(part)).await?;
+    client.snapshot(|part, size| arriving.add(part, size)).await?;
     arriving.complete(path)
 }
 
@@ -101,23 +112,37 @@ pub async fn take(
 struct Arriving<'a> {
     file: Box<dyn PartialFile + 'a>,
     sealer: Option<StreamSealer>,
+    form: Form<'a>,
     hash: TrailingHash,
     size: u64,
+    /// The size that etcd has announced.
+    expected: u64,
 }
 
 impl<'a> Arriving<'a> {
-    fn begin(host: &'a dyn Host, path: &Path, key: Option<&CertificateKey>) -> Result<Self, TakeError> {
+    fn begin(host: &'a dyn Host, path: &Path, form: Form<'a>) -> Result<Self, TakeError> {
         let mut file = host.begin_file(path, 0o600)?;
-        let sealer = key.map(StreamSealer::new).transpose()?;
+        let sealer = match form {
+            Form::Plain => None,
+            Form::Encrypted(key) => Some(StreamSealer::new(key)?),
+            Form::Archive(identity, ..) => Some(StreamSealer::age(identity)?),
+        };
         if let Some(sealer) = &sealer {
             file.append(sealer.header())?;
         }
-        Ok(Self { file, sealer, hash: TrailingHash::default(), size: 0 })
+        Ok(Self { file, sealer, form, hash: TrailingHash::default(), size: 0, expected: 0 })
     }
 
-    fn add(&mut self, part: &[u8]) -> Result<(), TakeError> {
+    fn add(&mut self, part: &[u8], expected: u64) -> Result<(), TakeError> {
+        if let (Form::Archive(_, files, time), 0) = (self.form, self.size) {
+            self.write(archive::beginning(files, expected, time)?.expose())?;
+        }
         self.hash.update(part);
-        self.size += part.len() as u64;
+        (self.size, self.expected) = (self.size + part.len() as u64, expected);
+        self.write(part)
+    }
+
+    fn write(&mut self, part: &[u8]) -> Result<(), TakeError> {
         match &mut self.sealer {
             Some(sealer) => self.file.append(&sealer.seal(part)?)?,
             None => self.file.append(part)?,
@@ -125,8 +150,15 @@ impl<'a> Arriving<'a> {
         Ok(())
     }
 
-    fn complete(self, path: &Path) -> Result<Taken, TakeError> {
-        let hash = self.hash.finish().ok_or_else(|| TakeError::Altered { path: path.into() })?;
+    fn complete(mut self, path: &Path) -> Result<Taken, TakeError> {
+        let altered = || TakeError::Altered { path: path.into() };
+        if let Form::Archive(..) = self.form {
+            if self.size != self.expected {
+                return Err(altered());
+            }
+            self.write(&archive::end(self.size))?;
+        }
+        let hash = self.hash.finish().ok_or_else(altered)?;
         let rest = self.sealer.map_or(Ok(Vec::new()), StreamSealer::finish)?;
         self.file.complete(&rest)?;
         Ok(Taken { size: self.size, hash })
@@ -135,13 +167,8 @@ impl<'a> Arriving<'a> {
 
 /// Writes a file as if a member had sent these bytes.
 #[cfg(any(test, feature = "testbed"))]
-pub fn take_from(
-    host: &dyn Host,
-    sent: &[u8],
-    path: &Path,
-    key: Option<&CertificateKey>,
-) -> Result<Taken, TakeError> {
-    let mut arriving = Arriving::begin(host, path, key)?;
-    sent.chunks(1_500_000).try_for_each(|part| arriving.add(part))?;
+pub fn take_from(host: &dyn Host, sent: &[u8], path: &Path, form: Form<'_>) -> Result<Taken, TakeError> {
+    let mut arriving = Arriving::begin(host, path, form)?;
+    sent.chunks(1_500_000).try_for_each(|part| arriving.add(part, sent.len() as u64))?;
     arriving.complete(path)
 }

@@ -50,7 +50,7 @@ pub enum HostChange {
 
 impl HostChange {
     /// Makes the change through `host`. Changes that only write files work on an overlay too.
-    fn write(&self, host: &dyn Host) -> Result<(), ChangeError> {
+    pub(crate) fn write(&self, host: &dyn Host) -> Result<(), ChangeError> {
         match self {
             Self::Directory { path, mode } => Ok(host.create_directories(path, *mode)?),
             Self::File(file) => files::perform(host, file),

@@ -110,6 +110,13 @@ impl Succession<'_> {
         self.inherit_into(rendered, edits).await
     }
 
+    /// The new manifests, with what they inherit.
+    pub async fn successors(&self, edits: Edits) -> Result<Vec<Manifest>, Unrendered> {
+        let rendered = render(self.context, self.config, self.etcd_user())?;
+        let inherited = self.inherit_into(rendered.clone(), edits).await?.manifests;
+        Ok(rendered.into_iter().map(|new| of(&inherited, new.component()).cloned().unwrap_or(new)).collect())
+    }
+
     /// Like [`Self::inherit`], for manifests that are rendered already.
     pub async fn inherit_into(&self, rendered: Vec<Manifest>, edits: Edits) -> Result<Inherited, Unrendered> {
         let Self { context, config, .. } = *self;

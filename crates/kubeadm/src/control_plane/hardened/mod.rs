@@ -3,28 +3,37 @@
 //! Component settings go into the configuration that the cluster stores, so they also apply to later joins and upgrades.
 //! Settings that the user chose are kept. `docs/guides/hardening.md` lists what is covered and what is not.
 
-mod settings;
+pub mod settings;
 
 use std::path::Path;
 
 use cluster::api::internal::{
     Arg, ClusterConfiguration, ControlPlaneComponent, HostPathMount, InitConfiguration,
 };
+use cluster::artifacts::layout::KUBELET_CONFIG;
 use host::{FileKind, Host, HostError, Observe};
 
 use super::certificate_timers::approver;
+use crate::actions::act::Act;
+use crate::actions::error::ChangeError;
 use crate::actions::host::change::HostChange;
 use crate::actions::host::etcd_user;
 use crate::actions::host::files::FileContent;
 use crate::actions::host::system_users::{Owner, UsersError};
 use crate::change::Change;
 use crate::observed::before::KUBELET_UNITS;
-use crate::plan::Step;
+use crate::observed::this_node::has_control_plane;
+use crate::plan::{Step, Survey};
 use crate::situation::names::{AUDIT_LOGS, AUDIT_POLICY};
 
-const POLICY: &str = include_str!("audit-policy.yaml");
+/// The audit policy of a node that has none of its own.
+pub const POLICY: &str = include_str!("audit-policy.yaml");
 /// The kubelet's files are for root alone.
 pub(crate) const KUBELET_FILE_MODE: u32 = 0o600;
+
+/// The volumes of the API server: name, path, type, and whether it is read-only.
+pub const VOLUMES: [(&str, &str, &str, bool); 2] =
+    [("audit-policy", AUDIT_POLICY, "File", true), ("audit-logs", AUDIT_LOGS, "DirectoryOrCreate", false)];
 
 /// Adds the hardened component settings to a configuration, except those that it already sets.
 pub fn add_settings(config: &mut InitConfiguration) {
@@ -33,9 +42,7 @@ pub fn add_settings(config: &mut InitConfiguration) {
     let api_server = &mut cluster.api_server.component;
     add(api_server, settings::API_SERVER);
     add(api_server, &[("kubelet-certificate-authority", &authority)]);
-    for (name, path, path_type, read_only) in
-        [("audit-policy", AUDIT_POLICY, "File", true), ("audit-logs", AUDIT_LOGS, "DirectoryOrCreate", false)]
-    {
+    for (name, path, path_type, read_only) in VOLUMES {
         if !api_server.extra_volumes.iter().any(|volume| volume.name == name) {
             api_server.extra_volumes.push(HostPathMount {
                 name: name.to_owned(),
@@ -114,6 +121,43 @@ pub(crate) fn plan(host: &dyn Observe, has_control_plane: bool) -> Result<Step<C
     }
     let phase = if has_control_plane { "control-plane" } else { "kubelet-start" };
     Ok(Step { id: format!("{phase}/hardened"), phase, changes })
+}
+
+/// What a running node lacks of [`plan`]. Its etcd stays with the user that it has.
+fn lacking(host: &dyn Observe, has_control_plane: bool) -> Result<Vec<HostChange>, ChangeError> {
+    let configuration = Owner {
+        component: "kubelet",
+        path: KUBELET_CONFIG.into(),
+        user: 0,
+        group: 0,
+        mode: Some(KUBELET_FILE_MODE),
+    };
+    let mut lacking = Vec::new();
+    for change in plan(host, has_control_plane)?
+        .changes
+        .into_iter()
+        .chain([Change::Host(HostChange::Own(configuration))])
+    {
+        let Change::Host(change) = change else { continue };
+        let is_done = match &change {
+            HostChange::Own(owner) => {
+                host.info(&owner.path)?.is_none_or(|info| Some(info.mode) == owner.mode)
+            }
+            other => other.survey(host)? == Survey::Done,
+        };
+        lacking.extend((!is_done).then_some(change));
+    }
+    Ok(lacking)
+}
+
+/// Whether a running node has what the hardened settings need on its host.
+pub fn is_on_host(host: &dyn Observe) -> Result<bool, ChangeError> {
+    Ok(lacking(host, has_control_plane(host))?.is_empty())
+}
+
+/// Gives a running node what the hardened settings need on its host. Nothing restarts.
+pub fn add_to_host(host: &dyn Host) -> Result<(), ChangeError> {
+    lacking(host, has_control_plane(host))?.iter().try_for_each(|change| change.write(host))
 }
 
 /// Removes what `--hardened` added to a host. One failure does not stop the other removals.

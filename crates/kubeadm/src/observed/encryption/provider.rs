@@ -29,7 +29,8 @@ impl Cipher {
         [Self::Secretbox, Self::AesCbc, Self::AesGcm].into_iter().find(|cipher| cipher.name() == name)
     }
 
-    fn name(self) -> &'static str {
+    /// The name that Kubernetes has for it.
+    pub fn name(self) -> &'static str {
         match self {
             Self::Secretbox => "secretbox",
             Self::AesCbc => "aescbc",

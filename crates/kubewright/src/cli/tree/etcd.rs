@@ -3,12 +3,13 @@
 use cluster::api::schema::GoDuration;
 
 use super::OURS;
+use super::backup::{DRILL, DRILL_EVERY, GET, LIST, SANDBOX, SEND, TAKE_OVER, TARGET};
 use super::shared::{EVENT_OUTPUT, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 
 pub const ETCD: Command =
-    Command::group("etcd", "Check, back up, restore and repair etcd", &[CREATE, STATUS, SNAPSHOT, RESTORE, RECOVER, REJOIN, RECONCILE, DEFRAG, ALARM, UPGRADE])
+    Command::group("etcd", "Check, back up, restore and repair etcd", &[CREATE, STATUS, SNAPSHOT, DRILL, RESTORE, RECOVER, REJOIN, RECONCILE, DEFRAG, ALARM, UPGRADE, SANDBOX])
         .long(
             r#"Checks, backs up, restores and repairs etcd, which stores all data of a cluster. Run these commands on a control-plane node: they
 use the same etcd as its API server, stacked or external, and work even if all API servers are down."#,
@@ -73,8 +74,11 @@ const STATUS: Command = Command::run("status", "Show the state of all etcd membe
 alarm, or if members disagree on the member list."#,
 );
 
-const SNAPSHOT: Command =
-    Command::group("snapshot", "Save and check snapshots", &[SAVE, VERIFY, DECRYPT, SCHEDULE, UNSCHEDULE]);
+const SNAPSHOT: Command = Command::group(
+    "snapshot",
+    "Save, send and check snapshots",
+    &[SAVE, SEND, LIST, GET, VERIFY, DECRYPT, SCHEDULE, UNSCHEDULE],
+);
 
 const ENCRYPT: Flag = Flag::switch(
     "encrypt",
@@ -93,7 +97,7 @@ const KEY_FILE: Flag = Flag::text(
      generated and shown once.",
 );
 const DECRYPTION_KEY: Flag = Flag::text("key-file", "", "File with the key that decrypts the snapshot.");
-const KEEP: Flag = Flag::int("keep", 28, "Number of snapshots to keep in the directory.");
+const KEEP: Flag = Flag::int("keep", 28, "Number of snapshots to keep.");
 
 const SAVE: Command = Command::run(
     "save [file]",
@@ -147,26 +151,37 @@ all Secrets of the cluster. 'etcd restore' and 'etcd snapshot verify' need no pl
 
 const SCHEDULE: Command = Command::run(
     "schedule",
-    "Save snapshots regularly",
-    &[&[
-        Flag::text("directory", "", "Directory for the snapshots.").required(),
+    "Save snapshots regularly, here or away from this node",
+    &[TARGET, &[
+        Flag::text("directory", "", "Directory for snapshots on this node."),
         Flag::duration("every", GoDuration::from_hours(6), "Time between two snapshots."),
         KEEP,
+        DRILL_EVERY,
+        TAKE_OVER,
         ENCRYPT,
         WITH_PKI,
         Flag::text(
             "key-file",
             "",
-            "File with the key for --encrypt and --with-pki; 'certs certificate-key' generates one.",
+            "File with the key for --to, --encrypt and --with-pki; 'age-keygen' and 'certs certificate-key' generate one.",
         ),
     ], EVENT_OUTPUT],
 )
-.long("Sets up a systemd timer that saves snapshots on this host, the first within a minute. Run it again to change the schedule.")
-.example(r#"  {program} etcd snapshot schedule --every 6h --keep 28 --directory /srv/backup"#);
+.long(
+    r#"Sets up a systemd timer on this host. Run the command again to change the schedule.
+
+With --to, copies with everything that a restore needs go to that target, always encrypted. The first is read back before the command
+ends. Run it on every control-plane node: only one of them sends each copy. With --directory, snapshots stay on this node, the first
+within a minute. A node can have both schedules."#,
+)
+.example(
+    r#"  {program} etcd snapshot schedule --to s3://backups/prod --credentials /root/s3.env --key-file /root/backup.key --drill-every 24h
+  {program} etcd snapshot schedule --every 6h --keep 28 --directory /srv/backup"#,
+);
 
 const UNSCHEDULE: Command = Command::run(
     "unschedule",
-    "Stop saving snapshots regularly; existing snapshots are kept",
+    "Stop saving and sending snapshots regularly; existing ones are kept",
     &[EVENT_OUTPUT],
 );
 
@@ -181,6 +196,8 @@ const RESTORE: Command = Command::run(
              the file beside the snapshot.",
         ),
         Flag::text("key-file", "", "File with the key that decrypts the snapshot, and the saved certificates and keys."),
+        Flag::text("node-name", "", "On a machine without a control plane: the name that it is going to have. Default: its host name."),
+        Flag::text("apiserver-advertise-address", "", "On such a machine: the address that it is going to have. Default: as 'init' chooses."),
         Flag::switch(
             "force",
             "Restore even if etcd is working (all newer data is lost), or if the snapshot has a different CA.",

@@ -3,6 +3,7 @@
 //! Names, aliases, types, defaults and the order of phases are kubeadm's; the descriptions are our own. Phases are
 //! listed in the order in which they run, and other commands in the order in which kubeadm suggests them.
 
+mod backup;
 mod bundle;
 mod capacity;
 mod certs;

@@ -1,6 +1,7 @@
 //! `upgrade`: bring a cluster to another version.
 
 use super::OURS;
+use super::backup::REHEARSE;
 use super::shared::{
     BUNDLE_DIGEST, CONFIG, DRY_RUN, EVENT_OUTPUT, IGNORE_PREFLIGHT_ERRORS, KUBECONFIG, KUBECONFIG_SEARCHED,
     PATCHES, PRINT, SKIP_PHASES,
@@ -36,6 +37,7 @@ pub const UPGRADE: Command = Command::group(
         .takes(Positionals::Any)
         .takes_as_kubewright(Positionals::AtMost(1)),
         NODE,
+        REHEARSE,
         Command::run("settle", "Roll back or finish an interrupted upgrade", &[])
             .long(
                 "Waits until no upgrade is running on this host. If an upgrade was interrupted, rolls it back if the \

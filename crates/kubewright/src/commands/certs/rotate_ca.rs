@@ -105,12 +105,12 @@ fn report(
         RotationOutcome::Ended { is_aborted: true } => {
             ("aborted", "The rotation is undone. The cluster trusts its old keys alone.\n".into())
         }
-        RotationOutcome::Ended { is_aborted: false } => (
-            "finished",
-            "The rotation is finished, and the old keys are deleted.\n\
-             Take a new snapshot of etcd: keys that were backed up before are of no use any more.\n"
-                .into(),
-        ),
+        RotationOutcome::Ended { is_aborted: false } => {
+            lifecycle::backup::hasten(command.context);
+            let text = "The rotation is finished, and the old keys are deleted.\n\
+                        Take a new snapshot of etcd: keys that were backed up before are of no use any more.\n";
+            ("finished", text.into())
+        }
         RotationOutcome::WorkerFollows => {
             ("followed", "This node is ready for the end of the rotation.\n".into())
         }

@@ -8,12 +8,13 @@ use fleet::FleetError;
 use fleet::apply::Supply;
 use fleet::batches::Batches;
 use fleet::connection::Upload;
-use fleet::file::ClusterFile;
+use fleet::file::{CA, ClusterFile, UID};
 use fleet::hosts::Fleet;
 use fleet::plan::{Action, FleetState, Plan, Step, plan};
 use fleet::run::{HostEvent, Order, RunSummary};
 use host::{Code, ShellWord};
 use kubeadm::actions::bundled::{Pin, verify};
+use lifecycle::sandbox::Verdict;
 use serde_json::Value;
 
 use super::plan::{KIND, all_is_well};
@@ -22,6 +23,7 @@ use super::stages::stages;
 use super::story::Story;
 use super::{Command, Failure, batches, compare, confirm, file, holder, waits};
 use crate::cli::names;
+use crate::commands::verdict;
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let batches = batches(command)?;
@@ -111,6 +113,7 @@ pub(super) fn carry_out(
     }
     // Verify the bundles now, so that a missing one does not stop the run halfway.
     let bundles = supplies(command, file, &seen, &shown)?;
+    try_files(command, &fleet, &shown, agreed.is_some() || is_confirmed)?;
     if agreed.is_none() && !is_confirmed {
         confirm(command)?;
     }
@@ -138,7 +141,36 @@ pub(super) fn carry_out(
     story.end(file, &current, outcome, all_is_well(&current))
 }
 
-/// Writes the hash of the cluster's CA into the file, unless the file has it already.
+/// Refuses files that the API server rejects in the sandbox. If it cannot run, the user decides.
+fn try_files(command: &Command<'_>, fleet: &Fleet<'_>, plan: &Plan, is_agreed: bool) -> Result<(), Failure> {
+    let tried = fleet.try_files(plan, |host| {
+        command.context.say(format!("\nTrying the new API server in a sandbox on {host}."))
+    });
+    let Some((host, found)) = tried.map_err(|e| Failure::of(&e))? else { return Ok(()) };
+    let help = "nothing was changed; correct the file, and run the command again";
+    match (&found, verdict::passed(&format!("the trial of the API server's files on {host}"), help, &found)) {
+        (_, Ok(census)) => command
+            .context
+            .say(format!("It starts.\n{}", verdict::text_of_unjudged(&census.unjudged)).trim_end()),
+        (Verdict::NotRun(_), Err(failure)) => {
+            command.context.tell(kubeadm::Event::warning(failure.diagnostic.message));
+            let question = "One node gets the untried files first, and goes back to its former ones if its API server does not start. Continue?";
+            if !is_agreed {
+                command.confirm(Code("cluster.not-confirmed"), question)?;
+            }
+        }
+        (_, Err(failure)) => {
+            return Err(Failure::invalid(
+                failure.diagnostic.code,
+                failure.diagnostic.message,
+                failure.diagnostic.help,
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Writes the hash of the cluster's CA into the file, and the UID if it has backups, unless the file has them already.
 fn identify(
     command: &Command<'_>,
     path: &Path,
@@ -149,7 +181,12 @@ fn identify(
     if let Some(hash) = member.and_then(|member| fleet.authority(member))
         && file.ca_cert_hash.as_ref() != Some(&hash)
     {
-        keep_identity(command, path, &hash);
+        keep_identity(command, path, CA, &hash);
+    }
+    if let Some(uid) = member.filter(|_| file.backup.is_some()).and_then(|member| fleet.cluster_uid(member))
+        && file.cluster_uid.as_ref() != Some(&uid)
+    {
+        keep_identity(command, path, UID, &uid);
     }
 }
 
@@ -159,7 +196,11 @@ fn refuse_others(path: &Path, plan: &Plan, scope: &Scope) -> Result<(), Failure>
     let is_agreed = |step: &&Step| match scope {
         Scope::File => true,
         _ if [Prepare, StartProxy, Init, JoinControlPlane, Join, Uncordon].contains(&step.action) => true,
-        _ if [AddImages, SizeAddons].contains(&step.action) && plan.creates_node(&step.host) => true,
+        _ if ([AddImages, SizeAddons].contains(&step.action) || step.action.is_of_feature())
+            && plan.creates_node(&step.host) =>
+        {
+            true
+        }
         Scope::Arriving => false,
         Scope::Leaving(hosts) => hosts.contains(&step.host),
     };
@@ -197,7 +238,7 @@ fn agreed(command: &Command<'_>) -> Result<Option<Plan>, Failure> {
 }
 
 /// The bundles that the steps of a plan need, by processor.
-fn supplies(
+pub(super) fn supplies(
     command: &Command<'_>,
     file: &ClusterFile,
     seen: &FleetState,

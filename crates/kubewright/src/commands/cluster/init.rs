@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cluster::kube::{Client, Connection as Access};
+use fleet::agent::Question;
 use fleet::connection::Connection;
 use fleet::document;
 use fleet::draft::{self, Draft, Login, Objects};
@@ -195,6 +196,9 @@ fn from_host(command: &Command<'_>, address: &str, login: &Login) -> Result<Desc
         let message = message.replace(char::is_control, " ");
         Note { place: None, message: format!("{address} says: {message}") }
     });
+    let (fields, left) =
+        draft::of_features(&connection.query(&Question::FoundFeatures).map_err(|e| Failure::of(&e))?);
+    let left = left.into_iter().map(|message| Note { place: None, message });
     let Described { file, notes } = finish(draft);
-    Ok(Described { file, notes: notes.into_iter().chain(said).collect() })
+    Ok(Described { file: file + &fields, notes: notes.into_iter().chain(said).chain(left).collect() })
 }

@@ -139,6 +139,11 @@ pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
     }
     if file.ca_cert_hash.is_some() && plan.steps.iter().any(|step| step.action == Action::Init) {
         text.push_str("\nnote: no host is a control-plane node of the cluster that caCertHash names; this creates a new one\n");
+        text.extend(
+            file.backup
+                .as_ref()
+                .map(|_| "  help: to bring the former one back instead: kubewright cluster restore FILE\n"),
+        );
     }
     if !plan.then.is_empty() {
         text.push_str(&format!("then all nodes get {}\n", plan.then.join(", then ")));

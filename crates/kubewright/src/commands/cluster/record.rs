@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use fleet::document;
-use fleet::file::Hosts;
+use fleet::file::{CA, Hosts};
 use host::{Code, FileKind};
 use kubeadm::config_file;
 
@@ -63,24 +63,24 @@ pub(super) fn by_hand(path: &Path, verb: &str, hosts: &[&str]) -> Failure {
     usage(message, &format!("{verb} these hosts yourself, then run: kubewright cluster apply: {hosts}"))
 }
 
-/// Writes the hash of the cluster's CA into the file, so that no other cluster is ever mistaken for it.
-pub(super) fn keep_identity(command: &Command<'_>, path: &Path, hash: &str) {
+/// Writes [`CA`] or [`fleet::file::UID`] into the file, so that no other cluster is ever mistaken for this one.
+pub(super) fn keep_identity(command: &Command<'_>, path: &Path, field: &str, value: &str) {
     let shown = path.display();
-    match identify(command, path, Some(hash)) {
+    match identify(command, path, field, Some(value)) {
         Some(false) => {}
         Some(true) => render::print_error(&format!(
-            "note: {shown} now says which cluster it is of, in caCertHash: others are left alone\n"
+            "note: {shown} now says which cluster it is of, in {field}: others are left alone\n"
         )),
         // A user who generates the file for each run can add the line in the generator.
         None => render::print_error(&format!(
-            "note: {shown} cannot be changed; add this line, so that other clusters are left alone: caCertHash: {hash}\n"
+            "note: {shown} cannot be changed; add this line, so that other clusters are left alone: {field}: {value}\n"
         )),
     }
 }
 
-/// Removes the CA hash from the file, because the cluster no longer exists.
+/// Removes the CA hash from the file, because the cluster no longer exists. The UID stays, because its backups may.
 pub(super) fn forget_identity(command: &Command<'_>, path: &Path) -> Result<(), Failure> {
-    if identify(command, path, None).is_some() {
+    if identify(command, path, CA, None).is_some() {
         return Ok(());
     }
     let message =
@@ -88,14 +88,14 @@ pub(super) fn forget_identity(command: &Command<'_>, path: &Path) -> Result<(), 
     Err(usage(message, "delete this line, and run the command again"))
 }
 
-/// Sets or removes the CA hash in the file. Returns whether the file changed, or `None` if it cannot be changed.
-fn identify(command: &Command<'_>, path: &Path, hash: Option<&str>) -> Option<bool> {
+/// Sets or removes a field in the file. Returns whether the file changed, or `None` if it cannot be changed.
+fn identify(command: &Command<'_>, path: &Path, field: &str, value: Option<&str>) -> Option<bool> {
     let host = command.context.host;
     let place = host.canonical(path).ok()??;
     // Only regular files are edited. A pipe can be read only once.
     host.info(&place).ok()?.filter(|info| info.kind == FileKind::File)?;
     let mut record = Record::read(command, path).ok()??;
-    let text = record.hosts().ok()?.with_ca(hash)?;
+    let text = record.hosts().ok()?.with_identity(field, value)?;
     let is_new = text != record.text;
     record.save(command, text).ok()?;
     Some(is_new)

@@ -1,19 +1,20 @@
 //! `cluster rotate-ca`: replacing the CAs of a cluster, on all hosts of its file.
 
 use fleet::FleetError;
-use fleet::file::{Role, State};
+use fleet::file::{CA, Role, State};
 use fleet::plan::{FleetState, member};
 use fleet::rotation::{Rotation, RotationEnd, RotationOrder};
 use host::diagnostic::ExitStatus;
 use host::{Code, Diagnostic, ShellWord};
 use kubeadm::Event;
 use lifecycle::rotation::Root;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::record::keep_identity;
+use super::story::show;
 use super::{Command, Failure, Output, connect, file, holder, usage};
 use crate::cli::names;
-use crate::render::{self, JsonReporter, table};
+use crate::render::{self, table};
 
 const USAGE: &str = "kubewright cluster rotate-ca FILE [start [ROOT...] | status | finish | abort]";
 
@@ -56,11 +57,13 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         return Err(failed(busy));
     }
     let output = command.output;
-    let end = rotation.carry_out(order, &|host, event| show(output, host, event)).map_err(failed)?;
+    let end = rotation
+        .carry_out(order, &|host, event| show(output, "cluster rotate-ca", host, event))
+        .map_err(failed)?;
     if end == RotationEnd::Ended
         && let Some(hash) = member(&file, &seen.hosts).and_then(|host| fleet.authority(&host.name))
     {
-        keep_identity(command, &path, &hash);
+        keep_identity(command, &path, CA, &hash);
     }
     report(command, &format!("kubewright cluster rotate-ca {}", ShellWord::of(&path)), end)
 }
@@ -107,20 +110,6 @@ fn finish_flags(command: &Command<'_>) -> Vec<String> {
     let switches =
         [names::RESTART_WORKLOADS, names::ACCEPT_LOSS].into_iter().filter(|name| flags.bool(*name));
     switches.map(|name| format!("--{name}")).chain(trial).collect()
-}
-
-/// Shows an event of a host.
-fn show(output: Output, host: &str, event: &Value) {
-    match (output, event["message"].as_str()) {
-        (Output::Json, _) => JsonReporter::new("cluster rotate-ca").on(host, event.clone()),
-        (Output::Text, Some(message)) => {
-            for line in message.lines() {
-                let line = line.strip_prefix(host).and_then(|rest| rest.strip_prefix(": ")).unwrap_or(line);
-                render::print(&format!("{host}  {}\n", table::cell(line)));
-            }
-        }
-        (Output::Text, None) => {}
-    }
 }
 
 fn report(command: &Command<'_>, again: &str, end: RotationEnd) -> Result<(), Failure> {

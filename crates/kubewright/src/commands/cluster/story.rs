@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use super::plan::text;
 use super::{Command, Failure, Output};
 use crate::commands::operation;
-use crate::render::{self, HostLines, JsonReporter};
+use crate::render::{self, HostLines, JsonReporter, table};
 
 /// How often the elapsed times on the screen are updated.
 const SCREEN_REFRESH_INTERVAL: Duration = Duration::from_secs(1);
@@ -124,6 +124,20 @@ impl Story {
         came_to["result"] = json!(if changed { "done" } else { "already-done" });
         came_to["changed"] = json!(changed);
         Ok(came_to)
+    }
+}
+
+/// Shows an event of a host, in a run that has no plan.
+pub(super) fn show(output: Output, operation: &str, host: &str, event: &Value) {
+    match (output, event["message"].as_str()) {
+        (Output::Json, _) => JsonReporter::new(operation).on(host, event.clone()),
+        (Output::Text, Some(message)) => {
+            for line in message.lines() {
+                let line = line.strip_prefix(host).and_then(|rest| rest.strip_prefix(": ")).unwrap_or(line);
+                render::print(&format!("{host}  {}\n", table::cell(line)));
+            }
+        }
+        (Output::Text, None) => {}
     }
 }
 

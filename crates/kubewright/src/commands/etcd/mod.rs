@@ -1,6 +1,7 @@
 //! `etcd`: status, snapshots and repair.
 
 mod alarm;
+mod backup;
 mod create;
 mod restore;
 mod snapshot;
@@ -21,6 +22,10 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         ["etcd", "upgrade"] => create::run_upgrade(command),
         ["etcd", "status"] => status::run(command),
         ["etcd", "snapshot", verb] => snapshot::run(command, verb),
+        ["etcd", "drill"] => backup::run_drill(command),
+        #[cfg(target_os = "linux")]
+        ["etcd", "sandbox"] => wait(lifecycle::sandbox::run_inside(command.context, std::io::stdin()))
+            .map(|it| crate::render::print(&json!(it).to_string())),
         ["etcd", "restore"] => restore::run(command),
         ["etcd", "recover"] => restore::run_recover(command),
         ["etcd", "rejoin"] => restore::run_rejoin(command),

@@ -10,7 +10,7 @@ use kubeadm::observed::this_node::{has_control_plane, name_on_disk};
 use lifecycle::etcd::recover::{RecoverRequest, recover};
 use lifecycle::etcd::rejoin::{RejoinRequest, rejoin};
 use lifecycle::etcd::restore::{KeptKeys, RestoreRequest, Restored, restore};
-use lifecycle::etcd::snapshot::sealed_path;
+use lifecycle::etcd::snapshot::keys_of;
 use lifecycle::reconcile::{Task, reconcile, register};
 use serde_json::{Value, json};
 
@@ -29,12 +29,16 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let keys = match (flags.string(names::KEY_FILE), flags.string(names::PKI)) {
         ("", "") => None,
         ("", _) => return Err(usage("--pki requires --key-file")),
-        (key, "") => Some(KeptKeys { sealed: sealed_path(&snapshot), key: full(key)? }),
+        (key, "") => Some(KeptKeys { sealed: keys_of(command.context.host, &snapshot), key: full(key)? }),
         (key, sealed) => Some(KeptKeys { sealed: full(sealed)?, key: full(key)? }),
     };
+    let given = |name| Some(flags.string(name)).filter(|value| !value.is_empty());
+    let address = given(names::APISERVER_ADVERTISE_ADDRESS).map(str::parse).transpose();
+    let address = address.map_err(|_| usage("--apiserver-advertise-address is no IP address"))?;
     let request = RestoreRequest {
         snapshot,
         keys,
+        node: (given(names::NODE_NAME).map(String::from), address),
         force: flags.bool(names::FORCE),
         is_confirmed: flags.bool(names::YES),
         answers: &mut io::stdin().lock(),
@@ -135,6 +139,8 @@ fn report(restored: &Restored) -> Value {
         None => report["endpoint"] = client_url.as_str().into(),
         Some(next) => {
             report["next"] = next.command().into();
+            report["hardened"] = next.hardened.into();
+            report["ignore"] = json!(next.ignored.as_ref().map(|check| &check.0));
             report["missing"] = next.missing.iter().map(|path| name(path)).collect();
         }
     }

@@ -10,7 +10,7 @@ use lifecycle::etcd::snapshot::{
 };
 use serde_json::{Value, json};
 
-use super::{failure, purpose};
+use super::{backup, failure, purpose};
 use crate::cli::names;
 use crate::commands::format::format;
 use crate::commands::{Command, Failure, wait};
@@ -18,10 +18,15 @@ use crate::render;
 use crate::render::document::Document;
 use crate::render::{size, table};
 
+const HELP: &str = "see: kubewright etcd --help";
+
 /// Dispatches the subcommands of `etcd snapshot`.
 pub fn run(command: &Command<'_>, verb: &str) -> Result<(), Failure> {
     match verb {
         "save" => run_save(command),
+        "send" => backup::run_send(command),
+        "list" => backup::run_list(command),
+        "get" => backup::run_get(command),
         "verify" => run_verify(command),
         "decrypt" => run_decrypt(command),
         "schedule" => run_schedule(command),
@@ -173,9 +178,13 @@ fn document(verified: &Verified) -> Document {
 
 fn run_schedule(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
+    let every = flags.duration(names::EVERY).or_zero();
+    if every.as_secs() == 0 {
+        return Err(usage("--every must be at least one second"));
+    }
     let encryption = match (encrypted(command), flags.string(names::KEY_FILE)) {
-        (None, "") => None,
-        (None, _) => return Err(usage("--key-file requires --encrypt or --with-pki")),
+        (None, key) if key.is_empty() || flags.changed(names::TO) => None,
+        (None, _) => return Err(usage("--key-file requires --encrypt, --with-pki or --to")),
         (Some(_), "") => {
             return Err(usage(
                 "--encrypt and --with-pki require --key-file: a timer cannot show you a new key",
@@ -183,26 +192,33 @@ fn run_schedule(command: &Command<'_>) -> Result<(), Failure> {
         }
         (Some(encrypted), path) => Some((encrypted, full(path)?)),
     };
-    let wanted = Schedule {
-        every: flags.duration(names::EVERY).or_zero(),
-        keep: keep(command)?,
-        directory: full(flags.string(names::DIRECTORY))?,
-        encryption,
-    };
-    if wanted.every.as_secs() == 0 {
-        return Err(usage("--every must be at least one second"));
+    let directory =
+        flags.changed(names::DIRECTORY).then(|| full(flags.string(names::DIRECTORY))).transpose()?;
+    let (keep, sending) = (keep(command)?, backup::schedule(command)?);
+    if sending.is_none() && directory.is_none() {
+        return Err(Failure::plain(
+            Code("etcd.usage"),
+            "name a target with --to, or a --directory",
+            Some(HELP.into()),
+        ));
     }
-    schedule::begin(command.context, &wanted).map_err(|e| Failure::of(&e))?;
-    let text = format!(
-        "Snapshots will be saved in {}, the first within a minute. To see the schedule: systemctl list-timers 'kubewright-*'\n",
-        wanted.directory.display()
-    );
-    command.report(&text, json!({ "result": "done" }));
+    let (mut text, report) = sending.unwrap_or_else(|| (String::new(), json!({ "result": "done" })));
+    if let Some(directory) = directory {
+        text += &format!(
+            "Snapshots will be saved in {}, the first within a minute. To see the schedule: systemctl list-timers 'kubewright-*'\n",
+            directory.display()
+        );
+        schedule::begin(command.context, &Schedule { every, keep, directory, encryption })
+            .map_err(|e| Failure::of(&e))?;
+    }
+    command.report(&text, report);
     Ok(())
 }
 
 fn run_unschedule(command: &Command<'_>) -> Result<(), Failure> {
-    let was_there = schedule::end(command.context).map_err(|e| Failure::of(&e))?;
+    let ended = schedule::end(command.context)
+        .and_then(|saved| Ok(lifecycle::backup::end(command.context)? || saved));
+    let was_there = ended.map_err(|e| Failure::of(&e))?;
     let text = if was_there {
         "The timer for snapshots was removed. Existing snapshots are kept.\n"
     } else {
@@ -212,7 +228,7 @@ fn run_unschedule(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-fn keep(command: &Command<'_>) -> Result<usize, Failure> {
+pub(super) fn keep(command: &Command<'_>) -> Result<usize, Failure> {
     let keep = usize::try_from(command.invocation.flags.int(names::KEEP)).ok().filter(|keep| *keep > 0);
     keep.ok_or_else(|| usage("--keep must be at least 1"))
 }
@@ -223,5 +239,5 @@ pub(super) fn full(path: &str) -> Result<PathBuf, Failure> {
 }
 
 pub(super) fn usage(message: &str) -> Failure {
-    Failure::invalid(Code("etcd.usage"), message, Some("see: kubewright etcd --help".into()))
+    Failure::invalid(Code("etcd.usage"), message, Some(HELP.into()))
 }

@@ -2,6 +2,7 @@
 
 mod diff;
 mod plan;
+mod rehearse;
 
 use std::ffi::OsString;
 use std::io;
@@ -31,6 +32,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         ["upgrade", "plan"] => plan::run(command, &typed),
         ["upgrade", "diff"] => diff::run(command, &typed),
         ["upgrade", "apply", ..] => upgrade(command, Scope::Cluster, &typed),
+        ["upgrade", "rehearse"] => rehearse::run(command),
         ["upgrade", "settle"] => settle(command),
         _ => upgrade(command, Scope::Node, &typed),
     }
@@ -65,6 +67,7 @@ fn upgrade(command: &Command<'_>, scope: Scope, typed: &[&str]) -> Result<(), Fa
         && report != UpgradeReport::DryRun
     {
         renew_proxy(command)?;
+        lifecycle::backup::hasten(command.context);
     }
     match report {
         UpgradeReport::Upgraded(version) => {

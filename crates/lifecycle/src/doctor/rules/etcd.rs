@@ -126,7 +126,10 @@ fn even(look: &Look<'_>) -> Vec<Fault> {
 
 /// With one member and no snapshots, a disk failure loses all data.
 fn alone(look: &Look<'_>) -> Vec<Fault> {
-    if etcd(look).map(ClusterStatus::voters) != Some(1) || look.status.backups.is_some() {
+    if etcd(look).map(ClusterStatus::voters) != Some(1)
+        || look.status.backups.is_some()
+        || look.status.copies.is_some()
+    {
         return Vec::new();
     }
     let message = "all data of the cluster is on one machine, and no snapshots are scheduled there";

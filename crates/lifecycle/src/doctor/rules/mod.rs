@@ -2,6 +2,7 @@
 
 mod administration;
 mod age;
+mod backups;
 mod certificates;
 mod cluster;
 mod dns;
@@ -47,6 +48,7 @@ pub(super) const LINUX: &Rules = &[
     volumes::RULES,
     size::RULES,
     administration::RULES,
+    backups::RULES,
     age::RULES,
 ];
 

@@ -8,7 +8,7 @@ use cluster::etcd::snapshot::Contents;
 use super::RestoreError;
 
 /// Refuses an etcd image older than the etcd that wrote the snapshot, because it may misread the data.
-pub(super) fn readable(storage_version: Option<&str>, image: &str) -> Result<(), RestoreError> {
+pub(crate) fn readable(storage_version: Option<&str>, image: &str) -> Result<(), RestoreError> {
     // Without a version there is nothing to compare; etcd itself refuses what it cannot read.
     match (storage_version.and_then(series), series(image_reference::tag(image))) {
         (Some(snapshot), Some(of_image)) if snapshot > of_image => Err(RestoreError::Newer {
@@ -21,7 +21,7 @@ pub(super) fn readable(storage_version: Option<&str>, image: &str) -> Result<(),
 
 /// Checks by the CA that the snapshot is from this cluster. A snapshot of a cluster whose CA is missing or encrypted is
 /// accepted.
-pub(super) fn same_cluster(contents: &Contents, path: &Path, authority: &[u8]) -> Result<(), RestoreError> {
+pub(crate) fn same_cluster(contents: &Contents, path: &Path, authority: &[u8]) -> Result<(), RestoreError> {
     if !contents.has_cluster() {
         return Err(RestoreError::NoCluster);
     }

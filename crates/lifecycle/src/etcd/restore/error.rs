@@ -69,6 +69,8 @@ pub enum RestoreError {
     Silent,
     #[error("this machine has no control plane, and the cluster's certificates and keys were not given")]
     NoKeys,
+    #[error("{path} is only a snapshot, without the certificates, keys and manifests that a copy has")]
+    NoArchive { path: PathBuf },
     /// A file from another cluster is at the path of a saved file.
     #[error("{path} already exists, and differs from the copy saved with the snapshot")]
     OtherFile { path: PathBuf },
@@ -148,7 +150,7 @@ impl Explain for RestoreError {
             Self::NoMember => "etcd.no-member",
             Self::NoData { .. } => "etcd.no-data",
             Self::Silent => "etcd.member-down",
-            Self::NoKeys | Self::NoConfiguration => "etcd.keys-missing",
+            Self::NoKeys | Self::NoArchive { .. } | Self::NoConfiguration => "etcd.keys-missing",
             Self::OtherFile { .. } | Self::NoCluster | Self::OtherCluster { .. } | Self::Newer { .. } => {
                 "etcd.snapshot-foreign"
             }
@@ -189,6 +191,7 @@ impl Explain for RestoreError {
                              etcd restore FILE"
                 .into(),
             Self::NoKeys => "add --key-file FILE, and --pki FILE if the encrypted certificates are not beside the snapshot".into(),
+            Self::NoArchive { .. } => "restore it on a control-plane host: kubewright etcd restore --help".into(),
             Self::NoConfiguration => "it may be encrypted, or the cluster was not made by kubeadm; restore the \
                                       snapshot on an existing control-plane node instead".into(),
             Self::OtherFile { .. } => "if nothing on this machine is needed any more, clean it up first: \
@@ -239,6 +242,7 @@ impl Explain for RestoreError {
             Self::NoMember
             | Self::NoData { .. }
             | Self::NoKeys
+            | Self::NoArchive { .. }
             | Self::NoConfiguration
             | Self::Newer { .. }
             | Self::NoImage { .. }

@@ -82,7 +82,11 @@ pub(super) async fn restore(
     let cluster = snapshot.contents.cluster_configuration().ok_or(RestoreError::NoConfiguration)?.to_owned();
     let configuration = snapshot.contents.configuration().ok_or(RestoreError::NoConfiguration)?;
     let stored = StoredConfiguration { cluster, ..StoredConfiguration::default() };
-    let config = load::stored(context, &stored, &mut Vec::new()).map_err(RestoreError::Configuration)?;
+    let mut config = load::stored(context, &stored, &mut Vec::new()).map_err(RestoreError::Configuration)?;
+    let (name, address) = request.node.clone();
+    config.node_registration.name = name.unwrap_or(config.node_registration.name);
+    let endpoint = &mut config.local_api_endpoint.advertise_address;
+    *endpoint = address.map_or_else(|| endpoint.clone(), |address| address.to_string());
     newer_cluster::warn(context, &config.cluster.kubernetes_version);
     let saved = |component| {
         let file = kept.iter().find(|file| file.path == restored::manifest(context, component))?;

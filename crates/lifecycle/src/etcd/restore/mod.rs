@@ -3,7 +3,7 @@
 //! All checks run before anything is stopped, and the previous data is moved aside, never deleted. etcd's own `etcdutl`
 //! does the work: see [`super::utility`].
 
-mod belongs;
+pub(crate) mod belongs;
 pub(crate) mod error;
 mod fresh;
 mod fresh_keys;
@@ -13,6 +13,7 @@ mod rebuild;
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::io::BufRead;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -48,6 +49,8 @@ pub struct RestoreRequest<'a> {
     /// The certificates and keys saved with the snapshot, for a machine without a control plane. Their key also
     /// decrypts the snapshot.
     pub keys: Option<KeptKeys>,
+    /// The name and the address that a machine without a control plane is going to have, if they are not its defaults.
+    pub node: (Option<String>, Option<IpAddr>),
     /// Restore even if the cluster has quorum or a different CA.
     pub force: bool,
     pub is_confirmed: bool,

@@ -7,7 +7,7 @@ use cluster::etcd::{Client, EtcdError};
 use host::Diagnostic;
 use kubeadm::Context;
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
-use kubeadm::actions::etcd::take::{TakeError, Taken, take};
+use kubeadm::actions::etcd::take::{Form, TakeError, Taken, take};
 use kubeadm::context::event::Notice;
 use kubeadm::context::event::etcd::EtcdNotice;
 use kubeadm::observed::etcd::access::{self, EtcdPurpose};
@@ -51,7 +51,14 @@ async fn attempt(
 ) -> Result<Taken, SaveError> {
     let client = source(context, &access::connect_to(context, purpose).await?).await?;
     let site = EtcdMemberHost::observe_any(context.host)?;
-    Ok(take(context.host, &client, file, key, site.as_ref().map(|site| site.directory.as_path())).await?)
+    Ok(take(
+        context.host,
+        &client,
+        file,
+        key.map_or(Form::Plain, Form::Encrypted),
+        site.as_ref().map(|site| site.directory.as_path()),
+    )
+    .await?)
 }
 
 /// Whether the error comes from etcd and may be temporary. A full disk is not retried.

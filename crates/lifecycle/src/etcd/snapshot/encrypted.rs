@@ -96,9 +96,10 @@ mod tests {
     use std::path::PathBuf;
 
     use aws_lc_rs::digest::{SHA256, digest};
+    use cluster::etcd::snapshot::archive::SavedFile;
     use host::Code;
     use host::local::LocalHost;
-    use kubeadm::actions::etcd::take::take_from;
+    use kubeadm::actions::etcd::take::{Form, take_from};
     use kubeadm::testbed::Testbed;
     use kubeadm::testbed::fake_host::FakeHost;
 
@@ -122,7 +123,8 @@ mod tests {
             fs::write(place.at("key"), "1".repeat(64)).unwrap();
             fs::write(place.at("other"), "2".repeat(64)).unwrap();
             let key = read_key(&place.host, &place.at("key")).unwrap();
-            take_from(&place.host, &sent(), &place.at("etcd.db"), Some(&key)).unwrap();
+            take_from(&place.host, &sent(), &place.at("etcd.db"), Form::Encrypted(key.certificate_key()))
+                .unwrap();
             place
         }
 
@@ -175,7 +177,37 @@ mod tests {
         let place = Place::new();
         let key = read_key(&place.host, &place.at("key")).unwrap();
         let sent = sent();
-        assert!(take_from(&place.host, &sent[..sent.len() - 1], &place.at("cut.db"), Some(&key)).is_err());
+        assert!(
+            take_from(
+                &place.host,
+                &sent[..sent.len() - 1],
+                &place.at("cut.db"),
+                Form::Encrypted(key.certificate_key())
+            )
+            .is_err()
+        );
         assert!(!place.at("cut.db").exists());
+    }
+
+    #[test]
+    fn an_archive_gives_back_its_snapshot_and_its_files() {
+        let place = Place::new();
+        let key = read_key(&place.host, &place.at("key")).unwrap();
+        let path = format!("/etc/kubernetes/{}/ca.key", "long".repeat(40)).into();
+        let files = [SavedFile { path, mode: 0o600, content: host::Secret::new(b"secret".into()) }];
+        take_from(
+            &place.host,
+            &sent(),
+            &place.at("copy"),
+            Form::Archive(key.identity(), &files, jiff::Timestamp::UNIX_EPOCH),
+        )
+        .unwrap();
+        place.decrypt("copy", "key").unwrap();
+        assert!(fs::read(place.at("plain.db")).unwrap() == sent());
+        assert_eq!(
+            source::<ReadError>(&place.host, &place.at("copy"), Some(&place.at("key"))).unwrap().files(),
+            files
+        );
+        assert_eq!(place.decrypt("copy", "other").unwrap_err().code(), Code("etcd.keys-sealed"));
     }
 }

@@ -9,7 +9,8 @@ use cluster::artifacts::layout::{
     ADMIN_KUBECONFIG, CONTROLLER_MANAGER_KUBECONFIG, KUBELET_DIR, KUBELET_KUBECONFIG, MANIFESTS_DIR,
     SCHEDULER_KUBECONFIG, SUPER_ADMIN_KUBECONFIG, TEMP_DIR,
 };
-use cluster::artifacts::static_pod::{Component, EXTRA_CA_DIRECTORIES};
+use cluster::artifacts::static_pod::EXTRA_CA_DIRECTORIES;
+use cluster::etcd::snapshot::archive::SavedFile;
 use host::{FileKind, Observe, Secret};
 use kubeadm::observed::manifest::Manifest;
 use serde::{Deserialize, Serialize};
@@ -61,6 +62,27 @@ impl Kept {
         Ok(Self { path, mode, content: STANDARD.encode(Secret::new(content).expose()) })
     }
 
+    /// Reads a file, or all files below a directory.
+    pub fn all(host: &dyn Observe, path: &Path) -> Result<Vec<Self>, SealError> {
+        let mut search = Search::of(host, u64::MAX, SearchScope::Everything);
+        search.look(path, path)?;
+        search.found.into_iter().map(|found| Self::read(host, found)).collect()
+    }
+
+    /// A file of an archive.
+    pub fn of(file: &SavedFile) -> Self {
+        Self {
+            path: file.path.clone(),
+            mode: file.mode & 0o777,
+            content: STANDARD.encode(file.content.expose()),
+        }
+    }
+
+    /// The file for an archive.
+    pub fn saved(&self) -> SavedFile {
+        SavedFile { path: self.path.clone(), mode: self.mode(), content: self.content() }
+    }
+
     pub fn content(&self) -> Secret<Vec<u8>> {
         // Decoding cannot fail: Kubewright wrote the content, and decryption has authenticated it.
         Secret::new(STANDARD.decode(&self.content).unwrap_or_default())
@@ -93,22 +115,15 @@ impl Drop for Kept {
     }
 }
 
-/// Reads a file, or all files below a directory.
-pub(super) fn all(host: &dyn Observe, path: &Path) -> Result<Vec<Kept>, SealError> {
-    let mut search = Search::of(host, u64::MAX, SearchScope::Everything);
-    search.look(path, path)?;
-    search.found.into_iter().map(|found| Kept::read(host, found)).collect()
-}
-
 /// Returns the files in the control plane's volumes, other than certificates, and the volumes that are too large to
 /// save.
 pub(super) fn volumes(
     host: &dyn Observe,
+    manifests: &[Manifest],
     certificates: &Path,
 ) -> Result<(Vec<Kept>, Vec<PathBuf>), SealError> {
     let (mut kept, mut large) = (Vec::new(), Vec::new());
-    for component in [Component::KubeApiServer, Component::KubeControllerManager, Component::KubeScheduler] {
-        let Some(manifest) = Manifest::read(host, component)? else { continue };
+    for manifest in manifests {
         for path in manifest.host_paths() {
             if path.starts_with(certificates) {
                 continue;
@@ -233,7 +248,7 @@ mod tests {
         symlink("../ca.key", at("secure/pki/ca.key")).unwrap();
         symlink("..", at("secure/pki/etcd/up")).unwrap();
         symlink(at("secure/pki"), at("pki")).unwrap();
-        let mut found: Vec<_> = all(&LocalHost::new(None), &at("pki")).unwrap();
+        let mut found: Vec<_> = Kept::all(&LocalHost::new(None), &at("pki")).unwrap();
         found.sort_by(|a, b| a.path.cmp(&b.path));
         assert_eq!(found[0].path, at("pki/ca.key"));
         assert_eq!((found[0].mode, found[0].content().expose().as_slice()), (0o400, b"key".as_slice()));

@@ -29,7 +29,9 @@ use crate::etcd::utility;
 pub use encrypted::{Decrypted, ReadError, decrypt};
 pub use error::SaveError;
 pub(crate) use kept::Kept;
-pub use sealed::{SealError, sealed_path};
+pub(crate) use owners::own_cluster;
+use sealed::sealed_path;
+pub use sealed::{SealError, keys_of, read_key};
 
 /// The options of `etcd snapshot save`.
 #[derive(Clone, Debug)]
@@ -121,7 +123,7 @@ pub async fn save(context: Context<'_>, request: &SaveRequest) -> Result<Saved, 
     let key = match &request.encryption {
         None => None,
         Some((_, KeySource::New)) => Some(CertificateKey::generate()?),
-        Some((_, KeySource::File(path))) => Some(sealed::read_key(host, path)?),
+        Some((_, KeySource::File(path))) => Some(sealed::read_key(host, path)?.certificate_key().clone()),
     };
     let key_if = |is_wanted: fn(Encrypted) -> bool| key.as_ref().filter(|_| encrypted.is_some_and(is_wanted));
     let keys = key_if(Encrypted::has_pki).map(|key| sealed::seal(context, key)).transpose()?;

@@ -17,7 +17,7 @@ use kubeadm::observed::encryption::hex;
 use kubeadm::observed::etcd::access::{self, EtcdPurpose};
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::situation::responding_server;
-use pki::CertificateKey;
+use pki::{BackupKey, CertificateKey};
 use serde::{Deserialize, Serialize};
 
 use super::retention;
@@ -98,11 +98,15 @@ fn end_of(host: &dyn Observe, path: &Path) -> Option<String> {
 }
 
 async fn read(host: &dyn Observe, path: &Path, key: Option<&CertificateKey>) -> Option<String> {
-    let source = Source::open(host, path, || Ok::<_, SnapshotError>(key.cloned())).ok()?;
+    let source = Source::open(host, path, || {
+        Ok::<_, SnapshotError>(key.cloned().and_then(|key| BackupKey::of(key).ok()))
+    })
+    .ok()?;
     snapshot::open(&source).await.ok()?.contents.cluster_uid().map(str::to_owned)
 }
 
-async fn own_cluster(context: Context<'_>, purpose: EtcdPurpose) -> Option<String> {
+/// The UID of this node's cluster.
+pub(crate) async fn own_cluster(context: Context<'_>, purpose: EtcdPurpose) -> Option<String> {
     let (etcd, api_server) =
         (access::connect(context).await.ok()?, Manifest::read(context.host, Component::KubeApiServer).ok()?);
     let prefix = api_server.as_ref().map_or_else(|| "/registry".into(), Manifest::etcd_prefix);

@@ -8,12 +8,13 @@ use std::path::{Path, PathBuf};
 
 use cluster::artifacts::static_pod::Component;
 use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
+use cluster::etcd::snapshot::{SnapshotError, Source};
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain, HostError, Observe, Secret};
 use kubeadm::Context;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::restored;
-use pki::{CertificateKey, CertificateKeyError};
+use pki::{BackupKey, BackupKeyError, CertificateKey, StreamOpener};
 use thiserror::Error;
 
 use super::kept::{self, Kept};
@@ -28,30 +29,38 @@ pub enum SealError {
     #[error("there is no file {path}")]
     Missing { path: PathBuf },
     #[error("{path} does not contain a valid key")]
-    Key { path: PathBuf, source: CertificateKeyError },
+    Key { path: PathBuf, source: BackupKeyError },
     /// The file was encrypted with another key, or is damaged.
     #[error("{path} cannot be decrypted")]
     Sealed { path: PathBuf, source: pki::SealError },
+    #[error(transparent)]
+    Archive(#[from] SnapshotError),
     #[error(transparent)]
     Failed(#[from] pki::SealError),
 }
 
 impl Explain for SealError {
     fn inner(&self) -> Option<&dyn Explain> {
-        if let Self::Host(e) = self { Some(e) } else { None }
+        match self {
+            Self::Host(e) => Some(e),
+            Self::Archive(e) => Some(e),
+            _ => None,
+        }
     }
 
     fn code(&self) -> Code {
         match self {
             Self::NoControlPlane | Self::Missing { .. } => Code("etcd.keys-missing"),
             Self::Key { .. } | Self::Sealed { .. } | Self::Failed(_) => Code("etcd.keys-sealed"),
-            Self::Host(_) => self.inner_code(),
+            Self::Host(_) | Self::Archive(_) => self.inner_code(),
         }
     }
 
     fn help(&self) -> Option<String> {
         match self {
-            Self::Key { .. } => Some("generate one: kubewright certs certificate-key > FILE".into()),
+            Self::Key { .. } => {
+                Some("generate one with `age-keygen`, or: kubewright certs certificate-key > FILE".into())
+            }
             Self::Sealed { .. } => Some("use the key that was printed when the snapshot was saved".into()),
             Self::NoControlPlane => Some("run the command on a control-plane node".into()),
             _ => self.inner()?.help(),
@@ -64,18 +73,30 @@ impl Explain for SealError {
 }
 
 /// Returns the path of the certificates and keys next to a snapshot.
-pub fn sealed_path(snapshot: &Path) -> PathBuf {
+pub(super) fn sealed_path(snapshot: &Path) -> PathBuf {
     let mut name = snapshot.as_os_str().to_owned();
     name.push(".pki");
     name.into()
 }
 
+/// The file with a snapshot's certificates and keys: an archive has them itself.
+pub fn keys_of(host: &dyn Observe, snapshot: &Path) -> PathBuf {
+    if is_archive(host, snapshot) { snapshot.into() } else { sealed_path(snapshot) }
+}
+
+fn is_archive(host: &dyn Observe, path: &Path) -> bool {
+    host.read_part(path, 0, StreamOpener::HEADER).is_ok_and(|beginning| StreamOpener::is_age(&beginning))
+}
+
 /// Reads a key from a file.
-pub(crate) fn read_key(host: &dyn Observe, path: &Path) -> Result<CertificateKey, SealError> {
-    let text = host.read_text(path)?.ok_or_else(|| SealError::Missing { path: path.into() })?;
-    let text = Secret::new(text);
-    let digits = String::from_utf8_lossy(text.expose());
-    CertificateKey::from_hex(digits.trim()).map_err(|source| SealError::Key { path: path.into(), source })
+pub fn read_key(host: &dyn Observe, path: &Path) -> Result<BackupKey, SealError> {
+    BackupKey::parse(read_key_text(host, path)?.expose())
+        .map_err(|source| SealError::Key { path: path.into(), source })
+}
+
+pub(crate) fn read_key_text(host: &dyn Observe, path: &Path) -> Result<Secret<String>, SealError> {
+    let text = Secret::new(host.read_text(path)?.ok_or_else(|| SealError::Missing { path: path.into() })?);
+    Ok(Secret::new(String::from_utf8_lossy(text.expose()).into_owned()))
 }
 
 /// The encrypted certificates and keys for a snapshot.
@@ -85,38 +106,65 @@ pub(crate) struct Sealed {
     pub left: Vec<PathBuf>,
 }
 
-/// Encrypts this node's certificates and keys, its encryption configuration, its manifests, and the other files
-/// that its components read.
+/// Encrypts the files of [`of_node`].
 pub(crate) fn seal(context: Context<'_>, key: &CertificateKey) -> Result<Sealed, SealError> {
-    let host = context.host;
-    let api_server = Manifest::read(host, Component::KubeApiServer)?.ok_or(SealError::NoControlPlane)?;
-    let authority = api_server.file("client-ca-file").ok_or(SealError::NoControlPlane)?;
-    let certificates = authority.parent().unwrap_or(Path::new("/"));
-    let mut kept = kept::all(host, certificates)?;
-    if let Some(path) = api_server.file(ENCRYPTION_ARGUMENT) {
-        kept.extend(kept::all(host, &path)?);
-    }
-    let (volumes, left) = kept::volumes(host, certificates)?;
-    kept.extend(volumes);
-    // The manifests must not come back in their own place: they name this machine. `init` takes the manual edits from them.
-    for component in Component::ALL.into_iter().filter(|it| host.exists(it.manifest().as_ref())) {
-        for mut manifest in kept::all(host, component.manifest().as_ref())? {
-            manifest.path = restored::manifest(context, component);
-            kept.push(manifest);
-        }
-    }
-    // A file can be in several volumes.
-    let mut paths = BTreeSet::new();
-    kept.retain(|file| paths.insert(file.path.clone()));
+    let (kept, left) = of_node(context)?;
     let plain = Secret::new(serde_json::to_vec(&kept).unwrap_or_default());
     Ok(Sealed { content: key.seal(plain.expose())?, left })
 }
 
+/// This node's manifests and the files that its components read, and the volumes that are too large.
+pub(crate) fn of_node(context: Context<'_>) -> Result<(Vec<Kept>, Vec<PathBuf>), SealError> {
+    let host = context.host;
+    let manifests =
+        Component::CONTROL_PLANE.into_iter().filter_map(|it| Manifest::read(host, it).transpose());
+    let (mut kept, left) = collect(host, &manifests.collect::<Result<Vec<_>, _>>()?)?;
+    // The manifests must not come back in their own place: they name this machine. `init` takes the manual edits from them.
+    for component in Component::ALL.into_iter().filter(|it| host.exists(it.manifest().as_ref())) {
+        for mut manifest in Kept::all(host, component.manifest().as_ref())? {
+            manifest.path = restored::manifest(context, component);
+            kept.push(manifest);
+        }
+    }
+    Ok((kept, left))
+}
+
+/// The certificates and keys, the encryption configuration, and the other files that these components read; and the volumes that
+/// are too large.
+pub(crate) fn collect(
+    host: &dyn Observe,
+    manifests: &[Manifest],
+) -> Result<(Vec<Kept>, Vec<PathBuf>), SealError> {
+    let api_server = manifests
+        .iter()
+        .find(|it| it.component() == Component::KubeApiServer)
+        .ok_or(SealError::NoControlPlane)?;
+    let authority = api_server.file("client-ca-file").ok_or(SealError::NoControlPlane)?;
+    let certificates = authority.parent().unwrap_or(Path::new("/"));
+    let mut kept = Kept::all(host, certificates)?;
+    if let Some(path) = api_server.file(ENCRYPTION_ARGUMENT) {
+        kept.extend(Kept::all(host, &path)?);
+    }
+    let (volumes, left) = kept::volumes(host, manifests, certificates)?;
+    kept.extend(volumes);
+    // A file can be in several volumes.
+    let mut paths = BTreeSet::new();
+    kept.retain(|file| paths.insert(file.path.clone()));
+    Ok((kept, left))
+}
+
 /// Decrypts and returns the saved files.
-pub(crate) fn open(host: &dyn Observe, path: &Path, key: &CertificateKey) -> Result<Vec<Kept>, SealError> {
+pub(crate) fn open(host: &dyn Observe, path: &Path, key: &BackupKey) -> Result<Vec<Kept>, SealError> {
+    if is_archive(host, path) {
+        return Ok(Source::open::<SealError>(host, path, || Ok(Some(key.clone())))?
+            .files()
+            .iter()
+            .map(Kept::of)
+            .collect());
+    }
     let sealed = host.read(path)?.ok_or_else(|| SealError::Missing { path: path.into() })?;
     let unusable = |source| SealError::Sealed { path: path.into(), source };
-    let plain = key.open(&sealed).map_err(unusable)?;
+    let plain = key.certificate_key().open(&sealed).map_err(unusable)?;
     serde_json::from_slice(&plain).map_err(|_| unusable(pki::SealError::TooShort))
 }
 
@@ -136,7 +184,7 @@ mod tests {
             .0
             .unwrap();
         machine.file(FILE, &sealed.content);
-        let kept = open(machine, Path::new(FILE), &key).unwrap();
+        let kept = open(machine, Path::new(FILE), &BackupKey::of(key).unwrap()).unwrap();
         let of = |file: &Kept| (file.path.display().to_string(), file.content().expose().clone());
         (kept.iter().map(of).collect(), sealed.left)
     }
@@ -148,7 +196,7 @@ mod tests {
         let key = CertificateKey::generate().unwrap();
         let mut machine = FakeHost::ready();
         machine.file(FILE, key.seal(EARLIER.as_bytes()).unwrap());
-        let kept = open(&machine, Path::new(FILE), &key).unwrap();
+        let kept = open(&machine, Path::new(FILE), &BackupKey::of(key).unwrap()).unwrap();
         let [file] = kept.as_slice() else { panic!("{}", kept.len()) };
         assert_eq!((file.path.as_path(), file.mode()), (Path::new("/etc/kubernetes/pki/ca.key"), 0o600));
         assert_eq!(file.content().expose(), b"secret");

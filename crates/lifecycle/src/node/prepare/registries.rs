@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use host::Secret;
+use host::{Observe, Secret};
 use kubeadm::Context;
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::node::containerd::has_several_registry_directories;
@@ -17,6 +17,9 @@ use toml_edit::{Array, DocumentMut, Table, value};
 
 use super::elsewhere::Elsewhere;
 use super::step::{Content, Step};
+
+/// The name of containerd's file in the directory of each registry.
+pub const HOSTS: &str = "hosts.toml";
 
 /// The settings of one registry. The file keys them by host name.
 #[derive(Deserialize)]
@@ -48,9 +51,40 @@ struct OwnCredentials {
     password: String,
 }
 
+/// A file of registries, ready for containerd.
+pub struct Registries {
+    /// The `hosts.toml` of each registry.
+    pub hosts: BTreeMap<String, Secret<String>>,
+    /// The `ca` of each registry that has one.
+    pub authorities: BTreeMap<String, PathBuf>,
+    pub warnings: Vec<String>,
+}
+
 /// Returns the steps that configure containerd for the registries in `file`.
 pub(super) fn steps(context: Context<'_>, file: &Path) -> Result<Vec<Step>, PrepareError> {
-    let host = context.host;
+    let Registries { hosts, warnings, .. } = read_registries(context.host, file)?;
+    for warning in warnings {
+        context.tell(Warning::new(warning).prefixed(WarningPrefix::Phase("prepare")).into());
+    }
+    writing(context, hosts.iter().map(|(name, text)| (Path::new(name).join(HOSTS), text.expose().as_bytes())))
+}
+
+/// The steps that write these files, by their paths in containerd's directory, unless they are there.
+pub(super) fn writing<'a>(
+    context: Context<'_>,
+    files: impl Iterator<Item = (PathBuf, &'a [u8])>,
+) -> Result<Vec<Step>, PrepareError> {
+    let (directory, mut steps) = (directory(context)?, Vec::new());
+    for (path, content) in files.map(|(path, content)| (directory.join(path), content)) {
+        if context.host.read(&path)?.as_deref() != Some(content) {
+            steps.push(Step::Write { path, mode: 0o600, content: Content::Made(content.into()) });
+        }
+    }
+    Ok(steps)
+}
+
+/// Reads and checks a file of registries.
+pub fn read_registries(host: &dyn Observe, file: &Path) -> Result<Registries, PrepareError> {
     let unusable = |reason: String| PrepareError::Registries { path: file.to_owned(), reason };
     let text = host.read_text(file)?.ok_or_else(|| unusable("there is no such file".into()))?;
     let text = Secret::new(String::from_utf8(text).map_err(|_| unusable("it is not UTF-8".into()))?);
@@ -61,8 +95,7 @@ pub(super) fn steps(context: Context<'_>, file: &Path) -> Result<Vec<Step>, Prep
     })?;
     let registries: BTreeMap<String, Json> = serde_json::from_value(document.root.to_json())
         .map_err(|_| unusable("it has to begin with the host name of a registry and a colon".into()))?;
-    let directory = directory(context)?;
-    let mut steps = Vec::new();
+    let mut found = Registries { hosts: BTreeMap::new(), authorities: BTreeMap::new(), warnings: Vec::new() };
     for (name, registry) in &registries {
         let is_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | ':' | '_');
         if name.is_empty() || name.starts_with('.') || !name.chars().all(is_name) {
@@ -73,16 +106,11 @@ pub(super) fn steps(context: Context<'_>, file: &Path) -> Result<Vec<Step>, Prep
                 "{name} can have mirrors, ca, username and password, and a mirror is a URL, or has url, username and password"
             ))
         })?;
-        let content = registry.render(name).map_err(&unusable)?.into_bytes();
-        for warning in registry.warnings(name) {
-            context.tell(Warning::new(warning).prefixed(WarningPrefix::Phase("prepare")).into());
-        }
-        let path = directory.join(name).join("hosts.toml");
-        if host.read(&path)?.as_ref() != Some(&content) {
-            steps.push(Step::Write { path, mode: 0o600, content: Content::Made(content) });
-        }
+        found.hosts.insert(name.clone(), Secret::new(registry.render(name).map_err(&unusable)?));
+        found.warnings.extend(registry.warnings(name));
+        found.authorities.extend(registry.ca.map(|ca| (name.clone(), ca)));
     }
-    Ok(steps)
+    Ok(found)
 }
 
 /// Returns the directory in which this machine's containerd looks for `hosts.toml` files.

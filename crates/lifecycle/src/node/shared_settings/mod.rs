@@ -81,6 +81,9 @@ pub struct SettingChanges {
     pub fixed: Vec<Edit>,
     /// The complete new configuration, as kubeadm documents.
     pub documents: String,
+    /// The new ClusterConfiguration alone.
+    #[serde(skip)]
+    pub cluster: String,
     /// The new kube-proxy configuration, if it changes.
     pub kube_proxy: Option<String>,
     /// The file's documents differ from those last applied.
@@ -143,7 +146,7 @@ pub async fn compare_settings(context: Context<'_>, wanted: &[Value]) -> Result<
     let kube_proxy = after.iter().find(|(kind, _)| *kind == KUBE_PROXY && changes_kube_proxy);
     let kube_proxy = kube_proxy.map(|(_, document)| yaml::to_string(document));
     let documents = after.iter().map(|(_, document)| format!("---\n{}", yaml::to_string(document))).collect();
-    Ok(SettingChanges { edits, fixed, documents, kube_proxy, is_news })
+    Ok(SettingChanges { edits, fixed, documents, cluster: merged.cluster, kube_proxy, is_news })
 }
 
 /// Marks the nodes that need these changes, and records the file's documents.

@@ -142,7 +142,7 @@ fn forget(command: &Command<'_>, mut record: Record, gone: &[Machine]) -> Result
         text = without.ok_or_else(|| by_hand(&record.path, "remove", &[name]))?;
     }
     if is_over {
-        text = Hosts::read(&text).and_then(|file| file.with_ca(None)).unwrap_or(text);
+        text = Hosts::read(&text).and_then(|file| file.with_identity(fleet::file::CA, None)).unwrap_or(text);
     }
     record.save(command, text)
 }

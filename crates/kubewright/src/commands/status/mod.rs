@@ -1,5 +1,7 @@
 //! `status`: a cluster on one screen, as JSON, or as metrics.
 
+mod backups;
+
 use std::io::{IsTerminal, stdout};
 use std::thread::sleep;
 use std::time::Duration;
@@ -102,9 +104,10 @@ fn text(diagnosis: &Diagnosis, now: Timestamp, detail: Detail) -> String {
         let left = human_duration::short(end.duration_since(now));
         lines.push(("Certificates", format!("the first to expire is {name}, in {left}")));
     }
-    if found.has_control_plane {
+    if found.has_control_plane && (found.backups.is_some() || found.copies.is_none()) {
         lines.push(("Snapshots", snapshots(found, now)));
     }
+    lines.extend(found.copies.iter().flat_map(|copies| backups::lines(copies, now)));
     let Summary { features, under_way, .. } = (&found.situation).into();
     for (name, list) in [("Features", features), ("Under way", under_way)] {
         lines.extend((!list.is_empty()).then(|| (name, table::cell(&list.join(", ")))));
@@ -251,6 +254,9 @@ fn metrics(diagnosis: &Diagnosis, now: Timestamp) -> String {
             one(newest.as_second()),
         );
     }
+    for (name, help, value) in found.copies.iter().flat_map(backups::metrics) {
+        metric(name, help, value.map(one).unwrap_or_default());
+    }
     metric("status_seconds", "When all this was observed, in Unix time.", one(now.as_second()));
     text
 }
@@ -317,6 +323,7 @@ fn document(diagnosis: &Diagnosis) -> Document {
         ("firstCertificate", optional(certificate.map(|(name, _)| name))),
         ("firstCertificateExpires", time(certificate.map(|(_, end)| end))),
         ("newestSnapshot", time(found.backups.as_ref().and_then(|backups| backups.newest))),
+        ("backups", found.copies.as_ref().map_or(Document::Null, backups::document)),
         ("situation", Document::Object(situation(&(&found.situation).into()))),
         ("attention", Document::List(diagnosis.causes.iter().map(attention).collect())),
         ("unseen", Document::texts(diagnosis.unseen.iter().map(String::as_str))),

@@ -1,0 +1,71 @@
+//! Plans for the fields `hardened`, `files`, `registries`, `backup` and `encryption`.
+
+use lifecycle::node::features::FeatureChanges;
+use lifecycle::node::own_settings::Altered;
+
+use super::changes::Consequences;
+use super::{Action, FleetState, Step};
+use crate::drift::Kind;
+use crate::file::{ClusterFile, Encryption, HostSpec};
+
+impl Consequences {
+    /// For a host that becomes a node. `init` and `join` harden it themselves.
+    pub(super) fn of_newcomer(file: &ClusterFile, host: &HostSpec) -> Self {
+        let wanted = file.features(host);
+        let actions = [
+            (wanted.registries.is_some(), Action::SetRegistries),
+            (wanted.files.is_some(), Action::PlaceFiles),
+            (wanted.backups.is_some(), Action::ScheduleBackups),
+        ];
+        let steps = actions
+            .into_iter()
+            .filter(|(is_wanted, _)| *is_wanted)
+            .map(|(_, action)| Step::new(&host.name, action));
+        Self { steps: steps.collect(), ..Self::default() }
+    }
+
+    /// For a node.
+    pub(super) fn of_features(host: &HostSpec, changes: &FeatureChanges) -> Self {
+        let mut this = Self::default();
+        this.step(host, Action::SetRegistries, Kind::File, &changes.registries);
+        this.step(host, Action::PlaceFiles, Kind::File, &changes.files);
+        this.steps.extend(changes.needs_hardening.then(|| Step::new(&host.name, Action::Harden)));
+        this.step(host, Action::ScheduleBackups, Kind::Setting, &changes.backups);
+        if changes.ignores_registries {
+            let message = "are for containerd, and this node has another runtime".into();
+            this.note(Some(host), "registries", message, "give that runtime its mirrors yourself");
+        }
+        this
+    }
+
+    /// For the cluster, with the step running on `host`: a member, or the founder.
+    pub(super) fn of_encryption(
+        file: &ClusterFile,
+        seen: &FleetState,
+        host: &HostSpec,
+        is_new: bool,
+    ) -> Self {
+        let mut this = Self::default();
+        let Some(wanted) = &file.encryption else { return this };
+        let to = Some(match wanted {
+            Encryption::Off => "off".into(),
+            Encryption::On(_) => ["on".into()]
+                .into_iter()
+                .chain(wanted.words().into_iter().skip(1))
+                .collect::<Vec<_>>()
+                .join(" ")
+                .replace("--", ""),
+        });
+        if is_new && matches!(wanted, Encryption::On(_)) {
+            this.steps.push(Step::new(&host.name, Action::Encrypt));
+        } else if seen.encryption.is_some() {
+            this.step(
+                host,
+                Action::Encrypt,
+                Kind::Setting,
+                &[Altered { name: "encryption".into(), from: seen.encryption.clone(), to }],
+            );
+        }
+        this
+    }
+}

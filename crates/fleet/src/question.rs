@@ -1,0 +1,251 @@
+//! What the agent on a host can be asked.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use lifecycle::encryption::EncryptionGoal;
+use lifecycle::node::addon_sizes::AddonSizes;
+use lifecycle::node::drift::{DriftDecision, Edit};
+use lifecycle::node::features::{ApiServerFiles, BackupOrder, Features, RegistryFiles};
+use lifecycle::node::labels_and_taints::MarkRequest;
+use lifecycle::node::own_settings::{Arguments, BundleContents, OwnSettings, Received};
+use lifecycle::node::reach::{Port, Target};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// A request to the agent on a host.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Question {
+    /// Reports the state of the host as [`lifecycle::node::facts::HostFacts`].
+    Facts,
+    /// Reports the situation of the host, as a [`kubeadm::situation::Summary`].
+    Situation,
+    /// Lets the timers and the proxy run this release, if they run a copy of an older one.
+    RenewUnits,
+    /// Lists the nodes of the host's cluster, as [`lifecycle::node::KnownNode`]s.
+    Nodes,
+    /// Returns the administrator's kubeconfig in a form that works on other machines.
+    Kubeconfig,
+    /// Takes the host lock. If another run holds it, the answer names that run.
+    Lock {
+        /// The description of this run that other runs see.
+        holder: String,
+    },
+    /// Takes the cluster lock. If another run holds it, the answer names that run.
+    Reserve {
+        /// The description of this run that other runs see.
+        holder: String,
+    },
+    /// Checks that the agent has not lost the cluster lock. If it has, the answer says that another run took over.
+    Confirm,
+    /// Creates credentials with which one host can join. The answer is an `Invitation`.
+    Invite {
+        /// Whether the host joins as a control-plane node, and so also needs a certificate key.
+        is_control_plane: bool,
+    },
+    /// Deletes the credentials of an invitation. Any that are left are deleted when the session ends.
+    Withdraw {
+        /// The id of the bootstrap token.
+        id: String,
+    },
+    /// Uncordons a node, if this program cordoned it.
+    Uncordon {
+        /// The name of the node.
+        node: String,
+    },
+    /// Sets labels and taints of a node.
+    Mark(MarkRequest),
+    /// Lists the drift, as [`Edit`]s: what others have changed on the host since its baseline was recorded.
+    Edits,
+    /// Records that a run is starting to change the host.
+    Begin {
+        /// The drift that existed before the run.
+        earlier: BTreeSet<Edit>,
+    },
+    /// Records the current state of the host as its baseline.
+    Settle {
+        /// The drift that existed before the run. It stays out of the baseline, so that it is still reported.
+        earlier: BTreeSet<Edit>,
+    },
+    /// Applies a decision about the drift on the host.
+    Judge(DriftDecision),
+    /// Compares the cluster's settings with kubeadm documents. The answer is
+    /// [`lifecycle::node::shared_settings::SettingChanges`].
+    Settings {
+        /// The kubeadm documents of the cluster file.
+        wanted: Vec<Value>,
+    },
+    /// Marks the nodes that still have to apply changed settings.
+    Announce {
+        /// The kubeadm documents of the cluster file.
+        wanted: Vec<Value>,
+        /// The settings that change.
+        edits: Vec<Edit>,
+    },
+    /// Applies settings to every kube-proxy.
+    KubeProxy {
+        /// A whole `KubeProxyConfiguration`.
+        settings: String,
+    },
+    /// Asks whether the control-plane manifests of a node still have the old settings.
+    OlderManifests {
+        /// The name of the node.
+        node: String,
+    },
+    /// Stores the kubeadm documents in the cluster as last applied, once the cluster has their settings.
+    Remember {
+        /// The kubeadm documents of the cluster file.
+        wanted: Vec<Value>,
+    },
+    /// Gives the host's API server a certificate with all names that the cluster's configuration requires.
+    Names,
+    /// Removes the mark of [`Question::Announce`] from a node that has applied the settings.
+    Followed {
+        /// The name of the node.
+        node: String,
+    },
+    /// Reports the cluster's values for the fields of the cluster file outside the kubeadm documents, as
+    /// [`lifecycle::node::shared_settings::ClusterFields`].
+    Fields {
+        /// The identity of the Pod network in the cluster file.
+        network: String,
+    },
+    /// Stores the last applied values of the fields that [`Question::Fields`] reports.
+    RememberFields {
+        /// All values, by field name.
+        fields: BTreeMap<String, String>,
+    },
+    /// Compares the cluster's add-ons with these sizes. The answer is [`lifecycle::node::addon_sizes::SizeChanges`].
+    Addons(Vec<AddonSizes>),
+    /// Gives the cluster's add-ons these sizes, except those that others have set.
+    SizeAddons(Vec<AddonSizes>),
+    /// Compares the host with its own settings in the cluster file. The answer is
+    /// [`lifecycle::node::own_settings::OwnChanges`].
+    OwnSettings(OwnSettings),
+    /// Compares a bundle with a host that is not a node yet. The answer is
+    /// [`lifecycle::node::own_settings::BundleChanges`].
+    Bundle(BundleContents),
+    /// Records which of its own settings the host has received.
+    Received(Received),
+    /// Restarts the kubelet with these arguments.
+    Arguments(Arguments),
+    /// Changes these labels in the kubelet's arguments. `None` removes a label.
+    Labels(BTreeMap<String, Option<String>>),
+    /// Saves the patches behind the current manifests, so that the next upgrade does not take their effects for manual
+    /// edits.
+    FormerPatches,
+    /// Compares the node with these fields. The answer is [`lifecycle::node::features::FeatureChanges`].
+    Features(Box<Features>),
+    /// Reports what the node has turned on, as [`lifecycle::node::features::FoundFeatures`].
+    FoundFeatures,
+    /// Gives containerd these files.
+    Registries(RegistryFiles),
+    /// Gives the host what the hardened settings need.
+    Harden,
+    /// Tries the API server that these would make. The answer is a [`lifecycle::sandbox::Verdict`].
+    TryFiles {
+        /// The files of the cluster file.
+        files: ApiServerFiles,
+        /// Its kubeadm documents.
+        wanted: Vec<Value>,
+    },
+    /// Stores files for the API server.
+    PlaceFiles(ApiServerFiles),
+    /// Lets `/etc/kubernetes/files` lead to the files in use.
+    LinkFiles,
+    /// Stores the key and the credentials of backups. The answer is [`lifecycle::backup::Settings`], with their paths.
+    BackupFiles(BackupOrder),
+    /// Says how the cluster is encrypted, if that differs from the goal.
+    Encryption(EncryptionGoal),
+    /// Reports the UID of the host's cluster.
+    ClusterUid,
+    /// Reports the host's etcd member, as a [`lifecycle::etcd::survivor::Survivor`].
+    Survivor,
+    /// Stops the host's etcd member and its control plane, or with `false` starts them again.
+    Halt(bool),
+    /// Removes nodes from a restored cluster.
+    ForgetLost {
+        /// These, unless they are living.
+        lost: Vec<String>,
+        /// These stay.
+        living: Vec<String>,
+        /// Whether the cluster has the data of an earlier time.
+        is_rewound: bool,
+    },
+    /// Listens on exactly these ports, and closes earlier listeners. The answer lists the ports that were free.
+    Listen {
+        /// The host's own address.
+        address: IpAddr,
+        /// The ports to listen on. An empty list only closes the earlier listeners.
+        ports: Vec<Port>,
+    },
+    /// Tests connections to other hosts. The answer has a [`lifecycle::node::reach::Reach`] for each target.
+    Reach {
+        /// The addresses and ports to connect to.
+        targets: Vec<Target>,
+    },
+}
+
+impl Question {
+    /// Returns the timeout for the answer. It is longer for questions that may wait for the API server or restart a
+    /// service.
+    pub(crate) fn answer_timeout(&self) -> Duration {
+        match self {
+            Self::Facts | Self::Lock { .. } | Self::Confirm | Self::Listen { .. } => Duration::from_secs(120),
+            _ => Duration::from_secs(900),
+        }
+    }
+}
+
+/// Describes what the host was doing, for error messages.
+impl fmt::Display for Question {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Facts => "looking at the host",
+            Self::Situation => "looking for unfinished operations",
+            Self::RenewUnits => "updating the program that timers run",
+            Self::Kubeconfig => "reading the administrator's kubeconfig",
+            Self::Nodes => "listing the nodes of its cluster",
+            Self::Lock { .. } => "locking the host",
+            Self::Reserve { .. } => "locking its cluster",
+            Self::Confirm => "keeping the lock",
+            Self::Invite { .. } => "making credentials for a new node",
+            Self::Withdraw { .. } => "deleting the credentials of a new node",
+            Self::Uncordon { .. } => "uncordoning a node",
+            Self::Mark(_) => "setting labels and taints of a node",
+            Self::Edits => "looking for changes of others",
+            Self::Begin { .. } | Self::Settle { .. } => "noting what the host is like",
+            Self::Judge(_) => "settling changes of others",
+            Self::Settings { .. } | Self::OlderManifests { .. } | Self::Fields { .. } => {
+                "comparing the settings of its cluster with the file"
+            }
+            Self::Names => "adding names to the certificate of the API server",
+            Self::Announce { .. }
+            | Self::KubeProxy { .. }
+            | Self::Remember { .. }
+            | Self::RememberFields { .. }
+            | Self::Followed { .. } => "changing the settings of its cluster",
+            Self::Addons(_) => "comparing the add-ons with the file",
+            Self::SizeAddons(_) => "setting the sizes of add-ons",
+            Self::OwnSettings(_) => "comparing the node with the file",
+            Self::Bundle(_) => "comparing the host with the bundle",
+            Self::Received(_) | Self::FormerPatches => "noting what the node has got",
+            Self::Arguments(_) | Self::Labels(_) => "changing the arguments of the kubelet",
+            Self::Features(_) | Self::Encryption(_) => "comparing the node's features with the file",
+            Self::FoundFeatures | Self::ClusterUid => "describing its cluster",
+            Self::Registries(_) => "setting the registries",
+            Self::Harden => "hardening the host",
+            Self::TryFiles { .. } => "trying the files for the API server",
+            Self::PlaceFiles(_) | Self::LinkFiles => "storing the files for the API server",
+            Self::BackupFiles(_) => "storing the key of the backups",
+            Self::Survivor => "looking at its etcd member",
+            Self::Halt(_) => "stopping or starting its control plane",
+            Self::ForgetLost { .. } => "removing lost nodes",
+            Self::Listen { .. } => "listening for other hosts",
+            Self::Reach { .. } => "connecting to other hosts",
+        })
+    }
+}

@@ -1,0 +1,127 @@
+//! The commands for copies away from the nodes, and for the sandbox.
+
+use cluster::api::schema::GoDuration;
+
+use super::OURS;
+use super::shared::{EVENT_OUTPUT, PATCHES, PRINT, YES};
+use crate::cli::command::{Command, Positionals};
+use crate::cli::flag::Flag;
+
+pub const TARGET: &[Flag] = &[
+    Flag::text(
+        "to",
+        "",
+        "Target away from this node: s3://BUCKET/FOLDER, sftp://USER@HOST/DIRECTORY, or exec:PROGRAM.",
+    ),
+    Flag::text(
+        "credentials",
+        "",
+        "For S3, a file with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and if needed AWS_ENDPOINT_URL, AWS_REGION and \
+         AWS_SESSION_TOKEN. For SFTP, a private key.",
+    ),
+    Flag::text(
+        "trust",
+        "",
+        "For S3, a file with the certificate of a private CA. For SFTP, one with lines of known_hosts.",
+    ),
+];
+pub const DRILL_EVERY: Flag = Flag::duration(
+    "drill-every",
+    GoDuration::from_secs(0),
+    "With --to: time between two drills. Default: none.",
+);
+pub const TAKE_OVER: Flag = Flag::switch(
+    "take-over",
+    "Send even if another instance of this cluster has done so last, because that one is gone for good.",
+);
+const KEY_FILE: Flag =
+    Flag::text("key-file", "", "File with the key of the copies. Default: that of the schedule.");
+
+pub const SEND: Command = Command::run(
+    "send",
+    "Send an encrypted copy of the cluster away from this node",
+    &[TARGET, &[KEY_FILE, TAKE_OVER, Flag::switch("if-due", "Do nothing if the target has a copy that is young enough. The timer uses this.")], EVENT_OUTPUT],
+)
+.long(
+    r#"Makes one file with a snapshot of etcd, and this node's certificates, keys, manifests and mounted files, and stores it at the target.
+It is a tar archive in the age format, which 'age' and 'tar' open too.
+
+Without --to, it goes to the target of the schedule, which keeps its newest copies. With --to, nothing is deleted. If the target is
+away, the copy waits on this node for the next run."#,
+)
+.example("  {program} etcd snapshot send");
+
+pub const LIST: Command = Command::run("list", "List the copies at the target", &[TARGET, PRINT])
+    .long("Lists this cluster's copies at the target of the schedule. With --to, lists those of all clusters there, from any machine.")
+    .example("  {program} etcd snapshot list --to s3://backups/prod --credentials s3.env");
+
+pub const GET: Command = Command::run("get name [file]", "Fetch a copy from the target, and check it", &[TARGET, &[KEY_FILE], EVENT_OUTPUT])
+    .takes(Positionals::AtMost(2))
+    .long(
+        r#"Fetches the copy with this name, or the newest, and decrypts all of it to check it. The file stays encrypted: 'etcd restore', 'etcd
+snapshot verify' and 'etcd snapshot decrypt' read it."#,
+    )
+    .example("  {program} etcd snapshot get newest copy.tar.age");
+
+pub const DRILL: Command = Command::run(
+    "drill [copy]",
+    "Show that the newest backup can be restored",
+    &[TARGET, &[KEY_FILE, Flag::switch("if-due", "Do nothing if a node has run a drill recently enough. The timer uses this.")], EVENT_OUTPUT],
+)
+.takes(Positionals::AtMost(1))
+.long(
+    r#"Fetches the newest copy, and starts a real etcd and API server from it alone, in a sandbox without a network. Every resource is listed,
+and every Secret read. The cluster notices nothing. The argument names another copy at the target, or a file.
+
+The exit status is 0 if the drill has passed, 1 if it has failed, and 2 if it could not run: for example with a KMS, or if the node
+cannot spare 600 MiB and twice the size of the database."#,
+)
+.example("  {program} etcd drill");
+
+pub const SANDBOX: Command =
+    Command::run("sandbox", "Be the first process of the sandbox; 'etcd drill' runs it", &[]).hidden();
+
+pub const REHEARSE: Command = Command::run("rehearse version", "Try a version on a copy of this cluster's data", &[&[PATCHES], EVENT_OUTPUT])
+    .takes(Positionals::AtMost(1))
+    .long(
+        r#"Starts the etcd and the API server of that version in a sandbox without a network: on a fresh snapshot, with the arguments, manual
+edits and files that this node would have after the upgrade. Every resource is listed. The cluster notices nothing. Missing images are
+pulled; without a registry, run 'bundle load' first.
+
+The exit status is 0 if the rehearsal has passed, 1 if it has failed, and 2 if it could not run."#,
+    )
+    .example("  {program} upgrade rehearse v1.37.3")
+    .offered(OURS);
+
+pub const CLUSTER_RESTORE: Command = Command::run(
+    "restore file",
+    "Bring the cluster back from a backup",
+    &[
+        &[
+            Flag::text("copy", "", "Name of a copy at the target, or a file. Default: the newest copy."),
+            Flag::list("gone", &[], "Hosts that cannot be reached, and are switched off or destroyed."),
+            Flag::switch("recover", "Keep the newer data of the surviving etcd members, and only replace what is lost."),
+            Flag::switch("force", "Discard newer data, even if a majority of the etcd members works."),
+            YES,
+        ],
+        EVENT_OUTPUT,
+    ],
+)
+.takes(Positionals::AtMost(1))
+.long(
+    r#"Fetches a copy from the target in the field 'backup', shows what will be lost, and asks. The hosts may still run, have lost their
+majority, or be empty, also at new addresses. Data that is replaced stays on its host. In the end the file is applied: empty hosts
+join, and surviving workers return as they are.
+
+If a host has newer data than the copy, you are asked whether the cluster should go on from it instead. --yes does not answer that."#,
+)
+.example(
+    r#"  {program} cluster restore cluster.yaml
+
+  # Two of three control-plane hosts are destroyed, and the third has the newest data
+  {program} cluster restore cluster.yaml --gone cp2,cp3 --recover"#,
+);
+
+pub const CLUSTER_ROTATE_KEY: Command = Command::run("rotate-key file", "Replace the key that encrypts Secrets", &[&[YES], EVENT_OUTPUT])
+    .takes(Positionals::AtMost(1))
+    .long("Runs 'encryption rotate' and its further steps on all control-plane hosts. Nothing restarts. If it is interrupted, run it again.");

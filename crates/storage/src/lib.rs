@@ -1,0 +1,171 @@
+//! Places that keep files away from a node: an S3 bucket, an SFTP server, or whatever a user's program reaches.
+//!
+//! Files lie in folders, one level deep. A file is listed only once it is complete.
+
+#![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
+
+mod address;
+mod error;
+mod program;
+mod s3;
+mod sftp;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use cluster::kube::Proxies;
+use host::{Host, HostError, Observe};
+
+pub use address::Address;
+pub use error::StorageError;
+use program::Program;
+use s3::Bucket;
+use sftp::Server;
+
+/// How long a program may take for anything but a transfer, unless the caller has less time.
+pub const PATIENCE: Duration = Duration::from_secs(120);
+/// The slowest transfer that is waited for, in bytes a second.
+const SLOWEST: u64 = 32 << 10;
+
+/// The files that give access to a target.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Access<'a> {
+    /// For S3, variables as AWS names them. For SFTP, a private key.
+    pub credentials: Option<&'a Path>,
+    /// For S3, the certificates of private CAs. For SFTP, lines of `known_hosts`.
+    pub trust: Option<&'a Path>,
+}
+
+/// A stored file.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Object {
+    pub folder: String,
+    pub name: String,
+    pub size: u64,
+}
+
+/// A place for files.
+pub struct Target<'a> {
+    host: &'a dyn Host,
+    kind: Kind,
+    patience: Duration,
+}
+
+enum Kind {
+    S3(Box<Bucket>),
+    Sftp(Server),
+    Program(Program),
+}
+
+impl Object {
+    /// `FOLDER/NAME`.
+    pub fn path(&self) -> String {
+        format!("{}/{}", self.folder, self.name)
+    }
+
+    fn at(path: &str, size: u64) -> Option<Self> {
+        let (folder, name) =
+            path.split_once('/').filter(|(_, name)| !name.is_empty() && !name.contains('/'))?;
+        Some(Self { folder: folder.into(), name: name.into(), size })
+    }
+}
+
+impl<'a> Target<'a> {
+    /// Reads the credentials. Opens no connection.
+    pub fn open(
+        host: &'a dyn Host,
+        address: &Address,
+        access: Access<'_>,
+        proxies: &Proxies<'_>,
+    ) -> Result<Self, StorageError> {
+        let kind = match address {
+            Address::S3 { bucket, prefix } => {
+                Kind::S3(Bucket::open(host, (bucket, prefix), access, proxies)?.into())
+            }
+            Address::Sftp { login, port, directory } => {
+                Kind::Sftp(Server::new(host, (login, *port), directory, access)?)
+            }
+            Address::Program(path) => Kind::Program(Program(path.clone())),
+        };
+        Ok(Self { host, kind, patience: PATIENCE })
+    }
+
+    /// The same target, for a caller that has only this much time for a list.
+    pub fn within(self, patience: Duration) -> Self {
+        Self { patience, ..self }
+    }
+
+    /// The files in one folder, or in all, sorted.
+    pub async fn list(&self, folder: Option<&str>) -> Result<Vec<Object>, StorageError> {
+        let mut objects = match &self.kind {
+            Kind::S3(bucket) => bucket.list(folder, self.patience).await?,
+            Kind::Sftp(server) => server.list(self.host, folder, self.patience)?,
+            Kind::Program(program) => program.list(self.host, self.patience)?,
+        };
+        objects.retain(|object| folder.is_none_or(|folder| object.folder == folder));
+        objects.sort();
+        Ok(objects)
+    }
+
+    /// Stores a file of the object's size. An object of the same name is replaced.
+    pub async fn put(&self, object: &Object, file: &Path) -> Result<(), StorageError> {
+        match &self.kind {
+            Kind::S3(bucket) => bucket.put(self.host, object, file).await,
+            Kind::Sftp(server) => server.put(self.host, object, file),
+            Kind::Program(program) => program.transfer(self.host, "put", object, file),
+        }
+    }
+
+    /// Fetches an object into a file with mode 0600, which appears only if it has the listed size.
+    pub async fn get(&self, object: &Object, file: &Path) -> Result<(), StorageError> {
+        let (host, partial) = (self.host, file.with_added_extension("part"));
+        let fetched = match &self.kind {
+            Kind::S3(bucket) => return bucket.get(host, object, file).await,
+            Kind::Sftp(server) => server.get(host, object, &partial),
+            Kind::Program(program) => program.transfer(host, "get", object, &partial),
+        };
+        let completed = fetched.and_then(|()| match host.info(&partial)?.map_or(0, |info| info.size) {
+            size if size == object.size => {
+                host.set_mode(&partial, 0o600)?;
+                Ok(host.replace_file(&partial, file)?)
+            }
+            size => Err(StorageError::Incomplete { name: object.path(), size, expected: object.size }),
+        });
+        host.remove_file(&partial)?;
+        completed
+    }
+
+    /// Deletes objects, up to the first failure.
+    pub async fn delete(&self, objects: &[&Object]) -> Result<(), StorageError> {
+        match &self.kind {
+            Kind::S3(bucket) => {
+                for object in objects {
+                    bucket.delete(object).await?;
+                }
+                Ok(())
+            }
+            Kind::Sftp(server) => server.delete(self.host, objects.iter().map(|it| it.path())),
+            Kind::Program(program) => objects.iter().try_for_each(|object| program.delete(self.host, object)),
+        }
+    }
+
+    /// Removes what broken uploads have left in a folder, of the files whose names `is_abandoned` accepts.
+    pub async fn sweep(&self, folder: &str, is_abandoned: impl Fn(&str) -> bool) -> Result<(), StorageError> {
+        match &self.kind {
+            Kind::S3(bucket) => bucket.sweep(folder, is_abandoned).await,
+            Kind::Sftp(server) => server.sweep(self.host, folder, is_abandoned),
+            Kind::Program(_) => Ok(()),
+        }
+    }
+}
+
+/// How long the transfer of so many bytes may take.
+fn transfer_limit(bytes: u64) -> Duration {
+    PATIENCE + Duration::from_secs(bytes / SLOWEST)
+}
+
+/// Reads a text file that the user has named.
+fn read_named(host: &dyn Observe, path: &Path) -> Result<host::Secret<Vec<u8>>, StorageError> {
+    let missing = || HostError::file("read", PathBuf::from(path), std::io::ErrorKind::NotFound);
+    Ok(host::Secret::new(host.read_text(path)?.ok_or_else(missing)?))
+}

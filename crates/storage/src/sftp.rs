@@ -1,0 +1,202 @@
+//! A directory on an SFTP server, reached with OpenSSH's `sftp`.
+
+use std::path::Path;
+use std::time::Duration;
+
+use host::action::Action;
+use host::{Host, HostError, Observe};
+
+use crate::{Access, Object, PATIENCE, StorageError, read_named, transfer_limit};
+
+/// The ending of a file while it is written.
+const PARTIAL: &str = ".part";
+const OPTIONS: [&str; 3] = ["ConnectTimeout=15", "ServerAliveInterval=15", "LogLevel=ERROR"];
+
+pub(crate) struct Server {
+    login: String,
+    arguments: Vec<String>,
+    directory: String,
+}
+
+/// A line of `ls -ln`, which the client formats.
+#[derive(Debug, PartialEq, Eq)]
+struct Entry<'a> {
+    is_directory: bool,
+    size: u64,
+    name: &'a str,
+}
+
+impl Server {
+    pub fn new(
+        host: &dyn Observe,
+        (login, port): (&str, Option<u16>),
+        directory: &str,
+        access: Access<'_>,
+    ) -> Result<Self, StorageError> {
+        let mut options = Vec::from(OPTIONS.map(String::from));
+        options.extend(port.map(|port| format!("Port={port}")));
+        for (file, option, only) in [
+            (access.credentials, "IdentityFile", "IdentitiesOnly=yes"),
+            (access.trust, "UserKnownHostsFile", "StrictHostKeyChecking=yes"),
+        ] {
+            let Some(file) = file else { continue };
+            // `ssh` would only warn of a missing file.
+            read_named(host, file)?;
+            options.extend([
+                format!("{option}={}", quoted(&file.to_string_lossy().replace('%', "%%"))),
+                only.into(),
+            ]);
+        }
+        let options = options.into_iter().flat_map(|option| ["-o".into(), option]);
+        let arguments = options.chain(["-q", "-b", "-", "--", login].map(String::from)).collect();
+        Ok(Self { login: login.into(), arguments, directory: directory.into() })
+    }
+
+    pub fn list(
+        &self,
+        host: &dyn Host,
+        folder: Option<&str>,
+        limit: Duration,
+    ) -> Result<Vec<Object>, StorageError> {
+        let mut objects = self.list_with_partial(host, folder, limit)?;
+        objects.retain(|object| !object.name.ends_with(PARTIAL));
+        Ok(objects)
+    }
+
+    fn list_with_partial(
+        &self,
+        host: &dyn Host,
+        folder: Option<&str>,
+        limit: Duration,
+    ) -> Result<Vec<Object>, StorageError> {
+        let top = self.run(host, "list files", &["ls -ln".into()], limit)?;
+        // A folder such as `lost+found` may be closed to this user.
+        let is_plain = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+        let is_wanted = |it: &Entry<'_>| {
+            it.is_directory && folder.map_or_else(|| is_plain(it.name), |folder| folder == it.name)
+        };
+        let mut objects = Vec::new();
+        for folder in entries(&top).filter(is_wanted) {
+            let listed = self.run(
+                host,
+                "list files",
+                &[format!("cd {}", quoted(&format!("./{}", folder.name))), "ls -ln".into()],
+                limit,
+            )?;
+            let files = entries(&listed).filter(|it| !it.is_directory);
+            objects.extend(files.map(|it| Object {
+                folder: folder.name.into(),
+                name: it.name.into(),
+                size: it.size,
+            }));
+        }
+        Ok(objects)
+    }
+
+    pub fn put(&self, host: &dyn Host, object: &Object, file: &Path) -> Result<(), StorageError> {
+        let partial = format!("{}{PARTIAL}", object.path());
+        let commands = [
+            // With the dash, a failure does not count.
+            format!("-mkdir {}", quoted(&object.folder)),
+            format!("put -f {} {}", quoted(&file.to_string_lossy()), quoted(&partial)),
+            format!("rename {} {}", quoted(&partial), quoted(&object.path())),
+        ];
+        self.run(host, "store a file", &commands, transfer_limit(object.size)).map(drop).inspect_err(|_| {
+            // The server may be full. If it is away, the next upload sweeps.
+            let _ = self.delete(host, [partial].into_iter());
+        })
+    }
+
+    pub fn get(&self, host: &dyn Host, object: &Object, file: &Path) -> Result<(), StorageError> {
+        let command = format!("get {} {}", quoted(&object.path()), quoted(&file.to_string_lossy()));
+        self.run(host, "fetch a file", &[command], transfer_limit(object.size)).map(drop)
+    }
+
+    pub fn delete(&self, host: &dyn Host, paths: impl Iterator<Item = String>) -> Result<(), StorageError> {
+        let commands: Vec<String> = paths.map(|path| format!("rm {}", quoted(&path))).collect();
+        if commands.is_empty() {
+            Ok(())
+        } else {
+            self.run(host, "delete a file", &commands, PATIENCE).map(drop)
+        }
+    }
+
+    pub fn sweep(
+        &self,
+        host: &dyn Host,
+        folder: &str,
+        is_abandoned: impl Fn(&str) -> bool,
+    ) -> Result<(), StorageError> {
+        let all = self.list_with_partial(host, Some(folder), PATIENCE)?;
+        let left = all.iter().filter(|it| it.name.strip_suffix(PARTIAL).is_some_and(&is_abandoned));
+        self.delete(host, left.map(Object::path))
+    }
+
+    fn run(
+        &self,
+        host: &dyn Host,
+        action: &'static str,
+        commands: &[String],
+        limit: Duration,
+    ) -> Result<String, StorageError> {
+        let script: String = [&format!("cd {}", quoted(&self.directory))]
+            .into_iter()
+            .chain(commands)
+            .map(|it| format!("{it}\n"))
+            .collect();
+        let transfer =
+            Action::Transfer { program: "sftp", arguments: &self.arguments, input: script.as_bytes(), limit };
+        let failed = |said: String| StorageError::Sftp {
+            login: self.login.clone(),
+            action,
+            said: said.replace('\r', ""),
+        };
+        host.act_and_read(transfer).map_err(|error| match error {
+            HostError::Failed { stderr, .. } => failed(stderr),
+            HostError::TimedOut { seconds, .. } => failed(format!("no end within {seconds} s")),
+            other => other.into(),
+        })
+    }
+}
+
+/// One word for `sftp` and for an option of `ssh`. In quotes, `*` and `?` are no patterns.
+fn quoted(word: &str) -> String {
+    format!("\"{}\"", word.replace('\\', "\\\\").replace('"', "\\\""))
+}
+
+/// The files and directories of a listing, without those that have spaces in their names.
+fn entries(listing: &str) -> impl Iterator<Item = Entry<'_>> {
+    listing.lines().filter_map(|line| {
+        let [mode, _links, _user, _group, size, _month, _day, _time, name] =
+            line.split_whitespace().collect::<Vec<_>>()[..]
+        else {
+            return None;
+        };
+        let is_directory = mode.starts_with('d');
+        (is_directory || mode.starts_with('-')).then_some(Entry {
+            is_directory,
+            size: size.parse().ok()?,
+            name: name.rsplit('/').next()?,
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_listing_gives_sizes_and_names() {
+        let listing = "sftp> cd \"/srv/a b c d e f g\"\nsftp> ls -ln
+drwx------    ? 0        0            4096 Dec 29 03:10 6f1c
+-rw-------    ? 1000     1000     2147483648 Dec 29  2025 ./etcd.tar.age
+-rw-------    ? 0        0               5 Dec 29 03:10 my notes
+lrwxrwxrwx    ? 0        0               5 Dec 29 03:10 newest
+";
+        let expected = [
+            Entry { is_directory: true, size: 4096, name: "6f1c" },
+            Entry { is_directory: false, size: 1 << 31, name: "etcd.tar.age" },
+        ];
+        assert_eq!(entries(listing).collect::<Vec<_>>(), expected);
+    }
+}
