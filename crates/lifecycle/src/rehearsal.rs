@@ -1,6 +1,7 @@
 //! Tries in the sandbox what this node's API server is going to be: another version, or other files.
 
 use cluster::artifacts::static_pod::Component;
+use cluster::etcd::snapshot::archive::SavedFile;
 use host::{Observe, Secret};
 use kubeadm::Context;
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
@@ -29,7 +30,7 @@ async fn with_data(context: Context<'_>, next: &Preview) -> Result<Census, Verdi
     )?;
     // With data, the plugins for webhooks are off, and would not read their part of this file.
     if next.api_server.argument("admission-control-config-file").is_some() {
-        run(&sandbox, host, next, None).await?;
+        run(&sandbox, host, next, Vec::new(), None).await?;
     }
     // Only this process knows the key, so what a killed run leaves cannot be read.
     let key = CertificateKey::generate().map_err(|e| Verdict::NotRun(e.to_string()))?;
@@ -42,7 +43,7 @@ async fn with_data(context: Context<'_>, next: &Preview) -> Result<Census, Verdi
         key: &Secret::new(key.expose_hex().to_string()),
         size: taken.map_err(Verdict::not_run)?.size,
     };
-    let mut census = run(&sandbox, host, next, Some(data)).await?;
+    let mut census = run(&sandbox, host, next, Vec::new(), Some(data)).await?;
     if next.etcd.is_none() {
         census
             .unjudged
@@ -51,28 +52,29 @@ async fn with_data(context: Context<'_>, next: &Preview) -> Result<Census, Verdi
     Ok(census)
 }
 
-/// Starts an API server with an empty etcd. It gets its files from `view`, which may have some that the node lacks yet.
+/// Starts an API server with an empty etcd. `files` are those that the node lacks yet.
 pub(crate) async fn without_data(
     context: Context<'_>,
-    view: &dyn Observe,
+    files: Vec<SavedFile>,
     next: &Preview,
 ) -> Result<Census, Verdict> {
-    run(&Sandbox::open(context)?, view, next, None).await
+    run(&Sandbox::open(context)?, context.host, next, files, None).await
 }
 
 async fn run(
     sandbox: &Sandbox<'_>,
-    view: &dyn Observe,
+    host: &dyn Observe,
     next: &Preview,
+    mut files: Vec<SavedFile>,
     data: Option<Data<'_>>,
 ) -> Result<Census, Verdict> {
     let Preview { api_server, etcd, etcd_image } = next;
-    let (mut kept, _) = sealed::collect(view, std::slice::from_ref(api_server)).map_err(Verdict::not_run)?;
+    let (mut kept, _) = sealed::collect(host, std::slice::from_ref(api_server)).map_err(Verdict::not_run)?;
     // With its own user, etcd reads copies of its certificates.
     if let Some(directory) = etcd.as_ref().and_then(|it| Some(it.file("cert-file")?.parent()?.to_owned())) {
-        kept.extend(Kept::all(view, &directory).map_err(Verdict::not_run)?);
+        kept.extend(Kept::all(host, &directory).map_err(Verdict::not_run)?);
     }
-    let files: Vec<_> = kept.iter().map(Kept::saved).collect();
+    files.splice(0..0, kept.iter().map(Kept::saved));
     let api_server_image = api_server.image().unwrap_or(Component::KubeApiServer.name());
     let etcd_image = etcd.as_ref().and_then(Manifest::image).unwrap_or(etcd_image);
     sandbox

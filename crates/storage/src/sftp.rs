@@ -48,7 +48,7 @@ impl Server {
             ]);
         }
         let options = options.into_iter().flat_map(|option| ["-o".into(), option]);
-        let arguments = options.chain(["-q", "-b", "-", "--", login].map(String::from)).collect();
+        let arguments = options.chain(["-b", "-", "--", login].map(String::from)).collect();
         Ok(Self { login: login.into(), arguments, directory: directory.into() })
     }
 
@@ -149,7 +149,13 @@ impl Server {
         let failed = |said: String| StorageError::Sftp {
             login: self.login.clone(),
             action,
-            said: said.replace('\r', ""),
+            // The folder exists nearly always.
+            said: said
+                .replace('\r', "")
+                .split("; ")
+                .filter(|it| !it.starts_with("remote mkdir"))
+                .collect::<Vec<_>>()
+                .join("; "),
         };
         host.act_and_read(transfer).map_err(|error| match error {
             HostError::Failed { stderr, .. } => failed(stderr),

@@ -233,8 +233,12 @@ fn files_and_hardening_become_settings_that_yield_to_the_users() {
          kind: ClusterConfiguration, apiServer: {{extraArgs: [{{name: profiling, value: 'true'}}]}}}}\n"
     );
     let api_server = |policy: &[u8]| {
-        let (directory, local) = (tempfile::tempdir().unwrap(), host::LocalHost::new(None));
-        host::Host::write_file(&local, &host::files::FileSpec::new(&directory.path().join("audit.yaml"), 0o600, policy)).unwrap();
+        let (directory, local) = (tempfile::tempdir().unwrap(), host::local::LocalHost::new(None));
+        host::Host::write_file(
+            &local,
+            &host::files::FileSpec::new(&directory.path().join("audit.yaml"), 0o600, policy),
+        )
+        .unwrap();
         let path = directory.path().join("c.yaml");
         let mut file = ClusterFile::parse(&path, &text).unwrap();
         file.read_features(&path, &local).unwrap();
@@ -242,7 +246,13 @@ fn files_and_hardening_become_settings_that_yield_to_the_users() {
     };
     let first = api_server(b"kind: Policy");
     let values = |name: &str| -> Vec<_> {
-        first["extraArgs"].as_array().unwrap().iter().filter(|it| it["name"] == name).map(|it| &it["value"]).collect()
+        first["extraArgs"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(|it| it["name"] == name)
+            .map(|it| &it["value"])
+            .collect()
     };
     assert_eq!(values("audit-policy-file"), ["/etc/kubernetes/files/audit.yaml"]);
     assert_eq!(values("profiling"), ["true"]);

@@ -34,6 +34,10 @@ pub enum BackupError {
         "etcd has no leader, or does not say which cluster it holds; its data may be old, so no copy is made"
     )]
     NoCluster,
+    #[error(
+        "this node's etcd member no longer belongs to the cluster; its keys may be old, so no copy is made"
+    )]
+    NoMember,
     #[error("the cluster's keys or its version have changed while the snapshot was taken")]
     Changed,
     /// The copy stays on the node.
@@ -67,7 +71,7 @@ impl Explain for BackupError {
     fn code(&self) -> Code {
         Code(match self {
             Self::Settings { .. } | Self::NoSchedule | Self::Program { .. } => "backup.settings",
-            Self::NoCluster | Self::Changed => "backup.not-taken",
+            Self::NoCluster | Self::NoMember | Self::Changed => "backup.not-taken",
             Self::Unlisted { .. } => "backup.refused",
             Self::OtherOwner { .. } => "backup.other-owner",
             Self::NoCopy { .. } | Self::SeveralClusters { .. } => "backup.no-copy",
@@ -87,6 +91,7 @@ impl Explain for BackupError {
         Some(match self {
             Self::Settings { .. } | Self::NoSchedule => "name a target with --to, or see: kubewright etcd snapshot schedule --help".into(),
             Self::Program { .. } => "put it into a directory of root, such as /usr/local/bin".into(),
+            Self::NoMember => "reset this node, and join it again".into(),
             Self::NoCluster => "see: kubewright etcd status".into(),
             Self::Changed => "run the command again; a timer does so by itself".into(),
             Self::Unlisted { .. } => "no older copy was deleted; check whether the target is full".into(),

@@ -2,7 +2,7 @@
 //!
 //! | name | meaning |
 //! |---|---|
-//! | `etcd-TIME-STATE.tar.age` | a copy. STATE changes with the version, the CAs and the keys |
+//! | `etcd-TIME-STATE.tar.age` | a copy. STATE changes with the version, the CAs, the keys, and a restore |
 //! | `drill-TIME-passed-COPY`, `drill-TIME-failed-COPY` | a drill of the copy from the time COPY |
 //! | `owner-TIME-ETCD` | the etcd cluster that sends copies here. A restore gives it another ID |
 //!

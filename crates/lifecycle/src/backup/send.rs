@@ -118,6 +118,13 @@ pub async fn send(
 /// A member with a leader, and the IDs of its cluster. A member that is cut off would send old data as the newest.
 async fn identify(context: Context<'_>) -> Result<(Client, Seen), BackupError> {
     let client = access::connect(context).await.map_err(SaveError::from)?;
+    // A node that was declared gone still reaches the others, but its keys may be old.
+    if let Some(own) = EtcdMemberHost::observe(context.host)? {
+        let members = client.members().await.map_err(|_| BackupError::NoCluster)?;
+        if !members.iter().any(|member| member.peer_urls.contains(&own.peer_url)) {
+            return Err(BackupError::NoMember);
+        }
+    }
     for endpoint in client.endpoints() {
         let member = client.at(std::slice::from_ref(endpoint));
         if let Some(header) =
@@ -189,13 +196,15 @@ impl Run<'_> {
         self.sent(folder, Sent::default()).map(drop)
     }
 
-    /// A digest of what a copy must match to be of use: the version, the CAs, and the keys of Secrets and of backups.
+    /// A digest of what a copy must match to be of use: the version, the CAs, the keys of Secrets and of backups, and the etcd
+    /// cluster, which a restore replaces.
     fn state(&self) -> Result<String, BackupError> {
         let host = self.context.host;
         let api_server = Manifest::read(host, Component::KubeApiServer)?.ok_or(SealError::NoControlPlane)?;
         let mut digests = vec![
             hash(api_server.image().unwrap_or_default().as_bytes()),
             hash(self.key.identity().expose().as_bytes()),
+            self.own.etcd.clone(),
         ];
         for path in ROOTS
             .iter()
@@ -345,7 +354,7 @@ impl Run<'_> {
     }
 }
 
-/// The ClusterConfiguration, for a reader without Kubewright. A restore takes it from the snapshot.
+/// The stored configuration, for a reader without Kubewright. A restore takes it from the snapshot.
 async fn configuration(context: Context<'_>) -> Option<SavedFile> {
     let (client, limit) = (responding_server(context.host).await?, Timeouts::default().kubernetes_api_call);
     let stored = StoredMaps::read(&client, limit, &context.reporter, &mut Vec::new())
@@ -353,9 +362,12 @@ async fn configuration(context: Context<'_>) -> Option<SavedFile> {
         .ok()?
         .configuration()
         .ok()?;
+    // Without the others, `kubeadm init` would give kubelets and kube-proxy their defaults.
+    let others = [&stored.kubelet, &stored.kube_proxy].into_iter().flatten().map(|it| &it.text);
+    let documents: Vec<&str> = [&stored.cluster].into_iter().chain(others).map(|it| it.trim_end()).collect();
     Some(SavedFile {
         path: restored::saved_configuration(context),
         mode: 0o600,
-        content: Secret::new(stored.cluster.into()),
+        content: Secret::new((documents.join("\n---\n") + "\n").into()),
     })
 }

@@ -1,7 +1,8 @@
 //! What earlier releases have stored, on nodes and at targets.
 
+use host::Host;
 use host::files::FileSpec;
-use host::{Host, LocalHost};
+use host::local::LocalHost;
 use kubeadm::testbed::fake_host::FakeHost;
 use kubeadm::testbed::{Testbed, stored};
 use storage::Object;
@@ -20,7 +21,8 @@ fn a_copy_of_version_1_opens() {
         local.write_file(&FileSpec::new(&path, 0o600, &stored(&format!("backup/{name}")))).unwrap();
         path
     });
-    let read = async |context: Context<'_>| Inventory::read(Context { host: &local, ..context }, &file, &key).await;
+    let read =
+        async |context: Context<'_>| Inventory::read(Context { host: &local, ..context }, &file, &key).await;
     let copy = Testbed::new(FakeHost::ready()).run(read).0.unwrap();
     assert_eq!((copy.cluster.as_deref(), copy.version.as_str()), (Some(CLUSTER), "v1.35.12"));
     assert_eq!((copy.nodes, copy.authorities.len(), copy.has_external_etcd), (vec!["cp1".into()], 1, false));
@@ -32,7 +34,8 @@ fn settings_and_notes_of_version_1_open() {
     for name in ["settings.json", "seen.json", "drill.json"] {
         machine.file(&format!("/var/lib/kubewright/backup/{name}"), stored(&format!("backup/{name}")));
     }
-    let load = async |context: Context<'_>| (Settings::load(context), Seen::load(context), Drill::load(context));
+    let load =
+        async |context: Context<'_>| (Settings::load(context), Seen::load(context), Drill::load(context));
     let (settings, seen, drill) = Testbed::new(machine).run(load).0;
     let Settings { place, every_seconds, keep, .. } = settings.unwrap().unwrap();
     assert_eq!((place.to.as_str(), every_seconds, keep), ("s3://backups/prod", 3600, 2));

@@ -17,6 +17,7 @@ mod programs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use cluster::etcd::snapshot::archive::SavedFile;
 use host::service::ServiceManager;
@@ -32,6 +33,9 @@ use order::Order;
 /// The directory, in the state directory, for programs and encrypted data.
 const DIRECTORY: &str = "sandbox";
 const LOCK: &str = "/run/kubewright-sandbox.lock";
+/// A timer's drill must not keep new files from being tried.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(600);
+const LOCK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The command that calls [`run_inside`].
 const INSIDE: [&str; 2] = ["etcd", "sandbox"];
 const UNSHARE: [&str; 7] = ["unshare", "--net", "--mount", "--pid", "--ipc", "--fork", "--kill-child"];
@@ -126,7 +130,18 @@ impl<'a> Sandbox<'a> {
         if host.service_manager() != Some(ServiceManager::Systemd) {
             return Err(Verdict::NotRun("only systemd can limit the memory of the sandbox".into()));
         }
-        let lock = host.lock(Path::new(LOCK), &format!("a sandbox (process {})", std::process::id()))?;
+        let mut waited = Duration::ZERO;
+        let lock = loop {
+            match host.lock(Path::new(LOCK), &format!("a sandbox (process {})", std::process::id())) {
+                Err(HostError::Locked { holder, .. }) if waited.is_zero() => {
+                    context.say(format!("Waiting for {holder}."))
+                }
+                Err(HostError::Locked { .. }) if waited < LOCK_TIMEOUT => {}
+                taken => break taken?,
+            }
+            host.sleep(LOCK_POLL_INTERVAL);
+            waited += LOCK_POLL_INTERVAL;
+        };
         let sandbox = Self { context, directory: context.state_directory.join(DIRECTORY), _lock: lock };
         sandbox.clear()?;
         host.create_directories(&sandbox.directory, 0o700)?;

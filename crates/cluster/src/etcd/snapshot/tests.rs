@@ -180,7 +180,7 @@ fn an_encrypted_snapshot_is_read_with_its_key_alone() {
     refused(
         &file,
         Some('2'),
-        "the encrypted snapshot FILE cannot be decrypted: it was encrypted with another key, or its first 80 bytes \
+        "the encrypted snapshot FILE cannot be decrypted: it was encrypted with another key, or its first bytes \
          were changed",
     );
     refused(&file[..90], Some('1'), "the encrypted snapshot FILE cannot be decrypted: its end is missing");

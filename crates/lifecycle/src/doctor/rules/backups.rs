@@ -68,6 +68,7 @@ fn drill(look: &Look<'_>) -> Vec<Fault> {
 
 fn age(time: Timestamp, now: Timestamp) -> String {
     match now.duration_since(time).as_mins() {
+        ..2 => format!("{} seconds", now.duration_since(time).as_secs()),
         minutes @ ..120 => format!("{minutes} minutes"),
         minutes @ ..2880 => format!("{} hours", minutes / 60),
         minutes => format!("{} days", minutes / 1440),

@@ -9,13 +9,13 @@ use std::path::{Path, PathBuf};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cluster::artifacts::static_pod::Component;
+use cluster::etcd::snapshot::archive::SavedFile;
 use host::files::FileSpec;
 use host::{FileKind, Host, HostError, Observe, Secret};
 use kubeadm::Context;
 use kubeadm::control_plane::hardened;
 use kubeadm::observed::encryption::hash;
 use kubeadm::observed::manifest::Manifest;
-use kubeadm::plan::overlay::Overlay;
 use kubeadm::situation::names::{AUDIT_POLICY, FILE_VERSIONS, FILES};
 use kubeadm::situation::{Operation, Permit};
 use kubeadm::upgrade::{PreviewRequest, preview};
@@ -108,13 +108,15 @@ pub async fn try_files(
     let next = preview(context, &PreviewRequest { cluster: Some(cluster), ..PreviewRequest::default() })
         .await
         .map_err(Box::new)?;
-    let view = Overlay::over(context.host);
-    files.write(&view)?;
+    let file = |path: PathBuf, content| SavedFile { path, mode: 0o600, content };
+    let directory = PathBuf::from(files.directory());
+    let mut lacking: Vec<_> =
+        files.contents().map(|(name, content)| file(directory.join(name), content)).collect();
     // The same run may be hardening the cluster.
-    if !view.exists(Path::new(AUDIT_POLICY)) {
-        view.write_file(&FileSpec::new(Path::new(AUDIT_POLICY), 0o600, hardened::POLICY.as_bytes()))?;
+    if !context.host.exists(Path::new(AUDIT_POLICY)) {
+        lacking.push(file(AUDIT_POLICY.into(), Secret::new(hardened::POLICY.into())));
     }
-    Ok(Verdict::of(rehearsal::without_data(context, &view, &next).await))
+    Ok(Verdict::of(rehearsal::without_data(context, lacking, &next).await))
 }
 
 fn in_use(host: &dyn Observe) -> Result<Option<PathBuf>, HostError> {
