@@ -85,6 +85,13 @@ gather() {
     forget_absent
 }
 forget_absent() { for node in cp2 cp3 w1; do if ! will $node && k get node $node; then kubewright node remove $node --stopped; fi; done; }
+TARGET=exec:/usr/local/bin/copies
+make_target() { [ -e /usr/local/bin/copies ] || ./storage program; }
+# Prints the name of the new copy.
+send_copy() {
+    make_target; [ -e key ] || (umask 077; kubewright certs certificate-key >key)
+    kubewright etcd snapshot send --to $TARGET --key-file key --take-over | tee /dev/stderr | sed -n "s|^$TARGET/\([^ ]*\) .*|\1|p"
+}
 # full DIRECTORY COMMAND: the command must fail while the directory has no room.
 full() { mkdir -p "$1"; mount -t tmpfs -o size=4k,mode=700 tmpfs "$1"; trap "umount $1" EXIT; not "${@:2}"; }
 

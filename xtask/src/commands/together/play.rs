@@ -49,6 +49,9 @@ fn perform(fixture: &Fixture<'_>, step: &Step) -> Result<String, Error> {
         Verb::Does => fixture.succeed(machine, "success", script)?.both(),
         Verb::Awaits => fixture.wait_for(machine, "success", script)?.both(),
         Verb::Refuses => fixture.refused(machine, "fingerprint", script)?,
+        Verb::IsOff => fixture.power_off(machine).map(|()| String::new())?,
+        Verb::IsOn => fixture.power_on(machine).map(|()| String::new())?,
+        Verb::IsNew => fixture.replace(machine).map(|()| String::new())?,
     };
     let unwrapped = said.split_whitespace().collect::<Vec<_>>().join(" ");
     for text in &step.says {

@@ -39,6 +39,12 @@ pub enum Verb {
     Awaits,
     /// It fails, and changes nothing.
     Refuses,
+    /// There is no script: the machine loses power.
+    IsOff,
+    /// The machine boots again.
+    IsOn,
+    /// The machine is destroyed, and an empty one gets its name and address.
+    IsNew,
 }
 
 impl Scenario {
@@ -86,6 +92,9 @@ fn add(claims: &mut Vec<Claim>, line: usize, text: &str) -> Option<()> {
                 ("does", script) => (Verb::Does, script),
                 ("awaits", script) => (Verb::Awaits, script),
                 ("refuses", script) => (Verb::Refuses, script),
+                ("is", "off") => (Verb::IsOff, rest),
+                ("is", "on") => (Verb::IsOn, rest),
+                ("is", "new") => (Verb::IsNew, rest),
                 _ => return None,
             };
             let step = |machine: &str| Step {

@@ -42,7 +42,10 @@ impl Model {
             None => self.now.facts.contains(need),
         };
         let needs_snapshot = matches!(row.data, Data::Restored | Data::Rebuilt);
-        row.needs.iter().all(is_met) && needs_snapshot == self.snapshots.contains_key(split(step).1)
+        let fits = |by: &String| self.steps.contains(&format!("{by}:{}", split(step).1));
+        row.needs.iter().all(is_met)
+            && row.saved_by.as_ref().is_none_or(fits)
+            && needs_snapshot == self.snapshots.contains_key(split(step).1)
     }
 
     /// For each operation that can be tried, its steps.

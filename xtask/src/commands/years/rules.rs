@@ -51,6 +51,8 @@ pub struct Operation {
     /// What is true after it has succeeded.
     pub gives: Vec<String>,
     pub data: Data,
+    /// The operation whose snapshots alone it can restore.
+    pub saved_by: Option<String>,
     /// Whether it is to be tried some time after every other operation.
     pub milestone: bool,
     /// The machines that lose power before the script.

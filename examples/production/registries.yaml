@@ -1,0 +1,2 @@
+registry.k8s.io:
+  mirrors: [https://mirror.example.com]

@@ -1,0 +1,86 @@
+# Functions for the scenarios of backups. The prelude reads them.
+
+# s3 ARGUMENTS: rclone, whose remote `:s3:` is the server in s3.env.
+s3() { (set -a; . ./s3.env; rclone -q --config '' --s3-provider Other --s3-env-auth --s3-endpoint "$AWS_ENDPOINT_URL" "$@"); }
+# The names of the copies at the target of the schedule, the oldest first.
+copies() { kubewright etcd snapshot list "$@" -o 'jsonpath={range .copies[*]}{.name}{"\n"}{end}'; }
+# exits STATUS COMMAND...
+exits() { local status=0; "${@:2}" || status=$?; [ $status = "$1" ]; }
+# unpack COPY, and pack FILE: a copy as the directory `tree`, by `age` and `tar`.
+unpack() { rm -rf tree; mkdir tree; age -d -i backup.key "$1" | tar -xC tree; }
+pack() { (cd tree; find README* files etcd.db -type f | tar -cT-) | age -e -i backup.key >"$1"; }
+# cut_sends SECONDS FETCH...: sends 20 copies, and each time w1 cuts the way a little later, every other time for so long. It also ends SFTP.
+# FETCH prints a file of the target.
+cut_sends() {
+    local rule="INPUT -s $(address cp1) -p tcp -j REJECT --reject-with tcp-reset" begin whole cut=0 name moment
+    systemctl stop kubewright-etcd-backup.{timer,service}; kubewright etcd snapshot send
+    begin=$(date +%s%3N); kubewright etcd snapshot send; whole=$(($(date +%s%3N) - begin)); copies >intact
+    for moment in $(seq 20); do
+        rm -rf /var/lib/kubewright/unsent
+        ssh w1 "echo begun; sleep $((whole * moment / 20))e-3; iptables -I $rule; pkill -KILL -u keeper; sleep $((moment % 2 ? 2 : $1)); iptables -D $rule" |
+            { read -r; kubewright etcd snapshot send; } || cut=$((cut + 1))
+        until ssh w1 true; do sleep 1; done
+        # Only a newer copy displaces one of the two.
+        copies >listed; [ "$(tail -n 2 listed)" = "$(sort -u intact listed | tail -n 2)" ]
+        for name in $(grep -vxFf intact listed); do "${@:2}$name" >fetched; age -d -i backup.key fetched >/dev/null; echo "$name" >>intact; done
+    done
+    echo "$cut of 20 runs have failed"; [ $cut -gt 0 ]
+}
+# The commands in "Without Kubewright" of the guide on backups.
+by_the_guide() {
+    local NODE=$HOSTNAME ADDRESS=$(address "$HOSTNAME")
+    kubeadm() { /root/kubeadm-later "$@" $IGNORE; }
+    age --decrypt --identity backup.key etcd-TIME-STATE.tar.age | tar --extract
+    etcdutl snapshot restore etcd.db --data-dir /var/lib/etcd --bump-revision 1000000000 --mark-compacted \
+      --name $NODE --initial-cluster $NODE=https://$ADDRESS:2380 --initial-advertise-peer-urls https://$ADDRESS:2380
+    cp -a files/etc/kubernetes /etc
+    kubeadm init --config files/var/lib/kubewright/restored-manifests/cluster.yaml --ignore-preflight-errors DirAvailable--var-lib-etcd
+}
+# measured NAME COMMAND...: runs it, and keeps the seconds in the file NAME.seconds.
+measured() { local begin=$SECONDS; "${@:2}"; echo $((SECONDS - begin)) | tee "$1.seconds"; }
+# peak COMMAND...: runs it, and keeps the most memory that it has had in the file peak.kb.
+peak() { "$@" & while most=$(grep VmHWM /proc/$!/status 2>/dev/null); do echo "${most//[^0-9]/}" >peak.kb; sleep 0.2; done; wait $!; }
+# at MACHINE SCRIPT: runs it with the administrator's credentials there.
+at() { ssh -o UserKnownHostsFile=/dev/null -o LogLevel=error "$1" "export KUBECONFIG=/etc/kubernetes/admin.conf; $2"; }
+# limit_memory SIZE: for this whole machine.
+limit_memory() { echo "$1" >"$(ls /sys/fs/cgroup/{memory.max,memory/memory.limit_in_bytes} 2>/dev/null)"; }
+
+# What a cluster file needs on test machines, and for API servers that stop without a failed request.
+for_test_machines() {
+    cat <<END
+ignorePreflightErrors: [SystemVerification]
+kubeadm:
+- {apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, failCgroupV1: false, imageGCHighThresholdPercent: 100,
+   imageGCLowThresholdPercent: 99, evictionHard: {nodefs.available: 1Gi, imagefs.available: 1Gi}}
+- {apiVersion: kubeproxy.config.k8s.io/v1alpha1, kind: KubeProxyConfiguration, conntrack: {maxPerCore: 0}}
+- {apiVersion: kubeadm.k8s.io/v1beta4, kind: ClusterConfiguration, apiServer: {extraArgs: [{name: shutdown-delay-duration, value: 3s}]}}
+END
+}
+# place HOST=MACHINE...: gives hosts of cluster.yaml the addresses of machines, and learns their keys.
+place() {
+    for pair; do
+        set -- "${pair%=*}" "$(address "${pair#*=}")"
+        sed -i "/name: $1,/s/address: [0-9.]*/address: $2/" cluster.yaml; ssh-keygen -R "$2" &>/dev/null || true; ssh "$2" true
+    done
+}
+api_server_files() {
+    cat >oidc.yaml <<END
+apiVersion: apiserver.config.k8s.io/v1
+kind: AuthenticationConfiguration
+jwt: [{issuer: {url: "https://127.0.0.1:1", audiences: [cluster]}, claimMappings: {username: {claim: sub, prefix: "oidc:"}}}]
+END
+    cat >admission.yaml <<END
+apiVersion: apiserver.config.k8s.io/v1
+kind: AdmissionConfiguration
+plugins:
+- name: PodSecurity
+  configuration: {apiVersion: pod-security.admission.config.k8s.io/v1, kind: PodSecurityConfiguration, defaults: {warn: baseline}}
+END
+}
+# The processes of the three API servers.
+servers() { for node in cp1 cp2 cp3; do at $node 'echo $HOSTNAME $(pgrep -x kube-apiserver)'; done; }
+# One request as this node, through the endpoint, which is not tried again.
+ask_endpoint() {
+    curl -fsS -m 10 -o /dev/null --cacert $PKI/ca.crt --cert /var/lib/kubelet/pki/kubelet-client-current.pem \
+        "$(sed -n 's/ *server: //p' /etc/kubernetes/kubelet.conf)/api/v1/nodes/$HOSTNAME"
+}
