@@ -10,6 +10,7 @@ use std::time::Duration;
 use cluster::artifacts::layout::THIS_PROGRAM;
 use cluster::kube::lease;
 use host::{Diagnostic, Explain, Host, HostError, Lock};
+use kubeadm::actions::node::drain::Losses;
 use kubeadm::actions::unit;
 use kubeadm::situation::{Situation, Summary};
 use kubeadm::{Context, Event, Reporter};
@@ -34,7 +35,7 @@ use lifecycle::node::shared_settings::{
     announce_settings, cluster_fields, compare_settings, configure_kube_proxy, follow_names,
     has_older_manifests, remember_fields, remember_settings, settings_followed,
 };
-use lifecycle::node::{known_nodes, uncordon_node};
+use lifecycle::node::{known_nodes, patch, uncordon_node};
 use lifecycle::{backup, encryption};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -63,6 +64,9 @@ impl Refusal {
 /// An agent that holds the host lock exits if it receives nothing for this long, because the connection is lost or the
 /// run has ended.
 pub(crate) const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// For Pods that have come since a member has drained the node.
+const SECOND_DRAIN_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The state that the agent keeps between questions.
 #[derive(Default)]
@@ -134,6 +138,12 @@ async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Re
         Question::Reserve { holder } => {
             let turn = reserve_cluster(context, &holder).await.map_err(|e| refuse(&e))?;
             serde_json::to_value(keep(&mut held.cluster, turn))
+        }
+        Question::Release => {
+            if let Some(reservation) = held.cluster.take() {
+                reservation.release().await;
+            }
+            Ok(Value::Null)
         }
         Question::Confirm => {
             let is_lost = held.cluster.as_ref().is_some_and(lease::Held::is_lost);
@@ -237,6 +247,15 @@ async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Re
         Question::ForgetLost { lost, living, is_rewound } => serde_json::to_value(
             forget_lost(context, &lost, &living, is_rewound).await.map_err(|e| refuse(&e))?,
         ),
+        Question::PatchProspect(order) => {
+            serde_json::to_value(patch::look(context, &order).await.map_err(|e| refuse(&e))?)
+        }
+        Question::BeginPatch { order, local_data, unmanaged } => {
+            let drain = (Losses { local_data, unmanaged }, SECOND_DRAIN_TIMEOUT);
+            serde_json::to_value(patch::begin(context, &order, drain).await.map_err(|e| refuse(&e))?)
+        }
+        Question::PatchStage => serde_json::to_value(patch::stage(context).map_err(|e| refuse(&e))?),
+        Question::ForgetPatch => serde_json::to_value(patch::forget(context).map_err(|e| refuse(&e))?),
         Question::Listen { address, ports } => {
             let (listeners, opened) = Listeners::open(address, &ports).await;
             held.listeners = listeners;

@@ -18,7 +18,7 @@ use crate::agent::Question;
 use crate::changes::receive;
 use crate::connection::{COMMAND_SILENCE_TIMEOUT, Connection, Upload};
 use crate::file::endpoint::is_same_address;
-use crate::file::{Endpoint, HostSpec, Role};
+use crate::file::{Endpoint, HostSpec, Role, add_argument};
 use crate::hosts::Fleet;
 use crate::invitation::Invitation;
 use crate::plan::remembered_of;
@@ -32,6 +32,8 @@ const ELECTIONS: usize = 3;
 pub(crate) const UNUSED_TOKEN: &str = "1s";
 /// The API version of the kubeadm documents that this module generates.
 const API_VERSION: &str = "kubeadm.k8s.io/v1beta4";
+/// How long one of several API servers goes on serving when it is to stop. A proxy notices within a second, plus its timeout.
+const SHUTDOWN_DELAY: &str = "3s";
 /// The file name of the uploaded bundle on a host.
 const BUNDLE: &str = "bundle";
 
@@ -179,7 +181,13 @@ impl Fleet<'_> {
     pub(crate) fn init(&self, site: Site<'_>) -> Result<(), FleetError> {
         let mut first = self.complete(site.host.creating(), site)?;
         first["bootstrapTokens"] = json!([{ "ttl": UNUSED_TOKEN }]);
-        let config = documents(&[first], &self.cluster());
+        let mut cluster = self.cluster();
+        if self.file.present(Role::ControlPlane).count() > 1 {
+            let configurations = cluster.iter_mut().filter(|it| it["kind"] == "ClusterConfiguration");
+            configurations
+                .for_each(|it| add_argument(it, "apiServer", "shutdown-delay-duration", SHUTDOWN_DELAY));
+        }
+        let config = documents(&[first], &cluster);
         self.with_network(site.connection, |network| {
             let words = ["init", "--config", "/dev/stdin"].into_iter();
             let words = words.chain(network.into_iter().flat_map(|network| ["--network", network]));

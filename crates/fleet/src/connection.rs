@@ -180,6 +180,28 @@ impl Connection {
         }
     }
 
+    /// Whether the session with the agent has not ended.
+    pub(crate) fn is_open(&self) -> bool {
+        self.session.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+    }
+
+    /// Starts the agent anew, as after a reboot. It has none of the former one's locks.
+    pub(crate) fn reopen(&self) -> Result<(), FleetError> {
+        let script =
+            ShellWord::new(&format!("echo {GREETING}; exec {}{} cluster agent", self.prefix, self.program));
+        let session = Session::of(self.spawn(&format!("exec sh -c {script}"), Stdio::piped())?);
+        let Some(session) = session else { return Err(self.unfit("ssh has no output")) };
+        loop {
+            match session.line(LOGIN_TIMEOUT) {
+                Ok(line) if line.starts_with(GREETING) => break,
+                Ok(_) => {}
+                Err(silence) => return Err(self.unfit(&session.end(silence))),
+            }
+        }
+        *self.session.lock().unwrap_or_else(PoisonError::into_inner) = Some(session);
+        Ok(())
+    }
+
     /// Asks a lock question, and fails if another run holds the lock. `place` names the locked host or cluster in the
     /// error.
     pub(crate) fn take(&self, question: &Question, place: &str) -> Result<(), FleetError> {

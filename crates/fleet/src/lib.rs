@@ -17,6 +17,7 @@ pub mod file;
 pub mod hosts;
 mod invitation;
 mod lines;
+pub mod maintenance;
 mod parallel;
 pub mod patches;
 pub mod plan;

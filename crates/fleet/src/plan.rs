@@ -112,6 +112,9 @@ pub struct Plan {
     /// The field values that the cluster records as last applied after the steps.
     #[serde(skip)]
     pub remembered: BTreeMap<String, String>,
+    /// What the steps of `cluster patch` do.
+    #[serde(skip)]
+    pub patch: Option<lifecycle::node::patch::Order>,
     /// The state of the hosts that the plan is based on.
     pub hosts: Vec<Basis>,
 }
@@ -296,6 +299,7 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         steps.iter().filter(|step| step.action == Action::Forget).map(|step| step.host.clone()).collect();
     let is_forgotten = |node: &&KnownNode| gone.contains(&node.name);
     Ok(Plan {
+        patch: None,
         forgotten: seen.nodes.iter().filter(is_forgotten).cloned().collect(),
         steps,
         member: view.member.map(|host| host.name.clone()),

@@ -11,6 +11,7 @@ use lifecycle::node::drift::{DriftDecision, Edit};
 use lifecycle::node::features::{ApiServerFiles, BackupOrder, Features, RegistryFiles};
 use lifecycle::node::labels_and_taints::MarkRequest;
 use lifecycle::node::own_settings::{Arguments, BundleContents, OwnSettings, Received};
+use lifecycle::node::patch;
 use lifecycle::node::reach::{Port, Target};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -39,6 +40,8 @@ pub enum Question {
         /// The description of this run that other runs see.
         holder: String,
     },
+    /// Gives up the cluster lock, so that another host can take it.
+    Release,
     /// Checks that the agent has not lost the cluster lock. If it has, the answer says that another run took over.
     Confirm,
     /// Creates credentials with which one host can join. The answer is an `Invitation`.
@@ -175,6 +178,21 @@ pub enum Question {
         /// Whether the cluster has the data of an earlier time.
         is_rewound: bool,
     },
+    /// Says what a patch means for the node, as a [`patch::Prospect`].
+    PatchProspect(patch::Order),
+    /// Starts the patch of a node that is drained.
+    BeginPatch {
+        /// What is to be done.
+        order: patch::Order,
+        /// Whether the data of emptyDir volumes may be lost.
+        local_data: bool,
+        /// Whether Pods without a controller may be lost.
+        unmanaged: bool,
+    },
+    /// Says how far the patch is, as a [`patch::Stage`].
+    PatchStage,
+    /// Forgets a patch that is done.
+    ForgetPatch,
     /// Listens on exactly these ports, and closes earlier listeners. The answer lists the ports that were free.
     Listen {
         /// The host's own address.
@@ -194,7 +212,9 @@ impl Question {
     /// service.
     pub(crate) fn answer_timeout(&self) -> Duration {
         match self {
-            Self::Facts | Self::Lock { .. } | Self::Confirm | Self::Listen { .. } => Duration::from_secs(120),
+            Self::Facts | Self::Lock { .. } | Self::Confirm | Self::PatchStage | Self::Listen { .. } => {
+                Duration::from_secs(120)
+            }
             _ => Duration::from_secs(900),
         }
     }
@@ -210,7 +230,7 @@ impl fmt::Display for Question {
             Self::Kubeconfig => "reading the administrator's kubeconfig",
             Self::Nodes => "listing the nodes of its cluster",
             Self::Lock { .. } => "locking the host",
-            Self::Reserve { .. } => "locking its cluster",
+            Self::Reserve { .. } | Self::Release => "locking its cluster",
             Self::Confirm => "keeping the lock",
             Self::Invite { .. } => "making credentials for a new node",
             Self::Withdraw { .. } => "deleting the credentials of a new node",
@@ -244,6 +264,8 @@ impl fmt::Display for Question {
             Self::Survivor => "looking at its etcd member",
             Self::Halt(_) => "stopping or starting its control plane",
             Self::ForgetLost { .. } => "removing lost nodes",
+            Self::PatchProspect(_) => "looking for updates",
+            Self::BeginPatch { .. } | Self::PatchStage | Self::ForgetPatch => "patching",
             Self::Listen { .. } => "listening for other hosts",
             Self::Reach { .. } => "connecting to other hosts",
         })

@@ -84,13 +84,22 @@ struct Run<'a> {
     outcome: Mutex<RunSummary>,
     /// The facts of the member, fetched on first use.
     facts: OnceLock<HostFacts>,
+    /// The control-plane node that has taken over from a member that reboots.
+    stand_in: Mutex<Option<String>>,
 }
 
 impl Fleet<'_> {
     /// Executes the steps of the plan.
     pub fn apply(&self, order: Order<'_>) -> RunSummary {
         let hosts = self.file.hosts_by_name();
-        let run = Run { fleet: self, order, hosts, outcome: Mutex::default(), facts: OnceLock::new() };
+        let run = Run {
+            fleet: self,
+            order,
+            hosts,
+            outcome: Mutex::default(),
+            facts: OnceLock::new(),
+            stand_in: Mutex::default(),
+        };
         run.begin();
         run.each(Action::Prepare, PARALLEL_STEPS);
         run.each(Action::LoadImages, PARALLEL_STEPS);
@@ -126,6 +135,7 @@ impl Fleet<'_> {
         run.each(Action::RenewCertificates, PARALLEL_STEPS);
         run.each(Action::LeaveCertificates, PARALLEL_STEPS);
         run.each(Action::ScheduleBackups, 1);
+        run.drained(Action::Maintain);
         run.record_baselines();
         run.outcome.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
@@ -154,7 +164,8 @@ impl<'a> Run<'a> {
     /// A control-plane node of the cluster, which may have been created in this run.
     fn member(&self) -> Option<&'a Connection> {
         let founder = self.outcome().done.iter().find(|step| step.action == Action::Init).cloned();
-        let name = founder.map(|step| step.host).or_else(|| self.order.plan.member.clone())?;
+        let stand_in = self.stand_in.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let name = stand_in.or(founder.map(|step| step.host)).or_else(|| self.order.plan.member.clone())?;
         self.fleet.connections.get(&name)
     }
 
@@ -368,6 +379,9 @@ impl<'a> Run<'a> {
             self.fleet.drain(site, member)?;
             self.confirm(site.connection)?;
         }
+        if let Some(order) = &self.order.plan.patch {
+            return self.without_member(site, || self.fleet.maintain(site, order, self.order.holder));
+        }
         // Within one version, the control plane and the addons stay as they are.
         let phases: &[Phase] =
             if step.action == Action::UpgradeNode { &Phase::ALL } else { &[Phase::Kubelet] };
@@ -375,6 +389,26 @@ impl<'a> Run<'a> {
             .bundles
             .get(site.connection.processor)
             .map_or(Ok(()), |bundle| self.fleet.upgrade_node(site, bundle, phases))
+    }
+
+    /// Does something that may reboot a host. If that is the member, another one holds the cluster's lock from now on.
+    fn without_member(
+        &self,
+        site: Site<'_>,
+        work: impl FnOnce() -> Result<(), FleetError>,
+    ) -> Result<(), FleetError> {
+        let (fleet, name) = (self.fleet, &site.host.name);
+        if self.member().is_none_or(|member| member.name != *name) {
+            return work();
+        }
+        site.connection.query::<()>(&Question::Release)?;
+        let is_fit = |other: &&HostSpec| other.name != *name && !self.order.plan.down.contains(&other.name);
+        let Some(other) = fleet.file.present(Role::ControlPlane).find(is_fit) else {
+            return work().and_then(|()| fleet.reserve(name, self.order.holder));
+        };
+        fleet.reserve(&other.name, self.order.holder)?;
+        *self.stand_in.lock().unwrap_or_else(PoisonError::into_inner) = Some(other.name.clone());
+        work()
     }
 
     /// Records on a new node the settings that it was created with, and on its Node object which labels and taints come

@@ -116,6 +116,8 @@ pub enum Action {
     LeaveCertificates,
     /// Installs the timers that send copies away, once a copy has been read back.
     ScheduleBackups,
+    /// Drains the node, installs the distribution's updates, and reboots it if needed.
+    Maintain,
 }
 
 impl Action {
@@ -182,6 +184,7 @@ impl Action {
             Self::ForgetLost => "forget-lost",
             Self::Encrypt => "encrypt",
             Self::ScheduleBackups => "schedule-backups",
+            Self::Maintain => "maintain",
         }
     }
 }
@@ -226,6 +229,7 @@ impl fmt::Display for Action {
             Self::ForgetLost => "remove lost nodes, and take over the backups",
             Self::Encrypt => "encrypt Secrets in etcd",
             Self::ScheduleBackups => "send backups",
+            Self::Maintain => "drain and patch",
         })
     }
 }

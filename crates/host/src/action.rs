@@ -71,6 +71,13 @@ pub enum Action<'a> {
         socket: &'a str,
         directory: &'a Path,
     },
+    /// Runs the command with which the user patches a host.
+    Maintain {
+        program: &'a str,
+        arguments: &'a [String],
+    },
+    /// Asks systemd to reboot.
+    Reboot,
     /// Turns on the loopback interface of a new network namespace.
     RaiseLoopback,
     /// Runs `sftp`, or the user's program, to list or move backups.
@@ -84,6 +91,9 @@ pub enum Action<'a> {
 
 /// Starts a root shell on the remote host, whatever the login user and the login shell are.
 const AS_ROOT: &str = "exec sh -c '[ \"$(id -u)\" = 0 ] || exec sudo -n sh -s; exec sh -s'";
+
+/// Keeps needrestart from restarting the service that runs an update.
+const PATCHING: &[&str] = &["NEEDRESTART_SUSPEND"];
 
 /// The tool that imports an image archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,7 +149,9 @@ impl Action<'_> {
             }
             Self::AddToRunlevel(service) => Invocation::new("rc-update", &["add", service, "default"]),
             Self::ReloadUnits => Invocation::new("systemctl", &["daemon-reload"]),
-            Self::Packages(manager, action) => manager.invocation(*action),
+            Self::Packages(manager, action) => {
+                Invocation { inherited: PATCHING, ..manager.invocation(*action) }
+            }
             Self::Enforce(enforces) => Invocation::new("setenforce", &[if *enforces { "1" } else { "0" }]),
             Self::Relabel(files) => {
                 let files: Vec<String> = files.iter().map(|file| path(file)).collect();
@@ -175,6 +187,12 @@ impl Action<'_> {
             Self::UnmountImage { socket, directory } => {
                 ctr_images(socket, &["unmount", "--rm", &path(directory)])
             }
+            Self::Maintain { program, arguments } => Invocation {
+                arguments: arguments.to_vec(),
+                inherited: PATCHING,
+                ..Invocation::new(program, &[])
+            },
+            Self::Reboot => Invocation::new("systemctl", &["reboot", "--no-block"]),
             Self::RaiseLoopback => Invocation::new("ip", &["link", "set", "lo", "up"]),
             Self::Transfer { program, arguments, .. } => Invocation {
                 program: (*program).into(),
@@ -202,7 +220,7 @@ impl Action<'_> {
             // `swapoff` has to read all swapped pages back in.
             Self::ImportImages(..) | Self::SwapOff(_) => 600,
             // Packages have to be downloaded.
-            Self::Packages(..) => 3600,
+            Self::Packages(..) | Self::Maintain { .. } => 3600,
             // A large snapshot is copied, and read several times.
             Self::EtcdUtility(..) => 1800,
             Self::Transfer { limit, .. } => limit.as_secs(),

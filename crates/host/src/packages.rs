@@ -8,6 +8,16 @@ use crate::commands::Invocation;
 /// Makes apt wait up to 600 s for another program to release the dpkg lock.
 const APT_LOCK_TIMEOUT: &str = "DPkg::Lock::Timeout=600";
 
+/// Without the first word, it leaves out what is excluded.
+const DNF_UPDATES: [&str; 6] = [
+    "--setopt=disable_excludes=all",
+    "repoquery",
+    "--quiet",
+    "--upgrades",
+    "--latest-limit=1",
+    "--queryformat=%{name}\t%{evr}\n",
+];
+
 /// The ID of the Kubernetes repository in rpm-based package managers.
 pub const REPOSITORY: &str = "kubernetes";
 
@@ -38,6 +48,14 @@ pub enum PackageAction<'a> {
     Hold(&'a [String]),
     /// Includes packages in system upgrades again.
     Unhold(&'a [String]),
+    /// Prints the updates that remove nothing. This and the following are only for apt and dnf.
+    ListUpdates { with_held: bool },
+    /// Updates packages, and asks no question. Edited configuration files stay.
+    Update(&'a [String]),
+    /// Completes installations that were interrupted, or have failed.
+    Complete,
+    /// Only for dnf: ends with status 1 if installed updates wait for a reboot.
+    AskForReboot,
 }
 
 impl PackageManager {
@@ -97,6 +115,37 @@ impl PackageManager {
             }
             (Self::Apt, A::Hold(names)) => ("apt-mark", &["hold"], names),
             (Self::Apt, A::Unhold(names)) => ("apt-mark", &["unhold"], names),
+            (Self::Apt, A::ListUpdates { with_held: false }) => {
+                ("apt-get", &["upgrade", "--simulate", "--with-new-pkgs"], &[])
+            }
+            (Self::Apt, A::ListUpdates { with_held: true }) => {
+                ("apt-get", &["upgrade", "--simulate", "--with-new-pkgs", "--ignore-hold"], &[])
+            }
+            (Self::Apt, A::Update(names)) => {
+                let options = &[
+                    "install",
+                    "--yes",
+                    "--quiet",
+                    "--only-upgrade",
+                    "--no-remove",
+                    "--option",
+                    APT_LOCK_TIMEOUT,
+                    "--option",
+                    "Dpkg::Options::=--force-confdef",
+                    "--option",
+                    "Dpkg::Options::=--force-confold",
+                ];
+                ("apt-get", options, names)
+            }
+            (Self::Apt, A::Complete) => {
+                ("dpkg", &["--configure", "--pending", "--force-confdef", "--force-confold"], &[])
+            }
+            (_, A::ListUpdates { with_held: false }) => ("dnf", &DNF_UPDATES[1..], &[]),
+            (_, A::ListUpdates { with_held: true }) => ("dnf", &DNF_UPDATES, &[]),
+            (_, A::Update(names)) => ("dnf", &["upgrade", "--assumeyes"], names),
+            // An rpm transaction leaves nothing to configure.
+            (_, A::Complete) => ("rpm", &["--version"], &[]),
+            (_, A::AskForReboot) => ("dnf", &["needs-restarting", "-r"], &[]),
             (Self::Dnf, A::Install(names)) => {
                 ("dnf", &["install", "--assumeyes", "--setopt=disable_excludes=kubernetes"], names)
             }

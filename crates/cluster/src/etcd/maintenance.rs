@@ -15,7 +15,7 @@ use tower::ServiceExt;
 use super::client::CALL_TIMEOUT;
 use super::messages::{
     Alarm, AlarmAction, AlarmKind, AlarmRequest, Alarms, CompactionRequest, DefragmentRequest, Done,
-    HashRequest, KeyHash, SnapshotRequest, SnapshotResponse, Status, StatusRequest,
+    HashRequest, KeyHash, MoveLeaderRequest, SnapshotRequest, SnapshotResponse, Status, StatusRequest,
 };
 use super::snapshot::HASH_LENGTH;
 use super::{Client, EtcdError, connection};
@@ -24,6 +24,7 @@ const ALARM: &str = "/etcdserverpb.Maintenance/Alarm";
 const COMPACT: &str = "/etcdserverpb.KV/Compact";
 const DEFRAGMENT: &str = "/etcdserverpb.Maintenance/Defragment";
 const HASH: &str = "/etcdserverpb.Maintenance/HashKV";
+const MOVE_LEADER: &str = "/etcdserverpb.Maintenance/MoveLeader";
 const SNAPSHOT: &str = "/etcdserverpb.Maintenance/Snapshot";
 const STATUS: &str = "/etcdserverpb.Maintenance/Status";
 
@@ -74,6 +75,11 @@ impl Client {
     /// The hash of what a member stores up to a revision.
     pub async fn hash(&self, revision: i64) -> Result<KeyHash, EtcdError> {
         self.call_within(WHOLE_DATABASE_TIMEOUT, HASH, HashRequest { revision }).await
+    }
+
+    /// Lets the leader, which this client must reach, hand over to the member with this ID.
+    pub async fn move_leader(&self, target: u64) -> Result<(), EtcdError> {
+        self.call_any::<_, Done>(MOVE_LEADER, MoveLeaderRequest { target }).await.map(drop)
     }
 
     /// Clears an alarm.

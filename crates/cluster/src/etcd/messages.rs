@@ -160,6 +160,12 @@ pub(super) struct HashRequest {
     pub revision: i64,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(super) struct MoveLeaderRequest {
+    #[prost(uint64, tag = "1")]
+    pub target: u64,
+}
+
 /// The hash of a member's key-value store.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct KeyHash {

@@ -14,6 +14,7 @@ use super::{ApiError, Client, Deadline, ObjectPath};
 use crate::artifacts::object::KUBE_SYSTEM;
 
 const API_VERSION: &str = "coordination.k8s.io/v1";
+const DURATION: &str = "leaseDurationSeconds";
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a holder waits for one API server before it tries the next.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
@@ -22,6 +23,9 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 pub const OPERATION: Lease = Lease::new("kubewright-operation", 15, 2);
 /// Held by the node whose etcd member or API server joins or stops.
 pub const TURN: Lease = Lease::new("kubewright-etcd-members", 30, 5);
+
+/// How long a holder can keep a Lease without renewing it: see [`Held::outlast`].
+pub const LONGEST_ABSENCE: Duration = Duration::from_secs(900);
 
 /// A Lease in `kube-system`. All releases must agree on its name and its times.
 #[derive(Clone, Copy, Debug)]
@@ -72,6 +76,10 @@ pub fn holder_of(lease: &Value) -> &str {
     lease["spec"]["holderIdentity"].as_str().unwrap_or_default()
 }
 
+fn is_absent(lease: &Value) -> bool {
+    lease["spec"][DURATION] == LONGEST_ABSENCE.as_secs()
+}
+
 impl Lease {
     /// A Lease with its duration and the interval of its renewals, in seconds.
     pub const fn new(name: &'static str, duration: u64, renewal: u64) -> Self {
@@ -81,6 +89,14 @@ impl Lease {
     /// Reads the object.
     pub async fn find(self, client: &Client) -> Result<Option<Value>, ApiError> {
         client.find(&ObjectPath::collection(API_VERSION, "Lease", KUBE_SYSTEM)?.named(self.name)).await
+    }
+
+    /// Deletes the Lease if its holder has announced an absence. Returns whether it has.
+    pub async fn end_absence(self, client: &Client) -> Result<bool, ApiError> {
+        match self.find(client).await?.filter(is_absent) {
+            Some(lease) => client.delete_unchanged(&lease).await.map(|_| true),
+            None => Ok(false),
+        }
     }
 
     /// Begins to watch.
@@ -115,7 +131,7 @@ impl Lease {
             "apiVersion": API_VERSION,
             "kind": "Lease",
             "metadata": { "name": self.name, "namespace": KUBE_SYSTEM, "annotations": annotations, "resourceVersion": version },
-            "spec": { "holderIdentity": holder, "leaseDurationSeconds": self.duration.as_secs(), "acquireTime": now(), "renewTime": now() },
+            "spec": { "holderIdentity": holder, DURATION: self.duration.as_secs(), "acquireTime": now(), "renewTime": now() },
         });
         let object =
             if version.is_some() { client.replace(&lease).await? } else { client.create(&lease).await? };
@@ -136,7 +152,13 @@ impl Watch {
         match &self.seen {
             _ if holder.is_empty() => Tenure::Abandoned(lease),
             Some((spec, since)) if *spec == lease["spec"] => {
-                if since.elapsed() >= self.lease.duration {
+                // Either clock ends an absence, so a wrong one cannot make it last.
+                let renewed = spec["renewTime"].as_str().and_then(|time| time.parse::<Timestamp>().ok());
+                let is_recent = |time| {
+                    Timestamp::now().duration_since(time).as_secs_f64() < LONGEST_ABSENCE.as_secs_f64()
+                };
+                let is_away = is_absent(&lease) && renewed.is_some_and(is_recent);
+                if since.elapsed() >= if is_away { LONGEST_ABSENCE } else { self.lease.duration } {
                     Tenure::Abandoned(lease)
                 } else {
                     Tenure::Unclear(holder)
@@ -171,14 +193,19 @@ impl Held {
 
     /// Leaves the Lease without a holder, so that the next run gets it at once, with its annotations.
     pub async fn vacate(self) {
-        self.end(Some(("holderIdentity", ""))).await;
+        self.end(Some(&[("holderIdentity", "".into())])).await;
     }
 
-    async fn end(self, field: Option<(&str, &str)>) {
+    /// Keeps the Lease for [`LONGEST_ABSENCE`] without renewing it, as over a reboot. Earlier releases wait only for the usual time.
+    pub async fn outlast(self) {
+        self.end(Some(&[(DURATION, LONGEST_ABSENCE.as_secs().into()), ("renewTime", now().into())])).await;
+    }
+
+    async fn end(self, fields: Option<&[(&str, Value)]>) {
         self.renewal.abort();
         // A renewal in flight may change the Lease once more. If both attempts fail, the Lease expires.
-        if self.tenant.update(field).await.is_none() {
-            self.tenant.update(field).await;
+        if self.tenant.update(fields).await.is_none() {
+            self.tenant.update(fields).await;
         }
     }
 }
@@ -194,23 +221,23 @@ impl Tenant {
     async fn renew(self) {
         loop {
             sleep(self.lease.renewal).await;
-            if self.update(Some(("renewTime", &now()))).await == Some(false) {
+            if self.update(Some(&[("renewTime", now().into())])).await == Some(false) {
                 return;
             }
         }
     }
 
-    /// Sets a field of `spec`, or else deletes the object. Returns whether this holder still had it; `None` if all servers fail.
-    async fn update(&self, field: Option<(&str, &str)>) -> Option<bool> {
+    /// Sets fields of `spec`, or else deletes the object. Returns whether this holder still had it; `None` if all servers fail.
+    async fn update(&self, fields: Option<&[(&str, Value)]>) -> Option<bool> {
         for server in &self.servers {
             let client = server.until(Deadline::after(REQUEST_TIMEOUT));
             let Ok(found) = self.lease.find(&client).await else { continue };
             let Some(mut lease) = found.filter(|lease| holder_of(lease) == self.holder) else {
                 return Some(false);
             };
-            let updated = match field {
-                Some((name, value)) => {
-                    lease["spec"][name] = value.into();
+            let updated = match fields {
+                Some(fields) => {
+                    fields.iter().for_each(|(name, value)| lease["spec"][name] = value.clone());
                     client.replace(&lease).await.map(drop)
                 }
                 None => client.delete_unchanged(&lease).await,

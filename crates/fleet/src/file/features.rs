@@ -235,7 +235,7 @@ fn field<'a>(cluster: &'a mut Value, component: &str, name: &str, empty: Value) 
     Some(field)
 }
 
-fn add_argument(cluster: &mut Value, component: &str, name: &str, value: &str) {
+pub(crate) fn add_argument(cluster: &mut Value, component: &str, name: &str, value: &str) {
     let empty = if cluster["apiVersion"].as_str().is_some_and(|it| it.ends_with("v1beta3")) {
         json!({})
     } else {

@@ -44,6 +44,7 @@ pub use edit::{CA, Hosts, UID};
 pub use encryption::Encryption;
 pub(crate) use endpoint::PROXY;
 pub use endpoint::{Endpoint, SharedAddress};
+pub(crate) use features::add_argument;
 pub use host_spec::{Argument, Effect, HostSpec, Role, Ssh, State, Taint};
 pub(crate) use labels::fault as label_fault;
 pub(crate) use node::TAINTS;
@@ -208,10 +209,14 @@ described! {
 impl Losses {
     /// Returns the flags that allow these losses in the commands that drain a node.
     pub(crate) fn allowed(&self) -> Vec<&'static str> {
-        let unmanaged = self.delete_unmanaged.or(self.force).unwrap_or_default();
-        let flags =
-            [("--delete-emptydir-data", self.delete_emptydir_data), ("--delete-unmanaged", unmanaged)];
+        let (local_data, unmanaged) = self.losses();
+        let flags = [("--delete-emptydir-data", local_data), ("--delete-unmanaged", unmanaged)];
         flags.into_iter().filter(|(_, allowed)| *allowed).map(|(flag, _)| flag).collect()
+    }
+
+    /// Whether the data of emptyDir volumes may be lost, and Pods without a controller.
+    pub(crate) fn losses(&self) -> (bool, bool) {
+        (self.delete_emptydir_data, self.delete_unmanaged.or(self.force).unwrap_or_default())
     }
 }
 

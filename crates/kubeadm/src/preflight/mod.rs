@@ -48,5 +48,6 @@ pub use report::{PreflightError, Report};
 pub use run::run;
 pub(crate) use services::NO_SERVICE_MANAGER;
 pub use services::{OTHER_NETWORKS, opened_ufw};
+pub(crate) use system::is_supported_kernel;
 pub use system::{Hierarchy, hierarchy};
 pub use view::{Exemptions, View};

@@ -30,6 +30,7 @@ pub(crate) enum UpgradeCheck {
     LossOfIdentities,
     Downgrade,
     Nodes,
+    Hosts,
     Budgets,
     StoredObjects,
     Webhooks,
@@ -59,6 +60,7 @@ kinds! {
         LossOfIdentities: "LossOfIdentities", Code("upgrade.loss-of-identities");
         Downgrade: "Downgrade", Code("upgrade.downgrade");
         Nodes: "Nodes", Code("upgrade.nodes");
+        Hosts: "Hosts", Code("upgrade.hosts");
         Budgets: "PodDisruptionBudgets", Code("upgrade.budgets");
         StoredObjects: "StoredObjects", Code("upgrade.stored-objects");
         Webhooks: "Webhooks", Code("upgrade.webhooks");

@@ -31,6 +31,8 @@ pub mod names {
     /// The notes of `etcd create`, in the certificate directory.
     pub const ETCD_HOSTS: &str = "etcd/hosts.json";
     pub const EVENTS_ETCD_HOSTS: &str = "etcd/events-hosts.json";
+    /// How far `node patch` is, in the state directory.
+    pub const PATCH: &str = "patch.json";
     /// The baseline of `cluster drift`, in the state directory.
     pub const BASELINE: &str = "settled.json";
     /// The node's own key file while a restore has added older keys to it, in the state directory.

@@ -97,6 +97,9 @@ operations! {
     EtcdRejoin          "etcd rejoin"                   [Warn   Warn   Warn   Warn   Go     Go     Go    ] Exempt("its member has no vote in the new etcd cluster");
     EtcdReconcile       "etcd reconcile"                [Go     Go     Go     Go     Go     Go     Go    ] Exempt("its API server cannot read the restored data");
     CgroupDriver        "node cgroup-driver migrate"    [Warn   Refuse Warn   Go     Refuse Go     Go    ] Planned;
+    Patch               "node patch"                    [Refuse Refuse Warn   Refuse Refuse Warn   Refuse] Planned;
+    PatchContinue       "node patch --continue"         [Go     Go     Go     Go     Go     Go     Go    ] Planned;
+    PatchAbort          "node patch --abort"            [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
     NodePrepare         "node prepare"                  [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
     NodeUnprepare       "node unprepare"                [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
     KubeletArguments    "cluster apply"                 [Go     Refuse Go     Refuse Go     Go     Go    ] Nothing;

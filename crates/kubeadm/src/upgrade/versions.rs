@@ -31,6 +31,16 @@ pub struct Versions {
     pub absent_workers: Vec<String>,
     /// The CoreDNS version; empty if CoreDNS is not installed.
     pub coredns: String,
+    /// The Linux nodes, by what their hosts run.
+    pub systems: BTreeMap<System, Vec<String>>,
+}
+
+/// What a kubelet reports of its host.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct System {
+    pub kernel: String,
+    /// Such as `containerd://2.1.4`.
+    pub runtime: String,
 }
 
 impl Versions {
@@ -58,6 +68,11 @@ impl Versions {
         let name = text(node, "/metadata/name");
         if !is_control_plane(node) && !is_ready(node) {
             self.absent_workers.push(name.clone());
+        }
+        let [system, kernel, runtime] = ["operatingSystem", "kernelVersion", "containerRuntimeVersion"]
+            .map(|field| text(node, &format!("/status/nodeInfo/{field}")));
+        if system == "linux" {
+            self.systems.entry(System { kernel, runtime }).or_default().push(name.clone());
         }
         self.kubelets.entry(text(node, "/status/nodeInfo/kubeletVersion")).or_default().push(name);
     }

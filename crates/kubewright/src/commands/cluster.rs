@@ -6,6 +6,7 @@ mod exec;
 mod init;
 mod kubeconfig;
 mod machines;
+mod patch;
 mod patches;
 mod plan;
 mod record;
@@ -58,6 +59,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         Some("exec") => exec::run(command),
         Some("init") => init::run(command),
         Some("kubeconfig") => kubeconfig::run(command),
+        Some("patch") => patch::run(command),
         Some("patches") => patches::run(command),
         Some("reset") => reset::run(command),
         Some("restore") => restore::run(command),

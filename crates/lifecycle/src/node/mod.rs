@@ -13,6 +13,7 @@ pub mod labels_and_taints;
 pub mod lost;
 pub mod own_settings;
 mod packages;
+pub mod patch;
 pub mod prepare;
 pub mod reach;
 mod remove;

@@ -9,6 +9,7 @@ use cluster::kube::Deadline;
 
 use crate::Context;
 use crate::actions::error::ChangeError;
+use crate::actions::etcd::leadership;
 use crate::actions::etcd::member_host::EtcdMemberHost;
 use crate::actions::etcd::turn::{Purpose, Turn};
 use crate::context::event::Notice;
@@ -95,6 +96,9 @@ impl Disruption {
             disruption.end().await;
             return Err(refusal);
         }
+        if disruption.has_turn() && outage.components.contains(&Component::Etcd) {
+            leadership::hand_over(context).await;
+        }
         Ok(disruption)
     }
 
@@ -129,6 +133,13 @@ impl Disruption {
     /// Fails unless the checks were made for these components.
     pub(crate) fn require(&self, components: &[Component]) -> Result<(), ChangeError> {
         if components.iter().all(|it| self.components.contains(it)) { Ok(()) } else { Err(unproven()) }
+    }
+
+    /// Keeps the turn for a quarter of an hour, even without this process. The next disruption of this node takes it over.
+    pub async fn outlast(&mut self) {
+        if let Some(turn) = self.turn.take() {
+            turn.outlast().await;
+        }
     }
 
     /// Lets the next node have its turn.

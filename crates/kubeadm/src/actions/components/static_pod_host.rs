@@ -12,7 +12,7 @@ use std::time::{Duration, SystemTime};
 
 use cluster::api::image_reference;
 use cluster::api::version::KubernetesVersion;
-use cluster::artifacts::layout::MANIFESTS_DIR;
+use cluster::artifacts::layout::{ADMIN_KUBECONFIG, MANIFESTS_DIR};
 use cluster::artifacts::static_pod::Component;
 use cri::{Limits, Runtime};
 use host::Observe;
@@ -201,6 +201,21 @@ impl StaticPodHost {
             .into_iter()
             .for_each(|event| context.tell(event));
         self.wait(context, api).await
+    }
+
+    /// Stops the kubelet and then the control plane, in the order that disturbs clients least. systemd would stop all at once.
+    pub async fn stop_for_boot(
+        &self,
+        context: Context<'_>,
+        disruption: &Disruption,
+    ) -> Result<(), ChangeError> {
+        disruption.require(&Component::ALL)?;
+        let runtime = self.runtime().await?;
+        let api = ApiAccess::new(ADMIN_KUBECONFIG.into(), None, self.limit);
+        service::perform(context.host, ServiceAction::Stop, context.called_as)?;
+        let grace = api_service::prepare_stop(&api, context.host, GRACE).await;
+        let running = containers(&runtime, &Component::ALL).await.map_err(not_stopped)?;
+        disruption.stop(&runtime, running, grace, Removal::Pod).await.map_err(not_stopped)
     }
 
     /// Stops the components that ran before the kubelet `started`, and waits until it has started new ones.

@@ -7,6 +7,7 @@ pub mod error;
 pub mod founding;
 pub mod idle_learner;
 pub mod join_etcd;
+pub(crate) mod leadership;
 pub mod member_host;
 pub mod member_service;
 

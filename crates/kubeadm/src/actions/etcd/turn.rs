@@ -131,6 +131,11 @@ impl Turn {
         if self.abandoned.is_empty() { self.held.release().await } else { self.held.vacate().await }
     }
 
+    /// Keeps the turn while this node cannot renew it. Taking it again ends that.
+    pub async fn outlast(self) {
+        self.held.outlast().await;
+    }
+
     /// Ends the turn after the abandoned learners were removed.
     pub async fn release(self) {
         self.held.release().await;

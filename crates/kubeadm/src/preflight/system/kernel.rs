@@ -52,7 +52,8 @@ pub fn check(
     problems
 }
 
-fn is_supported(release: &str) -> bool {
+/// Whether Kubernetes supports a release of the kernel.
+pub(crate) fn is_supported(release: &str) -> bool {
     if spec::FIFTH_SERIES.iter().any(|series| release.starts_with(series)) {
         return true;
     }

@@ -14,6 +14,7 @@ use cluster::api::version::KubernetesVersion;
 
 pub use self::cgroups::{Hierarchy, hierarchy};
 use self::kernel::Options;
+pub(crate) use self::kernel::is_supported as is_supported_kernel;
 use self::transcript::{Rating, Transcript};
 use super::check::KubeletOf;
 use super::run::Outcome;

@@ -10,6 +10,7 @@ mod budgets;
 mod endpoint;
 pub(super) mod etcd;
 mod features;
+mod hosts;
 mod nodes;
 mod selector;
 mod space;
@@ -46,13 +47,14 @@ type GateResult = Result<Vec<Finding>, ApiError>;
 
 /// Runs all gates. The gates that query the cluster run concurrently.
 pub(super) async fn look(scene: &Scene<'_>) -> Vec<Finding> {
-    let (budgets, webhooks, stored, requested, endpoint, etcd) = tokio::join!(
+    let (budgets, webhooks, stored, requested, endpoint, etcd, hosts) = tokio::join!(
         budgets::check(scene),
         webhooks::check(scene),
         apis::stored(scene),
         apis::requested(scene),
         endpoint::check(scene),
         etcd::check(scene),
+        hosts::check(scene),
     );
     let asked = [
         (UpgradeCheck::Budgets, budgets),
@@ -67,6 +69,7 @@ pub(super) async fn look(scene: &Scene<'_>) -> Vec<Finding> {
     findings.extend(etcd);
     findings.extend(etcd::check_events(scene.context, &scene.config.cluster).await);
     findings.extend(nodes::check(scene.versions, &scene.to));
+    findings.extend(hosts);
     for (check, found) in asked {
         findings.extend(found.unwrap_or_else(|e| {
             let reason = Diagnostic::of(&e).one_line();

@@ -9,7 +9,7 @@ use super::shared::{EVENT_OUTPUT, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 
-const HOSTS: Flag = Flag::list("hosts", &[], "Only on these hosts.");
+pub(super) const HOSTS: Flag = Flag::list("hosts", &[], "Only on these hosts.");
 const AGREED: Flag = Flag::text(
     "plan",
     "",
@@ -29,7 +29,7 @@ const BATCHES: &[Flag] = &[
 pub const CLUSTER: Command = Command::group(
     "cluster",
     "Create and change a whole cluster from one file, over SSH",
-    &[INIT, EXAMPLE, PLAN, APPLY, DRIFT, STATUS, KUBECONFIG, EXEC, CLUSTER_RESTORE, CLUSTER_ROTATE_CA, CLUSTER_ROTATE_KEY, RESET, UP, SCALE, DOWN, SCHEMA, AGENT, PATCHES],
+    &[INIT, EXAMPLE, PLAN, APPLY, DRIFT, STATUS, KUBECONFIG, EXEC, super::patch::CLUSTER_PATCH, CLUSTER_RESTORE, CLUSTER_ROTATE_CA, CLUSTER_ROTATE_KEY, RESET, UP, SCALE, DOWN, SCHEMA, AGENT, PATCHES],
 )
 .long(
     r#"The file names the hosts, and what each of them is. This program copies itself to the hosts and runs there: it makes the same nodes

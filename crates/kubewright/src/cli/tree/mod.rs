@@ -24,6 +24,7 @@ mod join_phases;
 mod kubeconfig;
 mod network;
 mod node;
+mod patch;
 mod pki;
 mod program;
 mod reset;

@@ -13,7 +13,7 @@ use crate::cli::flag::Flag;
 pub const NODE: Command = Command::group(
     "node",
     "Check and prepare machines, remove nodes, and change their cgroup driver",
-    &[CHECK, PREPARE, UNPREPARE, DRAINING, REMOVE, CGROUP_DRIVER],
+    &[CHECK, PREPARE, UNPREPARE, DRAINING, super::patch::NODE_PATCH, REMOVE, CGROUP_DRIVER],
 )
 .offered(OURS);
 
@@ -199,7 +199,7 @@ To remove a node that is still running, run 'reset' on it."#,
 .example("  {program} node remove cp3");
 
 /// The flags for draining a node.
-const DRAIN: &[Flag] = &[
+pub(super) const DRAIN: &[Flag] = &[
     Flag::switch(
         "delete-emptydir-data",
         "Also evict Pods with emptyDir volumes; the data in these volumes is deleted.",

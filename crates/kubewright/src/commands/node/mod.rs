@@ -1,6 +1,7 @@
 //! `node`: prepare a machine to become a node, or change one.
 
 mod check;
+pub(super) mod patch;
 mod prepare;
 mod windows;
 
@@ -31,6 +32,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         ["node", "prepare"] => prepare::run(command),
         ["node", "unprepare"] => run_unprepare(command),
         ["node", "drain"] => run_drain(command),
+        ["node", "patch"] => patch::run(command),
         ["node", "remove"] => run_remove(command),
         ["node", "cgroup-driver", "migrate"] => run_migrate(command),
         other => Err(Failure::unfinished(&other.join(" "))),

@@ -1,0 +1,113 @@
+//! `cluster patch`: the plan, and the patch of one host over its reboot. The order of hosts is that of upgrades.
+
+use std::collections::BTreeMap;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use lifecycle::node::KnownNode;
+use lifecycle::node::patch::{Order, Prospect, RETURN_TIMEOUT, Stage};
+use serde_json::json;
+
+use crate::FleetError;
+use crate::agent::Question;
+use crate::apply::Site;
+use crate::connection::Connection;
+use crate::hosts::{Dated, Fleet, PARALLEL_QUERIES, all};
+use crate::parallel::in_parallel;
+use crate::plan::{Action, Plan, Step, member, only_own_nodes};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const NOTHING_CHANGED: &str = "no host is patched";
+
+/// What a patch means for a cluster.
+#[derive(Clone, Debug)]
+pub struct Maintenance {
+    /// It has a step for each host with work.
+    pub plan: Plan,
+    /// By host.
+    pub prospects: BTreeMap<String, Prospect>,
+    /// The nodes of the cluster.
+    pub nodes: Vec<KnownNode>,
+}
+
+impl Fleet<'_> {
+    /// Asks the nodes what they would do. `only` limits them, unless it is empty.
+    pub fn plan_patch(
+        &self,
+        hosts: &BTreeMap<String, Dated>,
+        only: &[String],
+        order: &Order,
+    ) -> Result<Maintenance, FleetError> {
+        only_own_nodes(self.file, hosts, NOTHING_CHANGED)?;
+        let nodes = self.nodes(hosts)?;
+        let is_meant = |it: &&Connection| only.is_empty() || only.contains(&it.name);
+        let meant: Vec<&Connection> = self.connections.values().filter(is_meant).collect();
+        if let Some(stranger) = meant.iter().find(|it| nodes.iter().all(|node| node.name != it.name)) {
+            let help = "apply the file first, or leave the host out with --hosts";
+            return Err(FleetError::unfit(&stranger.name, "it is no node of the cluster", Some(help.into())));
+        }
+        let look = |it: &&Connection| {
+            Ok((it.name.clone(), it.query::<Prospect>(&Question::PatchProspect(order.clone()))?))
+        };
+        let prospects: BTreeMap<_, _> =
+            all(in_parallel(&meant, PARALLEL_QUERIES, look))?.into_iter().collect();
+        let has_work = |name: &&String| prospects.get(*name).is_some_and(|it| it.has_work() && !it.is_done);
+        let steps = self.file.hosts.iter().map(|host| &host.name).filter(has_work);
+        // A node that an earlier run has left behind counts as down, so it comes first.
+        let is_down = |node: &&KnownNode| {
+            !node.is_ready || prospects.get(&node.name).is_some_and(|it| it.is_unfinished)
+        };
+        let plan = Plan {
+            steps: steps.map(|name| Step::new(name, Action::Maintain)).collect(),
+            member: member(self.file, hosts).map(|host| host.name.clone()),
+            down: nodes.iter().filter(is_down).map(|node| node.name.clone()).collect(),
+            patch: Some(order.clone()),
+            ..Plan::default()
+        };
+        Ok(Maintenance { plan, prospects, nodes })
+    }
+
+    /// Ends a run that has patched all its hosts. Until then, they remember it, so that an interrupted run does not repeat them.
+    pub fn end_patch(&self, hosts: impl Iterator<Item = impl AsRef<str>>) -> Result<(), FleetError> {
+        let hosts: Vec<&Connection> = hosts.filter_map(|name| self.connections.get(name.as_ref())).collect();
+        all(in_parallel(&hosts, PARALLEL_QUERIES, |host| host.query::<()>(&Question::ForgetPatch))).map(drop)
+    }
+
+    /// Starts the patch of a host that is drained, and follows it. `holder` describes this run, for the host's lock.
+    pub(crate) fn maintain(&self, site: Site<'_>, order: &Order, holder: &str) -> Result<(), FleetError> {
+        let host = site.connection;
+        let (local_data, unmanaged) = self.file.drain.losses();
+        host.query::<()>(&Question::BeginPatch { order: order.clone(), local_data, unmanaged })?;
+        let (mut seen, mut told) = (Instant::now(), None);
+        loop {
+            thread::sleep(POLL_INTERVAL);
+            if !host.is_open() && host.reopen().is_ok() {
+                let _ = host.query::<Option<String>>(&Question::Lock { holder: holder.into() });
+            }
+            let stage = match host.query::<Stage>(&Question::PatchStage) {
+                Ok(stage) => Some(stage),
+                // The host has answered, with the reason.
+                Err(error) if host.is_open() => return Err(error),
+                Err(_) => None,
+            };
+            match stage.as_ref().map(Stage::activity) {
+                Some(None) => return Ok(()),
+                Some(activity) if told != activity => {
+                    told = activity;
+                    (site.event)(&json!({ "event": "started", "phase": activity }));
+                }
+                _ => {}
+            }
+            if stage.is_some_and(|stage| stage != Stage::Rebooting) {
+                seen = Instant::now();
+            } else if seen.elapsed() > RETURN_TIMEOUT {
+                let reason = format!(
+                    "it has not come back within {} minutes, and stays cordoned",
+                    RETURN_TIMEOUT.as_secs() / 60
+                );
+                let help = "start it: it then uncordons itself. Run the command again for the other hosts";
+                return Err(FleetError::unfit(&host.name, &reason, Some(help.into())));
+            }
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! The commands that patch hosts.
+
+use super::cluster::HOSTS;
+use super::node::DRAIN;
+use super::shared::{EVENT_OUTPUT, YES};
+use crate::cli::command::{Command, Positionals};
+use crate::cli::flag::Flag;
+
+const ORDER: &[Flag] = &[
+    Flag::choice(
+        "reboot",
+        &["auto", "always", "never"],
+        "When to reboot; auto is after a new kernel, or if the distribution asks for it.",
+    ),
+    Flag::switch("runtime", "Also update a container runtime from the distribution's packages."),
+    Flag::switch("dry-run", "Only refresh the index of packages, and show what would be done."),
+    YES,
+];
+const WAYS_ON: &[Flag] = &[
+    Flag::switch(
+        "abort",
+        "Give up a patch, and uncordon this node. On a control-plane node, also stop waiting for one that is rebooting.",
+    ),
+    Flag::switch("continue", "Go on with the patch that has begun. Its service does this."),
+];
+
+pub const NODE_PATCH: Command = Command::run("patch [-- command...]", "Install the distribution's updates on this node, and reboot it if needed", &[ORDER, DRAIN, WAYS_ON, EVENT_OUTPUT])
+    .takes(Positionals::AtLeast(0))
+    .long(
+        r#"Drains this node, installs the updates of apt or dnf, or runs your command instead. Kubernetes and the container runtime are held
+back. A service does the work, so it goes on if this command is killed. After a reboot, the node uncordons itself once it works.
+
+A control-plane node waits for its turn, and refuses if etcd would lose its majority. A node that you have cordoned stays cordoned."#,
+    )
+    .example("  {program} node patch");
+
+pub const CLUSTER_PATCH: Command = Command::run("patch file [-- command...]", "Install the distribution's updates on all hosts, and reboot them if needed", &[ORDER, &[HOSTS], EVENT_OUTPUT])
+    .takes(Positionals::AtLeast(1))
+    .long(
+        r#"Does what 'node patch' does, on one node after the other: in the order of upgrades, and with the 'drain' and 'options' of the file.
+A node without updates is not drained. The first failure ends the run, as does a host that is not back within 15 minutes.
+
+If the run is interrupted, run the same command again: it leaves out the hosts that are done."#,
+    )
+    .example(
+        r#"  {program} cluster patch cluster.yaml
+
+  # Your own command, and a reboot
+  {program} cluster patch cluster.yaml --reboot always -- /usr/local/sbin/update-firmware"#,
+    );

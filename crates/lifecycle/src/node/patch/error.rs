@@ -1,0 +1,69 @@
+//! The errors of a patch.
+
+use std::path::PathBuf;
+
+use host::diagnostic::ExitStatus;
+use host::{Code, Explain, HostError};
+use kubeadm::actions::error::ChangeError;
+use thiserror::Error;
+
+use crate::node::NodeError;
+
+#[derive(Debug, Error)]
+pub enum PatchError {
+    #[error(transparent)]
+    Host(#[from] HostError),
+    #[error(transparent)]
+    Node(#[from] NodeError),
+    #[error(transparent)]
+    Change(#[from] ChangeError),
+    #[error("this host has neither apt nor dnf")]
+    NoManager,
+    #[error("{holder} holds {path}, so no package can be changed")]
+    PackagesLocked { path: PathBuf, holder: String },
+    #[error("the host was told to reboot, and has the same boot ID as before")]
+    NotRebooted,
+    #[error("the node is not back after {minutes} minutes: {lack}")]
+    NotBack { minutes: u64, lack: String },
+    /// The service has noted this.
+    #[error("the patch has failed, and the node stays cordoned: {reason}")]
+    Failed { reason: String },
+    #[error("the service that patches this node has ended without a result")]
+    Vanished,
+}
+
+impl Explain for PatchError {
+    fn inner(&self) -> Option<&dyn Explain> {
+        match self {
+            Self::Host(e) => Some(e),
+            Self::Node(e) => Some(e),
+            Self::Change(e) => Some(e),
+            _ => None,
+        }
+    }
+
+    fn code(&self) -> Code {
+        match self {
+            Self::NoManager | Self::PackagesLocked { .. } => Code("patch.packages"),
+            Self::NotRebooted | Self::NotBack { .. } | Self::Failed { .. } | Self::Vanished => {
+                Code("patch.failed")
+            }
+            Self::Host(_) | Self::Node(_) | Self::Change(_) => self.inner_code(),
+        }
+    }
+
+    fn help(&self) -> Option<String> {
+        Some(match self {
+            Self::NoManager => "name your own command for the updates after two dashes: -- COMMAND".into(),
+            Self::PackagesLocked { .. } => "wait until it has ended, and run the command again".into(),
+            Self::Host(_) | Self::Node(_) | Self::Change(_) => return self.inner()?.help(),
+            _ => "see on that host: journalctl --unit kubewright-patch. Mend the cause, and run the command again; or give up there: \
+                  kubewright node patch --abort"
+                .into(),
+        })
+    }
+
+    fn exit_status(&self) -> ExitStatus {
+        self.inner().map_or(ExitStatus::General, Explain::exit_status)
+    }
+}

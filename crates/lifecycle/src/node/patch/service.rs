@@ -1,0 +1,182 @@
+//! The service that carries out a patch. So a lost connection never kills a package manager, and a node that has rebooted returns by
+//! itself.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use cluster::api::endpoint::local_url;
+use cluster::artifacts::static_pod::Component;
+use cluster::kube::{Client, Deadline, ObjectPath, Poll};
+use host::action::Action;
+use host::files::FileSpec;
+use host::service::ServiceAction;
+use host::{Diagnostic, Host, HostError, Observe};
+use kubeadm::Context;
+use kubeadm::actions::components::disruption::{Disruption, Outage};
+use kubeadm::actions::components::static_pod_host::StaticPodHost;
+use kubeadm::actions::node::drain;
+use kubeadm::actions::unit::{self, Unit};
+use kubeadm::observed::node_object::is_ready;
+use kubeadm::observed::this_node;
+use kubeadm::situation::{Operation, Permit, administrator};
+
+use super::{Note, PatchError, RETURN_TIMEOUT, Reboot, Stage, Updates, client, updates};
+
+pub(super) const UNIT: &str = "kubewright-patch.service";
+const KUBELET: &str = "kubelet";
+const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
+const PARAMETERS: [&str; 3] =
+    ["net/ipv4/ip_forward", "net/ipv6/conf/all/forwarding", "net/bridge/bridge-nf-call-iptables"];
+/// After a boot, a timer's command may have the host lock first.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(600);
+const API_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Starts the service now, and at each boot until it has ended.
+pub(super) fn start(host: &dyn Host) -> Result<(), HostError> {
+    let unit = Unit::new("Patches this node, and lets it take Pods again")
+        .set("After", "kubelet.service")
+        .section("Service")
+        .runs(&unit::install_program(host)?, &["node", "patch", "--continue"])
+        .set("Restart", "on-abnormal")
+        // Services that an update has started must outlive it.
+        .set("KillMode", "process")
+        .set("Environment", "NEEDRESTART_SUSPEND=1")
+        .section("Install")
+        .set("WantedBy", "multi-user.target");
+    host.write_file(&FileSpec::new(&file(), 0o644, unit.text().as_bytes()))?;
+    host.act(Action::Enable(UNIT))?;
+    host.service(ServiceAction::Start, UNIT)
+}
+
+/// The service can call this itself.
+pub(super) fn remove(host: &dyn Host) -> Result<(), HostError> {
+    if host.info(&file())?.is_some() {
+        host.act(Action::Disable(UNIT))?;
+        host.remove_file(&file())?;
+        host.act(Action::ReloadUnits)?;
+    }
+    Ok(())
+}
+
+fn file() -> PathBuf {
+    Path::new(unit::DIRECTORY).join(UNIT)
+}
+
+pub(super) fn boot_id(host: &dyn Observe) -> Result<String, HostError> {
+    Ok(String::from_utf8_lossy(&host.read(Path::new(BOOT_ID))?.unwrap_or_default()).trim().into())
+}
+
+/// The kernel parameters for Pods that are on.
+pub(super) fn parameters(host: &dyn Observe) -> Vec<PathBuf> {
+    let is_on = |path: &PathBuf| host.read(path).is_ok_and(|value| value.as_deref() == Some(b"1\n"));
+    PARAMETERS.iter().map(|name| Path::new("/proc/sys").join(name)).filter(is_on).collect()
+}
+
+/// Goes on from where the note says, up to the reboot or the end. Returns the stage that it has reached.
+pub async fn go_on(context: Context<'_>) -> Result<Option<Stage>, PatchError> {
+    let Some(mut note) = Note::load(context).filter(|note| note.stage.activity().is_some()) else {
+        return Ok(remove(context.host).map(|()| None)?);
+    };
+    if let Err(error) = carry_out(context, &mut note).await {
+        note.reach(context, Stage::Failed(Diagnostic::of(&error).one_line()))?;
+        remove(context.host)?;
+        return Err(error);
+    }
+    if note.stage != Stage::Rebooting {
+        remove(context.host)?;
+    }
+    Ok(Some(note.stage))
+}
+
+async fn carry_out(context: Context<'_>, note: &mut Note) -> Result<(), PatchError> {
+    let host = context.host;
+    let take = async || Permit::take(context, Operation::PatchContinue).await;
+    let permit = Poll::shared().retry(Deadline::after(LOCK_TIMEOUT), take).await?;
+    let has_rebooted = boot_id(host)? != note.boot;
+    let outage = Outage::of(&Component::ALL);
+    if note.stage == Stage::Updating {
+        // After a power cut, the reboot is still to come.
+        note.boot = boot_id(host)?;
+        Disruption::begin(context, &permit, &outage).await?.outlast().await;
+        let updated = update(context, note);
+        if updated.is_ok() && note.order.reboot.is_due(note.has_kernel || updates::wait_for_reboot(host)) {
+            // The other members may have changed meanwhile.
+            return reboot(context, note, Disruption::begin(context, &permit, &outage).await?).await;
+        }
+        if updated.is_err() {
+            let _ = end_turn(context, &permit).await;
+        }
+        updated?;
+    } else if note.stage == Stage::Rebooting && !has_rebooted {
+        host.service(ServiceAction::Start, KUBELET)?;
+        return Err(PatchError::NotRebooted);
+    }
+    note.reach(context, Stage::Returning)?;
+    let (node, minutes) = (this_node::name(context).await, RETURN_TIMEOUT.as_secs() / 60);
+    let works = Poll::patient()
+        .retry(Deadline::after(RETURN_TIMEOUT), async || require_return(context, note, &node).await);
+    let client = works.await.map_err(|lack| PatchError::NotBack { minutes, lack })?;
+    end_turn(context, &permit).await?;
+    drain::reopen(&client, &node, Deadline::after(API_TIMEOUT), context.reporter).await?;
+    Ok(note.reach(context, Stage::Done { has_rebooted: boot_id(host)? != note.boot })?)
+}
+
+async fn end_turn(context: Context<'_>, permit: &Permit) -> Result<(), PatchError> {
+    Disruption::begin(context, permit, &Outage::of_members()).await?.end().await;
+    Ok(())
+}
+
+fn update(context: Context<'_>, note: &mut Note) -> Result<(), PatchError> {
+    if let [program, arguments @ ..] = note.order.command.as_slice() {
+        return Ok(context.host.act(Action::Maintain { program, arguments })?);
+    }
+    let updates = Updates::find(context.host, note.order.with_runtime)?;
+    note.has_kernel |= updates.has_kernel();
+    note.save(context)?;
+    updates.install(context.host)
+}
+
+async fn reboot(context: Context<'_>, note: &mut Note, mut disruption: Disruption) -> Result<(), PatchError> {
+    note.reach(context, Stage::Rebooting)?;
+    disruption.outlast().await;
+    let rebooted = async {
+        if this_node::has_control_plane(context.host) {
+            StaticPodHost::observe(context.host, API_TIMEOUT).stop_for_boot(context, &disruption).await?;
+        }
+        Ok(context.host.act(Action::Reboot)?)
+    };
+    // The kubelet has stopped, so that it starts nothing again.
+    rebooted.await.inspect_err(|_| drop(context.host.service(ServiceAction::Start, KUBELET)))
+}
+
+/// Says what the node still lacks.
+async fn require_return(context: Context<'_>, note: &Note, node: &str) -> Result<Client, String> {
+    let (host, said) = (context.host, |error: &dyn host::Explain| Diagnostic::of(error).one_line());
+    let present = parameters(host);
+    if let Some(path) = note.parameters.iter().find(|path| !present.contains(path)) {
+        return Err(format!("{} is no longer 1", path.display()));
+    }
+    if let Some(own) = this_node::api_server_endpoint(host) {
+        let server = administrator(host, Some(&local_url(&own))).await.ok_or("admin.conf cannot be used")?;
+        // That includes its etcd member.
+        if !server.health("/readyz").await.is_ok_and(|(status, _)| status.is_success()) {
+            return Err("its API server is not ready".into());
+        }
+    }
+    let client = client(context).await.map_err(|e| said(&e))?;
+    let path = ObjectPath::collection("v1", "Node", "").map_err(|e| e.to_string())?.named(node);
+    let object = client.get(&path).await.map_err(|e| said(&e))?;
+    // The status from before the reboot stays visible for a while.
+    let is_current = object["status"]["nodeInfo"]["bootID"] == boot_id(host).map_err(|e| said(&e))?;
+    if is_current && is_ready(&object) {
+        Ok(client)
+    } else {
+        Err("its kubelet has not reported it Ready".into())
+    }
+}
+
+impl Reboot {
+    pub(super) fn is_due(self, is_needed: bool) -> bool {
+        self == Self::Always || (self == Self::Auto && is_needed)
+    }
+}
