@@ -279,7 +279,7 @@ fn consequences(
     }];
     if matches!(course.data, Data::Copy(_)) {
         lines.push(format!(
-            "The copy has Kubernetes {} and {} nodes.",
+            "The copy has Kubernetes {}. Nodes: {}.",
             table::cell(&copy.version),
             copy.nodes.len()
         ));
