@@ -30,6 +30,7 @@ pub use decided::name_of_others;
 pub use enable::{EnableRequest, NodeServing, Serving, enable};
 pub use error::ServingError;
 use nodes::{Nodes, Objection};
+pub(crate) use notes::forget_addresses;
 use reserved::Reserved;
 use verdict::SIGNER;
 

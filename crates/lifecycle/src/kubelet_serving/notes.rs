@@ -50,6 +50,12 @@ pub(super) async fn read(client: &Client) -> Result<Notes, ApiError> {
     Ok(data.into_iter().flatten().map(note).collect())
 }
 
+/// Lets the addresses that a node has now count as its first ones.
+pub(crate) async fn forget_addresses(client: &Client, node: &str) -> Result<(), ApiError> {
+    let known = read(client).await?.remove_entry(node);
+    write(client, &known.into_iter().map(|(name, _)| (name, None)).collect()).await
+}
+
 /// Writes notes, and removes those that are `None`. Concurrent writers are expected, because every control-plane node approves.
 pub(super) async fn write(client: &Client, changes: &BTreeMap<String, Option<Note>>) -> Result<(), ApiError> {
     if changes.is_empty() {

@@ -4,11 +4,13 @@ use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, ObjectPath, lease};
 use kubeadm::Context;
 use kubeadm::observed::node_object::{is_control_plane, is_ready};
+use kubeadm::observed::this_node;
 use serde_json::Value;
 
 use super::error::NodeError;
 use super::remove::{RemoveRequest, administrator, remove_node};
 use crate::backup::SENDING;
+use crate::kubelet_serving::forget_addresses;
 
 /// Removes the `lost` nodes, and control-plane nodes that are not ready, unless they are `living`. In a cluster that `is_rewound`, no
 /// Node's state and no Lease can be believed.
@@ -40,6 +42,10 @@ pub async fn forget_lost(
         |pod: Value| name(&pod).filter(|_| nodes.iter().any(|node| pod["spec"]["nodeName"] == **node));
     for pod in client.summarize(&pods, None, is_orphan).await.map_err(failed)? {
         client.delete_at_once(&pods.clone().named(&pod)).await.map_err(failed)?;
+    }
+    // This node keeps its Node, also on a host with another address, for which its kubelet needs a certificate.
+    if is_rewound {
+        forget_addresses(&client, &this_node::name(context).await).await.map_err(failed)?;
     }
     // Their holders have ended long ago, which others could tell only by waiting.
     for lease in [lease::OPERATION, lease::TURN, SENDING].into_iter().filter(|_| is_rewound) {
