@@ -110,12 +110,14 @@ pub async fn look(context: Context<'_>, order: &Order) -> Result<Prospect, Patch
     let is_needed = updates.has_kernel() || updates::wait_for_reboot(host) || owes_reboot(context, failed)?;
     let is_of_this_run =
         |note: &Note| note.order == *order && context.clock.now().duration_since(note.began) < SAME_RUN;
+    // `node patch` leaves such a note after a reboot too, and updates may have come since.
+    let is_done = failed.is_none() && updates.chosen.is_empty() && note.as_ref().is_some_and(is_of_this_run);
     Ok(Prospect {
         updates,
         has_command,
         reboots: order.reboot.is_due(is_needed),
         is_unfinished: failed.is_some(),
-        is_done: failed.is_none() && note.as_ref().is_some_and(is_of_this_run),
+        is_done,
     })
 }
 
