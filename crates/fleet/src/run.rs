@@ -1,5 +1,7 @@
 //! Executes a plan. Decides the order of the steps, how many hosts run at once, and which failures stop the run.
 
+mod endpoint;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
@@ -283,52 +285,6 @@ impl<'a> Run<'a> {
             && self.outcome().failed.is_empty()
         {
             self.fail(step, error);
-        }
-    }
-
-    /// Switches all nodes to the endpoint of the file, provided that each of them can reach the cluster there.
-    fn switch_endpoint(&self) {
-        let steps = self.steps(Action::SwitchEndpoint);
-        let (Some(first), Some(member)) = (steps.first(), self.member()) else { return };
-        if self.outcome().is_cut_short {
-            return;
-        }
-        let (control_planes, workers) = self.by_role(Action::SwitchEndpoint);
-        let prove = |step: &&Step| {
-            let connection = self.fleet.connections.get(&step.host)?;
-            self.fleet.prove_endpoint(connection).err().map(|error| self.fail(step, error))
-        };
-        if in_parallel(&steps, PARALLEL_STEPS, prove).iter().any(Option::is_some) {
-            return;
-        }
-        if let Err(error) = self.fleet.announce_endpoint(member) {
-            return self.fail(first, error);
-        }
-        // The certificates of all API servers need the new name before any client uses it.
-        let names = |step: &&Step| {
-            let connection = self.fleet.connections.get(&step.host)?;
-            self.fleet.add_endpoint(connection).err().map(|error| self.fail(step, error))
-        };
-        let (others, last) = control_planes.split_at(control_planes.len().saturating_sub(1));
-        if others.iter().any(|step| names(step).is_some()) {
-            return;
-        }
-        self.all(last, 1);
-        self.all(others, 1);
-        self.all(&workers, PARALLEL_STEPS);
-    }
-
-    fn start_proxies(&self) {
-        self.each(Action::StartProxy, PARALLEL_STEPS);
-        // The proxies may be from an earlier run that this check has stopped.
-        let steps = [Action::StartProxy, Action::Init, Action::JoinControlPlane, Action::SwitchEndpoint]
-            .map(|it| self.steps(it))
-            .concat();
-        let goes_on = !self.outcome().is_cut_short;
-        if let Some(first) = steps.first().filter(|_| goes_on)
-            && let Err(error) = self.fleet.require_one_holder()
-        {
-            self.fail(first, error);
         }
     }
 
