@@ -1,7 +1,8 @@
 //! Makes this node's control plane use renewed certificates.
 //!
 //! A component is restarted by stopping its container, which the kubelet then starts again. The manifest is never moved.
-//! The next component is restarted only when the previous one is healthy, so a mistake stops at most one of them.
+//! The next component is restarted only when the previous one is healthy, so a mistake stops at most one of them. Only an API server
+//! whose clients others can take restarts together with its etcd member.
 //!
 //! kubeadm leaves this to the administrator.
 
@@ -29,9 +30,9 @@ use super::successor::Renewal;
 use crate::Context;
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::components::disruption::{Disruption, Outage};
+use crate::actions::components::health;
 use crate::actions::components::neighbours::{self, Outdated};
 use crate::actions::components::stopping::{Removal, containers};
-use crate::actions::components::{api_service, health};
 use crate::actions::error::ChangeError;
 use crate::actions::etcd::member_host::{EtcdMemberHost, stored_members};
 use crate::actions::kubelet::service;
@@ -41,9 +42,6 @@ use crate::observed::kubelet_settings::KubeletSettings;
 use crate::observed::this_node::ThisNode;
 use crate::situation::Permit;
 
-/// How long a component may take to stop. An API server uses all of this time: it waits for watches, which never end, and
-/// accepts no requests meanwhile. Controllers give up after ten seconds without it.
-const STOP_GRACE_PERIOD: Duration = Duration::from_secs(5);
 /// How long etcd members may take to find each other and elect a leader.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -186,11 +184,18 @@ async fn restart(
         }
     };
     wait_for_kubelet(context, config, &settings).await?;
-    let mut waiting = Vec::new();
+    let access = (&runtime, &api(context, config), context.host as &dyn Observe);
+    let (mut waiting, mut has_restarted_api_server) = (Vec::new(), false);
     for stale in here {
         let component = stale.component;
+        let notice =
+            Notice::RestartingComponent { name: component.name(), certificates: stale.certificates.clone() };
+        if component == Component::KubeApiServer && has_restarted_api_server {
+            context.tell(notice.into());
+            continue;
+        }
         let outage = Outage::of(&[component]);
-        // The API server keeps running while etcd restarts, so it does not need its other etcds.
+        // An API server that has lost its other etcds keeps running while etcd restarts.
         let outage = if component == Component::Etcd {
             outage.with_overrides(EtcdOverrides::default())
         } else {
@@ -209,18 +214,15 @@ async fn restart(
             }
             begun => begun?,
         };
-        let certificates = stale.certificates.clone();
-        context.tell(Notice::RestartingComponent { name: component.name(), certificates }.into());
+        context.tell(notice.into());
         mutation::enter(&format!("restart/{}", component.name()));
-        let grace = match component {
-            Component::KubeApiServer => {
-                api_service::prepare_stop(&api(context, config), context.host, STOP_GRACE_PERIOD).await
-            }
-            _ => STOP_GRACE_PERIOD,
-        };
         let failed = |source| CertsError::Restart { component: component.name(), source };
-        let old = containers(&runtime, &[component]).await.map_err(failed)?;
-        disruption.stop(&runtime, old, grace, Removal::Container).await.map_err(failed)?;
+        // Without its etcd member, the API server would let its clients wait.
+        let with_api_server = component == Component::Etcd
+            && disruption.has_turn()
+            && Outage::of(&[Component::KubeApiServer]).check(context).await.is_ok()
+            && disruption.relieve_api_server(access, Removal::Container).await.map_err(failed)?;
+        disruption.stop_in_order(access, &[component], |_| true, Removal::Container).await.map_err(failed)?;
         // While etcd has no quorum, the other components cannot become healthy, so do not wait for them.
         if !waiting.is_empty() {
             waiting.push(component.name());
@@ -235,6 +237,10 @@ async fn restart(
         match wait_until_healthy(context, config, component, limit).await {
             Err(_) if may_lack_others => waiting.push(component.name()),
             healthy => healthy?,
+        }
+        if with_api_server {
+            wait_until_healthy(context, config, Component::KubeApiServer, limit).await?;
+            has_restarted_api_server = true;
         }
         disruption.end().await;
     }

@@ -21,6 +21,7 @@ pub mod private_place;
 pub mod restored;
 pub mod self_hosted;
 pub mod service;
+pub mod shutdown_delay;
 pub mod stacked_etcd;
 pub mod this_node;
 pub mod windows_kubelet;

@@ -124,6 +124,13 @@ pub(super) async fn plan(
     if let Some(pods) =
         pods.filter(|_| (is_replaced && changes_release()) || resumed.is_some_and(owes_hand_over))
     {
+        let starts_kubelet =
+            |it: &Change| matches!(it, Change::Kubelet(KubeletChange::Service(ServiceAction::Start)));
+        if let Some(Step { changes, .. }) = after.first_mut()
+            && let Some(place) = changes.iter().position(starts_kubelet)
+        {
+            changes.insert(place, Change::Component(ComponentChange::RelieveApiServer(pods.clone())));
+        }
         // The new kubelet stops every static Pod. The etcd for events has a check of its own, which the user can override.
         let outage = Outage::of(&Component::ALL).with_overrides(EtcdOverrides::default());
         after.insert(0, step("turn", vec![Change::Component(ComponentChange::BeginDisruption(outage))]));

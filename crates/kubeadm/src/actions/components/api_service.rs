@@ -9,15 +9,16 @@
 
 use std::time::Duration;
 
-use cluster::api::schema::GoDuration;
 use cluster::artifacts::static_pod::Component;
 use cluster::kube::{Client, ObjectPath};
 use host::Observe;
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
+use super::stopping::GRACE;
 use crate::actions::cluster::api::ApiAccess;
 use crate::observed::manifest::Manifest;
+use crate::observed::shutdown_delay;
 
 /// kube-proxy changes its rules at most once a second.
 const PROXY_DELAY: Duration = Duration::from_millis(1200);
@@ -26,11 +27,21 @@ const LIMIT: Duration = Duration::from_secs(8);
 /// The time that the kubelet would give a static Pod to stop.
 const KUBELET_GRACE: Duration = Duration::from_secs(30);
 
-/// Prepares the stop of this host's API server. Returns how long it may take to stop: `grace` after its own delay, or no time at all.
+/// How this host's API server is to be stopped.
+pub(super) struct Departure {
+    /// How long it may take: a grace period after its own delay, or no time at all.
+    pub grace: Duration,
+    /// Whether other API servers are known to take its clients.
+    pub has_others: bool,
+}
+
+/// Prepares the stop of this host's API server.
 ///
 /// DIFFERS: kubeadm leaves the stop to the kubelet.
-pub(crate) async fn prepare_stop(api: &ApiAccess, host: &dyn Observe, grace: Duration) -> Duration {
-    let Ok(Some(manifest)) = Manifest::read(host, Component::KubeApiServer) else { return grace };
+pub(super) async fn prepare_stop(api: &ApiAccess, host: &dyn Observe) -> Departure {
+    let Ok(Some(manifest)) = Manifest::read(host, Component::KubeApiServer) else {
+        return Departure { grace: GRACE, has_others: false };
+    };
     let prepared = async {
         if manifest.argument("endpoint-reconciler-type") == Some("none") {
             // The administrator keeps the addresses, and nobody would put this one back.
@@ -39,14 +50,17 @@ pub(crate) async fn prepare_stop(api: &ApiAccess, host: &dyn Observe, grace: Dur
         let client = api.clone().client(host).await.ok()?;
         leave(&client, manifest.argument("advertise-address")?, PROXY_DELAY).await
     };
-    let is_only = timeout(LIMIT, prepared).await == Ok(Some(Servers::OnlyThis));
-    if is_only { Duration::ZERO } else { after_delay(manifest.argument("shutdown-delay-duration"), grace) }
+    let servers = timeout(LIMIT, prepared).await.ok().flatten();
+    let is_only = servers == Some(Servers::OnlyThis);
+    Departure {
+        grace: if is_only { Duration::ZERO } else { after_delay(shutdown_delay::of(&manifest)) },
+        has_others: servers == Some(Servers::Others),
+    }
 }
 
-/// The grace period of a server that goes on serving for a delay, in which load balancers notice that it is not ready.
-fn after_delay(delay: Option<&str>, grace: Duration) -> Duration {
-    let delay = delay.and_then(|text| text.parse().ok()).map_or(Duration::ZERO, GoDuration::or_zero);
-    delay.saturating_add(grace).min(KUBELET_GRACE)
+/// The grace period of a server that goes on serving for a delay.
+fn after_delay(delay: Option<Duration>) -> Duration {
+    delay.unwrap_or_default().saturating_add(GRACE).min(KUBELET_GRACE)
 }
 
 /// Where the Service leads.
@@ -56,7 +70,8 @@ enum Servers {
     Others,
 }
 
-/// Takes an address out of the Service, unless it is the last, until it has stayed out for `delay`. `None` if a request fails.
+/// Takes an address out of the Service, unless it is the last, until it has stayed out for `delay`. `None` if a request fails,
+/// or the Service leads nowhere.
 async fn leave(client: &Client, address: &str, delay: Duration) -> Option<Servers> {
     let path =
         ObjectPath::collection("discovery.k8s.io/v1", "EndpointSlice", "default").ok()?.named("kubernetes");
@@ -65,7 +80,7 @@ async fn leave(client: &Client, address: &str, delay: Duration) -> Option<Server
         let mut slice = client.get(&path).await.ok()?;
         let endpoints = slice.get_mut("endpoints")?.as_array_mut()?;
         if !endpoints.iter().any(is_own) {
-            return Some(Servers::Others);
+            return (!endpoints.is_empty()).then_some(Servers::Others);
         }
         endpoints.retain(|endpoint| !is_own(endpoint));
         if endpoints.is_empty() {
@@ -113,17 +128,20 @@ mod tests {
 
     #[test]
     fn the_delay_of_a_server_is_waited_for_as_long_as_the_kubelet_would() {
-        let seconds = |delay| after_delay(delay, Duration::from_secs(3)).as_secs();
-        assert_eq!(
-            [None, Some("10s"), Some("2m"), Some("-1s"), Some("soon")].map(seconds),
-            [3, 13, 30, 3, 3]
-        );
+        let seconds = |argument: &str| {
+            let pod = json!({ "spec": { "containers": [{ "name": "kube-apiserver", "command": ["kube-apiserver", argument] }] } });
+            let manifest = Manifest::parse(&pod.to_string(), Component::KubeApiServer).unwrap();
+            after_delay(shutdown_delay::of(&manifest)).as_secs()
+        };
+        let with = |delay| seconds(&format!("--shutdown-delay-duration={delay}"));
+        assert_eq!((seconds("--v=1"), ["10s", "2m", "-1s", "soon"].map(with)), (3, [13, 30, 3, 3]));
     }
 
     #[tokio::test]
     async fn the_last_address_stays() {
         assert_eq!(leave_from(&[&["10.0.0.1"]]).await, (Some(Servers::OnlyThis), vec![]));
         assert_eq!(leave_from(&[&["10.0.0.2"]]).await, (Some(Servers::Others), vec![]));
+        assert_eq!(leave_from(&[&[]]).await, (None, vec![]));
     }
 
     #[tokio::test]

@@ -27,6 +27,8 @@ pub enum ComponentChange {
     BeginDisruption(Outage),
     /// Lets the next node have its turn.
     EndDisruption,
+    /// Stops the API server if others take its clients. A kubelet of another release would kill it.
+    RelieveApiServer(StaticPodHost),
     /// Hands the components over to a kubelet of another release that has just started.
     ///
     /// A static Pod's ID is a hash of the kubelet's own data types, so such a kubelet usually replaces all static Pods, some
@@ -46,6 +48,7 @@ impl Act for ComponentChange {
     fn touch(&self) -> Option<Touch> {
         match self {
             Self::PullImages(pull) => Some(Touch::new("pull", pull.images.join(" "))),
+            Self::RelieveApiServer(_) => Some(Touch::new("restart", "API server")),
             Self::HandOver(_) => Some(Touch::new("restart", "control plane")),
             Self::BeginDisruption(_) | Self::EndDisruption | Self::Trial(_) | Self::Healthy { .. } => None,
         }
@@ -54,6 +57,9 @@ impl Act for ComponentChange {
     async fn dry_run(&self, run: &mut DryRun<'_>) -> Result<(), ChangeError> {
         match self {
             Self::HandOver(_) => run.would("Would restart the control plane for the new kubelet"),
+            Self::RelieveApiServer(_) => {
+                run.would("Would stop the API server first, if the cluster has others")
+            }
             // The plan of a dry run has its own notices for these changes, in kubeadm's words.
             Self::PullImages(_)
             | Self::BeginDisruption(_)
@@ -79,6 +85,9 @@ impl Act for ComponentChange {
                     disruption.end().await;
                 }
                 Ok(())
+            }
+            Self::RelieveApiServer(pods) => {
+                pods.relieve_api_server(context, run.disruption()?, &run.api).await
             }
             Self::HandOver(pods) => {
                 context.tell(Notice::from(NodeNotice::RestartingControlPlane).into());

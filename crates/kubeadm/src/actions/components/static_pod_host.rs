@@ -21,7 +21,7 @@ use host::service::ServiceAction;
 use tokio::time::timeout;
 
 use super::disruption::{Disruption, Outage};
-use super::stopping::{GRACE, Removal, containers};
+use super::stopping::Removal;
 use super::{api_service, crashes, health};
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::error::ChangeError;
@@ -91,9 +91,11 @@ impl StaticPodHost {
             files.map(|(path, (_, content))| FileSpec { staging, ..FileSpec::new(path, 0o600, content) });
         let components: Vec<Component> = manifests.iter().map(|(component, _)| *component).collect();
         disruption.require(&components)?;
-        // The kubelet stops the API server as soon as it sees the new manifest.
-        if components.contains(&Component::KubeApiServer) {
-            api_service::prepare_stop(api, context.host, GRACE).await;
+        // The kubelet stops a component as soon as it sees the new manifest, and etcd does not wait for the API server.
+        if components.contains(&Component::Etcd) {
+            self.relieve_api_server(context, disruption, api).await?;
+        } else if components.contains(&Component::KubeApiServer) {
+            api_service::prepare_stop(api, context.host).await;
         }
         context.host.write_files(&files.collect::<Vec<_>>())?;
         self.restart_pods(context, disruption, api, &components).await
@@ -190,13 +192,10 @@ impl StaticPodHost {
         let outage = Outage::of(components);
         let components = outage.components();
         disruption.require(components)?;
-        let grace = if components.contains(&Component::KubeApiServer) {
-            api_service::prepare_stop(api, host, GRACE).await
-        } else {
-            GRACE
-        };
-        let old = containers(&runtime, components).await.map_err(not_stopped)?;
-        disruption.stop(&runtime, old, grace, Removal::Pod).await.map_err(not_stopped)?;
+        disruption
+            .stop_in_order((&runtime, api, host), components, |_| true, Removal::Pod)
+            .await
+            .map_err(not_stopped)?;
         service::perform(host, ServiceAction::Restart, context.called_as)?
             .into_iter()
             .for_each(|event| context.tell(event));
@@ -213,9 +212,26 @@ impl StaticPodHost {
         let runtime = self.runtime().await?;
         let api = ApiAccess::new(ADMIN_KUBECONFIG.into(), None, self.limit);
         service::perform(context.host, ServiceAction::Stop, context.called_as)?;
-        let grace = api_service::prepare_stop(&api, context.host, GRACE).await;
-        let running = containers(&runtime, &Component::ALL).await.map_err(not_stopped)?;
-        disruption.stop(&runtime, running, grace, Removal::Pod).await.map_err(not_stopped)
+        disruption
+            .stop_in_order((&runtime, &api, context.host), &Component::ALL, |_| true, Removal::Pod)
+            .await
+            .map_err(not_stopped)
+    }
+
+    /// Removes the API server's Pod, if other API servers take its clients.
+    pub(crate) async fn relieve_api_server(
+        &self,
+        context: Context<'_>,
+        disruption: &Disruption,
+        api: &ApiAccess,
+    ) -> Result<(), ChangeError> {
+        disruption.require(&[Component::KubeApiServer])?;
+        let runtime = self.runtime().await?;
+        disruption
+            .relieve_api_server((&runtime, api, context.host), Removal::Pod)
+            .await
+            .map(drop)
+            .map_err(not_stopped)
     }
 
     /// Stops the components that ran before the kubelet `started`, and waits until it has started new ones.
@@ -227,11 +243,16 @@ impl StaticPodHost {
         started: SystemTime,
     ) -> Result<(), ChangeError> {
         let runtime = self.runtime().await?;
-        let grace = api_service::prepare_stop(api, context.host, GRACE).await;
-        let mut old = containers(&runtime, &Component::ALL).await.map_err(not_stopped)?;
-        old.retain(|container| container.created < started);
         disruption.require(&Component::ALL)?;
-        disruption.stop(&runtime, old, grace, Removal::Pod).await.map_err(not_stopped)?;
+        disruption
+            .stop_in_order(
+                (&runtime, api, context.host),
+                &Component::ALL,
+                |it| it.created < started,
+                Removal::Pod,
+            )
+            .await
+            .map_err(not_stopped)?;
         self.wait(context, api).await
     }
 

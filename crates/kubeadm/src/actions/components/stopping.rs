@@ -5,9 +5,12 @@ use std::time::Duration;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::static_pod::Component;
 use cri::{Container, ContainerState, PodSandbox, Runtime};
+use host::Observe;
 use host::mutation::Mutation;
 
+use super::api_service::prepare_stop;
 use super::disruption::Disruption;
+use crate::actions::cluster::api::ApiAccess;
 
 /// How long a component may take to stop. An API server uses all of this time, because it waits for watches.
 pub(crate) const GRACE: Duration = Duration::from_secs(3);
@@ -23,6 +26,47 @@ pub(crate) enum Removal {
 }
 
 impl Disruption {
+    /// Stops the components' containers that `is_meant` accepts. A running API server first leaves the Service `kubernetes`.
+    pub(crate) async fn stop_in_order(
+        &self,
+        (runtime, api, host): (&Runtime, &ApiAccess, &dyn Observe),
+        components: &[Component],
+        is_meant: impl Fn(&Container) -> bool,
+        removal: Removal,
+    ) -> Result<(), cri::Error> {
+        let meant = async || {
+            Ok::<Vec<_>, cri::Error>(
+                containers(runtime, components).await?.into_iter().filter(&is_meant).collect(),
+            )
+        };
+        let serves = |it: &Container| {
+            it.name == Component::KubeApiServer.name() && it.state == ContainerState::Running
+        };
+        let grace =
+            if meant().await?.iter().any(serves) { prepare_stop(api, host).await.grace } else { GRACE };
+        self.stop(runtime, meant().await?, grace, removal).await
+    }
+
+    /// Stops the API server if others take its clients, and returns whether it has. This comes before anything that would take away
+    /// its etcd, or let the kubelet kill it.
+    pub(crate) async fn relieve_api_server(
+        &self,
+        (runtime, api, host): (&Runtime, &ApiAccess, &dyn Observe),
+        removal: Removal,
+    ) -> Result<bool, cri::Error> {
+        let departure = prepare_stop(api, host).await;
+        if departure.has_others {
+            self.stop(
+                runtime,
+                containers(runtime, &[Component::KubeApiServer]).await?,
+                departure.grace,
+                removal,
+            )
+            .await?;
+        }
+        Ok(departure.has_others)
+    }
+
     /// Stops containers, the API server's with its own grace period.
     pub(crate) async fn stop(
         &self,
