@@ -67,5 +67,6 @@ pub(super) fn forget(context: Context<'_>) -> Result<(), RecordError> {
             _ => drop(host.remove_file(&path)?),
         }
     }
+    host.remove_file(&state_directory.join(names::PATCH))?;
     records::ALL.into_iter().try_for_each(|name| Record::of(state_directory, name).clear(host))
 }
