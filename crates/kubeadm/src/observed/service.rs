@@ -19,6 +19,8 @@ pub struct Service {
     pub planned: Vec<String>,
     /// The command line of the main process; empty if there is none.
     pub running: Vec<String>,
+    /// The program of the main process. The kernel changes this path once the file is replaced.
+    pub executable: Option<PathBuf>,
 }
 
 impl Service {
@@ -42,9 +44,10 @@ impl Service {
         environment.extend(environment_files.iter().flat_map(|path| variables(&text(path))));
         let command =
             property("ExecStart").flat_map(|it| it.split(" ; ")).find_map(|it| it.strip_prefix("argv[]="));
-        let process =
-            property("MainPID").find(|id| *id != "0").map(|id| text(format!("/proc/{id}/cmdline").as_ref()));
+        let directory = property("MainPID").find(|id| *id != "0").map(|id| Path::new("/proc").join(id));
+        let process = directory.as_ref().map(|it| text(&it.join("cmdline")));
         Some(Self {
+            executable: directory.and_then(|it| host.read_link(&it.join("exe")).ok()),
             unit: property("FragmentPath").collect(),
             planned: command
                 .unwrap_or_default()

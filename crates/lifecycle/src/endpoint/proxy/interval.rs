@@ -3,9 +3,13 @@
 //! A kubelet may not count Nodes. So control-plane nodes count them, and note the interval on the Endpoints `kubernetes`,
 //! from which every node gets its list of API servers. API servers keep the annotations of this object.
 
+use std::time::Duration;
+
 use cluster::kube::{ApiError, Client, ObjectPath};
+use host::Observe;
 use serde_json::{Value, json};
 
+use super::settings::Settings;
 use crate::endpoint::servers::endpoints_path;
 
 /// The interval in seconds. A cluster that needs no more than one second does not have this annotation.
@@ -14,6 +18,18 @@ const ANNOTATION: &str = "kubewright.dev/proxy-check-seconds";
 const CHECKS_PER_SECOND: u64 = 100;
 /// The interval grows no further, because a hung API server keeps its clients for this long.
 const MAX_SECONDS: u64 = 20;
+/// How much longer than the interval an API server must go on serving: the timeout of a check, and time for the last connections.
+const SHUTDOWN_MARGIN: Duration = Duration::from_secs(2);
+
+/// The shutdown delay within which the proxies of so many nodes leave an API server.
+pub fn shutdown_delay_for(nodes: usize) -> Duration {
+    Duration::from_secs(for_nodes(nodes as u64).into()) + SHUTDOWN_MARGIN
+}
+
+/// The shutdown delay that this host's proxy needs; without a proxy, that of a small cluster.
+pub fn shutdown_delay_on(host: &dyn Observe) -> Duration {
+    Settings::read(host).ok().flatten().map_or(shutdown_delay_for(1), |it| it.every() + SHUTDOWN_MARGIN)
+}
 
 /// The interval that the Endpoints `kubernetes` name, in seconds.
 pub(super) fn published(endpoints: &Value) -> u16 {
@@ -24,13 +40,17 @@ pub(super) fn published(endpoints: &Value) -> u16 {
 /// Counts the Nodes, and publishes their interval if it differs from `current`.
 pub(super) async fn publish(admin: &Client, current: u16) -> Result<(), ApiError> {
     let nodes = admin.count(&ObjectPath::collection("v1", "Node", "")?).await?;
-    let seconds = bounded(nodes.div_ceil(CHECKS_PER_SECOND));
+    let seconds = for_nodes(nodes);
     if seconds != current {
         let value = (seconds > 1).then(|| seconds.to_string());
         let patch = json!({ "metadata": { "annotations": { ANNOTATION: value } } });
         admin.patch_strategic(&endpoints_path()?, &patch).await?;
     }
     Ok(())
+}
+
+fn for_nodes(nodes: u64) -> u16 {
+    bounded(nodes.div_ceil(CHECKS_PER_SECOND))
 }
 
 fn bounded(seconds: u64) -> u16 {
@@ -50,6 +70,11 @@ mod tests {
 
     fn annotated(value: Value) -> Value {
         json!({ "metadata": { "annotations": { "kubewright.dev/proxy-check-seconds": value } } })
+    }
+
+    #[test]
+    fn the_shutdown_delay_outlasts_the_interval() {
+        assert_eq!([3, 101, 5000].map(|nodes| shutdown_delay_for(nodes).as_secs()), [3, 4, 22]);
     }
 
     #[test]

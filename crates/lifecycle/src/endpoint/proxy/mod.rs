@@ -28,6 +28,7 @@ use host::Observe;
 use kubeadm::Context;
 
 pub use cluster::ports::PROXY_PORT as PORT;
+pub use interval::{shutdown_delay_for, shutdown_delay_on};
 pub(super) use refresh::forget_server;
 pub use refresh::{refresh, refresh_if_due};
 pub use run::{State, run};
@@ -38,6 +39,7 @@ use super::EndpointError;
 use super::endpoint_host::read;
 use super::reached::server;
 use cluster::api::endpoint::loopback_port;
+use kubeadm::observed::service::Service;
 use kubeadm::situation::{Operation, Permit};
 use server::ApiServer;
 use settings::{Listener, Settings};
@@ -127,8 +129,17 @@ pub async fn start(context: Context<'_>, request: &ProxyRequest) -> Result<Strin
     Ok(self::address(context.host).unwrap_or_default())
 }
 
-/// Replaces an installed proxy with the one of this release, whichever release installed it.
+/// Replaces an installed proxy with the one of this release, whichever release installed it. The holder of a virtual address
+/// changes only at its next start, because the address would move.
 pub async fn renew(context: Context<'_>) -> Result<(), EndpointError> {
+    if let Some(settings) = Settings::read(context.host)? {
+        let _permit = Permit::on_host(context, Operation::ProxyStart)?;
+        let program = units::write(context.host, settings.listener)?;
+        let running = Service::observe(context.host, units::SERVICE).and_then(|it| it.executable);
+        if running.is_some_and(|it| it == program || settings.holds_address(context.host)) {
+            return Ok(units::begin_refresh(context.host)?);
+        }
+    }
     if units::installed(context.host)?.is_some() {
         start(context, &ProxyRequest::default()).await?;
     }

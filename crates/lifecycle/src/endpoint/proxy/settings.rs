@@ -76,6 +76,13 @@ impl Settings {
         Duration::from_secs(self.check_every.max(1).into())
     }
 
+    /// Whether the virtual address is on this host now.
+    pub fn holds_address(&self, host: &dyn Observe) -> bool {
+        self.virtual_address
+            .as_ref()
+            .is_some_and(|it| host.network().is_ok_and(|network| it.is_here(&network)))
+    }
+
     pub fn is_adaptive(&self) -> bool {
         self.adaptive.unwrap_or(self.check_every == 1)
     }

@@ -34,14 +34,10 @@ pub(super) fn install(host: &dyn Host, settings: &Settings) -> Result<(), HostEr
     if host.service_manager() != Some(ServiceManager::Systemd) {
         return Err(HostError::NoServiceManager);
     }
-    let program = install_program(host)?;
     let listened = Settings::read(host)?.map(|former| former.listener);
+    write(host, settings.listener)?;
     host.create_directories(Path::new(DIRECTORY), 0o755)?;
     settings.write(host)?;
-    for (name, unit) in [(SOCKET, socket(settings.listener)), (SERVICE, service(&program))] {
-        host.write_file(&FileSpec::new(&unit_file(name), 0o644, unit.text().as_bytes()))?;
-    }
-    host.act(Action::ReloadUnits)?;
     host.act(Action::Enable(SERVICE))?;
     // Connections queue at the socket during the restart, so replace the socket only if the listener changes.
     if listened.is_some_and(|listened| listened != settings.listener) {
@@ -56,6 +52,21 @@ pub(super) fn install(host: &dyn Host, settings: &Settings) -> Result<(), HostEr
     started?;
     // Remove the proxy of an earlier release only now. It has accepted connections until this point.
     former::remove(host)?;
+    begin_refresh(host)
+}
+
+/// Writes the units for the next start. Returns the program that they run.
+pub(super) fn write(host: &dyn Host, listener: Listener) -> Result<PathBuf, HostError> {
+    let program = install_program(host)?;
+    for (name, unit) in [(SOCKET, socket(listener)), (SERVICE, service(&program))] {
+        host.write_file(&FileSpec::new(&unit_file(name), 0o644, unit.text().as_bytes()))?;
+    }
+    host.act(Action::ReloadUnits)?;
+    Ok(program)
+}
+
+/// Starts the timer that keeps the list of API servers current.
+pub(super) fn begin_refresh(host: &dyn Host) -> Result<(), HostError> {
     let timer = Timer {
         name: REFRESH,
         description: "Updates the proxy's list of API servers",

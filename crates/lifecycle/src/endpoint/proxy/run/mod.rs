@@ -9,6 +9,7 @@ mod health;
 mod relay;
 #[cfg_attr(not(target_os = "linux"), path = "no_systemd.rs")]
 mod systemd;
+mod traffic;
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -39,13 +40,24 @@ const SETTINGS_RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 pub async fn run(context: Context<'_>, say: fn(&str)) -> Result<(), EndpointError> {
     let listener = systemd::listener().map_err(EndpointError::NoSocket)?;
     let end = systemd::stop_request().map_err(EndpointError::NoSocket)?;
+    let (host, relay) = (context.host, Relay::new());
+    let work = async {
+        tokio::select! {
+            ended = serve(host, &relay, listener, say) => return ended,
+            () = end => {}
+        }
+        // New clients wait at the socket for the next process. Those of the virtual address must reach its next holder instead.
+        let is_holder = Settings::read(host).ok().flatten().is_some_and(|it| it.holds_address(host));
+        if !is_holder || systemd::defer_clients().is_err() {
+            relay.stop_accepting();
+        }
+        relay.drain().await;
+        Ok(())
+    };
     // Dropping the set ends its tasks, and the election task then releases the virtual address.
-    let tasks = LocalSet::new();
-    let work = tasks.run_until(serve(context.host, listener, say));
-    tokio::select! {
-        ended = work => ended,
-        () = end => Ok(()),
-    }
+    let ended = LocalSet::new().run_until(work).await;
+    systemd::admit_clients();
+    ended
 }
 
 /// Checks the readiness of an API server once.
@@ -53,9 +65,13 @@ pub(super) async fn look(server: &Server, tls: &TlsConnector) -> State {
     health::look(server, READINESS_TIMEOUT, tls).await
 }
 
-async fn serve(host: &dyn Observe, listener: TcpListener, say: fn(&str)) -> Result<(), EndpointError> {
+async fn serve(
+    host: &dyn Observe,
+    relay: &Rc<Relay>,
+    listener: TcpListener,
+    say: fn(&str),
+) -> Result<(), EndpointError> {
     let tls = unproven().map_err(EndpointError::NoSocket)?;
-    let relay = Relay::new();
     // All backends share the pace, so that a new interval also reaches those that only keep old connections.
     let pace = Rc::new(Cell::new(Pace { every: SETTINGS_RELOAD_INTERVAL, patience: READINESS_TIMEOUT }));
     let mut current = None;
@@ -65,10 +81,10 @@ async fn serve(host: &dyn Observe, listener: TcpListener, say: fn(&str)) -> Resu
         match Settings::read(host) {
             Ok(Some(settings)) if current.as_ref() != Some(&settings) => {
                 pace.set(Pace { every: settings.every(), ..pace.get() });
-                relay.lead_to(backends(&relay, &settings, &pace, &tls, say));
+                relay.lead_to(backends(relay, &settings, &pace, &tls, say));
                 if let Some(listener) = waiting.take() {
                     relay.know_one().await;
-                    spawn_local(Rc::clone(&relay).serve(listener));
+                    spawn_local(Rc::clone(relay).serve(listener));
                 }
                 let address = |settings: &Settings| settings.virtual_address.clone();
                 if current.as_ref().and_then(address) != address(&settings) {

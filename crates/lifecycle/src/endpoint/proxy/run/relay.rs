@@ -12,6 +12,7 @@ use tokio::sync::{Notify, watch};
 use tokio::task::{coop, spawn_local};
 use tokio::time::{sleep, timeout};
 
+use super::traffic::{Side, Traffic};
 use crate::endpoint::proxy::server::Server;
 
 /// The size of the copy buffer.
@@ -24,6 +25,10 @@ const BACKEND_CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
 /// There is no timeout for unread data: with `TCP_USER_TIMEOUT`, the kernel would also end the connections of
 /// slow readers, such as `kubectl logs` in a pager.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
+/// Before a drain, the newest connections get this long for their TLS handshake, which looks like a response.
+const HANDSHAKE_TIME: Duration = Duration::from_millis(200);
+/// Connections that are never idle end after this time.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The state of an API server. New connections prefer the earlier variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,12 +88,20 @@ pub(super) struct Relay {
     backends: RefCell<Vec<Rc<Backend>>>,
     /// All connections share this buffer, so an idle connection needs no memory for one.
     chunk: RefCell<Box<[u8]>>,
+    stop_accepting: Notify,
+    /// Each connection holds a receiver.
+    is_draining: watch::Sender<bool>,
 }
 
 impl Relay {
     pub fn new() -> Rc<Self> {
         let chunk = vec![0; CHUNK].into_boxed_slice();
-        Rc::new(Self { backends: RefCell::default(), chunk: RefCell::new(chunk) })
+        Rc::new(Self {
+            backends: RefCell::default(),
+            chunk: RefCell::new(chunk),
+            stop_accepting: Notify::new(),
+            is_draining: watch::Sender::new(false),
+        })
     }
 
     /// Sets the backends for new connections. Existing connections are not affected.
@@ -117,10 +130,14 @@ impl Relay {
         self.backends().iter().map(rank).min().is_none_or(|(_, _, is_unchecked)| !is_unchecked)
     }
 
-    /// Accepts connections for ever.
+    /// Accepts connections until [`Self::stop_accepting`].
     pub async fn serve(self: Rc<Self>, listener: TcpListener) {
         loop {
-            match listener.accept().await {
+            let accepted = tokio::select! {
+                accepted = listener.accept() => accepted,
+                () = self.stop_accepting.notified() => return,
+            };
+            match accepted {
                 Ok((client, _)) => drop(spawn_local(Rc::clone(&self).pass_on(client))),
                 // The client has already gone, or there are too many open files, which is temporary.
                 Err(_) => sleep(Duration::from_millis(50)).await,
@@ -128,7 +145,20 @@ impl Relay {
         }
     }
 
+    /// Leaves new connections waiting at the socket.
+    pub fn stop_accepting(&self) {
+        self.stop_accepting.notify_one();
+    }
+
+    /// Ends each connection between two requests, and waits for that.
+    pub async fn drain(&self) {
+        sleep(HANDSHAKE_TIME).await;
+        self.is_draining.send_replace(true);
+        let _ = timeout(DRAIN_TIMEOUT, self.is_draining.closed()).await;
+    }
+
     async fn pass_on(self: Rc<Self>, client: TcpStream) {
+        let mut is_draining = self.is_draining.subscribe();
         let Some((server, backend)) = self.connect().await else { return };
         if prepare(&client).and_then(|()| prepare(&server)).is_err() {
             return;
@@ -137,10 +167,19 @@ impl Relay {
         let silence = async {
             while state.changed().await.is_ok() && *state.borrow_and_update() != Some(State::Silent) {}
         };
-        let both = async { tokio::try_join!(self.copy(&client, &server), self.copy(&server, &client)) };
+        let traffic = Traffic::new();
+        let drained = async {
+            let _ = is_draining.wait_for(|it| *it).await;
+            traffic.wait_until_idle().await;
+        };
+        let requests = self.copy(&client, &server, || traffic.note(Side::Client));
+        let responses = self.copy(&server, &client, || traffic.note(Side::Server));
         tokio::select! {
-            _ = both => {}
+            // A request that has just arrived counts.
+            biased;
+            _ = async { tokio::try_join!(requests, responses) } => {}
             () = silence => {}
+            () = drained => {}
         }
     }
 
@@ -168,7 +207,7 @@ impl Relay {
     }
 
     /// Copies one direction of a connection, and passes on its end as a half-close.
-    async fn copy(&self, from: &TcpStream, to: &TcpStream) -> io::Result<()> {
+    async fn copy(&self, from: &TcpStream, to: &TcpStream, on_data: impl Fn()) -> io::Result<()> {
         loop {
             from.readable().await?;
             let rest = {
@@ -177,6 +216,7 @@ impl Relay {
                 if length == 0 {
                     return Ok(shutdown(to, Shutdown::Write)?);
                 }
+                on_data();
                 let written = unless_blocked(to.try_write(&chunk[..length]))?.unwrap_or_default();
                 chunk[written..length].to_vec()
             };

@@ -77,8 +77,9 @@ fn a_list_of_servers_changes_without_a_restart() {
             let mut new = TcpStream::connect(address).await.unwrap();
             assert_eq!(ask(&mut new).await, Some(b'b'));
         };
+        let relay = Relay::new();
         tokio::select! {
-            ended = pin!(serve(&host, listener, |_| ())) => panic!("{ended:?}"),
+            ended = pin!(serve(&host, &relay, listener, |_| ())) => panic!("{ended:?}"),
             () = client => {}
         }
     });

@@ -204,3 +204,30 @@ fn the_first_clients_wait_for_the_check_of_the_own_zone() {
     check(Some(State::NotReady), Some(State::Ready), true);
     check(Some(State::Silent), Some(State::NotReady), true);
 }
+
+#[test]
+fn a_drain_waits_for_the_response_and_then_ends_the_connection() {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    on_one_thread(async {
+        let [front, back] = [
+            TcpListener::bind("127.0.0.1:0").await.unwrap(),
+            TcpListener::bind("127.0.0.1:0").await.unwrap(),
+        ];
+        let relay = Relay::new();
+        relay
+            .lead_to(vec![Backend::new(Target { server: back.local_addr().unwrap().into(), is_far: false })]);
+        let mut client = TcpStream::connect(front.local_addr().unwrap()).await.unwrap();
+        spawn_local(Rc::clone(&relay).serve(front));
+        let (mut server, _) = back.accept().await.unwrap();
+        client.write_u8(b'?').await.unwrap();
+        assert_eq!(server.read_u8().await.unwrap(), b'?');
+        let respond = async {
+            sleep(HANDSHAKE_TIME + Duration::from_millis(50)).await;
+            server.write_u8(b'!').await.unwrap();
+        };
+        tokio::join!(relay.drain(), respond);
+        let mut received = Vec::new();
+        client.read_to_end(&mut received).await.unwrap();
+        assert_eq!(received, b"!");
+    });
+}
