@@ -6,7 +6,9 @@ use std::time::Duration;
 use cluster::api::endpoint::parse_host_port;
 use cluster::artifacts::node_labels::ZONE;
 use host::diagnostic::Fault;
+use kubeadm::observed::shutdown_delay;
 use lifecycle::endpoint::proxy::PORT;
+use lifecycle::endpoint::proxy::shutdown_delay_for;
 use lifecycle::node::facts::HostFacts;
 use lifecycle::node::own_settings::{BundleContents, Phase, Received};
 use lifecycle::node::reach::{Port, Protocol, Reach, Target};
@@ -32,8 +34,6 @@ const ELECTIONS: usize = 3;
 pub(crate) const UNUSED_TOKEN: &str = "1s";
 /// The API version of the kubeadm documents that this module generates.
 const API_VERSION: &str = "kubeadm.k8s.io/v1beta4";
-/// How long one of several API servers goes on serving when it is to stop. A proxy notices within a second, plus its timeout.
-const SHUTDOWN_DELAY: &str = "3s";
 /// The file name of the uploaded bundle on a host.
 const BUNDLE: &str = "bundle";
 
@@ -183,9 +183,9 @@ impl Fleet<'_> {
         first["bootstrapTokens"] = json!([{ "ttl": UNUSED_TOKEN }]);
         let mut cluster = self.cluster();
         if self.file.present(Role::ControlPlane).count() > 1 {
+            let delay = shutdown_delay::render(shutdown_delay_for(self.file.hosts.len()));
             let configurations = cluster.iter_mut().filter(|it| it["kind"] == "ClusterConfiguration");
-            configurations
-                .for_each(|it| add_argument(it, "apiServer", "shutdown-delay-duration", SHUTDOWN_DELAY));
+            configurations.for_each(|it| add_argument(it, "apiServer", shutdown_delay::ARGUMENT, &delay));
         }
         let config = documents(&[first], &cluster);
         self.with_network(site.connection, |network| {

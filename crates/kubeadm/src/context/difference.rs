@@ -203,6 +203,10 @@ pub enum Difference {
     /// - kubewright: they leave out that etcd, if `--etcd-servers-overrides` moves only events
     /// - why: the kubelet would restart all API servers, and they cannot start without that etcd
     SurvivesLossOfEvents,
+    /// - kubeadm: an API server refuses connections as soon as it is asked to stop
+    /// - kubewright: `init` with an endpoint and `--upload-certs` stores a `shutdown-delay-duration`, unless you have set one
+    /// - why: proxies must leave an API server before it stops
+    DelaysShutdown,
 
     // Trust in a cluster that a node joins
     /// - kubeadm: trusts all CAs of the cluster if one of them is pinned

@@ -1,7 +1,7 @@
 //! Turns an `init` request into a validated configuration.
 
 use cluster::api::defaults::KUBERNETES_VERSION;
-use cluster::api::internal::InitConfiguration;
+use cluster::api::internal::{Arg, InitConfiguration};
 use cluster::api::token::BootstrapTokenString;
 use cluster::api::version::{KubernetesVersion, VersionRequest};
 use cluster::api::{InitDraft, ignored_checks};
@@ -14,6 +14,7 @@ use crate::config::limits::fit_to_processor;
 use crate::config::load::{self, LoadError};
 use crate::network::choose_range;
 use crate::observed::manifest::Manifest;
+use crate::observed::shutdown_delay;
 use crate::{Context, Difference};
 
 /// The default Service CIDR.
@@ -85,7 +86,28 @@ pub async fn load(context: Context<'_>, request: &InitRequest) -> Result<Loaded,
     if let Some(directory) = &request.patches {
         config.patches_directory = Some(directory.display().to_string());
     }
+    add_shutdown_delay(context, request, &mut config);
     Ok(Loaded { config, generated_tokens: facts.new_tokens, intent })
+}
+
+/// An endpoint and uploaded certificates show that further control-plane nodes will join. A repeated `init` leaves the API
+/// server as it is.
+fn add_shutdown_delay(context: Context<'_>, request: &InitRequest, config: &mut InitConfiguration) {
+    let is_for_several =
+        request.phase.is_none() && request.upload_certs && !config.cluster.control_plane_endpoint.is_empty();
+    let arguments = &mut config.cluster.api_server.component.extra_args;
+    if !is_for_several
+        || !context.does(Difference::DelaysShutdown)
+        || arguments.iter().any(|it| it.name == shutdown_delay::ARGUMENT)
+    {
+        return;
+    }
+    let delay = match Manifest::read(context.host, Component::KubeApiServer) {
+        Ok(Some(existing)) => shutdown_delay::of(&existing),
+        _ => request.shutdown_delay,
+    };
+    let argument = |value| Arg { name: shutdown_delay::ARGUMENT.into(), value, merge_method: None };
+    arguments.extend(delay.map(shutdown_delay::render).map(argument));
 }
 
 /// The version of this host's existing control plane, if the user asked for no particular version. The latest version may
@@ -162,6 +184,7 @@ mod tests {
             phase: None,
             runtimes: Runtimes::LookedFor,
             hardened: false,
+            shutdown_delay: None,
             certificate_timers: false,
             print_manifest: false,
             network: None,

@@ -41,6 +41,8 @@ pub struct InitRequest {
     pub runtimes: Runtimes,
     /// Meet the requirements of the CIS benchmark.
     pub hardened: bool,
+    /// The delay for the API servers of a cluster that is made for several, unless the configuration has one.
+    pub shutdown_delay: Option<std::time::Duration>,
     /// Install timers that renew certificates and approve the kubelets' CSRs.
     pub certificate_timers: bool,
     /// Addon manifests are printed instead of applied.

@@ -137,6 +137,7 @@ fn request(command: &Command<'_>) -> Result<InitRequest, Failure> {
             Runtimes::OfNoConsequence
         },
         hardened: flags.defines(names::HARDENED) && flags.bool(names::HARDENED),
+        shutdown_delay: Some(lifecycle::endpoint::proxy::shutdown_delay_on(command.context.host)),
         certificate_timers: flags.defines(names::CERTIFICATE_TIMERS) && flags.bool(names::CERTIFICATE_TIMERS),
         print_manifest: flags.changed(names::PRINT_MANIFEST) && flags.bool(names::PRINT_MANIFEST),
         network: network(flags),

@@ -12,6 +12,7 @@ mod machine;
 mod network;
 mod nodes;
 mod pace;
+mod planned_stops;
 mod plugins;
 mod runtime;
 mod services;
@@ -48,6 +49,7 @@ pub(super) const LINUX: &Rules = &[
     volumes::RULES,
     size::RULES,
     administration::RULES,
+    planned_stops::RULES,
     backups::RULES,
     age::RULES,
 ];
