@@ -45,7 +45,7 @@ at() { ssh -o UserKnownHostsFile=/dev/null -o LogLevel=error "$1" "export KUBECO
 # limit_memory SIZE: for this whole machine.
 limit_memory() { echo "$1" >"$(ls /sys/fs/cgroup/{memory.max,memory/memory.limit_in_bytes} 2>/dev/null)"; }
 
-# What a cluster file needs on test machines, and for API servers that stop without a failed request.
+# What a cluster file needs on test machines.
 for_test_machines() {
     cat <<END
 ignorePreflightErrors: [SystemVerification]
@@ -53,7 +53,6 @@ kubeadm:
 - {apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, failCgroupV1: false, imageGCHighThresholdPercent: 100,
    imageGCLowThresholdPercent: 99, evictionHard: {nodefs.available: 1Gi, imagefs.available: 1Gi}}
 - {apiVersion: kubeproxy.config.k8s.io/v1alpha1, kind: KubeProxyConfiguration, conntrack: {maxPerCore: 0}}
-- {apiVersion: kubeadm.k8s.io/v1beta4, kind: ClusterConfiguration, apiServer: {extraArgs: [{name: shutdown-delay-duration, value: 3s}]}}
 END
 }
 # place HOST=MACHINE...: gives hosts of cluster.yaml the addresses of machines, and learns their keys.

@@ -28,6 +28,8 @@ pub enum Item {
     EarlierBundle,
     /// `packages`: repositories of both versions of Kubernetes, and one with the distribution's own container runtime.
     Packages(Debian),
+    /// `updates`: a repository with the newest kernel of the security updates.
+    Kernel(Debian),
     /// `tests.bundle`: a bundle with the conformance tests.
     Tests,
     /// `kubeadm`: the original.
@@ -69,6 +71,11 @@ impl Luggage<'_> {
                     self.bundle(EARLIER_VERSION, &[], &directory.join("earlier.bundle"))?
                 }
                 Item::Packages(debian) => self.packages(*debian, &directory)?,
+                Item::Kernel(debian) => self.repository(
+                    *debian,
+                    &directory.join("updates"),
+                    &["linux-image-cloud-amd64", "security"],
+                )?,
                 Item::Tests => {
                     self.bundle(DEFAULT_VERSION, &["--with=conformance"], &directory.join("tests.bundle"))?
                 }
@@ -123,13 +130,16 @@ impl Luggage<'_> {
     }
 
     fn packages(&self, debian: Debian, luggage: &Path) -> Result<(), Error> {
-        let (cache, mut progress) = (&self.lab.dirs().cache, self.progress);
-        let tree = components::ensure_debian(cache, debian, &mut progress)?;
         let sets = [&self.components(EARLIER_VERSION)?, &self.components(DEFAULT_VERSION)?];
         let target = make_packages(&sets, "deb", None, luggage)?;
+        self.repository(debian, &target.join("distribution"), &["containerd"])
+    }
+
+    fn repository(&self, debian: Debian, target: &Path, wanted: &[&str]) -> Result<(), Error> {
+        let tree = components::ensure_debian(&self.lab.dirs().cache, debian, &mut { self.progress })?;
         let script = in_tree("xtask/src/commands/whole_machines/distribution.sh");
         let mut download = Command::new("sh");
-        download.arg(script).arg(&tree).arg(debian.suite).arg(target.join("distribution"));
+        download.arg(script).arg(&tree).arg(debian.suite).arg(target).args(wanted);
         answer(&mut download).map(drop)
     }
 

@@ -14,6 +14,7 @@ mod luggage;
 mod misfortunes;
 mod objections;
 mod packages;
+mod patches;
 mod selinux;
 mod stage;
 mod swap;
@@ -62,6 +63,8 @@ struct Scenario {
 enum Suites {
     All,
     Newest,
+    /// The kernels of later releases lack controllers of cgroup v1.
+    Older,
 }
 
 const SCENARIOS: &[Scenario] = &[
@@ -111,6 +114,12 @@ const SCENARIOS: &[Scenario] = &[
         run: guarded::joins,
     },
     Scenario {
+        name: "patches",
+        shows: "`cluster patch` boots a new kernel on a worker, and the guide's command moves it from cgroup v1 to v2",
+        suites: Suites::Older,
+        run: patches::kernel_and_cgroups,
+    },
+    Scenario {
         name: "conformance",
         shows: "the same node tests pass whether Kubewright or kubeadm has made a machine a node",
         suites: Suites::Newest,
@@ -141,8 +150,10 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     for scenario in selected {
         for debian in DISTRIBUTIONS {
             let is_newest = debian.suite == DISTRIBUTIONS[0].suite;
-            let is_wanted =
-                only.map_or(is_newest || scenario.suites == Suites::All, |only| only.suite == debian.suite);
+            let is_wanted = only
+                .map_or(scenario.suites != if is_newest { Suites::Older } else { Suites::Newest }, |only| {
+                    only.suite == debian.suite
+                });
             if !is_wanted {
                 continue;
             }

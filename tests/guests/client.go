@@ -1,0 +1,67 @@
+// client SERVER DIRECTORY LOG: for at most an hour, sends 50 requests a second on a kept connection and 50 on new ones, half of them
+// writes, and repeats none. Only Go's transport sends again what HTTP/2 says that a stopping server has not begun.
+//
+// DIRECTORY has the files `token` and `ca.crt`. LOG gets a line for each request: its end in milliseconds, kind, duration and result.
+package main
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path"
+	"strings"
+	"time"
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func ask(client *http.Client, method, url, token string) string {
+	var body io.Reader
+	if method == http.MethodPatch {
+		body = strings.NewReader(fmt.Sprintf(`{"data": {"time": "%d"}}`, time.Now().UnixNano()))
+	}
+	request := must(http.NewRequest(method, url, body))
+	request.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/merge-patch+json"}}
+	response, err := client.Do(request)
+	if err != nil {
+		return err.Error()
+	}
+	defer response.Body.Close()
+	if text, err := io.ReadAll(response.Body); err != nil || response.StatusCode != http.StatusOK {
+		return fmt.Sprintf("%d %v %.300q", response.StatusCode, err, text)
+	}
+	return "ok"
+}
+
+func main() {
+	server, directory, name := os.Args[1], os.Args[2], path.Base(os.Args[3])
+	log := must(os.OpenFile(os.Args[3], os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644))
+	token := strings.TrimSpace(string(must(os.ReadFile(directory + "/token"))))
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(must(os.ReadFile(directory + "/ca.crt")))
+	for _, connection := range []string{"kept", "new"} {
+		transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: connection == "kept", DisableKeepAlives: connection == "new"}
+		client := &http.Client{Transport: transport, Timeout: 10 * time.Second}
+		go func() {
+			ticks := time.Tick(20 * time.Millisecond)
+			for number := 0; ; number++ {
+				begin, method := <-ticks, []string{http.MethodGet, http.MethodPatch}[number%2]
+				// Writes to one object would wait for each other.
+				url := fmt.Sprintf("%s/api/v1/namespaces/default/configmaps/%s-%s-%d", server, name, connection, number%25)
+				go func() {
+					result := ask(client, method, url, token)
+					fmt.Fprintln(log, time.Now().UnixMilli(), name+"/"+connection+"/"+method, time.Since(begin).Milliseconds(), result)
+				}()
+			}
+		}()
+	}
+	time.Sleep(time.Hour)
+}
