@@ -21,7 +21,7 @@ use host::service::ServiceAction;
 use tokio::time::timeout;
 
 use super::disruption::{Disruption, Outage};
-use super::stopping::Removal;
+use super::stopping::{Removal, containers};
 use super::{api_service, crashes, health};
 use crate::actions::cluster::api::ApiAccess;
 use crate::actions::error::ChangeError;
@@ -199,6 +199,14 @@ impl StaticPodHost {
         service::perform(host, ServiceAction::Restart, context.called_as)?
             .into_iter()
             .for_each(|event| context.tell(event));
+        if components.contains(&Component::Etcd) {
+            // While etcd stopped, the former kubelet may have started the API server again. That one would not respond, and hold up
+            // the new kubelet.
+            let restarted = SystemTime::now();
+            let mut early = containers(&runtime, &[Component::KubeApiServer]).await.map_err(not_stopped)?;
+            early.retain(|container| container.created < restarted);
+            disruption.stop(&runtime, early, Duration::ZERO, Removal::Pod).await.map_err(not_stopped)?;
+        }
         self.wait(context, api).await
     }
 
