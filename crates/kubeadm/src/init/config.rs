@@ -161,13 +161,8 @@ mod tests {
     use crate::testbed::fake_host::FakeHost;
     use crate::testbed::{Testbed, stored};
 
-    #[test]
-    fn an_init_that_version_1_has_begun_goes_on() {
-        let mut machine = FakeHost::ready();
-        machine
-            .file("/root/kubeadm.yaml", stored("records/kubeadm.yaml"))
-            .file("/var/lib/kubewright/records/init.jsonl", stored("records/init.jsonl"));
-        let request = InitRequest {
+    fn request() -> InitRequest {
+        InitRequest {
             config: Some("/root/kubeadm.yaml".into()),
             init: cluster::api::v1beta4::InitConfiguration::default(),
             cluster: cluster::api::v1beta4::ClusterConfiguration::default(),
@@ -188,7 +183,60 @@ mod tests {
             certificate_timers: false,
             print_manifest: false,
             network: None,
+        }
+    }
+
+    #[test]
+    fn only_a_new_cluster_for_several_api_servers_gets_a_shutdown_delay() {
+        use crate::CalledAs::{Kubeadm, Kubewright};
+        const ENDPOINT: &str = "controlPlaneEndpoint: api:6443";
+        let delays = |called_as, upload_certs, is_repeated: bool, fields: &str| {
+            let mut machine = FakeHost::ready();
+            let head =
+                "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.37.0";
+            machine.file("/root/kubeadm.yaml", format!("{head}\n{fields}\n"));
+            if is_repeated {
+                machine.file(
+                    &Component::KubeApiServer.manifest(),
+                    "spec: {containers: [{name: kube-apiserver, command: [kube-apiserver]}]}",
+                );
+            }
+            let request = InitRequest {
+                upload_certs,
+                shutdown_delay: Some(std::time::Duration::from_secs(4)),
+                ..request()
+            };
+            let loaded = Testbed::new(machine)
+                .run(async |context| load(Context { called_as, ..context }, &request).await)
+                .0;
+            loaded
+                .unwrap()
+                .config
+                .cluster
+                .api_server
+                .component
+                .extra_args
+                .into_iter()
+                .map(|it| it.value)
+                .collect::<String>()
         };
+        assert_eq!(delays(Kubewright, true, false, ENDPOINT), "4s");
+        let own =
+            format!("{ENDPOINT}\napiServer: {{extraArgs: [{{name: shutdown-delay-duration, value: 9s}}]}}");
+        assert_eq!(delays(Kubewright, true, false, &own), "9s");
+        assert_eq!(delays(Kubeadm, true, false, ENDPOINT), "");
+        assert_eq!(delays(Kubewright, false, false, ENDPOINT), "");
+        assert_eq!(delays(Kubewright, true, true, ENDPOINT), "");
+        assert_eq!(delays(Kubewright, true, false, ""), "");
+    }
+
+    #[test]
+    fn an_init_that_version_1_has_begun_goes_on() {
+        let mut machine = FakeHost::ready();
+        machine
+            .file("/root/kubeadm.yaml", stored("records/kubeadm.yaml"))
+            .file("/var/lib/kubewright/records/init.jsonl", stored("records/init.jsonl"));
+        let request = request();
         let testbed = Testbed::new(machine);
         let (loaded, host) = testbed.run(async |context| load(context, &request).await);
         let recorded = Record::of(Path::new("/var/lib/kubewright"), "init").load(&host).unwrap().intent;

@@ -2,6 +2,7 @@
 
 mod dns;
 mod events_etcd;
+mod planned_stops;
 mod size;
 mod this_node;
 mod windows;
