@@ -40,6 +40,9 @@ const ADVERTISE_INTERVAL: Duration = Duration::from_millis(500);
 /// VRRP's skew time for this priority: how long a node waits after the holder has released the address. If
 /// the holder just stops advertising, it waits three seconds longer.
 const SKEW: Duration = Duration::from_millis(609);
+/// Nodes of one priority claim a free address in the same instant. Each waits this long for a stronger one, because the
+/// connections that it accepted meanwhile would break.
+const CLAIM_TIME: Duration = Duration::from_millis(100);
 const HOLDER_DOWN_TIMEOUT: Duration = Duration::from_millis(3609);
 
 /// Takes part in the election forever. Dropping the future releases the address.
@@ -146,8 +149,13 @@ impl Seat {
     }
 
     fn act(&mut self) -> io::Result<()> {
+        let is_claim = !self.election.has_address;
         if !self.election.act(Instant::now()) {
             return self.lose();
+        }
+        if is_claim {
+            self.election.deadline = Instant::now() + CLAIM_TIME;
+            return self.group.say(self.election.priority);
         }
         if self.turns == 0 {
             (self.say)(&format!("{} is on this node\n", self.place.address));
