@@ -1,9 +1,10 @@
-//! Reads disk latency and the quota from a member's metrics.
+//! Reads disk latency, the quota and the start time from a member's metrics.
 
 use std::time::Duration;
 
 const FSYNC: &str = "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"";
 const QUOTA: &str = "etcd_server_quota_backend_bytes ";
+const STARTED: &str = "process_start_time_seconds ";
 
 /// Returns the 99th percentile of the WAL fsync time since the member started. A stable cluster needs less than 10 ms.
 pub fn fsync_p99(metrics: &str) -> Option<Duration> {
@@ -17,8 +18,17 @@ pub fn fsync_p99(metrics: &str) -> Option<Duration> {
 
 /// Returns the database quota in bytes.
 pub fn quota(metrics: &str) -> Option<i64> {
-    let value = metrics.lines().find_map(|line| line.strip_prefix(QUOTA))?;
-    value.trim().parse::<f64>().ok().map(|bytes| bytes as i64)
+    gauge(metrics, QUOTA)
+}
+
+/// Returns when the member's process started, in Unix time.
+pub fn started(metrics: &str) -> Option<i64> {
+    gauge(metrics, STARTED)
+}
+
+fn gauge(metrics: &str, prefix: &str) -> Option<i64> {
+    let value = metrics.lines().find_map(|line| line.strip_prefix(prefix))?;
+    value.trim().parse::<f64>().ok().map(|number| number as i64)
 }
 
 /// Returns a quantile of a histogram, given as upper bounds with cumulative counts. Like Prometheus'

@@ -18,7 +18,7 @@ fn member(id: u64) -> Member {
 pub fn answering(id: u64, knows: &[u64]) -> MemberStatus {
     let status = Status { leader: 1, ..Status::default() };
     let view = knows.iter().copied().map(member).collect();
-    let answer = Answer { status, view: Some(view), quota: None, fsync: None };
+    let answer = Answer { status, view: Some(view), quota: None, fsync: None, started: None };
     MemberStatus { member: member(id), answer: Ok(answer) }
 }
 

@@ -432,7 +432,13 @@ fn who_cannot_restore_snapshots_learns_it_before_a_disaster() {
 fn one_member_without_snapshots_is_told() {
     let etcd = |members: usize| {
         let member = |id| {
-            let answer = Answer { status: etcd::Status::default(), view: None, quota: None, fsync: None };
+            let answer = Answer {
+                status: etcd::Status::default(),
+                view: None,
+                quota: None,
+                fsync: None,
+                started: None,
+            };
             MemberStatus { member: Member { id, ..Member::default() }, answer: Ok(answer) }
         };
         let members = (1..=members as u64).map(member).collect();
@@ -459,7 +465,13 @@ fn one_member_without_snapshots_is_told() {
 fn a_full_database_is_told_from_one_that_may_not_grow() {
     let said = |quota: i64| {
         let member = Member { id: 7, name: "a".into(), ..Member::default() };
-        let answer = Answer { status: etcd::Status::default(), view: None, quota: Some(quota), fsync: None };
+        let answer = Answer {
+            status: etcd::Status::default(),
+            view: None,
+            quota: Some(quota),
+            fsync: None,
+            started: None,
+        };
         let alarm = Raised { id: 7, name: Some("a".into()), kind: AlarmKind::NoSpace };
         let members = vec![MemberStatus { member, answer: Ok(answer) }];
         let mut case = healthy();

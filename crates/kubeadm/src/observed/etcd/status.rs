@@ -49,6 +49,8 @@ pub struct Answer {
     pub quota: Option<i64>,
     /// The 99th percentile of the WAL fsync duration.
     pub fsync: Option<Duration>,
+    /// When the member's process started, in Unix time.
+    pub started: Option<i64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -131,7 +133,13 @@ async fn ask(client: &Client) -> Result<Answer, EtcdError> {
     // Metrics may be unavailable to clients. The rest of the status is valid without them.
     let metrics = client.metrics().await.unwrap_or_default();
     let quota = Some(status.db_size_quota).filter(|quota| *quota > 0).or_else(|| metrics::quota(&metrics));
-    Ok(Answer { status, view, quota, fsync: metrics::fsync_p99(&metrics) })
+    Ok(Answer {
+        status,
+        view,
+        quota,
+        fsync: metrics::fsync_p99(&metrics),
+        started: metrics::started(&metrics),
+    })
 }
 
 /// Rejects a response from the wrong member: a member of another cluster may have taken over the address.
