@@ -1,11 +1,15 @@
 //! `cluster patch`: the distribution's updates, or a command, on one node after the other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
 use fleet::FleetError;
-use fleet::file::State;
+use fleet::file::{ClusterFile, State};
+use fleet::hosts::{Arrival, Fleet};
 use fleet::plan::FleetState;
 use fleet::run::{HostEvent, Order};
+use lifecycle::node::patch::RETURN_TIMEOUT;
 use serde_json::json;
 
 use super::story::Story;
@@ -13,6 +17,8 @@ use super::{Command, Failure, Output, confirm, connect, file, holder, refuse_emp
 use crate::cli::names;
 use crate::commands::node::patch::{order, text};
 use crate::render;
+
+const RECONNECT_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let (path, mut file) = file(command)?;
@@ -29,13 +35,10 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         ));
     }
     let order = order(command, command.invocation.positionals.get(1..).unwrap_or_default());
-    let arrival = connect(command, &file)?;
-    if let Some(error) = FleetError::join(arrival.errors.into_iter().map(|(_, error)| error).collect()) {
-        return Err(failed(error));
-    }
-    let fleet = arrival.fleet;
-    let hosts = fleet.facts(waits).map_err(failed)?;
-    let work = fleet.plan_patch(&hosts, &only, &order).map_err(failed)?;
+    let (fleet, (work, hosts)) = arrive(command, &file, |fleet| {
+        let hosts = fleet.facts(waits)?;
+        Ok((fleet.plan_patch(&hosts, &only, &order)?, hosts))
+    })?;
     let story = Story::begin(command, &file);
     match command.output {
         Output::Json => story.planned(&file, &work.plan),
@@ -68,4 +71,42 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     report["hosts"] = json!(work.prospects);
     command.report("", report);
     Ok(())
+}
+
+/// Connects to all hosts, and asks them. It waits for those that an interrupted run has left rebooting.
+fn arrive<'f, T>(
+    command: &Command<'_>,
+    file: &'f ClusterFile,
+    ask: impl Fn(&Fleet<'f>) -> Result<T, FleetError>,
+) -> Result<(Fleet<'f>, T), Failure> {
+    let (begin, mut awaited) = (Instant::now(), BTreeSet::new());
+    loop {
+        let Arrival { fleet, hosts, errors } = connect(command, file)?;
+        let (away, errors): (Vec<_>, Vec<_>) =
+            errors.into_iter().map(|(host, error)| (&host.name, error)).unzip();
+        let error = match FleetError::join(errors).map_or_else(|| ask(&fleet), Err) {
+            Ok(answer) => return Ok((fleet, answer)),
+            Err(error) => error,
+        };
+        let drained = fleet
+            .nodes(&hosts)
+            .unwrap_or_default()
+            .into_iter()
+            .filter(|it| it.is_cordoned_by_us && away.contains(&&it.name));
+        let busy: Vec<_> = hosts
+            .iter()
+            .filter(|(_, (facts, _))| facts.under_way.is_some())
+            .map(|(name, _)| name.clone())
+            .collect();
+        let has_reason = !away.is_empty() || !busy.is_empty();
+        for name in drained.map(|it| it.name).chain(busy) {
+            if awaited.insert(name.clone()) {
+                waits(&name, "an earlier run may be rebooting it");
+            }
+        }
+        if !has_reason || !away.iter().all(|it| awaited.contains(*it)) || begin.elapsed() > RETURN_TIMEOUT {
+            return Err(Failure::of(&error));
+        }
+        sleep(RECONNECT_INTERVAL);
+    }
 }

@@ -72,3 +72,20 @@ impl Note {
         context.host.remove_file(&context.state_directory.join(PATCH))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use kubeadm::testbed::fake_host::FakeHost;
+    use kubeadm::testbed::{Testbed, stored};
+
+    use super::*;
+
+    #[test]
+    fn a_note_of_version_1_opens() {
+        let mut machine = FakeHost::ready();
+        machine.file("/var/lib/kubewright/patch.json", stored("patch/patch.json"));
+        let note = Testbed::new(machine).run(async |context| Note::load(context)).0.unwrap();
+        assert_eq!(note.stage, Stage::Failed("`false` failed with exit status 1".into()));
+        assert_eq!((note.order.command, note.parameters.len()), (vec!["false".into()], 2));
+    }
+}
