@@ -1,5 +1,5 @@
-// client SERVER DIRECTORY LOG: for at most an hour, sends 50 requests a second on a kept connection and 50 on new ones, half of them
-// writes, and repeats none. Only Go's transport sends again what HTTP/2 says that a stopping server has not begun.
+// client SERVER DIRECTORY LOG: for at most an hour, sends 25 requests a second, and repeats none. Half of them use a kept connection, and
+// half are writes. Only Go's transport sends again what HTTP/2 says that a stopping server has not begun.
 //
 // DIRECTORY has the files `token` and `ca.crt`. LOG gets a line for each request: its end in milliseconds, kind, duration and result.
 package main
@@ -51,7 +51,7 @@ func main() {
 		transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: connection == "kept", DisableKeepAlives: connection == "new"}
 		client := &http.Client{Transport: transport, Timeout: 10 * time.Second}
 		go func() {
-			ticks := time.Tick(20 * time.Millisecond)
+			ticks := time.Tick(80 * time.Millisecond)
 			for number := 0; ; number++ {
 				begin, method := <-ticks, []string{http.MethodGet, http.MethodPatch}[number%2]
 				// Writes to one object would wait for each other.

@@ -194,7 +194,8 @@ mod tests {
             let mut machine = FakeHost::ready();
             let head =
                 "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.37.0";
-            machine.file("/root/kubeadm.yaml", format!("{head}\n{fields}\n"));
+            let node = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\nlocalAPIEndpoint: {advertiseAddress: 10.0.0.11}";
+            machine.file("/root/kubeadm.yaml", format!("{node}\n---\n{head}\n{fields}\n"));
             if is_repeated {
                 machine.file(
                     &Component::KubeApiServer.manifest(),
