@@ -311,6 +311,12 @@ impl<'a> Fleet<'a> {
         in_parallel(&connections, PARALLEL_QUERIES, run).into_iter().flatten().collect()
     }
 
+    /// The `status -o json` of each host.
+    pub fn statuses(&self) -> BTreeMap<String, Result<serde_json::Value, FleetError>> {
+        let connections: Vec<&Connection> = self.connections.values().collect();
+        in_parallel(&connections, PARALLEL_QUERIES, |it| (it.name.clone(), it.status())).into_iter().collect()
+    }
+
     /// Locks all hosts and the cluster. `holder` is the description of this run that other runs see.
     pub fn hold(&self, seen: &FleetState, holder: &str) -> Result<Hold, FleetError> {
         // Heartbeats begin first: a locked host must not give up while the others are still being locked.

@@ -150,6 +150,12 @@ pub fn ensure_wine(progress: &mut dyn Progress) -> Result<(), HostPackagesError>
     install(&[WINE], progress)
 }
 
+/// Installs Chromium and a font, if they are missing.
+pub fn ensure_browser(progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
+    let font = Package { name: "fonts-dejavu-core", file: "/usr/share/fonts/truetype/dejavu/DejaVuSans.ttf" };
+    install(&[&[Package { name: "chromium", file: "chromium" }, font]], progress)
+}
+
 fn install(lists: &[&[Package]], progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
     let missing = missing(lists, &Path::exists);
     if missing.is_empty() {

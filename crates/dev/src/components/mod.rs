@@ -42,7 +42,9 @@ pub use disk::{DiskImage, VIRTUAL, VIRTUAL_ARM64};
 pub use files::FileError;
 use go::Go;
 pub use go::{GoError, Module, Unpublished, WrongVersion};
-pub use host_packages::{HostPackagesError, ensure_host_packages, ensure_wine, require_tree_builder};
+pub use host_packages::{
+    HostPackagesError, ensure_browser, ensure_host_packages, ensure_wine, require_tree_builder,
+};
 use host_packages::{ensure_emulator, ensure_for_machines, ensure_tree_builder};
 pub use image::conformance::TestImages;
 use image::conformance::{self, Compiled};

@@ -58,6 +58,14 @@ impl Connection {
         self.succeed(&title(words), &self.line(words), Input::Bytes(input))
     }
 
+    /// The host's `status -o json`.
+    pub(crate) fn status(&self) -> Result<Value, FleetError> {
+        let words = ["status", "--kubeconfig", cluster::artifacts::layout::ADMIN_KUBECONFIG, "-o", "json"];
+        // Status 1 says that something is broken.
+        let printed = self.succeed("status", &format!("{} || [ $? = 1 ]", self.line(&words)), NOTHING)?;
+        serde_json::from_str(&printed).map_err(|_| self.failed("status", "it has printed no JSON"))
+    }
+
     /// Runs any command as root, without a timeout, and passes each line of its output to `line`.
     pub(crate) fn execute(&self, words: &[String], line: impl Fn(&str) + Sync) -> Result<(), FleetError> {
         let command = format!("{}{}", self.prefix, ShellWord::line(words.iter().map(String::as_str)));

@@ -118,7 +118,8 @@ pub async fn check_expiration(
 }
 
 /// The kubelet's client and serving certificates. Empty on a machine that is not a node yet.
-fn kubelet_expirations(context: Context<'_>, directory: &Path, now: Timestamp) -> Vec<Expiration> {
+/// The certificates of the kubelet, which are all that a worker node has. `directory` has the CA.
+pub fn kubelet_expirations(context: Context<'_>, directory: &Path, now: Timestamp) -> Vec<Expiration> {
     let cas = cluster_cas(context.host, directory);
     // A broken kubelet file is only a warning, so that the other certificates are still listed.
     let readable = |found: Result<Option<Certificate>, CertsError>| {

@@ -36,7 +36,7 @@ pub use components::{Aftermath, Components};
 pub use configuration::{CertsRequest, Story};
 pub use copy::copy_to;
 pub use error::CertsError;
-pub use expiration::{Expiration, Expirations, State, check_expiration};
+pub use expiration::{Expiration, Expirations, State, check_expiration, kubelet_expirations};
 pub use import::{ImportError, ImportRequest, import};
 pub use plan::{PlanError, plan};
 pub use renew::{Issuer, RenewRequest, Selection, renew, renew_with};

@@ -141,9 +141,13 @@ impl Record {
         &self.path
     }
 
-    /// Reads and summarizes the record. A line that a crash has cut off is ignored: the change that it announced was never
-    /// made.
+    /// Reads and summarizes the record.
     pub fn load(&self, host: &dyn Observe) -> Result<Fold, RecordError> {
+        self.entries(host).map(fold)
+    }
+
+    /// Reads the record. A line that a crash has cut off is ignored: the change that it announced was never made.
+    pub fn entries(&self, host: &dyn Observe) -> Result<Vec<Entry>, RecordError> {
         let bytes = host.read(&self.path)?.unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);
         let mut entries = Vec::new();
@@ -159,7 +163,7 @@ impl Record {
             })?;
             entries.push(entry);
         }
-        Ok(fold(entries))
+        Ok(entries)
     }
 
     /// Appends an entry and waits until it is on disk.

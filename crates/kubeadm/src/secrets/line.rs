@@ -27,7 +27,7 @@ pub fn text(text: &str) -> String {
 }
 
 /// Like [`text`], for a text that cannot be a table, such as the value of a setting.
-pub(super) fn value(text: &str) -> String {
+pub fn value(text: &str) -> String {
     // All data of a Secret is secret.
     let has_object = text.contains("kind: Secret");
     let mut open: Option<Open<'_>> = None;
@@ -160,6 +160,8 @@ fn value_behind(before: &str, name: &str, line: &str) -> Option<Range<usize>> {
             begin..closing(line, begin, quote, backslashes(before.trim_end_matches(quote)))
         }
         (None, None) if is_line || line[begin..].starts_with(['{', '[']) => begin..line.len(),
+        // A text may be redacted twice.
+        (None, None) if line[begin..].starts_with(LEFT_OUT) => begin..begin + LEFT_OUT.len(),
         (None, None) => begin..line[begin..].find(BLANKS).map_or(line.len(), |length| begin + length),
     };
     // In `Authorization: Bearer x`, the secret is the word after the scheme.

@@ -23,7 +23,7 @@ use serde_json::{Map, Value};
 
 use document::Cleaner;
 use known::Known;
-pub use line::text;
+pub use line::{text, value};
 
 /// The placeholder for a secret that may have changed.
 pub const HIDDEN: &str = "(hidden)";

@@ -223,6 +223,7 @@ async fn undo(context: Context<'_>, permit: &Permit) -> Result<Settled, SettleEr
         let told = perform(host, ServiceAction::Restart, context.called_as)?;
         told.into_iter().for_each(|event| context.tell(event));
     }
+    record.append(host, &Entry::Failed { step: "undo".into(), code: "change.rolled-back".into() })?;
     record.append(host, &Entry::End)?;
     Ok(Settled::TakenBack(version))
 }

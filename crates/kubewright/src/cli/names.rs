@@ -178,6 +178,7 @@ names! {
     MERGE: bool = "merge",
     PACKAGES: bool = "packages",
     METRICS: bool = "metrics",
+    HTML: str = "html",
     PULL: bool = "pull",
     PRINT_CONFIG: bool = "print-config",
     PRINT_JOIN_COMMAND: bool = "print-join-command",

@@ -8,7 +8,7 @@ mod kubeconfig;
 mod machines;
 mod patch;
 mod patches;
-mod plan;
+pub(super) mod plan;
 mod record;
 mod reset;
 mod restore;

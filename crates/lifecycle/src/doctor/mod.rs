@@ -47,6 +47,8 @@ const OVERLOAD_TIMEOUT_FACTOR: u32 = 4;
 #[derive(Clone, Debug)]
 pub struct Diagnosis {
     pub status: Status,
+    /// This machine's node name; `None` if it is not a node.
+    pub node: Option<String>,
     /// `None` unless this node's API server has a separate etcd for events.
     pub events_etcd: Option<EventsEtcdHealth>,
     /// The root causes, in the order in which to investigate them. Notes come last.
@@ -82,8 +84,8 @@ async fn diagnose_with(table: &Rules, context: Context<'_>, request: &StatusRequ
         effects.for_each(|fault| fault.weight = Weight::Note);
     }
     let unseen = unseen(&look);
-    let events_etcd = look.events_etcd;
-    Diagnosis { events_etcd, causes: chain::arrange(faults), unseen, status }
+    let Look { node, events_etcd, .. } = look;
+    Diagnosis { node, events_etcd, causes: chain::arrange(faults), unseen, status }
 }
 
 /// The first fault that keeps a node or its control plane from starting. Commands call this after their wait has timed out.

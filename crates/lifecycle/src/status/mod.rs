@@ -1,6 +1,7 @@
 //! `status`: an overview of a cluster. It changes nothing, and works even if the cluster is down. `doctor` explains what is
 //! wrong.
 
+pub mod history;
 mod members;
 pub(crate) mod quantity;
 mod this_host;

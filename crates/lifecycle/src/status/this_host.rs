@@ -7,7 +7,8 @@ use cluster::artifacts::static_pod::Component;
 use host::Observe;
 use host::service::Query;
 use jiff::Timestamp;
-use kubeadm::certs::{CertsRequest, State, Story, check_expiration};
+use kubeadm::certs::{CertsRequest, Expirations, State, Story, check_expiration, kubelet_expirations};
+use kubeadm::observed::manifest::certificates_dir;
 use kubeadm::{Context, Event, Reporter};
 
 use super::StatusRequest;
@@ -21,7 +22,9 @@ const SERVING: [Component; 3] =
 /// The certificates of this node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Certificates {
-    /// The certificate that expires first, with its expiry.
+    /// `None` if they could not be read in time.
+    pub all: Option<Expirations>,
+    /// On a control-plane node, the certificate that expires first, with its expiry.
     pub first: Option<(&'static str, Timestamp)>,
     /// The warnings of `certs check-expiration`, and a reminder if a CA rotation is in progress.
     pub warnings: Vec<String>,
@@ -53,22 +56,26 @@ pub(super) async fn certificates(
     request: &StatusRequest,
     has_control_plane: bool,
 ) -> Certificates {
-    if !has_control_plane {
-        return Certificates::default();
-    }
     let listener = Listener::default();
     let quiet = Context { reporter: &listener, ..context };
+    if !has_control_plane {
+        let kubelet = kubelet_expirations(quiet, &certificates_dir(context.host), context.clock.now());
+        return Certificates {
+            all: Some(Expirations { kubelet, ..Expirations::default() }),
+            ..Certificates::default()
+        };
+    }
     let certs =
         CertsRequest { config: None, certificates: String::new(), kubeconfig: request.kubeconfig.clone() };
     let found = check_expiration(quiet, &certs, Story::Untold).await;
     let mut warnings = listener.0.into_inner().unwrap_or_else(PoisonError::into_inner);
-    let found = found.inspect_err(|e| warnings.push(host::Diagnostic::of(e).one_line())).unwrap_or_default();
+    let found = found.inspect_err(|e| warnings.push(host::Diagnostic::of(e).one_line())).ok();
     warnings.extend(rotation::reminder(context));
-    let ends = found.all().filter_map(|one| match one.state {
+    let ends = found.iter().flat_map(Expirations::all).filter_map(|one| match one.state {
         State::Present { end, .. } => Some((one.name, end)),
         _ => None,
     });
-    Certificates { first: ends.min_by_key(|(_, end)| *end), warnings }
+    Certificates { first: ends.min_by_key(|(_, end)| *end), all: found, warnings }
 }
 
 pub(super) fn backups(context: Context<'_>) -> Option<Backups> {

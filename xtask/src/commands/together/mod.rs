@@ -1,5 +1,6 @@
 //! `cargo xtask campaign together`: features after and in the middle of each other, on clusters with a past.
 
+mod browser;
 mod play;
 mod scenario;
 

@@ -1,5 +1,6 @@
 //! Runs a scenario on a fixture.
 
+use super::browser;
 use super::scenario::{Scenario, Step, Verb};
 use crate::commands::test::expect;
 use crate::error::Error;
@@ -26,8 +27,8 @@ impl Scenario {
         for step in claims.iter().flat_map(|claim| &claim.steps).filter(|step| step.line >= options.from) {
             let place = format!("{name}:{} {}: {}", step.line, step.machine, step.script);
             progress.tell(&place);
-            match perform(&fixture, step) {
-                Ok(said) if options.verbose => print!("{said}"),
+            match perform(&fixture, step, progress) {
+                Ok(said) if options.verbose && !said.is_empty() => println!("{said}"),
                 Ok(_) => {}
                 Err(error) => {
                     if options.keep {
@@ -42,13 +43,17 @@ impl Scenario {
 }
 
 /// Runs and checks a step, and returns its output.
-fn perform(fixture: &Fixture<'_>, step: &Step) -> Result<String, Error> {
+fn perform(fixture: &Fixture<'_>, step: &Step, progress: &Progress) -> Result<String, Error> {
     let Step { machine, verb, script, .. } = step;
 
     let said = match verb {
         Verb::Does => fixture.succeed(machine, "success", script)?.both(),
         Verb::Awaits => fixture.wait_for(machine, "success", script)?.both(),
         Verb::Refuses => fixture.refused(machine, "fingerprint", script)?,
+        Verb::Shows => {
+            let read = |extension| fixture.succeed(machine, "a file", &format!("cat {script}.{extension}"));
+            browser::show(script, &read("html")?.text(), &read("json")?.text(), progress)?
+        }
         Verb::IsOff => fixture.power_off(machine).map(|()| String::new())?,
         Verb::IsOn => fixture.power_on(machine).map(|()| String::new())?,
         Verb::IsNew => fixture.replace(machine).map(|()| String::new())?,

@@ -39,6 +39,8 @@ pub enum Verb {
     Awaits,
     /// It fails, and changes nothing.
     Refuses,
+    /// The script is the name of a page, which a browser compares with its JSON.
+    Shows,
     /// There is no script: the machine loses power.
     IsOff,
     /// The machine boots again.
@@ -92,6 +94,7 @@ fn add(claims: &mut Vec<Claim>, line: usize, text: &str) -> Option<()> {
                 ("does", script) => (Verb::Does, script),
                 ("awaits", script) => (Verb::Awaits, script),
                 ("refuses", script) => (Verb::Refuses, script),
+                ("shows", name) => (Verb::Shows, name),
                 ("is", "off") => (Verb::IsOff, rest),
                 ("is", "on") => (Verb::IsOn, rest),
                 ("is", "new") => (Verb::IsNew, rest),

@@ -123,10 +123,13 @@ On a cluster that this program has not made, begin with --accept."#,
   {program} cluster drift cluster.yaml --revert --only /var/lib/kubelet/config.yaml"#,
 );
 
-const STATUS: Command =
-    Command::run("status file", "Show whether the hosts are nodes that are ready", &[PRINT])
-        .takes(Positionals::AtMost(1))
-        .long("The exit status is 1 if a host cannot be reached, or is not the node that the file asks for.");
+const STATUS: Command = Command::run(
+    "status file",
+    "Show whether the hosts are nodes that are ready",
+    &[&[super::status::HTML], PRINT],
+)
+.takes(Positionals::AtMost(1))
+.long("The exit status is 1 if a host cannot be reached, or is not the node that the file asks for.");
 
 const KUBECONFIG: Command =
     Command::run("kubeconfig file", "Print a kubeconfig of the administrator, for this machine", &[])

@@ -5,6 +5,12 @@ use super::shared::{ALL_NODES, KUBECONFIG_SEARCHED, PRINT};
 use crate::cli::command::Command;
 use crate::cli::flag::Flag;
 
+pub const HTML: Flag = Flag::text(
+    "html",
+    "",
+    "Also write a page for a browser into this file. It has no secrets, and loads nothing.",
+);
+
 pub const STATUS: Command = Command::run(
     "status",
     "Show how the cluster is, and what needs attention",
@@ -12,6 +18,7 @@ pub const STATUS: Command = Command::run(
         &[
             KUBECONFIG_SEARCHED,
             ALL_NODES,
+            HTML,
             Flag::switch("watch", "Look again every 5 seconds.").shorthand('w'),
             Flag::switch(
                 "metrics",
@@ -30,6 +37,7 @@ On a control-plane node it sees the most, and also answers if the API server is 
 .offered(OURS)
 .example(
     r#"  {program} status
+  {program} status --html cluster.html
   {program} status -o jsonpath='{.attention[*].message}'
 
   # For node-exporter, which must not read half a file

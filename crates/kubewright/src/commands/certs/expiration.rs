@@ -109,7 +109,7 @@ fn document(found: &Expirations) -> Document {
     Document::kind("CertificateExpirationInfo", lists)
 }
 
-fn certificate(expiration: &Expiration) -> Document {
+pub fn certificate(expiration: &Expiration) -> Document {
     let (end, left, external, authority) = match &expiration.state {
         State::Missing | State::Unreadable { .. } => (None, 0, false, None),
         State::Present { end, left, authority, external, .. } => {

@@ -3,7 +3,7 @@
 //! Corresponds to upstream's `cmd/kubeadm/app/cmd/certs.go`.
 
 mod due;
-mod expiration;
+pub(super) mod expiration;
 mod import;
 mod kubelet_serving;
 mod renew;

@@ -91,7 +91,7 @@ pub(super) fn edited(edited: &Edited) -> Document {
     ])
 }
 
-fn edit(edit: &Edit) -> Document {
+pub fn edit(edit: &Edit) -> Document {
     let value = |value: &Option<String>| value.as_ref().map_or(Document::Null, Document::text);
     Document::Object(vec![
         ("place", Document::text(&edit.place)),

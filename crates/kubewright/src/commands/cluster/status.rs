@@ -9,8 +9,12 @@ use lifecycle::node::KnownNode;
 
 use super::{Command, Failure, connect, file};
 use crate::commands::format::format;
+use crate::commands::status::page::{HostStatus, PageFile};
 use crate::render::document::Document;
 use crate::render::{self, table};
+
+const FOREIGN: &str = "a node of another cluster";
+const UNCONFIRMED: &str = "a node; the cluster does not respond";
 
 /// The state of one host.
 struct Row<'a> {
@@ -24,6 +28,7 @@ struct Row<'a> {
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
+    let page = PageFile::wanted(command)?;
     let (_, file) = file(command)?;
     let arrival = connect(command, &file)?;
     // The hosts are shown even if the cluster does not respond.
@@ -37,6 +42,9 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         .iter()
         .map(|host| row(host, &arrival, nodes.get(host.name.as_str()).copied(), silence.is_some()))
         .collect();
+    if let Some(page) = page {
+        page.write(command, &statuses(&arrival, &rows))?;
+    }
     let document =
         Document::own_kind("ClusterHosts", [("hosts", Document::List(rows.iter().map(object).collect()))]);
     let rendered = format.render(&[document]).map_err(|e| Failure::of(&e))?;
@@ -55,13 +63,30 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     Err(Failure::plain(Code("status.broken"), message, Some(help.into())))
 }
 
+/// What each host that should be a node says about itself. A node of another cluster would tell of that one.
+fn statuses(arrival: &Arrival<'_>, rows: &[Row<'_>]) -> Vec<HostStatus> {
+    let mut answers = arrival.fleet.statuses();
+    let status = |row: &Row<'_>| {
+        let name = row.host.name.clone();
+        let status = match (answers.remove(&name), arrival.errors.iter().find(|(host, _)| host.name == name))
+        {
+            (Some(answer), _) if row.state != FOREIGN => answer.map_err(|e| Failure::of(&e).reference_text),
+            (_, Some((_, error))) => Err(Failure::of(error).reference_text),
+            _ => Err(row.state.clone()),
+        };
+        let complaint = (!row.is_well && row.state != UNCONFIRMED).then(|| row.state.clone());
+        HostStatus { name, complaint, status }
+    };
+    rows.iter().filter(|row| row.host.state == State::Present).map(status).collect()
+}
+
 fn row<'a>(host: &'a HostSpec, arrival: &Arrival<'_>, node: Option<&KnownNode>, is_silent: bool) -> Row<'a> {
     let facts = arrival.hosts.get(&host.name).map(|(facts, _)| facts);
     let (is_well, state) = match (facts.map(|facts| facts.node.is_some()), node) {
         (None, _) => (false, "cannot be reached"),
         (Some(false), _) => (host.state == State::Absent, "no node"),
-        (Some(true), None) if is_silent => (false, "a node; the cluster does not respond"),
-        (Some(true), None) => (false, "a node of another cluster"),
+        (Some(true), None) if is_silent => (false, UNCONFIRMED),
+        (Some(true), None) => (false, FOREIGN),
         (Some(true), Some(node)) => match (node.is_ready, node.is_cordoned) {
             (true, false) => (host.state == State::Present, "ready"),
             (true, true) => (host.state == State::Present, "ready, cordoned"),

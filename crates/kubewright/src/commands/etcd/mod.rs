@@ -5,7 +5,7 @@ mod backup;
 mod create;
 mod restore;
 mod snapshot;
-mod status;
+pub(super) mod status;
 
 use host::{Code, Explain};
 use kubeadm::observed::etcd::access::EtcdPurpose;

@@ -120,7 +120,7 @@ fn document(found: &ClusterStatus) -> Document {
     Document::own_kind("EtcdStatus", fields)
 }
 
-fn of_member(found: &ClusterStatus, of: &MemberStatus) -> Document {
+pub fn of_member(found: &ClusterStatus, of: &MemberStatus) -> Document {
     let mut fields = vec![
         ("name", Document::text(of.member.name.as_str())),
         ("id", Document::text(format!("{:x}", of.member.id))),

@@ -1,6 +1,9 @@
-//! `status`: a cluster on one screen, as JSON, or as metrics.
+//! `status`: a cluster on one screen, as JSON, as metrics, or as a page.
 
 mod backups;
+mod document;
+mod metrics;
+pub(super) mod page;
 
 use std::io::{IsTerminal, stdout};
 use std::thread::sleep;
@@ -10,17 +13,21 @@ use host::Code;
 use jiff::Timestamp;
 use kubeadm::network::Kubelet;
 use kubeadm::observed::etcd::status::ClusterStatus;
-use kubeadm::situation::Launch;
-use kubeadm::situation::{Remark, Summary};
+use kubeadm::situation::Summary;
 use kubeadm::token::find_kubeconfig;
 use lifecycle::doctor::{Cause, Diagnosis};
+use lifecycle::status::history::{self, RunEnding};
 use lifecycle::status::{ClusterView, Node, Status, StatusRequest};
 
+use self::document::document;
+pub(super) use self::document::situation;
+use self::metrics::metrics;
+use self::page::{HostStatus, PageFile};
 use super::format::format;
-use super::{Command, Failure, doctor};
+use super::{Command, Failure, doctor, wait};
 use crate::cli::names;
 use crate::render::alike::{self, Detail};
-use crate::render::document::Document;
+use crate::render::printer::Format;
 use crate::render::{self, human_duration, size, table};
 
 /// The timeout for each server's response.
@@ -41,14 +48,27 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         path => path.into(),
     };
     let request = StatusRequest { kubeconfig, patience: SERVER_TIMEOUT };
+    let page = PageFile::wanted(command)?;
     let look = || -> Result<(Diagnosis, String), Failure> {
         let found = doctor::diagnosis(command, &request)?;
         let now = command.context.clock.now();
-        let rendered = if flags.bool(names::METRICS) {
-            Some(metrics(&found, now))
-        } else {
-            format.render(&[document(&found)]).map_err(|e| Failure::of(&e))?
-        };
+        let mut rendered = None;
+        if format != Format::Text || page.is_some() {
+            let document = document(&found, &wait(history::observe(command.context, SERVER_TIMEOUT))?, now);
+            if let Some(page) = &page {
+                let name = found.node.clone().unwrap_or_else(|| "this machine".into());
+                page.write(
+                    command,
+                    &[HostStatus { name, complaint: None, status: Ok(document.to_value()) }],
+                )?;
+            }
+            rendered = format.render(&[document]).map_err(|e| Failure::of(&e))?;
+        }
+        if flags.bool(names::METRICS) {
+            let has_unfinished_patch =
+                history::patch(command.context).is_some_and(|it| it.ending != RunEnding::Done);
+            rendered = Some(metrics(&found, has_unfinished_patch, now));
+        }
         let text = rendered.unwrap_or_else(|| text(&found, now, detail(command)));
         Ok((found, text))
     };
@@ -207,155 +227,6 @@ fn attention(all: &[Cause], detail: Detail) -> String {
 
 fn count(number: usize, what: &str) -> String {
     format!("{number} {what}{}", if number == 1 { "" } else { "s" })
-}
-
-/// Renders metrics for node-exporter's textfile collector.
-fn metrics(diagnosis: &Diagnosis, now: Timestamp) -> String {
-    let found = &diagnosis.status;
-    let mut text = String::new();
-    let mut metric = |name: &str, help: &str, values: Vec<(String, i64)>| {
-        if !values.is_empty() {
-            text.push_str(&format!("# HELP kubewright_{name} {help}\n# TYPE kubewright_{name} gauge\n"));
-            let lines = values.iter().map(|(labels, value)| format!("kubewright_{name}{labels} {value}\n"));
-            text.extend(lines);
-        }
-    };
-    let one = |value: i64| vec![(String::new(), value)];
-    let errors = diagnosis.causes.iter().filter(|cause| cause.fault.is_error()).count();
-    let labelled = |label: &str, value: &str| format!("{{{label}=\"{}\"}}", escape(value));
-    metric("errors", "Things that are broken.", one(i64::try_from(errors).unwrap_or(i64::MAX)));
-    metric("notes", "Other things that need attention.", one((diagnosis.causes.len() - errors) as i64));
-    metric("api_up", "Whether the API server responds.", one(found.cluster.is_ok().into()));
-    if let Ok(view) = &found.cluster {
-        let ready = view
-            .nodes
-            .iter()
-            .map(|node| (labelled("node", &node.name), (node.state == Kubelet::Ready).into()));
-        metric("node_ready", "Whether a node is ready.", ready.collect());
-    }
-    if let Some(Ok(etcd)) = &found.etcd {
-        let up = etcd
-            .members
-            .iter()
-            .map(|found| (labelled("member", &found.member.title()), found.answer.is_ok().into()));
-        metric("etcd_member_up", "Whether an etcd member responds.", up.collect());
-    }
-    if let Some((_, end)) = found.certificates.first {
-        metric(
-            "certificate_expiration_seconds",
-            "When the first certificate expires, in Unix time.",
-            one(end.as_second()),
-        );
-    }
-    if let Some(newest) = found.backups.as_ref().and_then(|backups| backups.newest) {
-        metric(
-            "snapshot_seconds",
-            "When the newest etcd snapshot was taken, in Unix time.",
-            one(newest.as_second()),
-        );
-    }
-    for (name, help, value) in found.copies.iter().flat_map(backups::metrics) {
-        metric(name, help, value.map(one).unwrap_or_default());
-    }
-    metric("status_seconds", "When all this was observed, in Unix time.", one(now.as_second()));
-    text
-}
-
-fn escape(label: &str) -> String {
-    label.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
-}
-
-fn document(diagnosis: &Diagnosis) -> Document {
-    let found = &diagnosis.status;
-    let optional = |text: Option<&str>| text.map_or(Document::Null, Document::text);
-    let time = |time: Option<Timestamp>| time.map_or(Document::Null, |time| Document::text(time.to_string()));
-    let node = |node: &Node| {
-        let (state, reason) = match &node.state {
-            Kubelet::Ready => ("Ready", None),
-            Kubelet::NotReady(reason) => ("NotReady", Some(reason.as_str())),
-            Kubelet::Lost => ("Lost", None),
-        };
-        Document::Object(vec![
-            ("name", Document::text(node.name.as_str())),
-            ("controlPlane", Document::Bool(node.is_control_plane)),
-            ("state", Document::text(state)),
-            ("reason", optional(reason)),
-            ("since", time(node.since)),
-            ("kubeletVersion", Document::text(node.version.as_str())),
-            ("runtime", Document::text(node.runtime.as_str())),
-            ("system", Document::text(node.system())),
-            ("cordoned", Document::Bool(node.is_cordoned)),
-            ("pressures", Document::texts(node.pressures.iter().copied())),
-        ])
-    };
-    let attention = |Cause { fault, .. }: &Cause| {
-        Document::Object(vec![
-            ("severity", Document::text(if fault.is_error() { "error" } else { "note" })),
-            ("code", Document::text(fault.code.0)),
-            ("message", Document::text(fault.message.as_str())),
-            ("help", optional(fault.help.as_deref())),
-        ])
-    };
-    let view = found.cluster.as_ref().ok();
-    let nodes = view.map(|view| view.nodes.iter().map(node).collect()).unwrap_or_default();
-    let etcd = match &found.etcd {
-        Some(Ok(etcd)) => Document::Object(vec![
-            ("members", number(etcd.members.len())),
-            ("responding", number(etcd.members.len() - etcd.unanswering().len())),
-        ]),
-        _ => Document::Null,
-    };
-    let events = diagnosis.events_etcd.as_ref().map_or(Document::Null, |it| {
-        Document::Object(vec![
-            ("members", number(it.serving + it.failures.len())),
-            ("responding", number(it.serving)),
-        ])
-    });
-    let certificate = found.certificates.first;
-    let fields = [
-        ("broken", Document::Bool(diagnosis.is_broken())),
-        ("server", optional(found.server.as_deref())),
-        ("version", optional(view.map(|view| view.version.as_str()))),
-        ("unreachable", optional(found.cluster.as_ref().err().map(String::as_str))),
-        ("nodes", Document::List(nodes)),
-        ("etcd", etcd),
-        ("eventsEtcd", events),
-        ("firstCertificate", optional(certificate.map(|(name, _)| name))),
-        ("firstCertificateExpires", time(certificate.map(|(_, end)| end))),
-        ("newestSnapshot", time(found.backups.as_ref().and_then(|backups| backups.newest))),
-        ("backups", found.copies.as_ref().map_or(Document::Null, backups::document)),
-        ("situation", Document::Object(situation(&(&found.situation).into()))),
-        ("attention", Document::List(diagnosis.causes.iter().map(attention).collect())),
-        ("unseen", Document::texts(diagnosis.unseen.iter().map(String::as_str))),
-    ];
-    Document::own_kind("ClusterStatus", fields)
-}
-
-/// The fields of a node's situation.
-pub(super) fn situation(summary: &Summary) -> Vec<(&'static str, Document)> {
-    let remark = |it: &Remark| {
-        Document::Object(vec![("message", Document::text(&it.message)), ("help", Document::text(&it.help))])
-    };
-    let service = |it: &Launch| {
-        Document::Object(vec![
-            ("name", Document::text(&it.name)),
-            ("unit", Document::text(it.unit.to_string_lossy())),
-            ("program", Document::text(&it.program)),
-            ("reads", Document::texts(it.reads.iter().map(|path| path.to_string_lossy()))),
-        ])
-    };
-    vec![
-        ("features", Document::texts(&summary.features)),
-        ("underWay", Document::texts(&summary.under_way)),
-        ("unfinished", Document::List(summary.unfinished.iter().map(remark).collect())),
-        ("disagreements", Document::List(summary.disagreements.iter().map(remark).collect())),
-        ("services", Document::List(summary.services.iter().map(service).collect())),
-        ("ownKubelet", summary.own_kubelet.as_ref().map_or(Document::Null, remark)),
-    ]
-}
-
-fn number(count: usize) -> Document {
-    Document::Number(i64::try_from(count).unwrap_or(i64::MAX))
 }
 
 #[cfg(test)]

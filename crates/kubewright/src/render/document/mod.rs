@@ -85,7 +85,8 @@ impl Document {
         kyaml::render(self)
     }
 
-    fn to_value(&self) -> Value {
+    /// The value that a reader of the JSON gets.
+    pub fn to_value(&self) -> Value {
         match self {
             Self::Null => Value::Null,
             Self::Text(text) => Value::String(text.clone()),

@@ -120,6 +120,11 @@ pub(super) fn is_unsettled(context: Context<'_>) -> bool {
     Notes::load(context).is_ok_and(|notes| notes.is_some_and(|notes| notes.theirs.is_some()))
 }
 
+/// Whether there is a state to compare with. Only the commands for a cluster file record one.
+pub fn has_baseline(context: Context<'_>) -> bool {
+    !matches!(context.host.info(&settled_notes::path(context)), Ok(None))
+}
+
 /// Records the current state as the baseline, except for earlier drift and ignored changes.
 pub async fn settle(context: Context<'_>, earlier: &BTreeSet<Edit>) -> Result<(), NodeError> {
     let notes = Notes::load(context)?.unwrap_or_default();
