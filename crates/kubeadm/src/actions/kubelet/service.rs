@@ -124,7 +124,11 @@ mod tests {
             let path = directory.path().join(name);
             fs::write(&path, format!("#!/bin/sh\necho \"$*\" >> {}\n{script}", log.display())).unwrap();
             fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+            // The child of another test may have inherited the open file, which cannot be run until that child has started.
+            let is_busy = |e: std::io::Error| e.kind() == std::io::ErrorKind::ExecutableFileBusy;
+            while std::process::Command::new(&path).output().is_err_and(is_busy) {}
         }
+        fs::remove_file(&log).unwrap();
         let host = LocalHost::new(directory.path().to_str());
         let told = perform(&host, ServiceAction::Start, called_as).map_err(|e| e.to_string());
         (told, fs::read_to_string(log).unwrap_or_default())
