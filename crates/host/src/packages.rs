@@ -48,7 +48,7 @@ pub enum PackageAction<'a> {
     Hold(&'a [String]),
     /// Includes packages in system upgrades again.
     Unhold(&'a [String]),
-    /// Prints the updates that remove nothing. This and the following are only for apt and dnf.
+    /// Prints the updates that remove nothing; `with_held` adds all others. This and the following are only for apt and dnf.
     ListUpdates { with_held: bool },
     /// Updates packages, and asks no question. Edited configuration files stay.
     Update(&'a [String]),
@@ -115,11 +115,12 @@ impl PackageManager {
             }
             (Self::Apt, A::Hold(names)) => ("apt-mark", &["hold"], names),
             (Self::Apt, A::Unhold(names)) => ("apt-mark", &["unhold"], names),
+            // apt would keep back a kernel if a mirror lacks a package that it only recommends.
             (Self::Apt, A::ListUpdates { with_held: false }) => {
-                ("apt-get", &["upgrade", "--simulate", "--with-new-pkgs"], &[])
+                ("apt-get", &["upgrade", "--simulate", "--with-new-pkgs", "--no-install-recommends"], &[])
             }
             (Self::Apt, A::ListUpdates { with_held: true }) => {
-                ("apt-get", &["upgrade", "--simulate", "--with-new-pkgs", "--ignore-hold"], &[])
+                ("apt-get", &["dist-upgrade", "--simulate", "--ignore-hold", "--no-install-recommends"], &[])
             }
             (Self::Apt, A::Update(names)) => {
                 let options = &[
@@ -127,6 +128,7 @@ impl PackageManager {
                     "--yes",
                     "--quiet",
                     "--only-upgrade",
+                    "--no-install-recommends",
                     "--no-remove",
                     "--option",
                     APT_LOCK_TIMEOUT,

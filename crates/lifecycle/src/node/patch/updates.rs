@@ -40,7 +40,7 @@ pub struct Update {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Updates {
     pub chosen: Vec<Update>,
-    /// Kubernetes, the runtime, and what the administrator holds.
+    /// Kubernetes, the runtime, what the administrator holds, and what would remove a package.
     pub held: Vec<Update>,
 }
 
