@@ -1,10 +1,11 @@
 //! Tests that no file names a web or mail address of the project. The project owns none, so a stranger could register the address
 //! and publish any program there.
 
+use std::fs;
 use std::path::PathBuf;
 
+use super::in_tree;
 use super::links::{SOURCES, TOP, files};
-use super::{in_tree, read};
 
 const NAME: &str = "kubewright";
 /// Top-level domains that are open for registration.
@@ -34,7 +35,8 @@ fn nothing_names_an_address_of_the_project() {
     let sources = SOURCES.iter().flat_map(|it| files(&in_tree(it), &["rs", "toml", "txt"]));
     let all: Vec<PathBuf> = TOP.map(in_tree).into_iter().chain(documents).chain(sources).collect();
     let of_file = |file: &PathBuf| {
-        let text = read(file).unwrap();
+        // Pictures are searched too: they can carry text.
+        let text = String::from_utf8_lossy(&fs::read(file).unwrap()).into_owned();
         addresses(&text).iter().map(|it| format!("{}: {it}", file.display())).collect::<Vec<_>>()
     };
     let found: Vec<String> = all.iter().flat_map(of_file).collect();
