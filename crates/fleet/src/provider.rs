@@ -205,8 +205,6 @@ impl Provider {
 #[cfg(test)]
 #[allow(clippy::disallowed_methods, reason = "the test makes a provider")]
 mod tests {
-    use std::fs;
-    use std::os::unix::fs::PermissionsExt;
 
     use super::*;
 
@@ -228,8 +226,7 @@ for machine in m-*; do [ ! -e "$machine" ] || printf '%s{"name":"%s","ssh":{"add
     fn a_provider_that_fails_now_and_then_makes_each_machine_once() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("provider");
-        fs::write(&path, MOODY).unwrap();
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+        stand_in::write(&path, MOODY).unwrap();
         let provider = Provider { words: vec![path.display().to_string()], cluster: "c".into() };
         let machine = |name: &str| Machine { name: name.into(), ..Machine::default() };
         let names = |answer: Answer| answer.machines.into_iter().map(|it| it.name).collect::<Vec<_>>();

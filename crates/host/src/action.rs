@@ -235,8 +235,6 @@ fn ctr_images(socket: &str, words: &[&str]) -> Invocation {
 
 #[cfg(test)]
 mod tests {
-    use std::fs::{Permissions, set_permissions, write};
-    use std::os::unix::fs::PermissionsExt;
     use std::process::{Command, Stdio};
 
     use super::*;
@@ -248,8 +246,7 @@ mod tests {
             let programs = tempfile::tempdir().unwrap();
             for (name, text) in [("id", format!("echo {id}")), ("sudo", "echo sudo \"$@\"".to_owned())] {
                 let path = programs.path().join(name);
-                write(&path, format!("#!/bin/sh\n{text}\n")).unwrap();
-                set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
+                stand_in::write(&path, &format!("#!/bin/sh\n{text}\n")).unwrap();
             }
             let path = format!("{}:/usr/bin:/bin", programs.path().display());
             let output =

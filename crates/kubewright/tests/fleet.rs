@@ -38,8 +38,7 @@ impl Stage {
         let programs =
             [("ssh", include_str!("fleet/ssh.sh")), ("provider", include_str!("fleet/provider.sh"))];
         for (name, text) in programs {
-            fs::write(this.path(name), text.replace("RELEASE", version)).unwrap();
-            fs::set_permissions(this.path(name), fs::Permissions::from_mode(0o755)).unwrap();
+            stand_in::write(&this.path(name), &text.replace("RELEASE", version)).unwrap();
         }
         this
     }

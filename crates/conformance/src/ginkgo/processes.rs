@@ -157,7 +157,6 @@ fn open(log: &Path) -> io::Result<File> {
 #[cfg(test)]
 mod tests {
     use std::future::pending;
-    use std::os::unix::fs::PermissionsExt;
 
     use super::*;
 
@@ -165,10 +164,7 @@ mod tests {
     fn run_script(script: &str, stop_after: Option<Duration>) -> Ending {
         let directory = tempfile::tempdir().unwrap();
         let program = directory.path().join("suite");
-        #[allow(clippy::disallowed_methods, reason = "a file of the test itself")]
-        std::fs::write(&program, format!("#!/bin/sh\n{script}\n")).unwrap();
-        #[allow(clippy::disallowed_methods, reason = "a file of the test itself")]
-        std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).unwrap();
+        stand_in::write(&program, &format!("#!/bin/sh\n{script}\n")).unwrap();
         let log = directory.path().join("log");
         let suite = Suite {
             program: &program,

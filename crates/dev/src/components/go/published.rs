@@ -79,8 +79,6 @@ impl Go {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-    use std::os::unix::fs::PermissionsExt as _;
 
     use super::*;
     use crate::components::test_directory::TestDirectory;
@@ -91,8 +89,7 @@ mod tests {
         let program = directory.0.join("go");
         let script = "#!/bin/sh\ncase \"$5\" in\nm@v1.37) echo v1.37.3;;\nm@v1.37.0) echo v1.37.0;;\n\
                       *) echo no such version >&2; exit 1;;\nesac\n";
-        fs::write(&program, script).expect("a script");
-        fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).expect("a mode");
+        stand_in::write(&program, script).expect("a script");
         let go = Go {
             program,
             version: "".into(),

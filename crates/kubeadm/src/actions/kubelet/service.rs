@@ -110,7 +110,6 @@ fn failed(action: ServiceAction, error: &HostError) -> Vec<Event> {
 #[allow(clippy::disallowed_methods, reason = "tests make the programs that they need")]
 mod tests {
     use std::fs;
-    use std::os::unix::fs::PermissionsExt;
 
     use host::local::LocalHost;
 
@@ -122,13 +121,9 @@ mod tests {
         let log = directory.path().join("log");
         for name in [program, "openrc", "rc-update"] {
             let path = directory.path().join(name);
-            fs::write(&path, format!("#!/bin/sh\necho \"$*\" >> {}\n{script}", log.display())).unwrap();
-            fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
-            // The child of another test may have inherited the open file, which cannot be run until that child has started.
-            let is_busy = |e: std::io::Error| e.kind() == std::io::ErrorKind::ExecutableFileBusy;
-            while std::process::Command::new(&path).output().is_err_and(is_busy) {}
+            stand_in::write(&path, &format!("#!/bin/sh\necho \"$*\" >> {}\n{script}", log.display()))
+                .unwrap();
         }
-        fs::remove_file(&log).unwrap();
         let host = LocalHost::new(directory.path().to_str());
         let told = perform(&host, ServiceAction::Start, called_as).map_err(|e| e.to_string());
         (told, fs::read_to_string(log).unwrap_or_default())

@@ -1,9 +1,6 @@
 //! Tests of the warnings about things that a reset cannot remove.
 
-#![allow(clippy::disallowed_methods, reason = "tests make the programs that they need")]
-
-use std::os::unix::fs::PermissionsExt;
-use std::{fs, io};
+use std::io;
 
 use host::local::LocalHost;
 
@@ -30,8 +27,7 @@ fn cleaner(context: Context<'_>) -> Cleaner<'_> {
 fn a_kubelet_that_does_not_stop_is_told_as_the_reference_tells_it() {
     let directory = tempfile::tempdir().unwrap();
     let program = directory.path().join("systemctl");
-    fs::write(&program, "#!/bin/sh\necho 'Access denied' >&2\nexit 1\n").unwrap();
-    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+    stand_in::write(&program, "#!/bin/sh\necho 'Access denied' >&2\nexit 1\n").unwrap();
     let host = LocalHost::new(directory.path().to_str());
     let told = |called_as| {
         let mut bed = Testbed::new(FakeHost::ready());
