@@ -24,12 +24,15 @@ const ALLOWED: [&str; 16] = [
     "yes",
 ];
 /// Flags that only `kubewright` has and that may be combined with `--config`.
-const OURS: [&str; 9] = [
+const OURS: [&str; 12] = [
     "network",
     "hardened",
     "certificate-timers",
     "drain",
+    "join-file",
+    "manifest-edits",
     "bundle",
+    "digest",
     "delete-emptydir-data",
     "delete-unmanaged",
     "drain-timeout",

@@ -244,6 +244,19 @@ fn no_flag_is_declared_twice_for_a_command() {
     }
 }
 
+/// A configuration file has no field for them.
+#[test]
+fn our_own_flags_can_be_combined_with_a_configuration_file() {
+    for path in ["init", "join", "reset", "upgrade apply", "upgrade node", "upgrade plan"] {
+        let theirs = place_of(CalledAs::Kubeadm, &format!("kubeadm {path}"));
+        let ours = place_of(CalledAs::Kubewright, &format!("kubewright {path}"));
+        for flag in ours.own_flags().filter(|flag| theirs.flags().all(|other| other.name != flag.name)) {
+            let mixed = cluster::api::validate_mixed_arguments(&["config", flag.name]);
+            assert!(mixed.is_ok(), "{path} --{}", flag.name);
+        }
+    }
+}
+
 #[test]
 fn a_phase_reads_the_flags_of_its_workflow() {
     let phase = run(CalledAs::Kubeadm, &["init", "phase", "preflight"]);
