@@ -11,6 +11,7 @@
 mod collect;
 mod error;
 mod frame;
+mod image;
 mod manifest;
 mod read;
 pub mod windows;
@@ -19,6 +20,7 @@ mod write;
 pub use collect::files_below;
 pub use error::BundleError;
 pub use frame::digest;
+pub use image::{ArchivedImage, IMAGE_TABLE_BYTES, archived_images};
 pub use manifest::{CONFORMANCE, Entry, IMAGES, Manifest, ROOT};
 pub use read::{Bundle, Verified};
 pub use write::{Content, Source, create, write};

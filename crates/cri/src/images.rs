@@ -35,6 +35,11 @@ impl Runtime {
 
     /// Whether the runtime has an image.
     pub async fn has_image(&self, reference: &str) -> Result<bool, Error> {
+        Ok(self.image_id(reference).await?.is_some())
+    }
+
+    /// The identifier of an image, if the runtime has it. Some runtimes begin it with `sha256:`.
+    pub async fn image_id(&self, reference: &str) -> Result<Option<String>, Error> {
         let call = Call::ImageStatus(reference.into());
         let request = v1::ImageStatusRequest { image: spec(reference) };
         let answer = self.within(call.clone(), &self.image, Client::image_status, request).await?;
@@ -43,7 +48,7 @@ impl Runtime {
                 call,
                 failure: Failure::Incomplete(format!("Id or size of image {reference:?} is not set")),
             }),
-            image => Ok(image.is_some()),
+            image => Ok(image.map(|image| image.id)),
         }
     }
 

@@ -183,11 +183,8 @@ async fn programs(
     let brings_runtime = is_containerd && package.has_installed_runtime(host);
     name_what_stays(context, package, brings_runtime)?;
     // A runtime that cannot import archives pulls its images instead.
-    for (package, entry) in
-        with_images.iter().flat_map(|package| package.images().map(move |it| (package, it)))
-    {
-        let bundled = Bundled { package: package.clone(), entry: entry.clone() };
-        changes.push(Change::Host(HostChange::Bundled(bundled)));
+    if let Some(package) = with_images {
+        changes = imports(context, &package, &settings.cri_socket(host)).await;
     }
     for entry in &package.verified().manifest.files {
         // A bundle can have more than images and programs, such as conformance tests.
@@ -231,17 +228,44 @@ async fn programs(
     Ok(changes)
 }
 
+/// The imports of the images that the container runtime lacks.
+async fn imports(context: Context<'_>, package: &Arc<Package>, cri_socket: &str) -> Vec<Change> {
+    let runtime = Runtime::connect(cri_socket, Limits::default()).await;
+    let mut changes = Vec::new();
+    for entry in package.images() {
+        if let Ok(runtime) = &runtime
+            && package.is_imported(context.host, runtime, entry).await
+        {
+            continue;
+        }
+        changes.push(Change::Host(HostChange::Bundled(Bundled {
+            package: package.clone(),
+            entry: entry.clone(),
+        })));
+    }
+    changes
+}
+
 /// Says which parts of the node belong to others. Fails if not even the kubelet can be replaced.
 fn name_what_stays(context: Context<'_>, package: &Package, brings_runtime: bool) -> Result<(), HostError> {
     match &package.layout().foreign {
-Some(ForeignKubelet { unit, program: None }) => return Err(HostError::Foreign {
-reason: format!("{} does not show which program is the kubelet", unit.display()),
-help: "replace the kubelet yourself, and upgrade without --bundle. For the images: kubewright bundle load FILE".into() }),
-Some(ForeignKubelet { unit, .. }) => context.say(format!("Only the kubelet and kubectl are replaced. Upgrade the container runtime and the CNI plugins with the installer \
-             that has written {}.", unit.display())),
-None if brings_runtime => {}
-None => context.say("The container runtime is not from a bundle, and stays. Upgrade it as it was installed."),
-}
+        Some(ForeignKubelet { unit, program: None }) => {
+            return Err(HostError::Foreign {
+                reason: format!("{} does not show which program is the kubelet", unit.display()),
+                help: "replace the kubelet yourself, and upgrade without --bundle. For the images: \
+                       kubewright bundle load FILE"
+                    .into(),
+            });
+        }
+        Some(ForeignKubelet { unit, .. }) => context.say(format!(
+            "Only the kubelet and kubectl are replaced. Upgrade the container runtime and the CNI plugins \
+             with the installer that has written {}.",
+            unit.display()
+        )),
+        None if brings_runtime => {}
+        None => context
+            .say("The container runtime is not from a bundle, and stays. Upgrade it as it was installed."),
+    }
     Ok(())
 }
 

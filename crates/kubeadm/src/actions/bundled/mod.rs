@@ -7,8 +7,12 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use bundle::{Bundle, BundleError, CONFORMANCE, Entry, IMAGES, Manifest, ROOT, Verified};
+use bundle::{
+    Bundle, BundleError, CONFORMANCE, Entry, IMAGE_TABLE_BYTES, IMAGES, Manifest, ROOT, Verified,
+    archived_images,
+};
 use cluster::api::version::KubernetesVersion;
+use cri::Runtime;
 use host::action::Action;
 use host::files::FileSpec;
 use host::{Host, HostError, Observe};
@@ -246,6 +250,23 @@ impl Package {
     /// The images that nodes need.
     pub fn images(&self) -> impl Iterator<Item = &Entry> {
         self.verified.manifest.files.iter().filter(|entry| entry.path.starts_with(IMAGES))
+    }
+
+    /// Whether the runtime has each image of an archive already, with the same content. If that is unknown, it has not.
+    pub(crate) async fn is_imported(&self, host: &dyn Observe, runtime: &Runtime, archive: &Entry) -> bool {
+        let images = || {
+            let (_, place) = self.verified.files().ok()?.into_iter().find(|(entry, _)| *entry == archive)?;
+            let length = usize::try_from(archive.size).ok()?.min(IMAGE_TABLE_BYTES);
+            archived_images(&host.read_part(&self.path, place, length).ok()?)
+        };
+        let Some(images) = images() else { return false };
+        for image in images {
+            let id = runtime.image_id(&image.reference).await.ok().flatten();
+            if id.is_none_or(|id| id.trim_start_matches("sha256:") != image.id) {
+                return false;
+            }
+        }
+        true
     }
 
     /// The images that nodes need, and those that only conformance tests run.
