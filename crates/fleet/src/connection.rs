@@ -2,6 +2,7 @@
 //!
 //! All commands share one SSH connection. This program is uploaded to the host once and runs there.
 
+mod c_library;
 mod commands;
 mod receive;
 mod way;
@@ -156,11 +157,21 @@ impl Connection {
                 Ok(facts)
             }
             Ok(Err(refusal)) => Err(self.refused(&Question::Facts, refusal)),
-            Err(silence) => {
-                let help = "the user must be root, or may run any command with sudo, without a password and without a terminal";
-                Err(FleetError::unfit(&self.name, &session.end(silence), Some(help.into())))
-            }
+            Err(silence) => Err(self.not_started(program, silence, &session.end(silence))),
         }
+    }
+
+    /// The error for an agent that has not answered its first question. `said` is what the host has printed.
+    fn not_started(&self, program: &Upload, silence: Silence, said: &str) -> FleetError {
+        let mismatch = || c_library::mismatch(&program.whole().ok()?, &self.c_library().ok()?);
+        let (reason, help) = match matches!(silence, Silence::Ended).then(mismatch).flatten() {
+            Some(mismatch) => (mismatch, c_library::HELP),
+            None => (
+                said.to_owned(),
+                "the user must be root, or may run any command with sudo, without a password and without a terminal",
+            ),
+        };
+        FleetError::unfit(&self.name, &reason, Some(help.into()))
     }
 
     /// Sends a question to the agent and waits for the answer.

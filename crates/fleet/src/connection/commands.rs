@@ -8,7 +8,7 @@ use std::time::Duration;
 use host::ShellWord;
 use serde_json::Value;
 
-use super::{Connection, DIRECTORY};
+use super::{Connection, DIRECTORY, c_library};
 use crate::FleetError;
 use crate::agent::Question;
 use crate::lines::{self, Complaint, Lines, Silence, each_line};
@@ -51,6 +51,11 @@ impl Connection {
     pub fn forget_file(&self, path: &str) -> Result<(), FleetError> {
         let line = format!("{}rm -f {}", self.prefix, ShellWord::new(path));
         self.succeed("removing a file", &line, NOTHING).map(drop)
+    }
+
+    /// Asks the host's shell which C library it has.
+    pub(super) fn c_library(&self) -> Result<String, FleetError> {
+        self.succeed("getconf", &format!("sh -c {}", ShellWord::new(c_library::QUESTION)), NOTHING)
     }
 
     /// Runs a command of this program, and returns what it prints.
