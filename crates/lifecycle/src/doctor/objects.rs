@@ -39,6 +39,8 @@ pub(super) struct Objects {
     pub api_services: Option<Vec<Value>>,
     /// Gathered only if the cluster has several zones.
     pub storage: Option<Storage>,
+    /// The PersistentVolumeClaims that have no volume yet.
+    pub pending_claims: Vec<PendingClaim>,
     /// The Services of type `LoadBalancer`.
     pub load_balancers: Option<Vec<Value>>,
     /// Pairs of a Service and a ready endpoint on this node that refuses connections.
@@ -65,6 +67,29 @@ impl OpenRequest {
         let is_open = request["status"]["conditions"].as_array().is_none_or(Vec::is_empty);
         let node = request["spec"]["username"].as_str()?.strip_prefix("system:node:")?;
         is_open.then(|| Self { node: node.to_owned(), created: created(request) })
+    }
+}
+
+/// A claim that waits for a volume, and not for its first Pod.
+pub(super) struct PendingClaim {
+    /// `namespace/name`.
+    pub name: String,
+    /// The driver that is to create the volume; `None` if the claim has no class.
+    pub provisioner: Option<String>,
+    pub created: Option<Timestamp>,
+}
+
+impl PendingClaim {
+    pub fn of(claim: &Value) -> Option<Self> {
+        let metadata = &claim["metadata"];
+        let provisioner = metadata["annotations"]["volume.kubernetes.io/storage-provisioner"].as_str();
+        let has_class = claim["spec"]["storageClassName"].as_str().is_some_and(|class| !class.is_empty());
+        let name = format!("{}/{}", metadata["namespace"].as_str()?, metadata["name"].as_str()?);
+        (claim["status"]["phase"] == "Pending" && (provisioner.is_some() || !has_class)).then(|| Self {
+            name,
+            provisioner: provisioner.map(str::to_owned),
+            created: created(claim),
+        })
     }
 }
 
@@ -121,6 +146,7 @@ impl Objects {
             requests: requests.ok(),
             api_services: list("apiregistration.k8s.io/v1", "APIService", "").await,
             storage: if has_zones(nodes) { storage(client).await.ok() } else { None },
+            pending_claims: pending_claims(client).await.unwrap_or_default(),
             load_balancers: load_balancers(client).await.ok(),
             refusing: match node {
                 Some(node) => refusing(client, node).await.unwrap_or_default(),
@@ -167,6 +193,11 @@ async fn storage(client: &Client) -> Result<Storage, ApiError> {
         classes: list("storage.k8s.io/v1", "StorageClass").await?,
         workloads: workloads.concat(),
     })
+}
+
+async fn pending_claims(client: &Client) -> Result<Vec<PendingClaim>, ApiError> {
+    let claims = ObjectPath::collection("v1", "PersistentVolumeClaim", "")?;
+    client.summarize(&claims, None, |claim| PendingClaim::of(&claim)).await
 }
 
 async fn load_balancers(client: &Client) -> Result<Vec<Value>, ApiError> {

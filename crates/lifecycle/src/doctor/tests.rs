@@ -2,6 +2,7 @@
 
 mod dns;
 mod events_etcd;
+mod outside;
 mod planned_stops;
 mod size;
 mod this_node;
@@ -112,6 +113,7 @@ fn healthy() -> Case {
             requests: Some(Vec::new()),
             api_services: Some(Vec::new()),
             storage: None,
+            pending_claims: Vec::new(),
             load_balancers: Some(Vec::new()),
             refusing: Vec::new(),
             dead_webhooks: Vec::new(),
@@ -428,26 +430,22 @@ fn who_cannot_restore_snapshots_learns_it_before_a_disaster() {
     check(|case| case.restore_shortage = Some("crictl pull x".into()), &["-etcdutl"]);
 }
 
+/// The status of a healthy etcd with this many members.
+fn etcd_of(members: u64) -> Option<Result<ClusterStatus, String>> {
+    let member = |id| {
+        let answer =
+            Answer { status: etcd::Status::default(), view: None, quota: None, fsync: None, started: None };
+        MemberStatus { member: Member { id, ..Member::default() }, answer: Ok(answer) }
+    };
+    Some(Ok(ClusterStatus { members: (1..=members).map(member).collect(), alarms: Vec::new() }))
+}
+
 #[test]
 fn one_member_without_snapshots_is_told() {
-    let etcd = |members: usize| {
-        let member = |id| {
-            let answer = Answer {
-                status: etcd::Status::default(),
-                view: None,
-                quota: None,
-                fsync: None,
-                started: None,
-            };
-            MemberStatus { member: Member { id, ..Member::default() }, answer: Ok(answer) }
-        };
-        let members = (1..=members as u64).map(member).collect();
-        Some(Ok(ClusterStatus { members, alarms: Vec::new() }))
-    };
     let has_note = |case: Case| faults(case).iter().any(|fault| fault.code.0 == "doctor.no-backup");
     let case = |members, backups| {
         let mut case = healthy();
-        case.status.etcd = etcd(members);
+        case.status.etcd = etcd_of(members);
         case.status.backups = backups;
         case
     };

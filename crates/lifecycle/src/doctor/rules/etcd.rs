@@ -1,5 +1,6 @@
 //! Rules for etcd, based on what its members report.
 
+use cluster::api::endpoint::parse_host_port;
 use cluster::artifacts::static_pod::Component;
 use cluster::etcd::AlarmKind;
 use host::Code;
@@ -15,8 +16,19 @@ use crate::doctor::fix::Fix;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
 
-pub(super) const RULES: &[Rule] =
-    &[silent, members, alarms, disagreement, even, alone, restore, events, events_unused, host_certificates];
+pub(super) const RULES: &[Rule] = &[
+    silent,
+    members,
+    alarms,
+    disagreement,
+    even,
+    alone,
+    few_hosts,
+    restore,
+    events,
+    events_unused,
+    host_certificates,
+];
 
 const HELP: &str = "kubewright etcd status";
 
@@ -136,6 +148,34 @@ fn alone(look: &Look<'_>) -> Vec<Fault> {
     vec![
         Fault::note(Part::Etcd, Code("doctor.no-backup"), message)
             .fixed_by("kubewright etcd snapshot schedule --help"),
+    ]
+}
+
+/// People move etcd to separate hosts for high availability, which takes three hosts of each kind.
+fn few_hosts(look: &Look<'_>) -> Vec<Fault> {
+    const NEEDED: usize = 3;
+    let argument = |name| look.argument(Component::KubeApiServer, name);
+    let (Some(servers), Some(own), Some(etcd), Ok(cluster)) =
+        (argument("etcd-servers"), argument("advertise-address"), etcd(look), &look.status.cluster)
+    else {
+        return Vec::new();
+    };
+    let is_here = |url: &str| {
+        let host = url.split_once("://").and_then(|(_, address)| parse_host_port(address).ok());
+        host.is_some_and(|(host, _)| [own, "127.0.0.1", "::1", "localhost"].contains(&host.as_str()))
+    };
+    let (members, nodes) = (etcd.voters(), cluster.nodes.iter().filter(|it| it.is_control_plane).count());
+    if look.component(Component::Etcd).is_some()
+        || servers.split(',').any(is_here)
+        || members.min(nodes) >= NEEDED
+    {
+        return Vec::new();
+    }
+    let message = format!(
+        "high availability with an external etcd needs {NEEDED} hosts of each kind; etcd members: {members}, control-plane nodes: {nodes}"
+    );
+    vec![
+        Fault::note(Part::Etcd, Code("doctor.few-hosts"), message).fixed_by("add the hosts that are missing"),
     ]
 }
 

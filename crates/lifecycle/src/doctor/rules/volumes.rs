@@ -1,16 +1,19 @@
-//! Rules for volumes that conflict with zones. Each volume is in one zone, and a Pod can run only where its volumes are.
+//! Rules for volumes that nothing creates, or that conflict with zones. Each volume is in one zone, and a Pod can run only where its volumes are.
 
 use host::Code;
+use jiff::SignedDuration;
 use serde_json::Value;
 
 use super::Rule;
 use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
-use crate::doctor::objects::Storage;
+use crate::doctor::objects::{PendingClaim, Storage};
 use crate::doctor::part::Part;
 
-pub(super) const RULES: &[Rule] = &[old_claims, disks, early_volumes];
+pub(super) const RULES: &[Rule] = &[unprovided, old_claims, disks, early_volumes];
 
+/// A driver may take this long to create a volume.
+const VOLUME_GRACE_PERIOD: SignedDuration = SignedDuration::from_mins(5);
 const CODE: Code = Code("doctor.volume-zone");
 /// The annotation that named a claim's class in Kubernetes 1.2.
 const OLD_CLASS: &str = "volume.alpha.kubernetes.io/storage-class";
@@ -32,6 +35,28 @@ fn title(object: &Value) -> String {
 
 fn note(message: String, help: &str) -> Fault {
     Fault::note(Part::Pods, CODE, message).fixed_by(help)
+}
+
+/// Claims that wait for a volume. Kubernetes itself creates none.
+fn unprovided(look: &Look<'_>) -> Vec<Fault> {
+    let is_overdue = |claim: &&PendingClaim| {
+        claim.created.is_some_and(|it| look.now.duration_since(it) > VOLUME_GRACE_PERIOD)
+    };
+    let fault = |PendingClaim { name, provisioner, .. }: &PendingClaim| {
+        let (reason, help) = match provisioner {
+            Some(driver) => (
+                format!("from {driver}"),
+                "install or repair this driver; the claim's events say more: kubectl describe pvc",
+            ),
+            None => (
+                "and has no StorageClass that would create one".into(),
+                "install the CSI driver of your cloud or storage with a default StorageClass, or create a PersistentVolume",
+            ),
+        };
+        let message = format!("PersistentVolumeClaim {name} waits for a volume {reason}");
+        Fault::note(Part::Pods, Code("doctor.no-volume"), message).fixed_by(help)
+    };
+    look.objects.iter().flat_map(|objects| &objects.pending_claims).filter(is_overdue).map(fault).collect()
 }
 
 fn old_claims(look: &Look<'_>) -> Vec<Fault> {
