@@ -1,4 +1,4 @@
-//! Tests that the command lines of the first release keep working.
+//! Tests that the command lines of released programs keep working.
 
 use super::{CalledAs, Edition, Parsed, parse_as};
 use crate::cli::flag::Flag;
@@ -7,15 +7,24 @@ use crate::cli::place::Place;
 use crate::cli::tree::shared::HELP;
 
 /// The global flags, then one line for each command with its flags. `tests/stored/README.md` says how it was made.
-const COMMANDS: &str = include_str!("../../../../../tests/stored/v1/commands.txt");
+const COMMANDS: [(&str, usize); 2] = [
+    (include_str!("../../../../../tests/stored/v1/commands.txt"), 188),
+    (include_str!("../../../../../tests/stored/v2/commands.txt"), 274),
+];
 /// The systemd service that the first release writes for scheduled snapshots.
 const SERVICE: &str =
     include_str!("../../../../../tests/stored/v1/schedule/kubewright-etcd-snapshot.service");
 
 #[test]
-fn every_command_and_flag_of_version_1_is_there() {
-    let (everywhere, commands) = COMMANDS.split_once('\n').unwrap();
-    assert_eq!(commands.lines().count(), 188);
+fn every_released_command_and_flag_is_there() {
+    for (text, count) in COMMANDS {
+        assert_eq!(text.lines().skip(1).count(), count);
+        assert_eq!(missing(text), [""; 0]);
+    }
+}
+
+fn missing(text: &str) -> Vec<String> {
+    let (everywhere, commands) = text.split_once('\n').unwrap();
     let mut missing = Vec::new();
     for line in commands.lines() {
         let (flags, names): (Vec<&str>, Vec<&str>) = line.split(' ').partition(|word| word.starts_with("--"));
@@ -28,7 +37,7 @@ fn every_command_and_flag_of_version_1_is_there() {
         let lost = wanted.filter(|flag| !offered.iter().any(|offered| offered == flag));
         missing.extend(lost.map(|flag| format!("{} {flag}", names.join(" "))));
     }
-    assert_eq!(missing, [""; 0]);
+    missing
 }
 
 /// Finds the command at this path. For `list|ls`, both names must exist.
