@@ -26,6 +26,8 @@ const MOST_ROUNDS: usize = 12;
 pub enum RotationOrder<'a> {
     /// Starts the rotation of these roots, or resumes it, and stops before `finish`.
     Start(&'a [String]),
+    /// Resumes a rotation, if there is one, and stops before `finish`.
+    Continue,
     /// Runs all remaining steps, with these flags for `finish`.
     Finish(&'a [String]),
     /// Reverses the rotation, and stops before `finish`.
@@ -69,6 +71,8 @@ pub struct Rotation<'a> {
     fleet: &'a Fleet<'a>,
     /// The control-plane node that leads. If a rotation is in progress, it is one that has the keys.
     leader: &'a Connection,
+    /// Whether a rotation is in progress whose keys have not reached all control-plane nodes.
+    lacks_keys: bool,
 }
 
 impl<'a> Rotation<'a> {
@@ -77,12 +81,13 @@ impl<'a> Rotation<'a> {
         only_own_nodes(fleet.file, hosts, "nothing is changed")?;
         let first = member(fleet.file, hosts).and_then(|host| fleet.connections.get(&host.name));
         let no_cluster = || FleetError::unfit("the file", "none of its hosts is a control-plane node", None);
-        let mut rotation = Self { fleet, leader: first.ok_or_else(no_cluster)? };
+        let mut rotation = Self { fleet, leader: first.ok_or_else(no_cluster)?, lacks_keys: false };
         let status = rotation.status_document()?;
         let nodes = status["controlPlanes"].as_array().into_iter().flatten();
-        let mut with_keys = nodes.filter(|node| node["phase"].is_string());
+        let mut with_keys = nodes.clone().filter(|node| node["phase"].is_string());
         if let Some(leader) = with_keys.find_map(|node| fleet.connections.get(node["name"].as_str()?)) {
             rotation.leader = leader;
+            rotation.lacks_keys = nodes.into_iter().any(|node| !node["phase"].is_string());
         }
         Ok(rotation)
     }
@@ -116,7 +121,9 @@ impl<'a> Rotation<'a> {
         let mut report = match order {
             RotationOrder::Start(roots) => run(self.leader, &words("start", roots), "")?,
             RotationOrder::Abort => run(self.leader, &words("abort", &[]), "")?,
-            RotationOrder::Finish(_) => run(self.leader, &["continue"], "")?,
+            // Only `start` hands out the keys again.
+            RotationOrder::Continue if self.lacks_keys => run(self.leader, &words("start", &[]), "")?,
+            RotationOrder::Continue | RotationOrder::Finish(_) => run(self.leader, &["continue"], "")?,
         };
         let key = report["certificateKey"].as_str().map(str::to_owned);
         let mut failed_workers = BTreeSet::new();
@@ -145,7 +152,11 @@ impl<'a> Rotation<'a> {
                     }
                     (Vec::new(), Vec::new(), "")
                 }
-                (Step::Workers, RotationOrder::Start(_) | RotationOrder::Abort, _) => {
+                (
+                    Step::Workers,
+                    RotationOrder::Start(_) | RotationOrder::Continue | RotationOrder::Abort,
+                    _,
+                ) => {
                     return Ok(RotationEnd::WorkersLeft(nodes));
                 }
                 _ if step != Step::Workers && control_planes.len() < nodes.len() => {

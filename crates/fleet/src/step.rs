@@ -214,7 +214,7 @@ impl fmt::Display for Action {
             Self::Forget => "remove the node from the cluster; nothing is done on its machine",
             Self::Reset => "clean the host",
             Self::Mark => "set labels and taints",
-            Self::Uncordon => "take Pods again, after an interrupted upgrade",
+            Self::Uncordon => "uncordon the node, after an interrupted upgrade",
             Self::RenewCertificates => "renew certificates automatically",
             Self::LeaveCertificates => "no longer renew certificates automatically",
             Self::SetRegistries => "set the registries",

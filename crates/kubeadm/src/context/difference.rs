@@ -15,6 +15,10 @@ pub enum Difference {
     /// - kubewright: refuses them
     /// - why: `reset worker-3` would reset this host, not worker-3
     RefusesSurplusWords,
+    /// - kubeadm: begins its help with `init` and `join`
+    /// - kubewright: begins it with the ten most common tasks
+    /// - why: it has many more commands
+    ListsCommonTasks,
     /// - kubeadm: refuses the flag in `certs renwe all --config FILE`
     /// - kubewright: refuses the unknown command, `renwe`
     /// - why: the mistake is in the command, not in the flag

@@ -69,7 +69,7 @@ impl Condition {
                 "run the same command again: it resumes where it stopped. To give it up: kubewright undo"
             }
             Self::Upgrade => {
-                "run the same command again: it resumes where it stopped. To roll it back: kubewright undo"
+                "run the same command again, or: kubewright upgrade continue. To roll it back: kubewright upgrade abort"
             }
             Self::UpgradeRest => {
                 "run the same command again, if need be without --drain. If kubeadm has finished the \

@@ -150,6 +150,18 @@ pub fn latest(context: Context<'_>) -> Result<Option<(String, RunState)>, Record
     Ok((is_latest && upgrade.state != RunState::None).then_some((version, upgrade.state)))
 }
 
+/// The command line of the last upgrade, if it was interrupted.
+pub fn unfinished_command(context: Context<'_>) -> Result<Option<Vec<String>>, SettleError> {
+    if !matches!(latest(context)?, Some((_, RunState::Unfinished))) {
+        return Ok(None);
+    }
+    Ok(Some(words(&Record::of(context.state_directory, UPGRADE).load(context.host)?)))
+}
+
+fn words(fold: &Fold) -> Vec<String> {
+    fold.intent.get(WORDS).and_then(|words| serde_json::from_str(words).ok()).unwrap_or_default()
+}
+
 /// Rolls back an interrupted upgrade, if that is still possible.
 pub async fn roll_back(context: Context<'_>) -> Result<Settled, SettleError> {
     let permit = guard::take_over(context, Operation::Undo).await?;
@@ -203,8 +215,7 @@ async fn undo(context: Context<'_>, permit: &Permit) -> Result<Settled, SettleEr
     }
     // The upgrade of a worker node can always be finished, so it is never rolled back.
     if !has_control_plane || has_passed(&fold) {
-        let words = serde_json::from_str(&intent(WORDS)).unwrap_or_default();
-        return Err(SettleError::Passed { version, words });
+        return Err(SettleError::Passed { version, words: words(&fold) });
     }
     if let Some(kept) = kept(&fold) {
         let limits = Timeouts::default();

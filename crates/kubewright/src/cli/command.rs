@@ -1,9 +1,10 @@
 //! A command as data.
 //!
-//! Corresponds to `cobra.Command`, without the `Run` function: the rest of the program implements the commands.
+//! Corresponds to `cobra.Command`, with a [`Task`] in place of the `Run` function.
 
 use super::flag::Flag;
 use super::offered::Offered;
+use super::task::Task;
 use super::{CalledAs, Difference};
 
 /// A command with all its subcommands.
@@ -15,10 +16,14 @@ pub struct Command {
     /// The summary for lists of commands. `{program}` stands for the program's name, also in `long` and `example`.
     pub short: &'static str,
     /// The description that help shows instead of `short`. May be empty.
-    pub long: &'static str,
+    long: &'static str,
+    /// Overrides `long` under the name `kubewright`.
+    own_long: Option<&'static str>,
     /// Examples, indented as they are shown. May be empty.
     pub example: &'static str,
     pub action: Action,
+    /// What it runs. A phase has no task of its own.
+    pub task: Option<Task>,
     positionals: Positionals,
     /// Overrides `positionals` under the name `kubewright`, where kubeadm ignores surplus arguments or requires a flag instead.
     own_positionals: Option<Positionals>,
@@ -87,8 +92,10 @@ impl Command {
             aliases: &[],
             short,
             long: "",
+            own_long: None,
             example: "",
             action,
+            task: None,
             positionals: Positionals::None,
             own_positionals: None,
             flags: &[],
@@ -102,8 +109,13 @@ impl Command {
     }
 
     /// A runnable command.
-    pub const fn run(usage: &'static str, short: &'static str, flags: &'static [&'static [Flag]]) -> Self {
-        Self { flags, ..Self::new(usage, short, Action::Run) }
+    pub const fn run(
+        task: Task,
+        usage: &'static str,
+        short: &'static str,
+        flags: &'static [&'static [Flag]],
+    ) -> Self {
+        Self { task: Some(task), flags, ..Self::new(usage, short, Action::Run) }
     }
 
     /// A command that requires one of its subcommands.
@@ -125,7 +137,7 @@ impl Command {
 
     /// A runnable phase.
     pub const fn phase(usage: &'static str, short: &'static str, flags: &'static [&'static [Flag]]) -> Self {
-        Self { role: Role::Phase, ..Self::run(usage, short, flags) }
+        Self { role: Role::Phase, flags, ..Self::new(usage, short, Action::Run) }
     }
 
     /// A phase that consists of subphases.
@@ -139,11 +151,22 @@ impl Command {
         short: &'static str,
         flags: &'static [&'static [Flag]],
     ) -> Self {
-        Self { role: Role::AllPhases, ..Self::run(usage, short, flags) }
+        Self { role: Role::AllPhases, ..Self::phase(usage, short, flags) }
     }
 
     pub const fn long(self, long: &'static str) -> Self {
         Self { long, ..self }
+    }
+
+    /// Sets a different description for the name `kubewright`.
+    pub const fn long_as_kubewright(self, long: &'static str) -> Self {
+        Self { own_long: Some(long), ..self }
+    }
+
+    /// The description under a name of the program, if there is more to say than the summary.
+    pub fn description(&self, called_as: CalledAs) -> Option<&'static str> {
+        let own = self.own_long.filter(|_| called_as.does(Difference::ListsCommonTasks));
+        Some(own.unwrap_or(self.long)).filter(|long| !long.is_empty())
     }
 
     pub const fn example(self, example: &'static str) -> Self {

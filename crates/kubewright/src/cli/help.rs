@@ -18,7 +18,7 @@ const MIN_NAME_WIDTH: usize = 11;
 pub fn render_help(place: &Place) -> String {
     let command = place.command();
     let mut description =
-        if command.long.is_empty() { command.short } else { command.long }.trim_end().to_owned();
+        command.description(place.called_as()).unwrap_or(command.short).trim_end().to_owned();
     if let Some(phases) = command.phases_command() {
         description.push_str(&render_phases(command, phases, place.edition()));
     }

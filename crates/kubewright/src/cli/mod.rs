@@ -26,6 +26,7 @@ mod place;
 mod problem;
 mod quote;
 mod suggestions;
+pub mod task;
 mod tree;
 mod usage_error;
 mod values;
@@ -49,6 +50,7 @@ use command::{Action, Positionals};
 use completion::Shell;
 use parse::Arguments;
 use place::Place;
+use task::Task;
 
 /// The program's name in messages and help.
 pub fn program(called_as: CalledAs) -> &'static str {
@@ -74,6 +76,7 @@ pub enum Parsed {
 pub struct Invocation {
     /// The command's path without the program name, such as `["init", "phase", "certs", "ca"]`.
     pub command: Vec<&'static str>,
+    pub task: Task,
     pub flags: Flags,
     pub positionals: Vec<String>,
     /// Notices to print to stderr first, one for each line.
@@ -151,14 +154,17 @@ fn interpret(place: &Place, rest: &[&str]) -> Parsed {
         return Parsed::Failed(refusal(place, problem, arguments));
     }
     match command.action {
-        Action::Run => Parsed::Run(Invocation {
-            command: place.names(),
-            flags: arguments.flags,
-            positionals: arguments.positionals,
-            notices: arguments.notices,
-            words: Vec::new(),
-        }),
-        Action::ShowHelp => print(help::render_help(place), &arguments),
+        Action::Run if let Some(task) = place.upward().find_map(|command| command.task) => {
+            Parsed::Run(Invocation {
+                command: place.names(),
+                task,
+                flags: arguments.flags,
+                positionals: arguments.positionals,
+                notices: arguments.notices,
+                words: Vec::new(),
+            })
+        }
+        Action::Run | Action::ShowHelp => print(help::render_help(place), &arguments),
         Action::RequireSubcommand => {
             let help = Some(help::render_help(place));
             Parsed::Failed(UsageError { help, ..refusal(place, Problem::SubcommandRequired, arguments) })

@@ -183,6 +183,8 @@ names! {
     PRINT_CONFIG: bool = "print-config",
     PRINT_JOIN_COMMAND: bool = "print-join-command",
     PRINT_MANIFEST: bool = "print-manifest",
+    JOIN_FILE: str = "join-file",
+    ETCD_HOST: bool = "etcd-host",
     REVERT: bool = "revert",
     RESTART_COMPONENTS: bool = "restart-components",
     SBOM: bool = "sbom",

@@ -41,39 +41,39 @@ use self::sockets::sockets;
 use super::system::IS_MAC;
 use super::{Command, Failure, Output, wait};
 use crate::cli::names::{self, Name};
+use crate::cli::task::{Cluster, Task};
 use crate::render;
 
 const EXAMPLE: &str = include_str!("cluster.yaml");
 
 /// Runs a command of the group.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    match command.invocation.command.get(1).copied() {
-        Some("example") => {
+pub fn run(command: &Command<'_>, task: Cluster) -> Result<(), Failure> {
+    match task {
+        Cluster::Example => {
             render::print(EXAMPLE);
             Ok(())
         }
-        Some("agent") => wait(fleet::agent::serve(command.context, stdin(), render::print)),
-        Some("plan") => plan::run(command),
-        Some("apply") => apply::run(command),
-        Some("drift") => drift::run(command),
-        Some("exec") => exec::run(command),
-        Some("init") => init::run(command),
-        Some("kubeconfig") => kubeconfig::run(command),
-        Some("patch") => patch::run(command),
-        Some("patches") => patches::run(command),
-        Some("reset") => reset::run(command),
-        Some("restore") => restore::run(command),
-        Some("rotate-ca") => rotate_ca::run(command),
-        Some("rotate-key") => rotate_key::run(command),
-        Some("schema") => {
+        Cluster::Agent => wait(fleet::agent::serve(command.context, stdin(), render::print)),
+        Cluster::Plan => plan::run(command),
+        Cluster::Apply => apply::run(command),
+        Cluster::Drift => drift::run(command),
+        Cluster::Exec => exec::run(command),
+        Cluster::Init => init::run(command),
+        Cluster::Kubeconfig => kubeconfig::run(command),
+        Cluster::Patch => patch::run(command),
+        Cluster::Patches => patches::run(command),
+        Cluster::Reset => reset::run(command),
+        Cluster::Restore => restore::run(command),
+        Cluster::RotateCa => rotate_ca::run(command),
+        Cluster::RotateKey => rotate_key::run(command),
+        Cluster::Schema => {
             render::print(&format!("{:#}\n", fleet::file::schema(command.context.release)));
             Ok(())
         }
-        Some("status") => status::run(command),
-        Some("up") => machines::up(command),
-        Some("scale") => machines::scale(command),
-        Some("down") => machines::down(command),
-        other => Err(Failure::unfinished(&format!("cluster {}", other.unwrap_or_default()))),
+        Cluster::Status => status::run(command),
+        Cluster::Up => machines::up(command),
+        Cluster::Scale => machines::scale(command),
+        Cluster::Down => machines::down(command),
     }
 }
 
@@ -101,8 +101,10 @@ fn parse(command: &Command<'_>, path: &Path, text: &str) -> Result<ClusterFile, 
     found.read_documents(path, text, command.context.host, release).map_err(|e| Failure::of(&e))?;
     // Whoever only looks at a cluster need not have its secrets.
     if matches!(
-        command.invocation.command.get(1),
-        Some(&("plan" | "apply" | "restore" | "up" | "scale" | "down"))
+        command.invocation.task,
+        Task::Cluster(
+            Cluster::Plan | Cluster::Apply | Cluster::Restore | Cluster::Up | Cluster::Scale | Cluster::Down
+        )
     ) {
         warn(command, found.read_features(path, command.context.host).map_err(|e| Failure::of(&e))?);
     }

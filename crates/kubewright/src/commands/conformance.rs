@@ -20,6 +20,7 @@ use super::format::format;
 use super::private_cache::private_cache;
 use super::{Command, Failure, bundle, wait};
 use crate::cli::names;
+use crate::cli::task::Conformance;
 use crate::render;
 use crate::render::document::Document;
 use crate::render::own_voice::indent;
@@ -28,17 +29,16 @@ use crate::render::own_voice::indent;
 const MAX_PARALLEL: i32 = 100;
 
 /// Dispatches the subcommands of `conformance`.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    match command.invocation.command.get(1).copied() {
-        Some("cluster") if command.invocation.flags.bool(names::CLEANUP) => run_cleanup(command),
-        Some("cluster") => run_cluster(command),
-        Some("node") => node::run(command),
+pub fn run(command: &Command<'_>, task: Conformance) -> Result<(), Failure> {
+    match task {
+        Conformance::Cluster if command.invocation.flags.bool(names::CLEANUP) => run_cleanup(command),
+        Conformance::Cluster => run_cluster(command),
+        Conformance::Node => node::run(command),
         // Not for users: `conformance node` starts this subcommand inside the Linux namespaces of its tests.
-        Some("inside") => {
+        Conformance::Inside => {
             let directory = command.invocation.positionals.first().map(PathBuf::from).unwrap_or_default();
             wait(run_inside(command.context, &directory, render::print))
         }
-        other => Err(Failure::unfinished(&format!("conformance {}", other.unwrap_or_default()))),
     }
 }
 

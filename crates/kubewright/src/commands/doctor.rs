@@ -19,6 +19,7 @@ use super::status::detail;
 use super::system::IS_WINDOWS;
 use super::{Command, Failure, wait};
 use crate::cli::names;
+use crate::cli::task::Doctor;
 use crate::render::alike::{self, Detail};
 use crate::render::document::Document;
 use crate::render::own_voice::indent;
@@ -30,15 +31,14 @@ const SERVER_TIMEOUT: Duration = Duration::from_secs(5);
 const SETTLING: Duration = Duration::from_secs(10);
 
 /// Dispatches the subcommands of `doctor`.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    match command.invocation.command.get(1).copied() {
-        None => show(command),
-        Some("undo") => run_undo(command),
-        Some("report") => run_report(command),
-        Some("schedule") => run_schedule(command),
-        Some("unschedule") => run_unschedule(command),
-        Some("notify") => run_notify(command),
-        Some(other) => Err(Failure::unfinished(&format!("doctor {other}"))),
+pub fn run(command: &Command<'_>, task: Doctor) -> Result<(), Failure> {
+    match task {
+        Doctor::Show => show(command),
+        Doctor::Undo => run_undo(command),
+        Doctor::Report => run_report(command),
+        Doctor::Schedule => run_schedule(command),
+        Doctor::Unschedule => run_unschedule(command),
+        Doctor::Notify => run_notify(command),
     }
 }
 
@@ -143,7 +143,7 @@ fn run_schedule(command: &Command<'_>) -> Result<(), Failure> {
     let program = file(command, "a program")?;
     let every = command.invocation.flags.duration(names::EVERY).or_zero();
     watch::begin(command.context, program, every).map_err(|e| Failure::of(&e))?;
-    let text = format!("{} runs when something breaks, and when it is well again.\n", program.display());
+    let text = format!("{} runs when a fault appears, and when it is gone.\n", program.display());
     command.report(&text, json!({ "result": "done" }));
     Ok(())
 }

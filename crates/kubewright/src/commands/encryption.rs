@@ -15,21 +15,21 @@ use serde_json::json;
 use super::format::format;
 use super::{Command, Failure, Output, wait};
 use crate::cli::names;
+use crate::cli::task::Encryption;
 use crate::render::document::Document;
 use crate::render::{self, table};
 
 /// Runs a command of the group.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    let outcome = match command.invocation.command.as_slice() {
-        ["encryption", "status"] => return run_status(command),
-        ["encryption", "abort"] => return run_abort(command),
-        ["encryption", "enable"] => change(command, enable(command)?)?,
-        ["encryption", "rotate"] => change(command, EncryptionGoal::Rotate)?,
-        ["encryption", "disable"] => change(command, EncryptionGoal::Disable)?,
-        ["encryption", "continue"] => {
+pub fn run(command: &Command<'_>, task: Encryption) -> Result<(), Failure> {
+    let outcome = match task {
+        Encryption::Status => return run_status(command),
+        Encryption::Abort => return run_abort(command),
+        Encryption::Enable => change(command, enable(command)?)?,
+        Encryption::Rotate => change(command, EncryptionGoal::Rotate)?,
+        Encryption::Disable => change(command, EncryptionGoal::Disable)?,
+        Encryption::Continue => {
             wait(resume(command.context, limits(command)))?.map_err(|e| Failure::of(&e))?
         }
-        other => return Err(Failure::unfinished(&other.join(" "))),
     };
     let (text, report) = match outcome {
         EncryptionOutcome::NothingToDo => {

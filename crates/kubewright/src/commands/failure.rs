@@ -106,15 +106,6 @@ impl Failure {
             None,
         )
     }
-
-    /// A kubeadm command that this program does not implement yet.
-    pub fn unfinished(command: &str) -> Self {
-        Self::plain(
-            Code("program.unfinished"),
-            format!("`{command}` is not implemented yet"),
-            Some("use kubeadm of the same version for it".into()),
-        )
-    }
 }
 
 /// kubeadm's message for a failed phase.

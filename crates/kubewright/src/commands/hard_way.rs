@@ -1,22 +1,14 @@
 //! `hard-way`: a worker step by step.
 
 use host::{Code, ShellWord};
-use lifecycle::hard_way::{Arrival, Chosen, STEPS, WorkerRequest, run as carry_out, show};
+use lifecycle::hard_way::{Arrival, Chosen, WorkerRequest, run as carry_out, show};
 use serde_json::json;
 
 use super::{Command, Failure, bundle, wait};
 use crate::cli::names;
 
 /// Runs, shows or explains steps.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    let chosen = match command.invocation.command.as_slice() {
-        ["hard-way", "worker", "all"] => Chosen::All,
-        ["hard-way", "worker", name] => {
-            let step = STEPS.iter().find(|step| step.name == *name);
-            Chosen::One(step.ok_or_else(|| Failure::unfinished(name))?)
-        }
-        other => return Err(Failure::unfinished(&other.join(" "))),
-    };
+pub fn run(command: &Command<'_>, chosen: Chosen) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     if flags.bool(names::EXPLAIN) {
         let text = explain(chosen);

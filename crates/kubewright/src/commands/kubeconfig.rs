@@ -10,14 +10,14 @@ use kubeadm::kubeconfig_user::{Authentication, MakeRequest, UserRequest, make_ku
 
 use super::{Command, Failure, wait};
 use crate::cli::names;
+use crate::cli::task::Kubeconfig;
 use crate::render;
 
 /// Dispatches the subcommands of `kubeconfig`.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    match command.invocation.command.as_slice() {
-        ["kubeconfig", "user"] => run_user(command),
-        ["kubeconfig", "make"] => run_make(command),
-        other => Err(Failure::unfinished(&other.join(" "))),
+pub fn run(command: &Command<'_>, task: Kubeconfig) -> Result<(), Failure> {
+    match task {
+        Kubeconfig::User => run_user(command),
+        Kubeconfig::Make => run_make(command),
     }
 }
 

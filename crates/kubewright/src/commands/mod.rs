@@ -53,6 +53,7 @@ use kubeadm::{CalledAs, Context, Difference, Reporter};
 use lifecycle::doctor::obstacle;
 use serde_json::{Value, json};
 
+use crate::cli::task::Task;
 use crate::cli::{Invocation, names};
 use crate::env::{Surroundings, SystemClock};
 use crate::render::{self, JsonReporter, TextProgress, TextReporter};
@@ -232,38 +233,39 @@ impl Command<'_> {
 }
 
 fn dispatch(command: &Command<'_>) -> Result<(), Failure> {
-    match command.invocation.command.as_slice() {
-        ["alpha", "selfhosting", ..] => selfhosting::run(command),
-        ["bundle", ..] => bundle::run(command),
-        ["capacity"] => capacity::run(command),
-        ["certs", ..] => certs::run(command),
-        ["cluster", ..] => cluster::run(command),
-        ["config", ..] => config::run(command),
-        ["conformance", ..] => conformance::run(command),
+    match command.invocation.task {
+        Task::Bundle(task) => bundle::run(command, task),
+        Task::Capacity => capacity::run(command),
+        Task::Certs(task) => certs::run(command, task),
+        Task::Cluster(task) => cluster::run(command, task),
+        Task::Config(task) => config::run(command, task),
+        Task::Conformance(task) => conformance::run(command, task),
+        #[cfg(not(target_os = "linux"))]
+        Task::Dev(_) => Err(system::needs_linux("dev")),
         #[cfg(target_os = "linux")]
-        ["dev", ..] => dev::run(command),
-        ["doctor", ..] => doctor::run(command),
-        ["encryption", ..] => encryption::run(command),
-        ["endpoint", ..] => endpoint::run(command),
-        ["etcd", ..] => etcd::run(command),
-        ["explain"] => explain::run(command),
-        ["hard-way", ..] => hard_way::run(command),
-        ["init", ..] => init::run(command),
-        ["kubeconfig", ..] => kubeconfig::run(command),
-        ["man"] => man::run(command),
-        ["network", ..] => network::run(command),
-        ["node", ..] => node::run(command),
-        ["pki", ..] => pki::run(command),
-        ["status"] => status::run(command),
-        ["token", ..] => token::run(command),
-        ["version"] => version::run(command),
-        ["join", ..] => join::run(command),
-        ["reset", ..] => reset::run(command),
-        ["undo"] => undo::run(command),
-        ["upgrade", ..] => upgrade::run(command),
-        ["windows", ..] => windows::run(command),
-        ["zone", ..] => zone::run(command),
-        other => Err(Failure::unfinished(&other.join(" "))),
+        Task::Dev(task) => dev::run(command, task),
+        Task::Doctor(task) => doctor::run(command, task),
+        Task::Encryption(task) => encryption::run(command, task),
+        Task::Endpoint(task) => endpoint::run(command, task),
+        Task::Etcd(task) => etcd::run(command, task),
+        Task::Explain => explain::run(command),
+        Task::HardWay(steps) => hard_way::run(command, steps),
+        Task::Init => init::run(command),
+        Task::Join => join::run(command),
+        Task::Kubeconfig(task) => kubeconfig::run(command, task),
+        Task::Man => man::run(command),
+        Task::Network(task) => network::run(command, task),
+        Task::Node(task) => node::run(command, task),
+        Task::Pki(task) => pki::run(command, task),
+        Task::Reset => reset::run(command),
+        Task::Selfhosting(task) => selfhosting::run(command, task),
+        Task::Status => status::run(command),
+        Task::Token(task) => token::run(command, task),
+        Task::Undo => undo::run(command),
+        Task::Upgrade(task) => upgrade::run(command, task),
+        Task::Version => version::run(command),
+        Task::Windows(task) => windows::run(command, task),
+        Task::Zone(task) => zone::run(command, task),
     }
 }
 

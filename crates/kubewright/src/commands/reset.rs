@@ -14,6 +14,7 @@ use serde_json::json;
 
 use super::{Command, Failure, Output, wait};
 use crate::cli::names::{self, Name};
+use crate::cli::task::Task;
 use crate::render;
 
 /// Runs `reset` or one of its phases.
@@ -55,7 +56,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         } else {
             Runtimes::OfNoConsequence
         },
-        only_recorded: command.invocation.command.as_slice() == ["undo"],
+        only_recorded: matches!(command.invocation.task, Task::Undo),
         answers: &mut answers,
     };
     let report = wait(kubeadm::reset::run(command.context, &mut request))?.map_err(|e| failure(&e))?;

@@ -9,6 +9,7 @@ use serde_json::json;
 use super::format::format;
 use super::{Command, Failure, wait};
 use crate::cli::names;
+use crate::cli::task::Selfhosting;
 use crate::render::document::Document;
 use crate::render::{self, table};
 
@@ -25,11 +26,11 @@ The control plane of this node will run in Pods of DaemonSets instead of static 
 ";
 
 /// Dispatches the subcommands of `alpha selfhosting`.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    match command.invocation.command.as_slice() {
-        ["alpha", "selfhosting", "pivot"] => run_pivot(command),
-        ["alpha", "selfhosting", "status"] => run_status(command),
-        ["alpha", "selfhosting", "recover"] => {
+pub fn run(command: &Command<'_>, task: Selfhosting) -> Result<(), Failure> {
+    match task {
+        Selfhosting::Pivot => run_pivot(command),
+        Selfhosting::Status => run_status(command),
+        Selfhosting::Recover => {
             let back = wait(recover(command.context))?.map_err(|e| Failure::of(&e))?;
             let text = match back.as_slice() {
                 [] => "Nothing to recover: every component runs.\n".into(),
@@ -39,13 +40,12 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             command.report(&text, report);
             Ok(())
         }
-        ["alpha", "selfhosting", "unpivot"] => {
+        Selfhosting::Unpivot => {
             let limit = command.invocation.flags.duration(names::TIMEOUT).or_zero();
             wait(unpivot(command.context, &kubeconfig(command), limit))?.map_err(|e| Failure::of(&e))?;
             command.report("", json!({ "result": "done" }));
             Ok(())
         }
-        other => Err(Failure::unfinished(&other.join(" "))),
     }
 }
 

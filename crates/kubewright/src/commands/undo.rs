@@ -3,7 +3,7 @@
 use host::Code;
 use kubeadm::plan::RunState;
 
-use super::{Command, Failure, reset, upgrade, wait};
+use super::{Command, Failure, reset, upgrade};
 use crate::cli::names;
 
 /// Rolls back an interrupted upgrade, or else undoes `init` or `join`.
@@ -19,11 +19,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             );
             Ok(())
         }
-        Some((_, RunState::Unfinished)) => {
-            let settled = wait(kubeadm::upgrade::roll_back(command.context))?.map_err(|e| Failure::of(&e))?;
-            upgrade::tell_settled(command, &settled);
-            Ok(())
-        }
+        Some((_, RunState::Unfinished)) => upgrade::abort(command),
         // After an upgrade or an attempt at one, the user does not mean to remove this host from its cluster.
         Some((version, _)) => Err(Failure::refused(
             Code("upgrade.no-return"),

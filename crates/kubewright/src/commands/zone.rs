@@ -14,15 +14,15 @@ use serde_json::{Value, json};
 use super::format::format;
 use super::{Command, Failure, wait};
 use crate::cli::names;
+use crate::cli::task::Zone;
 use crate::render::document::Document;
 use crate::render::{self, size, table};
 
 /// Dispatches the subcommands of `zone`.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    match command.invocation.command.as_slice() {
-        ["zone", "status"] => run_status(command),
-        ["zone", "label"] => run_label(command),
-        other => Err(Failure::unfinished(&other.join(" "))),
+pub fn run(command: &Command<'_>, task: Zone) -> Result<(), Failure> {
+    match task {
+        Zone::Status => run_status(command),
+        Zone::Label => run_label(command),
     }
 }
 

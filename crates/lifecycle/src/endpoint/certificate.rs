@@ -23,7 +23,7 @@ pub(super) async fn add(site: &EndpointHost<'_>, name: &str) -> Result<(), Endpo
     let deadline = Deadline::after(CERTIFICATE_RELOAD_TIMEOUT);
     let mut poll = Poll::local();
     loop {
-        match answers(site, &own, name).await? {
+        match answers(&site.kubeconfig, &own, name).await? {
             Ok(()) => return Ok(()),
             Err(source) if !poll.pause(deadline).await => {
                 return Err(EndpointError::NotServed { name: name.to_owned(), source });

@@ -46,6 +46,9 @@ pub enum EndpointError {
     /// No address was given, and the cluster has no endpoint.
     #[error("the cluster has no control-plane endpoint yet, and none was given")]
     Unnamed,
+    /// No address was given, and this machine uses none.
+    #[error("no address was given, and this machine is not a node")]
+    NoAddress,
     /// The API server's certificate cannot be reissued.
     #[error("cannot add names to the API server's certificate")]
     Certificate(#[from] CertsError),
@@ -118,7 +121,7 @@ impl Explain for EndpointError {
         match self {
             Self::NoNode { .. } => Code("node.none"),
             Self::Kubeconfig { .. } => Code("kubeconfig.unusable"),
-            Self::Address(_) | Self::Unnamed => Code("endpoint.address"),
+            Self::Address(_) | Self::Unnamed | Self::NoAddress => Code("endpoint.address"),
             Self::SignedElsewhere { .. } | Self::NotServed { .. } => Code("endpoint.certificate"),
             Self::Astray { .. } => Code("endpoint.astray"),
             Self::InUse { .. } | Self::Followers { .. } | Self::Workloads { .. } => Code("endpoint.in-use"),
@@ -143,6 +146,7 @@ impl Explain for EndpointError {
         Some(match self {
             Self::NoNode { .. } => "run the command on a node, as root".into(),
             Self::Address(_) | Self::Unnamed => "add the address: kubewright endpoint set api.example.org:6443".into(),
+            Self::NoAddress => "add the address: kubewright endpoint check api.example.org:6443".into(),
             Self::SignedElsewhere { .. } => {
                 "have a certificate with this name signed, and install it: kubewright certs import".into()
             }
@@ -180,9 +184,11 @@ impl Explain for EndpointError {
 
     fn exit_status(&self) -> ExitStatus {
         match self {
-            Self::Address(_) | Self::Unnamed | Self::NoInterface { .. } | Self::NoServers => {
-                ExitStatus::Validation
-            }
+            Self::Address(_)
+            | Self::Unnamed
+            | Self::NoAddress
+            | Self::NoInterface { .. }
+            | Self::NoServers => ExitStatus::Validation,
             Self::InUse { .. }
             | Self::Followers { .. }
             | Self::Workloads { .. }

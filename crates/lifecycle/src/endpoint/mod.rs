@@ -5,6 +5,7 @@
 //! endpoint where there is no load balancer.
 
 mod certificate;
+mod check;
 mod endpoint_host;
 mod error;
 mod followers;
@@ -19,6 +20,7 @@ mod restored;
 mod servers;
 mod set;
 
+pub use check::{EndpointCheck, EndpointState, check};
 pub use error::EndpointError;
 pub use forget::{Forgotten, forget};
 pub use outside::kubeconfig_for_others;

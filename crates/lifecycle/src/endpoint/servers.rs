@@ -5,12 +5,12 @@ use std::net::SocketAddr;
 use cluster::api::endpoint::join_host_port;
 use cluster::api::internal::ApiEndpoint;
 use cluster::api::ip::parse_ip;
+use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::kube::{ApiError, Client, Connection, ObjectPath};
 use cluster::ports::API_SERVER_PORT;
 use serde_json::Value;
 
 use super::EndpointError;
-use super::endpoint_host::EndpointHost;
 
 /// `host:port` of an API server.
 pub(super) fn host_port(server: &ApiEndpoint) -> String {
@@ -48,11 +48,11 @@ pub(super) fn parse(endpoints: &Value) -> Vec<SocketAddr> {
 /// Checks that an API server of this cluster responds at a URL with a certificate for a name. The inner error
 /// is the result of the check; the outer one is a local failure.
 pub(super) async fn answers(
-    site: &EndpointHost<'_>,
+    kubeconfig: &Kubeconfig,
     url: &str,
     name: &str,
 ) -> Result<Result<(), ApiError>, EndpointError> {
-    let mut kubeconfig = site.kubeconfig.clone();
+    let mut kubeconfig = kubeconfig.clone();
     for cluster in kubeconfig.clusters.values_mut() {
         cluster.set_server(url);
         cluster.expect_name(name);

@@ -80,7 +80,7 @@ async fn set_everywhere(context: Context<'_>, address: Option<&str>) -> Result<S
     control_plane.retain(|node| others.contains(&node.name));
     let (mut behind, mut silent) = (Vec::new(), Vec::new());
     for node in &control_plane {
-        if let Err(e) = answers(&site, &local_url(&node.server), &host).await? {
+        if let Err(e) = answers(&site.kubeconfig, &local_url(&node.server), &host).await? {
             behind.push(node.name.clone());
             silent.extend(matches!(e, ApiError::Unreachable { .. }).then(|| node.name.clone()));
         }
@@ -88,7 +88,7 @@ async fn set_everywhere(context: Context<'_>, address: Option<&str>) -> Result<S
     if !behind.is_empty() {
         return Ok(Settled::Awaited { url, others: behind, silent });
     }
-    if let Err(source) = answers(&site, &url, &host).await? {
+    if let Err(source) = answers(&site.kubeconfig, &url, &host).await? {
         let servers = control_plane.iter().map(|node| host_port(&node.server)).collect();
         return Err(EndpointError::Astray { url, servers, source, keeps: "the cluster keeps" });
     }

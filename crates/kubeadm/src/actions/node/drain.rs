@@ -126,7 +126,7 @@ fn stuck(wanted: &Drain, left: &BTreeMap<String, Option<String>>) -> ChangeError
             lines.join("; ")
         ),
         help: format!(
-            "find out what blocks them, and run the command again; to give up and let the node take Pods again: kubectl uncordon {}",
+            "find out what blocks them, and run the command again; to give up: kubectl uncordon {}",
             wanted.node
         ),
     }

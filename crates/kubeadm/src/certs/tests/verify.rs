@@ -39,7 +39,11 @@ fn made_by_hand() -> FakeHost {
 }
 
 fn compare(machine: FakeHost) -> Verified {
-    let request = VerifyRequest { certificates: request(), directory: Some("/root/made/pki".into()) };
+    let request = VerifyRequest {
+        certificates: request(),
+        directory: Some("/root/made/pki".into()),
+        is_etcd_host: false,
+    };
     Testbed::new(machine).run(async |context| verify(context, &request).await).0.unwrap()
 }
 
@@ -84,6 +88,38 @@ fn what_openssl_makes_by_the_documentation_is_right() {
     assert_eq!(verified.verdict(), Some(PkiSeverity::Harmless));
     let surplus = &verified.differences[1];
     assert_eq!((&*surplus.found, &*surplus.wanted), ("kubernetes.default.svc.cluster", "none"));
+}
+
+#[test]
+fn a_host_with_only_etcd_needs_each_of_its_files_and_no_other() {
+    const FILES: [&str; 9] = [
+        "apiserver-etcd-client.crt",
+        "apiserver-etcd-client.key",
+        "etcd/ca.crt",
+        "etcd/healthcheck-client.crt",
+        "etcd/healthcheck-client.key",
+        "etcd/peer.crt",
+        "etcd/peer.key",
+        "etcd/server.crt",
+        "etcd/server.key",
+    ];
+    let faults = |files: &mut dyn Iterator<Item = &&str>| {
+        let (all, mut machine) = (made_by_hand(), FakeHost::ready());
+        machine.file("/config.yaml", NODE_CONFIG);
+        for path in files.map(|file| format!("/root/made/pki/{file}")) {
+            machine.file(&path, all.read(Path::new(&path)).unwrap().unwrap()).owned(&path, 0, 0, 0o600);
+        }
+        let directory = Some("/root/made/pki".into());
+        let request = VerifyRequest { certificates: request(), directory, is_etcd_host: true };
+        let verified = Testbed::new(machine).run(async |context| verify(context, &request).await).0;
+        found(&verified.unwrap(), PkiSeverity::Missing)
+    };
+    assert_eq!(faults(&mut FILES.iter()), [""; 0]);
+    assert_eq!(faults(&mut FILES[2..].iter()), [""; 0], "the API servers' certificate may be elsewhere");
+    for gone in FILES {
+        let faults = faults(&mut FILES.iter().filter(|file| **file != gone));
+        assert!(faults.contains(&format!("pki/{gone}: file")), "{gone}: {faults:?}");
+    }
 }
 
 #[test]

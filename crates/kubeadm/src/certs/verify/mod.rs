@@ -8,6 +8,7 @@ mod kubeconfig;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use cluster::artifacts::certificates::API_SERVER_ETCD_CLIENT;
 use cluster::artifacts::layout::KUBERNETES_DIR;
 use cluster::artifacts::pki_plan::{PkiEntry, PkiFile, PlannedCertificate};
 use host::diagnostic::ExitStatus;
@@ -28,6 +29,8 @@ pub struct VerifyRequest {
     pub certificates: CertsRequest,
     /// The certificates directory, whose parent holds the kubeconfigs; `None` for this node's own files.
     pub directory: Option<PathBuf>,
+    /// Whether the files are those of a host that runs only etcd.
+    pub is_etcd_host: bool,
 }
 
 /// The severity of a difference.
@@ -123,7 +126,10 @@ pub async fn verify(context: Context<'_>, request: &VerifyRequest) -> Result<Ver
     if context.host.list(&directory)?.is_none() {
         return Err(VerifyError::NoDirectory(directory));
     }
-    let plan = plan::of(&config).map_err(PlanError::from)?;
+    let mut plan = plan::of(&config).map_err(PlanError::from)?;
+    if request.is_etcd_host {
+        plan.retain(|entry| is_on_etcd_host(context.host, entry));
+    }
     let mut checker = Checker {
         host: context.host,
         now: context.clock.now(),
@@ -146,6 +152,12 @@ pub async fn verify(context: Context<'_>, request: &VerifyRequest) -> Result<Ver
     checker.surplus(&directory, &plan)?;
     let files = plan.iter().map(|entry| entry.files.len()).sum();
     Ok(Verified { directory, files, differences: checker.differences })
+}
+
+/// Whether a host with only etcd needs these files. It may also keep the API servers' client certificate.
+fn is_on_etcd_host(host: &dyn Observe, entry: &PkiEntry) -> bool {
+    let is_kept = || entry.files.iter().any(|file| host.exists(Path::new(&file.path)));
+    entry.name.starts_with("etcd-") || entry.name == API_SERVER_ETCD_CLIENT.name && is_kept()
 }
 
 /// A CA as it was found.

@@ -41,10 +41,8 @@ fn name(place: &Place) -> String {
 
 fn render(place: &Place) -> String {
     let command = place.command();
-    let description = match command.long {
-        "" => format!("{}.", command.short),
-        long => long.to_owned(),
-    };
+    let description =
+        command.description(place.called_as()).map_or_else(|| format!("{}.", command.short), str::to_owned);
     let mut sections = vec![
         header(place),
         section("NAME", &format!("{} \\- {}\n", escape(&name(place)), escape(command.short))),

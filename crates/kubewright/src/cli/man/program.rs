@@ -32,5 +32,7 @@ pub fn exit_statuses(called_as: CalledAs) -> &'static [(&'static str, &'static s
         ("6", "A certificate, signature or digest could not be verified."),
         ("7", "Refused, because data or the quorum of etcd could be lost."),
         ("8", "A timeout expired."),
+        ("9", "Nothing is wrong, but something is still to be done."),
+        ("10", "Some hosts are done, and the others are named."),
     ]
 }

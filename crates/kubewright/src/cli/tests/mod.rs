@@ -3,6 +3,7 @@
 //! `testdata/README.md` explains how the recordings were made and how to regenerate them.
 
 mod inventory;
+mod manual;
 mod recording;
 mod reference;
 mod released;

@@ -11,8 +11,7 @@ use super::super::{CalledAs, Edition};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/commands.md");
 /// Everything after this line of the page is generated.
-const MARK: &str =
-    "<!-- Generated from the help; `cargo test -p kubewright reference` rewrites the rest. -->\n";
+const MARK: &str = "<!-- Generated from the help; the test `reference` rewrites the rest. -->\n";
 
 fn render() -> String {
     let root = Place::root(Edition::newest(CalledAs::Kubewright));

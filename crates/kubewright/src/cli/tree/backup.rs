@@ -6,6 +6,7 @@ use super::OURS;
 use super::shared::{EVENT_OUTPUT, PATCHES, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Cluster, Etcd, Task, Upgrade};
 
 pub const TARGET: &[Flag] = &[
     Flag::text(
@@ -38,6 +39,7 @@ const KEY_FILE: Flag =
     Flag::text("key-file", "", "File with the key of the copies. Default: that of the schedule.");
 
 pub const SEND: Command = Command::run(
+    Task::Etcd(Etcd::SnapshotSend),
     "send",
     "Send an encrypted copy of the cluster away from this node",
     &[TARGET, &[KEY_FILE, TAKE_OVER, Flag::switch("if-due", "Do nothing if the target has a copy that is young enough. The timer uses this.")], EVENT_OUTPUT],
@@ -51,11 +53,11 @@ away, the copy waits on this node for the next run."#,
 )
 .example("  {program} etcd snapshot send");
 
-pub const LIST: Command = Command::run("list", "List the copies at the target", &[TARGET, PRINT])
+pub const LIST: Command = Command::run(Task::Etcd(Etcd::SnapshotList), "list", "List the copies at the target", &[TARGET, PRINT])
     .long("Lists this cluster's copies at the target of the schedule. With --to, lists those of all clusters there, from any machine.")
     .example("  {program} etcd snapshot list --to s3://backups/prod --credentials s3.env");
 
-pub const GET: Command = Command::run("get name [file]", "Fetch a copy from the target, and check it", &[TARGET, &[KEY_FILE], EVENT_OUTPUT])
+pub const GET: Command = Command::run(Task::Etcd(Etcd::SnapshotGet), "get name [file]", "Fetch a copy from the target, and check it", &[TARGET, &[KEY_FILE], EVENT_OUTPUT])
     .takes(Positionals::AtMost(2))
     .long(
         r#"Fetches the copy with this name, or the newest, and decrypts all of it to check it. The file stays encrypted: 'etcd restore', 'etcd
@@ -64,6 +66,7 @@ snapshot verify' and 'etcd snapshot decrypt' read it."#,
     .example("  {program} etcd snapshot get newest copy.tar.age");
 
 pub const DRILL: Command = Command::run(
+    Task::Etcd(Etcd::Drill),
     "drill [copy]",
     "Show that the newest backup can be restored",
     &[TARGET, &[KEY_FILE, Flag::switch("if-due", "Do nothing if a node has run a drill recently enough. The timer uses this.")], EVENT_OUTPUT],
@@ -78,10 +81,15 @@ cannot spare 600 MiB and twice the size of the database."#,
 )
 .example("  {program} etcd drill");
 
-pub const SANDBOX: Command =
-    Command::run("sandbox", "Be the first process of the sandbox; 'etcd drill' runs it", &[]).hidden();
+pub const SANDBOX: Command = Command::run(
+    Task::Etcd(Etcd::Sandbox),
+    "sandbox",
+    "Run the servers of the sandbox, for 'etcd drill'",
+    &[],
+)
+.hidden();
 
-pub const REHEARSE: Command = Command::run("rehearse version", "Try a version on a copy of this cluster's data", &[&[PATCHES], EVENT_OUTPUT])
+pub const REHEARSE: Command = Command::run(Task::Upgrade(Upgrade::Rehearse), "rehearse version", "Try a version on a copy of this cluster's data", &[&[PATCHES], EVENT_OUTPUT])
     .takes(Positionals::AtMost(1))
     .long(
         r#"Starts the etcd and the API server of that version in a sandbox without a network: on a fresh snapshot, with the arguments, manual
@@ -94,6 +102,7 @@ The exit status is 0 if the rehearsal has passed, 1 if it has failed, and 2 if i
     .offered(OURS);
 
 pub const CLUSTER_RESTORE: Command = Command::run(
+    Task::Cluster(Cluster::Restore),
     "restore file",
     "Bring the cluster back from a backup",
     &[
@@ -122,6 +131,6 @@ If a host has newer data than the copy, you are asked whether the cluster should
   {program} cluster restore cluster.yaml --gone cp2,cp3 --recover"#,
 );
 
-pub const CLUSTER_ROTATE_KEY: Command = Command::run("rotate-key file", "Replace the key that encrypts Secrets", &[&[YES], EVENT_OUTPUT])
+pub const CLUSTER_ROTATE_KEY: Command = Command::run(Task::Cluster(Cluster::RotateKey), "rotate-key file", "Replace the key that encrypts Secrets", &[&[YES], EVENT_OUTPUT])
     .takes(Positionals::AtMost(1))
     .long("Runs 'encryption rotate' and its further steps on all control-plane hosts. Nothing restarts. If it is interrupted, run it again.");

@@ -4,6 +4,7 @@ use super::OURS;
 use super::shared::{BUNDLE_DIGEST, DOWNLOADS, EVENT_OUTPUT, TRUSTED_ROOT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Bundle, Task};
 
 pub const BUNDLE: Command = Command::group(
     "bundle",
@@ -21,6 +22,7 @@ bundle, compare its own digest (--digest)."#,
 .offered(OURS);
 
 const CREATE: Command = Command::run(
+    Task::Bundle(Bundle::Create),
     "create",
     "Create a bundle",
     &[
@@ -84,6 +86,7 @@ missing."#,
 );
 
 const VERIFY: Command = Command::run(
+    Task::Bundle(Bundle::Verify),
     "verify file",
     "Check whether a bundle is intact, and print its digest",
     &[&[Flag::text("digest", "", "SHA-256 that the bundle must have."), TRUSTED_ROOT]],
@@ -95,11 +98,13 @@ listed. Needs no network access."#,
 )
 .takes(Positionals::AtMost(1));
 
-const LIST: Command = Command::run("list file", "List the contents of a bundle", &[])
-    .takes(Positionals::AtMost(1))
-    .aliases(&["ls"]);
+const LIST: Command =
+    Command::run(Task::Bundle(Bundle::List), "list file", "List the contents of a bundle", &[])
+        .takes(Positionals::AtMost(1))
+        .aliases(&["ls"]);
 
 const LOAD: Command = Command::run(
+    Task::Bundle(Bundle::Load),
     "load file",
     "Import the images of a bundle into containerd",
     &[&[BUNDLE_DIGEST], EVENT_OUTPUT],

@@ -4,8 +4,10 @@ use super::OURS;
 use super::shared::{KUBECONFIG_SEARCHED, PRINT};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::Task;
 
 pub const CAPACITY: Command = Command::run(
+    Task::Capacity,
     "capacity [file]",
     "Compare the cluster with its limits, and show what to change before it grows",
     &[&[Flag::int32("nodes", 0, "Number of nodes that the cluster will have. Default: today's number."), KUBECONFIG_SEARCHED], PRINT],

@@ -5,6 +5,7 @@ use super::rotate_ca::ROTATE_CA;
 use super::shared::{CERT_DIR, CONFIG, CSR, EVENT_OUTPUT, KUBECONFIG, KUBECONFIG_DIR, PRINT};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Certs, Task};
 use cluster::api::schema::GoDuration;
 use cluster::artifacts::certificates::{
     API_SERVER, API_SERVER_ETCD_CLIENT, API_SERVER_KUBELET_CLIENT, CertificateSpec, ETCD_HEALTHCHECK_CLIENT,
@@ -16,9 +17,20 @@ pub const CERTS: Command = Command::group(
     "Work with the certificates of a cluster",
     &[
         RENEW,
-        Command::run("check-expiration", "Show when certificates expire", &[COMMON, PRINT])
-            .long("Shows when the certificates of the local PKI and those in kubeconfig files expire."),
-        Command::run("certificate-key", "Generate a certificate key", &[]).long(
+        Command::run(
+            Task::Certs(Certs::CheckExpiration),
+            "check-expiration",
+            "Show when certificates expire",
+            &[COMMON, PRINT],
+        )
+        .long("Shows when the certificates of the local PKI and those in kubeconfig files expire."),
+        Command::run(
+            Task::Certs(Certs::CertificateKey),
+            "certificate-key",
+            "Generate a certificate key",
+            &[],
+        )
+        .long(
             r#"Prints a random key. "{program} init" can use it to encrypt the certificates that it uploads.
 
 Without such a key "{program} init --upload-certs" generates one itself and prints it."#,
@@ -34,6 +46,7 @@ Without such a key "{program} init --upload-certs" generates one itself and prin
 .aliases(&["certificates"]);
 
 const COPY: Command = Command::run(
+    Task::Certs(Certs::Copy),
     "copy HOST...",
     "Copy the shared certificates to future control-plane nodes",
     &[COMMON, EVENT_OUTPUT],
@@ -73,7 +86,7 @@ const RENEW: Command = Command::group(
         renew("scheduler.conf", "Renew the certificate in the kubeconfig file of the scheduler"),
         renew("super-admin.conf", "Renew the certificate in the kubeconfig file of the super-admin"),
         renew("kubelet.conf", "Renew the kubelet's client certificate for the API server").offered(OURS),
-        renew("all", "Renew all certificates"),
+        renewal(Certs::RenewAll, "all", "Renew all certificates"),
         DUE,
         SCHEDULE,
         UNSCHEDULE,
@@ -81,6 +94,7 @@ const RENEW: Command = Command::group(
 );
 
 const DUE: Command = Command::run(
+    Task::Certs(Certs::RenewDue),
     "due",
     "Renew the certificates that have less than a third of their life left",
     &[COMMON, EVENT_OUTPUT],
@@ -100,6 +114,7 @@ CAs, and certificates that another CA has signed, are never replaced. The comman
 );
 
 const SCHEDULE: Command = Command::run(
+    Task::Certs(Certs::RenewSchedule),
     "schedule",
     "Renew the certificates of this node automatically",
     &[COMMON, &[Flag::duration("every", GoDuration::from_hours(12), "Time between two checks.")], EVENT_OUTPUT],
@@ -113,6 +128,7 @@ approves the serving certificates that kubelets request ('certs kubelet-serving 
 );
 
 const UNSCHEDULE: Command = Command::run(
+    Task::Certs(Certs::RenewUnschedule),
     "unschedule",
     "Stop renewing the certificates of this node automatically",
     &[EVENT_OUTPUT],
@@ -145,8 +161,12 @@ const THROUGH_API: &[Flag] = &[
     .offered(OURS),
 ];
 
-const fn renew(usage: &'static str, short: &'static str) -> Command {
-    Command::run(usage, short, &[COMMON, AFTERWARDS, CSR, THROUGH_API, EVENT_OUTPUT]).long(
+const fn renew(name: &'static str, short: &'static str) -> Command {
+    renewal(Certs::Renew(name), name, short)
+}
+
+const fn renewal(task: Certs, usage: &'static str, short: &'static str) -> Command {
+    Command::run(Task::Certs(task), usage, short, &[COMMON, AFTERWARDS, CSR, THROUGH_API, EVENT_OUTPUT]).long(
         r#"Renews certificates with the CA in the local PKI, whether or not they are about to expire. Names and other
 attributes are copied from the existing certificates.
 
@@ -156,6 +176,7 @@ have copies of the renewed files elsewhere, replace them."#,
 }
 
 const GENERATE_CSR: Command = Command::run(
+    Task::Certs(Certs::GenerateCsr),
     "generate-csr",
     "Generate keys and certificate signing requests",
     &[
@@ -180,6 +201,7 @@ Store signed certificates beside their keys as ".crt" files. Those for kubeconfi
 );
 
 const IMPORT: Command = Command::run(
+    Task::Certs(Certs::Import),
     "import [DIR]",
     "Install certificates that an external CA signed",
     &[COMMON, AFTERWARDS, EVENT_OUTPUT],
@@ -199,6 +221,7 @@ directory: "apiserver.crt" beside "apiserver.key", "admin.conf.crt" beside "admi
 .offered(OURS);
 
 const SIGNER_MANIFEST: Command = Command::run(
+    Task::Certs(Certs::SignerManifest),
     "signer-manifest",
     "Print the manifest of a Pod that signs kubelet certificates, if the CA key is not on the control plane",
     &[
@@ -224,6 +247,7 @@ const KUBELET_SERVING: Command = Command::group(
     "Let the cluster sign the serving certificates of kubelets",
     &[
         Command::run(
+            Task::Certs(Certs::ServingEnable),
             "enable [HOST...]",
             "Switch a running cluster to signed serving certificates",
             &[&[KUBECONFIG, Flag::duration("timeout", GoDuration::from_secs(120), "Timeout for the kubelets to serve again.")], EVENT_OUTPUT],
@@ -236,8 +260,8 @@ as a user who may use sudo without one.
 Then prints which certificate each kubelet uses. Pods keep running."#,
         )
         .example("  {program} certs kubelet-serving enable root@10.0.0.21 root@10.0.0.22"),
-        Command::run("list", "List the requests", &[&[KUBECONFIG], PRINT]),
-        Command::run("approve [REQUEST...]", "Approve requests", &[&[KUBECONFIG], EVENT_OUTPUT])
+        Command::run(Task::Certs(Certs::ServingList), "list", "List the requests", &[&[KUBECONFIG], PRINT]),
+        Command::run(Task::Certs(Certs::ServingApprove), "approve [REQUEST...]", "Approve requests", &[&[KUBECONFIG], EVENT_OUTPUT])
             .takes(Positionals::Any)
             .long(
                 r#"Approves all pending requests for a node's own name and for the addresses that the node had when it was first seen. To accept a

@@ -8,6 +8,7 @@ use super::rotate_ca::CLUSTER_ROTATE_CA;
 use super::shared::{EVENT_OUTPUT, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Cluster, Task};
 
 pub(super) const HOSTS: Flag = Flag::list("hosts", &[], "Only on these hosts.");
 const AGREED: Flag = Flag::text(
@@ -38,6 +39,7 @@ as 'init' and 'join'. It needs an SSH server on each host, a user who is root or
 .offered(OURS);
 
 const INIT: Command = Command::run(
+    Task::Cluster(Cluster::Init),
     "init [file]",
     "Write the file, from addresses, a running cluster, k0sctl or Kubespray",
     &[
@@ -68,10 +70,11 @@ is listed with its line. With -o json, nothing is written: the text of the file 
   {program} cluster init --from-kubespray inventory/prod/inventory.ini prod.yaml"#,
 );
 
-const EXAMPLE: Command = Command::run("example", "Print a file to begin with", &[])
-    .example("  {program} cluster example >cluster.yaml");
+const EXAMPLE: Command =
+    Command::run(Task::Cluster(Cluster::Example), "example", "Print a file to begin with", &[])
+        .example("  {program} cluster example >cluster.yaml");
 
-const PLAN: Command = Command::run("plan file", "Show what would be done on which host", &[PRINT])
+const PLAN: Command = Command::run(Task::Cluster(Cluster::Plan), "plan file", "Show what would be done on which host", &[PRINT])
     .takes(Positionals::AtMost(1))
     .long("Connects to all hosts, and compares them with the file. Changes nothing but a copy of this program on each.")
     .example(
@@ -82,7 +85,7 @@ const PLAN: Command = Command::run("plan file", "Show what would be done on whic
   {program} cluster apply cluster.yaml --plan plan.json"#,
     );
 
-const APPLY: Command = Command::run("apply file", "Make the hosts what the file says", &[&[YES, AGREED], BATCHES, EVENT_OUTPUT])
+const APPLY: Command = Command::run(Task::Cluster(Cluster::Apply), "apply file", "Create or change the cluster, so that it matches the file", &[&[YES, AGREED], BATCHES, EVENT_OUTPUT])
     .takes(Positionals::AtMost(1))
     .long(
         r#"Shows what is to be done, asks, and does it: control-plane nodes one after the other, workers at once. Only differences from the
@@ -92,14 +95,16 @@ A host that is no longer in the file stays in the cluster. To take it out, give 
     );
 
 const DRIFT: Command = Command::run(
+    Task::Cluster(Cluster::Drift),
     "drift file",
-    "Show what others have changed on nodes, and accept it or take it back",
+    "Show what others have changed on nodes, and accept or undo it",
     &[
         &[
-            Flag::switch("accept", "Take everything as right from now on."),
-            Flag::switch("revert", "Set everything back that is listed, and restart the services that read it."),
+            Flag::switch("accept", "Accept the listed changes."),
+            Flag::switch("revert", "Undo the listed changes, and restart the services that read them."),
+            Flag::switch("undo", "Same as --revert.").standing_for("revert"),
             Flag::list("only", &[], "With --revert: only these files and objects, as they are listed."),
-            Flag::text("ignore-until", "", "Tell nobody of these changes before this date: 2027-01-31."),
+            Flag::text("ignore-until", "", "Do not report these changes before this date, such as 2027-01-31."),
             YES,
         ],
         PRINT,
@@ -119,11 +124,12 @@ On a cluster that this program has not made, begin with --accept."#,
 .example(
     r#"  {program} cluster drift cluster.yaml
 
-  # Set one file back
+  # Restore one file
   {program} cluster drift cluster.yaml --revert --only /var/lib/kubelet/config.yaml"#,
 );
 
 const STATUS: Command = Command::run(
+    Task::Cluster(Cluster::Status),
     "status file",
     "Show whether the hosts are nodes that are ready",
     &[&[super::status::HTML], PRINT],
@@ -132,7 +138,7 @@ const STATUS: Command = Command::run(
 .long("The exit status is 1 if a host cannot be reached, or is not the node that the file asks for.");
 
 const KUBECONFIG: Command =
-    Command::run("kubeconfig file", "Print a kubeconfig of the administrator, for this machine", &[])
+    Command::run(Task::Cluster(Cluster::Kubeconfig), "kubeconfig file", "Print a kubeconfig of the administrator, for this machine", &[])
         .takes(Positionals::AtMost(1))
         .long(
             r#"Prints the administrator's kubeconfig from a control-plane node. If nodes reach the API servers by a proxy of their own, this file has
@@ -140,15 +146,19 @@ the address of that node instead. Whoever has it may do everything in the cluste
         )
         .example("  {program} cluster kubeconfig cluster.yaml >admin.conf && chmod 600 admin.conf");
 
-const EXEC: Command =
-    Command::run("exec file -- command...", "Run a command on all hosts, as root", &[&[HOSTS]])
-        .takes(Positionals::AtLeast(1))
-        .example(
-            r#"  {program} cluster exec cluster.yaml -- uptime
+const EXEC: Command = Command::run(
+    Task::Cluster(Cluster::Exec),
+    "exec file -- command...",
+    "Run a command on all hosts, as root",
+    &[&[HOSTS]],
+)
+.takes(Positionals::AtLeast(1))
+.example(
+    r#"  {program} cluster exec cluster.yaml -- uptime
 
   # On some of them, in a shell
   {program} cluster exec cluster.yaml --hosts w1,w2 -- sh -c 'df -h /var/lib | tail -n 1'"#,
-        );
+);
 
 const ALLOW_QUORUM_LOSS: Flag = Flag::switch(
     "allow-quorum-loss",
@@ -156,30 +166,39 @@ const ALLOW_QUORUM_LOSS: Flag = Flag::switch(
 );
 
 const RESET: Command =
-    Command::run("reset file", "Delete the cluster, and clean its hosts", &[&[ALLOW_QUORUM_LOSS, YES], EVENT_OUTPUT])
+    Command::run(Task::Cluster(Cluster::Reset), "reset file", "Delete the cluster, and clean its hosts", &[&[ALLOW_QUORUM_LOSS, YES], EVENT_OUTPUT])
         .takes(Positionals::AtMost(1))
         .long(
             r#"Runs 'reset' on every host of the file that is a node, workers first. Everything that the cluster has stored is deleted. Programs that
 'cluster apply' has installed stay; 'node unprepare' removes them."#,
         );
 
-const SCHEMA: Command = Command::run("schema", "Print the JSON Schema of the file, for editors", &[])
-    .example(
-        r#"  {program} cluster schema >cluster.schema.json
+const SCHEMA: Command = Command::run(
+    Task::Cluster(Cluster::Schema),
+    "schema",
+    "Print the JSON Schema of the file, for editors",
+    &[],
+)
+.example(
+    r#"  {program} cluster schema >cluster.schema.json
   sed -i '1i # yaml-language-server: $schema=cluster.schema.json' cluster.yaml"#,
-    );
+);
 
 const AGENT: Command = Command::run(
+    Task::Cluster(Cluster::Agent),
     "agent",
     "Answer questions about this machine, as JSON; 'cluster plan' and 'cluster apply' run it on each host",
     &[],
-);
+)
+.hidden();
 
 const PATCHES: Command = Command::run(
+    Task::Cluster(Cluster::Patches),
     "patches",
     "Save patches on this machine, from JSON on standard input; 'cluster apply' sends them to each host",
     &[],
-);
+)
+.hidden();
 
 const ZONE: Flag = Flag::text("zone", "", "Zone of the machines.");
 const MACHINES: &[Flag] = &[
@@ -197,6 +216,7 @@ const EXCEPT: Flag = Flag::list(
 );
 
 const UP: Command = Command::run(
+    Task::Cluster(Cluster::Up),
     "up [file]",
     "Create machines, and a cluster of them",
     &[
@@ -232,11 +252,12 @@ from one file'."#,
 );
 
 const SCALE: Command =
-    Command::run("scale [file]", "Change the number of workers in a zone", &[MACHINES, &[EXCEPT], BATCHES, EVENT_OUTPUT]).takes(Positionals::AtMost(1)).long(
+    Command::run(Task::Cluster(Cluster::Scale), "scale [file]", "Change the number of workers in a zone", &[MACHINES, &[EXCEPT], BATCHES, EVENT_OUTPUT]).takes(Positionals::AtMost(1)).long(
         r#"Creates workers that are missing, or lets the last ones leave the cluster and deletes their machines. Only for clusters of 'cluster up'."#,
     );
 
 const DOWN: Command = Command::run(
+    Task::Cluster(Cluster::Down),
     "down [file]",
     "Delete the machines of a zone, or of the whole cluster",
     &[&[ZONE, EXCEPT, ALLOW_QUORUM_LOSS, YES], EVENT_OUTPUT],

@@ -8,23 +8,24 @@ use super::shared::{
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
 use crate::cli::offered::Offered;
+use crate::cli::task::{Config, Defaults, Task};
 
 pub const CONFIG: Command = Command::group(
     "config",
     "Work with configuration files and images",
     &[
         PRINT_DEFAULTS,
-        Command::run("migrate", "Convert a configuration file to the newest API version", &[MIGRATE]).long(
+        Command::run(Task::Config(Config::Migrate), "migrate", "Convert a configuration file to the newest API version", &[MIGRATE]).long(
             r#"Converts a configuration file from any supported API version to the newest one, which is kubeadm.k8s.io/v1beta4, and prints
 it. Defaults are filled in and the result is validated. The command does not connect to a cluster."#,
         ),
-        Command::run("validate", "Check a configuration file", &[VALIDATE]).long(
+        Command::run(Task::Config(Config::Validate), "validate", "Check a configuration file", &[VALIDATE]).long(
             r#"Reads a configuration file and reports what is wrong with it: unknown API versions and fields, and values that
 are not valid. The exit status is 0 if there are no errors. The newest API version is kubeadm.k8s.io/v1beta4."#,
         )
         .takes_as_kubewright(Positionals::AtMost(1)),
         IMAGES,
-        Command::run("schema [kind]", "Print the JSON Schema of a kind of document", &[])
+        Command::run(Task::Config(Config::Schema), "schema [kind]", "Print the JSON Schema of a kind of document", &[])
             .long(
                 r#"Prints the JSON Schema of a kind of document, for editors that check and complete YAML. Without an argument, lists
 all kinds."#,
@@ -50,6 +51,7 @@ const PRINT_DEFAULTS: Command = Command::group(
     "Print default configurations",
     &[
         Command::run(
+            Task::Config(Config::Print(Defaults::Init)),
             "init-defaults",
             "Print the default configuration of init",
             &[&[Flag::list(
@@ -59,9 +61,9 @@ const PRINT_DEFAULTS: Command = Command::group(
             )]],
         )
         .long(DEFAULTS),
-        Command::run("join-defaults", "Print the default configuration of join", &[]).long(DEFAULTS),
-        Command::run("reset-defaults", "Print the default configuration of reset", &[]).long(DEFAULTS),
-        Command::run("upgrade-defaults", "Print the default configuration of upgrade", &[]).long(DEFAULTS),
+        Command::run(Task::Config(Config::Print(Defaults::Join)), "join-defaults", "Print the default configuration of join", &[]).long(DEFAULTS),
+        Command::run(Task::Config(Config::Print(Defaults::Reset)), "reset-defaults", "Print the default configuration of reset", &[]).long(DEFAULTS),
+        Command::run(Task::Config(Config::Print(Defaults::Upgrade)), "upgrade-defaults", "Print the default configuration of upgrade", &[]).long(DEFAULTS),
     ],
 );
 
@@ -84,18 +86,19 @@ const IMAGES: Command = Command::group(
     "images",
     "Work with the images of a cluster",
     &[
-        Command::run("list", "List the images that a cluster needs", &[PRINT]).persistent(&[
-            CONFIG_FILE,
-            FEATURE_GATES,
-            IMAGE_REPOSITORY,
-            KUBERNETES_VERSION,
-        ]),
-        Command::run("pull", "Pull the images that a cluster needs", &[EVENT_OUTPUT]).persistent(&[
-            CONFIG_FILE,
-            CRI_SOCKET,
-            FEATURE_GATES,
-            IMAGE_REPOSITORY,
-            KUBERNETES_VERSION,
-        ]),
+        Command::run(
+            Task::Config(Config::ImagesList),
+            "list",
+            "List the images that a cluster needs",
+            &[PRINT],
+        )
+        .persistent(&[CONFIG_FILE, FEATURE_GATES, IMAGE_REPOSITORY, KUBERNETES_VERSION]),
+        Command::run(
+            Task::Config(Config::ImagesPull),
+            "pull",
+            "Pull the images that a cluster needs",
+            &[EVENT_OUTPUT],
+        )
+        .persistent(&[CONFIG_FILE, CRI_SOCKET, FEATURE_GATES, IMAGE_REPOSITORY, KUBERNETES_VERSION]),
     ],
 );

@@ -4,6 +4,7 @@ use super::OURS;
 use super::shared::{BUNDLE_DIGEST, KUBECONFIG_SEARCHED, PRINT};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Conformance, Task};
 
 pub const CONFORMANCE: Command =
     Command::group("conformance", "Test a cluster or a node with upstream's conformance tests", &[CLUSTER, NODE, INSIDE])
@@ -24,6 +25,7 @@ const RESULTS: Flag = Flag::text(
 const CLEANUP: Flag = Flag::switch("cleanup", "Run no tests; remove what a killed run has left.");
 
 const CLUSTER: Command = Command::run(
+    Task::Conformance(Conformance::Cluster),
     "cluster",
     "Run upstream's conformance tests on a cluster",
     &[
@@ -75,6 +77,7 @@ next one removes it, or --cleanup does. Do not run --mode full on a cluster that
 );
 
 const NODE: Command = Command::run(
+    Task::Conformance(Conformance::Node),
     "node",
     "Run upstream's conformance tests for nodes on this machine",
     &[
@@ -110,8 +113,10 @@ already: its kubelet and its Pods are not touched. Everything is gone at the end
 );
 
 const INSIDE: Command = Command::run(
+    Task::Conformance(Conformance::Inside),
     "inside directory",
     "Run the tests of 'conformance node', which starts this in namespaces of its own",
     &[],
 )
-.takes(Positionals::AtMost(1));
+.takes(Positionals::AtMost(1))
+.hidden();

@@ -6,6 +6,7 @@ use super::OURS;
 use super::shared::{DOWNLOADS, EVENT_OUTPUT, KUBECONFIG_SEARCHED, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Dev, Task};
 
 pub const DEV: Command = Command::group(
     "dev",
@@ -23,6 +24,7 @@ MACHINE in the cluster "dev". They are not a security boundary: root in a machin
 .offered(OURS);
 
 const UP: Command = Command::run(
+    Task::Dev(Dev::Up),
     "up [cluster]",
     "Create a cluster, or resume an interrupted run",
     &[&[
@@ -75,27 +77,39 @@ const UP: Command = Command::run(
   {program} dev up old --control-planes 3 --kubernetes-version v1.36.3"#,
 );
 
-const LS: Command = Command::run("ls", "List clusters and their machines", &[]).aliases(&["list"]);
+const LS: Command =
+    Command::run(Task::Dev(Dev::Ls), "ls", "List clusters and their machines", &[]).aliases(&["list"]);
 
-const EXEC: Command = Command::run("exec [cluster/]machine -- command...", "Run a command in a machine", &[])
-    .takes(Positionals::AtLeast(1))
-    .example(
-        r#"  # A shell; kubectl works in it
+const EXEC: Command = Command::run(
+    Task::Dev(Dev::Exec),
+    "exec [cluster/]machine -- command...",
+    "Run a command in a machine",
+    &[],
+)
+.takes(Positionals::AtLeast(1))
+.example(
+    r#"  # A shell; kubectl works in it
   {program} dev exec cp1
 
   # The kubelet's log on a worker
   {program} dev exec old/w1 -- journalctl --unit kubelet"#,
-    );
+);
 
-const CP: Command = Command::run("cp source target", "Copy files or directories to or from a machine", &[])
-    .takes(Positionals::AtMost(2))
-    .example(
-        r#"  # To a machine, and back
+const CP: Command = Command::run(
+    Task::Dev(Dev::Cp),
+    "cp source target",
+    "Copy files or directories to or from a machine",
+    &[],
+)
+.takes(Positionals::AtMost(2))
+.example(
+    r#"  # To a machine, and back
   {program} dev cp manifests cp1:/root
   {program} dev cp old/cp1:/etc/kubernetes/manifests ."#,
-    );
+);
 
 const LOGS: Command = Command::run(
+    Task::Dev(Dev::Logs),
     "logs [cluster/]machine",
     "Show the journal of a machine",
     &[&[
@@ -107,6 +121,7 @@ const LOGS: Command = Command::run(
 .takes(Positionals::AtMost(1));
 
 const KUBECONFIG: Command = Command::run(
+    Task::Dev(Dev::Kubeconfig),
     "kubeconfig [cluster]",
     "Print a cluster's administrator kubeconfig, for use on this machine",
     &[&[Flag::switch(
@@ -130,6 +145,7 @@ Do not redirect the output to that file: this would overwrite all other clusters
 );
 
 const LOAD: Command = Command::run(
+    Task::Dev(Dev::Load),
     "load archive...",
     "Import images into every machine of a cluster",
     &[&[Flag::text("cluster", "dev", "The cluster.")], EVENT_OUTPUT],
@@ -138,6 +154,7 @@ const LOAD: Command = Command::run(
 .long("Imports image archives, as created by `docker save` or `skopeo copy ... oci-archive:FILE`, into every machine of a cluster.");
 
 const DOWN: Command = Command::run(
+    Task::Dev(Dev::Down),
     "down [cluster...]",
     "Remove clusters and everything that belongs to them",
     &[&[Flag::switch("all", "Remove every cluster.")], EVENT_OUTPUT],
@@ -146,6 +163,7 @@ const DOWN: Command = Command::run(
 .aliases(&["rm"]);
 
 const NODES: Command = Command::run(
+    Task::Dev(Dev::Nodes),
     "nodes count",
     "Let simulated nodes join a cluster, to try its control plane",
     &[
@@ -182,8 +200,10 @@ A count of 0 only removes the nodes that a killed run has left. Every run does t
 );
 
 const PROVIDER: Command = Command::run(
+    Task::Dev(Dev::Provider),
     "provider list|create|delete",
     "Answer 'cluster up --provider local': create and delete plain test machines, as JSON says",
     &[],
 )
-.takes(Positionals::AtMost(1));
+.takes(Positionals::AtMost(1))
+.hidden();

@@ -6,9 +6,10 @@ use super::OURS;
 use super::shared::{ALL_NODES, EVENT_OUTPUT, KUBECONFIG_SEARCHED, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Doctor, Task};
 
 pub const DOCTOR: Command =
-    Command::run("doctor", "Find out why a node or a cluster does not work", &[&[KUBECONFIG_SEARCHED, ALL_NODES, FIX, YES], PRINT])
+    Command::run(Task::Doctor(Doctor::Show), "doctor", "Find out why a node or a cluster does not work", &[&[KUBECONFIG_SEARCHED, ALL_NODES, FIX, YES], PRINT])
         .long(
             r#"Looks at this machine, its container runtime, kubelet, control plane, certificates and etcd, and at the cluster, all at once. Shows
 what is wrong, with what shows it and what to do, and what else does not work because of it. Changes nothing, unless --fix is given.
@@ -33,8 +34,9 @@ const FIX: Flag = Flag::switch(
 );
 
 const UNDO: Command = Command::run(
+    Task::Doctor(Doctor::Undo),
     "undo",
-    "Take back what the last 'doctor --fix' has done on this machine",
+    "Undo the last 'doctor --fix' on this machine",
     &[&[KUBECONFIG_SEARCHED, YES], EVENT_OUTPUT],
 )
 .long(
@@ -44,7 +46,7 @@ before this machine joined its present cluster are not taken back."#,
 );
 
 const REPORT: Command =
-    Command::run("report file", "Write an archive for a bug report, without secrets", &[&[KUBECONFIG_SEARCHED], EVENT_OUTPUT])
+    Command::run(Task::Doctor(Doctor::Report), "report file", "Write an archive for a bug report, without secrets", &[&[KUBECONFIG_SEARCHED], EVENT_OUTPUT])
         .takes(Positionals::AtMost(1))
         .long(
             r#"Writes what the command finds, the manifests and settings of this node and the last lines of logs to FILE, a tar archive. Values of
@@ -53,8 +55,9 @@ environment variables, passwords, tokens and keys are left out. Look through it 
         .example("  {program} doctor report /tmp/report.tar.gz");
 
 const SCHEDULE: Command = Command::run(
+    Task::Doctor(Doctor::Schedule),
     "schedule program",
-    "Run a program when something breaks, and when it is well again",
+    "Run a program when a fault appears, and when it is gone",
     &[&[Flag::duration("every", GoDuration::from_secs(60), "Time between two looks.")], EVENT_OUTPUT],
 )
 .takes(Positionals::AtMost(1))
@@ -65,11 +68,17 @@ command again to change the program or the interval."#,
 )
 .example("  {program} doctor schedule /usr/local/bin/alert --every 1m");
 
-const UNSCHEDULE: Command = Command::run("unschedule", "Stop looking for faults regularly", &[EVENT_OUTPUT]);
+const UNSCHEDULE: Command = Command::run(
+    Task::Doctor(Doctor::Unschedule),
+    "unschedule",
+    "Stop looking for faults regularly",
+    &[EVENT_OUTPUT],
+);
 
 const NOTIFY: Command = Command::run(
+    Task::Doctor(Doctor::Notify),
     "notify program",
     "Look once, and run a program if something has changed since the last look; the timer of 'doctor schedule' does this",
     &[&[KUBECONFIG_SEARCHED]],
 )
-.takes(Positionals::AtMost(1));
+.takes(Positionals::AtMost(1)).hidden();

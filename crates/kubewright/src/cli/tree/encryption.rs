@@ -6,6 +6,7 @@ use super::OURS;
 use super::shared::{EVENT_OUTPUT, PRINT, YES};
 use crate::cli::command::Command;
 use crate::cli::flag::Flag;
+use crate::cli::task::{Encryption, Task};
 
 pub const ENCRYPTION: Command = Command::group(
     "encryption",
@@ -35,6 +36,7 @@ const LIMITS: &[Flag] = &[
 ];
 
 const ENABLE: Command = Command::run(
+    Task::Encryption(Encryption::Enable),
     "enable",
     "Encrypt Secrets, or change the provider",
     &[
@@ -69,6 +71,7 @@ With several control-plane nodes, run 'encryption continue' on the others."#,
 );
 
 const ABORT: Command = Command::run(
+    Task::Encryption(Encryption::Abort),
     "abort",
     "Give up an unfinished change, and keep every key",
     &[EVENT_OUTPUT],
@@ -77,7 +80,7 @@ const ABORT: Command = Command::run(
 .example("  {program} encryption abort");
 
 const CONTINUE: Command =
-    Command::run("continue", "Do this node's part of an unfinished change", &[LIMITS, EVENT_OUTPUT])
+    Command::run(Task::Encryption(Encryption::Continue), "continue", "Do this node's part of an unfinished change", &[LIMITS, EVENT_OUTPUT])
         .long(
             r#"Takes the step that is due on this node. The node that takes a step last starts the next one. Either run the command on the nodes
 that the last run has named, or run it on all other control-plane nodes at the same time, with --wait."#,
@@ -90,7 +93,7 @@ that the last run has named, or run it on all other control-plane nodes at the s
   {program} encryption continue --wait 10m"#,
         );
 
-const ROTATE: Command = Command::run("rotate", "Replace the key", &[&[YES], LIMITS, EVENT_OUTPUT]).long(
+const ROTATE: Command = Command::run(Task::Encryption(Encryption::Rotate), "rotate", "Replace the key", &[&[YES], LIMITS, EVENT_OUTPUT]).long(
     r#"Generates a new key, rewrites all stored objects with it, and drops the old key. No API server restarts. Afterwards, earlier etcd
 snapshots can be restored only if they were saved with --with-pki.
 
@@ -98,9 +101,9 @@ With a KMS, rotate the key in the KMS first. This command then rewrites the obje
 );
 
 const STATUS: Command =
-    Command::run("status", "Show the keys, the API servers, and how objects are stored", &[PRINT]).long(
+    Command::run(Task::Encryption(Encryption::Status), "status", "Show the keys, the API servers, and how objects are stored", &[PRINT]).long(
         "Counts the objects in etcd by the key that they need. Fails if an object, an API server or a KMS plugin has a problem.",
     );
 
-const DISABLE: Command = Command::run("disable", "Store everything without encryption", &[&[YES], LIMITS, EVENT_OUTPUT])
+const DISABLE: Command = Command::run(Task::Encryption(Encryption::Disable), "disable", "Store everything without encryption", &[&[YES], LIMITS, EVENT_OUTPUT])
     .long("Rewrites all stored objects without encryption, and drops the keys. The API servers keep a configuration file without keys.");

@@ -6,15 +6,32 @@ use super::OURS;
 use super::shared::{EVENT_OUTPUT, PRINT};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Endpoint, Task};
 
 pub const ENDPOINT: Command = Command::group(
     "endpoint",
     "Manage the control-plane endpoint, the address of all API servers",
-    &[SET, FORGET, PROXY],
+    &[CHECK, SET, FORGET, PROXY],
 )
 .offered(OURS);
 
+const CHECK: Command = Command::run(
+    Task::Endpoint(Endpoint::Check),
+    "check [HOST[:PORT]]",
+    "Check a load balancer, before or after 'init'",
+    &[PRINT],
+)
+.takes(Positionals::AtMost(1))
+.long(
+    r#"Connects to the address; by default, to the one that this node uses. Nothing is changed.
+
+Before the first API server runs, a refused connection is expected, and a timeout is a fault. On a node, the address must lead to an
+API server of its cluster. A control-plane node also checks that every API server responds with a certificate for the name."#,
+)
+.example("  {program} endpoint check api.example.org:6443");
+
 const SET: Command = Command::run(
+    Task::Endpoint(Endpoint::Set),
     "set [HOST[:PORT]]",
     "Change the control-plane endpoint of a running cluster",
     &[EVENT_OUTPUT],
@@ -37,7 +54,7 @@ on all nodes."#,
 );
 
 const FORGET: Command =
-    Command::run("forget HOST", "Remove an old address from the certificates and the configuration", &[&[FORGET_FORCE], EVENT_OUTPUT])
+    Command::run(Task::Endpoint(Endpoint::Forget), "forget HOST", "Remove an old address from the certificates and the configuration", &[&[FORGET_FORCE], EVENT_OUTPUT])
         .takes(Positionals::AtMost(1))
         .long(
             r#"Removes an old address from the cluster configuration and from the certificate of this node's API server. Run it on each
@@ -58,6 +75,7 @@ const PROXY: Command = Command::group(
     "Run a proxy as the control-plane endpoint, if there is no load balancer",
     &[
         Command::run(
+            Task::Endpoint(Endpoint::ProxyStart),
             "start [API-SERVER...]",
             "Run a proxy to all API servers on this node",
             &[&[
@@ -101,14 +119,15 @@ the new proxy takes over: first it accepts connections as well, then haproxy end
   # Prefer API servers of the same zone
   {program} endpoint proxy start 10.0.0.11=a 10.0.0.12=b 10.0.0.13=c --zone a"#,
         ),
-        Command::run("status", "Show the proxy of this node, and which API servers are ready", &[PRINT])
+        Command::run(Task::Endpoint(Endpoint::ProxyStatus), "status", "Show the proxy of this node, and which API servers are ready", &[PRINT])
             .long("Shows the proxy of this node, and asks each API server whether it is ready. Changes nothing."),
-        Command::run("stop", "Remove the proxy from this node", &[EVENT_OUTPUT]),
-        Command::run("refresh", "Update the proxy's list of API servers", &[&[IF_DUE]]).long(
+        Command::run(Task::Endpoint(Endpoint::ProxyStop), "stop", "Remove the proxy from this node", &[EVENT_OUTPUT]),
+        Command::run(Task::Endpoint(Endpoint::ProxyRefresh), "refresh", "Update the proxy's list of API servers", &[&[IF_DUE]]).long(
             r#"Updates the proxy's list of API servers, and the interval of their checks, from the cluster. A control-plane node also counts the
 nodes, and publishes the interval that fits. A timer runs this command with --if-due every 15 seconds."#,
         ),
-        Command::run("run", "Be the proxy", &[])
-            .long("Accepts connections and passes them on to API servers. The service kubewright-proxy runs this command."),
+        Command::run(Task::Endpoint(Endpoint::ProxyRun), "run", "Run the proxy in the foreground", &[])
+            .long("Accepts connections and passes them on to API servers. The service kubewright-proxy runs this command.")
+            .hidden(),
     ],
 );

@@ -7,6 +7,7 @@ use super::backup::{DRILL, DRILL_EVERY, GET, LIST, SANDBOX, SEND, TAKE_OVER, TAR
 use super::shared::{EVENT_OUTPUT, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Etcd, Task};
 
 pub const ETCD: Command =
     Command::group("etcd", "Check, back up, restore and repair etcd", &[CREATE, STATUS, SNAPSHOT, DRILL, RESTORE, RECOVER, REJOIN, RECONCILE, DEFRAG, ALARM, UPGRADE, SANDBOX])
@@ -20,6 +21,7 @@ const EVENTS: Flag =
     Flag::switch("events", "Use the etcd in which the API server stores events, instead of the main one.");
 
 const CREATE: Command = Command::run(
+    Task::Etcd(Etcd::Create),
     "create NAME=ADDRESS...",
     "Create an etcd cluster on separate hosts",
     &[&[
@@ -55,6 +57,7 @@ both over ssh. To let it do so for existing members, run their 'etcd create' com
 );
 
 const UPGRADE: Command = Command::run(
+    Task::Etcd(Etcd::Upgrade),
     "upgrade NAME=ADDRESS...",
     "Upgrade an etcd cluster on separate hosts",
     &[&[Flag::text("config", "", "kubeadm configuration file that names the version.")], EVENT_OUTPUT],
@@ -69,7 +72,7 @@ Run it on the host where you have run 'etcd create', and write the hosts in the 
 )
 .example("  {program} etcd upgrade etcd1=10.0.0.21 etcd2=10.0.0.22 etcd3=10.0.0.23");
 
-const STATUS: Command = Command::run("status", "Show the state of all etcd members", &[&[EVENTS], PRINT]).long(
+const STATUS: Command = Command::run(Task::Etcd(Etcd::Status), "status", "Show the state of all etcd members", &[&[EVENTS], PRINT]).long(
     r#"Shows for every member its role, its lag, the size of its database and the latency of its disk. Fails if a member is down or has an
 alarm, or if members disagree on the member list."#,
 );
@@ -100,6 +103,7 @@ const DECRYPTION_KEY: Flag = Flag::text("key-file", "", "File with the key that 
 const KEEP: Flag = Flag::int("keep", 28, "Number of snapshots to keep.");
 
 const SAVE: Command = Command::run(
+    Task::Etcd(Etcd::SnapshotSave),
     "save [file]",
     "Save a snapshot",
     &[
@@ -131,6 +135,7 @@ const SAVE: Command = Command::run(
 );
 
 const VERIFY: Command = Command::run(
+    Task::Etcd(Etcd::SnapshotVerify),
     "verify file",
     "Check whether a snapshot is intact, and show what it contains",
     &[&[DECRYPTION_KEY], PRINT],
@@ -138,6 +143,7 @@ const VERIFY: Command = Command::run(
 .takes(Positionals::AtMost(1));
 
 const DECRYPT: Command = Command::run(
+    Task::Etcd(Etcd::SnapshotDecrypt),
     "decrypt snapshot copy",
     "Write a plain copy of an encrypted snapshot, for etcdutl and other tools",
     &[&[DECRYPTION_KEY.required()], EVENT_OUTPUT],
@@ -150,6 +156,7 @@ all Secrets of the cluster. 'etcd restore' and 'etcd snapshot verify' need no pl
 .example("  {program} etcd snapshot decrypt /srv/backup/etcd.db /root/plain.db --key-file /root/backup.key");
 
 const SCHEDULE: Command = Command::run(
+    Task::Etcd(Etcd::SnapshotSchedule),
     "schedule",
     "Save snapshots regularly, here or away from this node",
     &[TARGET, &[
@@ -180,12 +187,14 @@ within a minute. A node can have both schedules."#,
 );
 
 const UNSCHEDULE: Command = Command::run(
+    Task::Etcd(Etcd::SnapshotUnschedule),
     "unschedule",
     "Stop saving and sending snapshots regularly; existing ones are kept",
     &[EVENT_OUTPUT],
 );
 
 const RESTORE: Command = Command::run(
+    Task::Etcd(Etcd::Restore),
     "restore file",
     "Restore etcd from a snapshot",
     &[&[
@@ -225,6 +234,7 @@ well. Then run the 'init' command that is printed."#,
 );
 
 const RECOVER: Command = Command::run(
+    Task::Etcd(Etcd::Recover),
     "recover",
     "Rebuild etcd from this node's member after quorum is lost for good",
     &[&[YES], EVENT_OUTPUT],
@@ -236,6 +246,7 @@ right one. Then run 'etcd rejoin' on all other control-plane nodes."#,
 );
 
 const REJOIN: Command = Command::run(
+    Task::Etcd(Etcd::Rejoin),
     "rejoin endpoint",
     "Join this node's member to a restored or recovered etcd cluster",
     &[&[Flag::switch("force", "Leave the old etcd cluster even if it still has quorum without this member."), YES], EVENT_OUTPUT],
@@ -248,8 +259,9 @@ data. 'etcd recover' and 'etcd restore' print the endpoint."#,
 .example("  {program} etcd rejoin https://10.0.0.11:2379");
 
 const RECONCILE: Command = Command::run(
+    Task::Etcd(Etcd::Reconcile),
     "reconcile",
-    "Bring a restored cluster and this node together again",
+    "Update a restored cluster with this node's keys, version and role",
     &[
         &[
             Flag::text("pki", "", "File with the certificates and keys that were saved with the snapshot."),
@@ -268,6 +280,7 @@ brings back the Node and its role.
 .example("  {program} etcd reconcile --pki /srv/etcd.db.pki --key-file /root/backup.key");
 
 const DEFRAG: Command = Command::run(
+    Task::Etcd(Etcd::Defrag),
     "defrag",
     "Defragment etcd's databases to free disk space",
     &[&[Flag::switch("compact", "First compact: delete the history of old revisions."), EVENTS], EVENT_OUTPUT],
@@ -281,7 +294,12 @@ const ALARM: Command = Command::group(
     "alarm",
     "List and disarm alarms, which make etcd reject writes",
     &[
-        Command::run("list", "List the alarms", &[&[EVENTS], PRINT]),
-        Command::run("disarm", "Disarm all alarms whose cause is fixed", &[&[EVENTS], EVENT_OUTPUT]),
+        Command::run(Task::Etcd(Etcd::AlarmList), "list", "List the alarms", &[&[EVENTS], PRINT]),
+        Command::run(
+            Task::Etcd(Etcd::AlarmDisarm),
+            "disarm",
+            "Disarm all alarms whose cause is fixed",
+            &[&[EVENTS], EVENT_OUTPUT],
+        ),
     ],
 );

@@ -1,11 +1,12 @@
 //! `hard-way`: nodes without kubeadm's help. The steps and their explanations come from `lifecycle`.
 
-use lifecycle::hard_way::{STEPS, Step};
+use lifecycle::hard_way::{Chosen, STEPS, Step};
 
 use super::OURS;
 use super::shared::{BUNDLE_DIGEST, CONFIG, EVENT_OUTPUT};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::Task;
 use cluster::api::schema::GoDuration;
 
 pub const HARD_WAY: Command = Command::group(
@@ -37,7 +38,7 @@ The machine needs a container runtime, and a kernel that forwards packets: 'node
 )
 .offered(OURS);
 
-const ALL: Command = Command::run("all [NAME]", "Run all steps that create a worker", &[OF_WORKER, EVENT_OUTPUT])
+const ALL: Command = Command::run(Task::HardWay(Chosen::All), "all [NAME]", "Run all steps that create a worker", &[OF_WORKER, EVENT_OUTPUT])
     .takes(Positionals::AtMost(1))
     .long(
         r#"Runs all steps in order and skips what is done already. The first two steps need the key of the CA, the others run on the worker: run
@@ -55,8 +56,10 @@ the command on a control-plane node, copy the directory that it names to the wor
   {program} hard-way worker all w1 --address 10.0.0.21 --bundle kubernetes-v1.37.0-amd64.bundle --show > w1.sh"#,
     );
 
-const fn step(usage: &'static str, step: &Step) -> Command {
-    Command::run(usage, step.title, &[OF_WORKER, EVENT_OUTPUT]).takes(Positionals::AtMost(1)).long(step.why)
+const fn step(usage: &'static str, step: &'static Step) -> Command {
+    Command::run(Task::HardWay(Chosen::One(step)), usage, step.title, &[OF_WORKER, EVENT_OUTPUT])
+        .takes(Positionals::AtMost(1))
+        .long(step.why)
 }
 
 const OF_WORKER: &[Flag] = &[

@@ -1,5 +1,6 @@
 //! `init`: set up the first control-plane node.
 
+use super::OURS;
 use super::init_flags::{
     ADVERTISE_ADDRESS, BIND_PORT, CERT_SANS, CERTIFICATE_KEY, CONTROL_PLANE_ENDPOINT, POD_NETWORK_CIDR,
     SERVICE_CIDR, SERVICE_DNS_DOMAIN, SKIP_CERTIFICATE_KEY_PRINT, SKIP_TOKEN_PRINT, UPLOAD_CERTS,
@@ -13,9 +14,11 @@ use super::shared::{
 use super::token::TTL_USAGE;
 use crate::cli::command::Command;
 use crate::cli::flag::Flag;
+use crate::cli::task::Task;
 use cluster::api::schema::GoDuration;
 
 pub const INIT: Command = Command::run(
+    Task::Init,
     "init",
     "Set up a Kubernetes control plane on this host",
     &[
@@ -54,6 +57,12 @@ pub const INIT: Command = Command::run(
                  abcdef.0123456789abcdef.",
             ),
             Flag::duration("token-ttl", GoDuration::from_hours(24), TTL_USAGE),
+            Flag::text(
+                "join-file",
+                "",
+                "Also write the join commands to this file, which only you can read.",
+            )
+            .offered(OURS),
         ],
     ],
 )

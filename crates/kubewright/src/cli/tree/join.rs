@@ -8,8 +8,9 @@ use super::shared::{
     NODE_NAME, PATCHES, SKIP_PHASES,
 };
 use crate::cli::command::Command;
+use crate::cli::task::Task;
 
-pub const JOIN: Command = Command::run("join [api-server-endpoint]", "Make this host a node of a cluster", &[
+pub const JOIN: Command = Command::run(Task::Join, "join [api-server-endpoint]", "Make this host a node of a cluster", &[
     &[
         ADVERTISE_ADDRESS,
         BIND_PORT,

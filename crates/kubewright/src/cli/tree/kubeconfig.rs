@@ -4,13 +4,14 @@ use super::OURS;
 use super::shared::CONFIG;
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Kubeconfig, Task};
 use cluster::api::schema::GoDuration;
 
 pub const KUBECONFIG: Command = Command::topic(
     "kubeconfig",
     "Work with kubeconfig files",
     &[
-        Command::run("user", "Print a kubeconfig file for an additional user", &[USER])
+        Command::run(Task::Kubeconfig(Kubeconfig::User), "user", "Print a kubeconfig file for an additional user", &[USER])
             .long("Prints a kubeconfig file for an additional user, with a new client certificate or with a given token.")
             .example(
                 r#"  # A kubeconfig file for the user foo
@@ -19,7 +20,7 @@ pub const KUBECONFIG: Command = Command::topic(
   # The same with the configuration in the file bar
   {program} kubeconfig user --client-name=foo --config=bar"#,
             ),
-        Command::run("make FILE", "Create a kubeconfig file from an existing certificate and key", &[MAKE])
+        Command::run(Task::Kubeconfig(Kubeconfig::Make), "make FILE", "Create a kubeconfig file from an existing certificate and key", &[MAKE])
             .takes(Positionals::AtMost(1))
             .long(
                 r#"Creates a kubeconfig file with an existing client certificate and key, as "kubectl config" does with set-cluster, set-credentials,

@@ -48,6 +48,7 @@ use super::offered::Offered;
 /// The root of the command tree.
 pub static ROOT: Command = Command::topic("kubeadm", "Set up and maintain Kubernetes clusters", COMMANDS)
     .long(program::LONG)
+    .long_as_kubewright(program::OWN_LONG)
     .persistent(&[
         Flag::text(
             "rootfs",

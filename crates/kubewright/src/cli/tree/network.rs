@@ -6,9 +6,10 @@ use super::OURS;
 use super::shared::{DRY_RUN, EVENT_OUTPUT, KUBECONFIG_SEARCHED, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Network, Task};
 
 pub const NETWORK: Command =
-    Command::group("network", "Install a Pod network, and show how it is", &[APPLY, STATUS]).offered(OURS);
+    Command::group("network", "Install a Pod network, and check it", &[APPLY, STATUS]).offered(OURS);
 
 /// `init --network`, which also does the work of `network apply`.
 pub const NETWORK_OF_INIT: Flag = Flag::text(
@@ -20,6 +21,7 @@ pub const NETWORK_OF_INIT: Flag = Flag::text(
 .offered(OURS);
 
 const APPLY: Command = Command::run(
+    Task::Network(Network::Apply),
     "apply {flannel | flannel-host-gw | calico | cilium | FILE | URL}",
     "Install or update the Pod network of a cluster",
     &[
@@ -64,6 +66,7 @@ With --dry-run, prints the manifest that would be applied."#,
 );
 
 const STATUS: Command = Command::run(
+    Task::Network(Network::Status),
     "status",
     "Show which Pod network a cluster has, and whether it works",
     &[

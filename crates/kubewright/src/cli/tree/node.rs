@@ -9,15 +9,17 @@ use super::shared::{
 };
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Node, Task};
 
 pub const NODE: Command = Command::group(
     "node",
-    "Check and prepare machines, remove nodes, and change their cgroup driver",
+    "Prepare, drain, patch and remove nodes",
     &[CHECK, PREPARE, UNPREPARE, DRAINING, super::patch::NODE_PATCH, REMOVE, CGROUP_DRIVER],
 )
 .offered(OURS);
 
 const CHECK: Command = Command::run(
+    Task::Node(Node::Check),
     "check",
     "Check whether this machine can be a node",
     &[
@@ -55,6 +57,7 @@ you have to change something."#,
 );
 
 const PREPARE: Command = Command::run(
+    Task::Node(Node::Prepare),
     "prepare",
     "Install everything that 'init' and 'join' need on this machine",
     &[&[
@@ -160,11 +163,12 @@ the firewall. If Windows has to restart, the exit status is 3010: restart it, an
 );
 
 const UNPREPARE: Command =
-    Command::run("unprepare", "Undo 'node prepare' on this machine", &[&[DRY_RUN], EVENT_OUTPUT]).long(
+    Command::run(Task::Node(Node::Unprepare), "unprepare", "Undo 'node prepare' on this machine", &[&[DRY_RUN], EVENT_OUTPUT]).long(
         "Restores the state that this machine had before 'node prepare'. If it is a node of a cluster, run 'reset' first.",
-    );
+    ).aliases(&["undo"]);
 
 const DRAINING: Command = Command::run(
+    Task::Node(Node::Drain),
     "drain node",
     "Move all Pods away from a node, before it is reset or switched off",
     &[DRAIN, &[TEMPORARY, KUBECONFIG_SEARCHED], EVENT_OUTPUT],
@@ -182,6 +186,7 @@ const TEMPORARY: Flag = Flag::switch(
 );
 
 const REMOVE: Command = Command::run(
+    Task::Node(Node::Remove),
     "remove node",
     "Remove a node from the cluster after its machine is gone",
     &[&[
@@ -216,6 +221,7 @@ const CGROUP_DRIVER: Command = Command::group(
     "cgroup-driver",
     "Switch the cgroup driver of nodes",
     &[Command::run(
+        Task::Node(Node::MigrateCgroupDriver),
         "migrate {systemd | cgroupfs}",
         "Switch the container runtime and the kubelet of this node to another cgroup driver",
         &[DRAIN, &[DRY_RUN, KUBECONFIG_SEARCHED], EVENT_OUTPUT],

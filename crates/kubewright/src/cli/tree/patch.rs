@@ -5,6 +5,7 @@ use super::node::DRAIN;
 use super::shared::{EVENT_OUTPUT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Cluster, Node, Task};
 
 const ORDER: &[Flag] = &[
     Flag::choice(
@@ -24,7 +25,7 @@ const WAYS_ON: &[Flag] = &[
     Flag::switch("continue", "Go on with the patch that has begun. Its service does this."),
 ];
 
-pub const NODE_PATCH: Command = Command::run("patch [-- command...]", "Install the distribution's updates on this node, and reboot it if needed", &[ORDER, DRAIN, WAYS_ON, EVENT_OUTPUT])
+pub const NODE_PATCH: Command = Command::run(Task::Node(Node::Patch), "patch [-- command...]", "Install the distribution's updates on this node, and reboot it if needed", &[ORDER, DRAIN, WAYS_ON, EVENT_OUTPUT])
     .takes(Positionals::AtLeast(0))
     .long(
         r#"Drains this node, installs the updates of apt or dnf, or runs your command instead. Kubernetes and the container runtime are held
@@ -34,7 +35,7 @@ A control-plane node waits for its turn, and refuses if etcd would lose its majo
     )
     .example("  {program} node patch");
 
-pub const CLUSTER_PATCH: Command = Command::run("patch file [-- command...]", "Install the distribution's updates on all hosts, and reboot them if needed", &[ORDER, &[HOSTS], EVENT_OUTPUT])
+pub const CLUSTER_PATCH: Command = Command::run(Task::Cluster(Cluster::Patch), "patch file [-- command...]", "Install the distribution's updates on all hosts, and reboot them if needed", &[ORDER, &[HOSTS], EVENT_OUTPUT])
     .takes(Positionals::AtLeast(1))
     .long(
         r#"Does what 'node patch' does, on one node after the other: in the order of upgrades, and with the 'drain' and 'options' of the file.

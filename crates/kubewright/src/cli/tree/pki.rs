@@ -3,12 +3,17 @@
 use super::OURS;
 use super::shared::{CONFIG, KUBECONFIG, PRINT};
 use crate::cli::command::{Command, Positionals};
+use crate::cli::flag::Flag;
+use crate::cli::task::{Pki, Task};
+
+const ETCD_HOST: Flag =
+    Flag::switch("etcd-host", "Expect only the files of a host that runs etcd and no control plane.");
 
 pub const PKI: Command = Command::group(
     "pki",
     "Plan and check certificates that you create yourself",
     &[
-        Command::run("plan", "List the certificates, keys and kubeconfig files that a configuration needs", &[&[CONFIG, KUBECONFIG], PRINT])
+        Command::run(Task::Pki(Pki::Plan), "plan", "List the certificates, keys and kubeconfig files that a configuration needs", &[&[CONFIG, KUBECONFIG], PRINT])
             .long(
                 r#"Lists the certificates, keys and kubeconfig files of a control-plane node: who signs them, for whom, for how long, with which
 names and usages, where they belong, and which component reads them. "{program} init" creates the same files.
@@ -21,7 +26,7 @@ Without --config, the command uses the configuration of the cluster that this no
   # All names that the certificate of the API server needs
   {program} pki plan -o jsonpath='{.entries[?(@.name=="apiserver")].alternativeNames}'"#,
             ),
-        Command::run("verify [DIRECTORY]", "Compare a directory of certificates with what a configuration needs", &[&[CONFIG, KUBECONFIG], PRINT])
+        Command::run(Task::Pki(Pki::Verify), "verify [DIRECTORY]", "Compare a directory of certificates with what a configuration needs", &[&[CONFIG, ETCD_HOST, KUBECONFIG], PRINT])
             .takes(Positionals::AtMost(1))
             .long(
                 r#"Compares certificates, keys and kubeconfig files with "{program} pki plan", and prints every difference: file, field, what was

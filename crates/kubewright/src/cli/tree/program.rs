@@ -4,6 +4,7 @@ use super::selfhosting::SELFHOSTING;
 use super::{OURS, THEIRS};
 use crate::cli::command::{Action, Command, Descriptions, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::Task;
 
 pub const LONG: &str = r#"Sets up and maintains Kubernetes clusters.
 
@@ -14,6 +15,22 @@ On the first machine, which becomes a control-plane node:
 On every other machine, with the arguments that init prints at its end:
 
     {program} join <arguments>"#;
+
+/// What people do most, before the list of all commands.
+pub const OWN_LONG: &str = r#"Sets up and maintains Kubernetes clusters.
+
+  Prepare a machine              {program} node prepare
+  Create a cluster on it         {program} init --network flannel
+  Add a node                     {program} token create --print-join-command
+  Set up many hosts over SSH     {program} cluster init, then: {program} cluster apply cluster.yaml
+  See what needs attention       {program} status
+  Find the cause of a fault      {program} doctor
+  Upgrade                        {program} upgrade plan
+  Back up                        {program} etcd snapshot schedule
+  Renew certificates             {program} certs renew all
+  Take this node out             {program} reset
+
+After an interruption, run the same command again. Upgrades and changes of keys also have 'continue' and 'abort'."#;
 
 pub const COMPLETION: Command = Command::special(
     "completion SHELL",
@@ -34,6 +51,7 @@ later versions. Supported shells: {shells}."#,
 );
 
 pub const EXPLAIN: Command = Command::run(
+    Task::Explain,
     "explain [code]",
     "Explain what an error means and what to do about it",
     &[&[Flag::text(
@@ -83,12 +101,13 @@ events and logs, which Kubernetes keeps only for a short time. See https://kuber
     .offered(OURS);
 
 pub const MAN: Command = Command::run(
+    Task::Man,
     "man [directory]",
     "Write manual pages",
     &[&[Flag::choice(
         "name",
         &["kubewright", "kubeadm"],
-        "Program name in the pages: kubewright or kubeadm.",
+        "Program name in the pages: kubeadm or kubewright.",
     )]],
 )
 .long(
@@ -106,6 +125,7 @@ pub const MAN: Command = Command::run(
 .offered(OURS);
 
 pub const VERSION: Command = Command::run(
+    Task::Version,
     "version",
     "Print the version",
     &[&[

@@ -7,8 +7,10 @@ use super::shared::{
 use super::{OURS, THEIRS};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::Task;
 
 pub const RESET: Command = Command::run(
+    Task::Reset,
     "reset",
     "Undo the changes of 'init' or 'join' on this host, as far as possible",
     &[
@@ -33,6 +35,7 @@ pub const RESET: Command = Command::run(
 
 /// Undoes the changes that the last `init` or `join` recorded.
 pub const UNDO: Command = Command::run(
+    Task::Undo,
     "undo",
     "Restore the state that this host had before the last 'init' or 'join'",
     &[&[ALLOW_QUORUM_LOSS, CRI_SOCKET, DRY_RUN, IGNORE_PREFLIGHT_ERRORS, KUBECONFIG], AGREED],

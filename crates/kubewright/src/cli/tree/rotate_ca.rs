@@ -6,6 +6,7 @@ use super::OURS;
 use super::shared::{EVENT_OUTPUT, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Certs, Cluster, Task};
 
 pub const ROTATE_CA: Command = Command::group(
     "rotate-ca",
@@ -30,7 +31,7 @@ With a cluster file, 'cluster rotate-ca' runs these commands on all hosts."#,
 )
 .offered(OURS);
 
-const START: Command = Command::run("start [ROOT...]", "Create new keys, and begin to use them on this node", &[&[YES], EVENT_OUTPUT])
+const START: Command = Command::run(Task::Certs(Certs::RotationStart), "start [ROOT...]", "Create new keys, and begin to use them on this node", &[&[YES], EVENT_OUTPUT])
     .takes(Positionals::Any)
     .long(
         r#"Creates new CAs and a new service account key, and lets this control-plane node accept them beside the old ones. To replace only
@@ -43,6 +44,7 @@ command again to get another certificate key."#,
     );
 
 const CONTINUE: Command = Command::run(
+    Task::Certs(Certs::RotationContinue),
     "continue",
     "Take the next steps on this node",
     &[
@@ -51,8 +53,8 @@ const CONTINUE: Command = Command::run(
             "",
             "The key that 'start' has printed, or - to read it from standard input. A control-plane node needs it once.",
         )],
-// It asks nothing, but scripts pass the flag to every step.
-&[YES],
+        // It asks nothing, but scripts pass the flag to every step.
+        &[YES],
         EVENT_OUTPUT,
     ],
 )
@@ -62,8 +64,12 @@ const CONTINUE: Command = Command::run(
 On a worker node, the kubelet gets certificates of the new CA and restarts. Pods keep running."#,
 );
 
-const STATUS: Command =
-    Command::run("status", "Show how far the rotation is, and who still needs the old keys", &[PRINT]);
+const STATUS: Command = Command::run(
+    Task::Certs(Certs::RotationStatus),
+    "status",
+    "Show how far the rotation is, and who still needs the old keys",
+    &[PRINT],
+);
 
 /// The flags that `certs rotate-ca finish` and `cluster rotate-ca` share.
 const FINISH_FLAGS: &[Flag] = &[
@@ -79,7 +85,7 @@ const FINISH_FLAGS: &[Flag] = &[
     Flag::switch("accept-loss", "Go on although worker nodes, Pods or tokens may still need the old keys."),
 ];
 
-const FINISH: Command = Command::run("finish", "Refuse the old keys, and then delete them", &[FINISH_FLAGS, &[YES], EVENT_OUTPUT]).long(
+const FINISH: Command = Command::run(Task::Certs(Certs::RotationFinish), "finish", "Refuse the old keys, and then delete them", &[FINISH_FLAGS, &[YES], EVENT_OUTPUT]).long(
     r#"Restarts CoreDNS and kube-proxy, and lets this control-plane node refuse the old keys for a trial. If its API server turns a
 client away, the command names the client, and the old keys are accepted again. When all control-plane nodes have passed the trial, the
 old keys are deleted. That cannot be undone.
@@ -87,20 +93,21 @@ old keys are deleted. That cannot be undone.
 Run it on all control-plane nodes at the same time, so that they go on or back together."#,
 );
 
-const ABORT: Command = Command::run("abort", "Go back to the old keys", &[&[YES], EVENT_OUTPUT]).long(
-    r#"Turns the rotation round for the whole cluster. If the new keys have signed certificates or tokens already, the way back has the same
+const ABORT: Command = Command::run(Task::Certs(Certs::RotationAbort), "abort", "Go back to the old keys", &[&[YES], EVENT_OUTPUT]).long(
+    r#"Reverses the rotation for the whole cluster. If the new keys have signed certificates or tokens already, the way back has the same
 steps as the rotation, and ends with 'finish'."#,
 );
 
 pub const CLUSTER_ROTATE_CA: Command = Command::run(
-    "rotate-ca file [start [ROOT...] | status | finish | abort]",
+    Task::Cluster(Cluster::RotateCa),
+    "rotate-ca file [start [ROOT...] | continue | status | finish | abort]",
     "Replace the CAs and the service account key on all hosts",
     &[FINISH_FLAGS, &[YES], EVENT_OUTPUT],
 )
 .takes(Positionals::AtLeast(1))
 .long(
     r#"Runs the commands of 'certs rotate-ca' on all hosts, in the right order. 'start', the default, does everything before 'finish': old
-certificates, kubeconfig files and tokens keep working. If a run is interrupted, or a worker node was off, run it again."#,
+certificates, kubeconfig files and tokens keep working. If a run is interrupted, or a worker node was off, 'continue' goes on."#,
 )
 .example(
     r#"  {program} cluster rotate-ca cluster.yaml

@@ -6,6 +6,7 @@ use super::OURS;
 use super::shared::{CERT_DIR, CONFIG, EVENT_OUTPUT, KUBECONFIG, PRINT, YES};
 use crate::cli::command::Command;
 use crate::cli::flag::Flag;
+use crate::cli::task::{Selfhosting, Task};
 
 pub const SELFHOSTING: Command =
     Command::group("selfhosting", "Run the control plane in DaemonSets", &[PIVOT, STATUS, RECOVER, UNPIVOT])
@@ -25,6 +26,7 @@ const TIMEOUT: Flag = Flag::duration(
 );
 
 const PIVOT: Command = Command::run(
+    Task::Selfhosting(Selfhosting::Pivot),
     "pivot",
     "Replace the static Pods of this node with Pods of DaemonSets",
     &[&[
@@ -53,16 +55,21 @@ again, or go back with 'unpivot'. In a cluster with several control-plane nodes,
   {program} alpha selfhosting status"#,
 );
 
-const STATUS: Command =
-    Command::run("status", "Show what runs the control plane on each node", &[&[KUBECONFIG], PRINT]);
+const STATUS: Command = Command::run(
+    Task::Selfhosting(Selfhosting::Status),
+    "status",
+    "Show what runs the control plane on each node",
+    &[&[KUBECONFIG], PRINT],
+);
 
 const RECOVER: Command =
-    Command::run("recover", "Put the static Pods of this node back until others run", &[EVENT_OUTPUT]).long(
+    Command::run(Task::Selfhosting(Selfhosting::Recover), "recover", "Put the static Pods of this node back until others run", &[EVENT_OUTPUT]).long(
         r#"Puts back the manifests of static Pods for which no Pod of a DaemonSet is running, so that the API server starts again. The service
 kubewright-selfhosting does this at every boot; use the command on hosts without systemd. Then pivot again, or go back with 'unpivot'."#,
     );
 
 const UNPIVOT: Command = Command::run(
+    Task::Selfhosting(Selfhosting::Unpivot),
     "unpivot",
     "Go back to the static Pods",
     &[&[KUBECONFIG, TIMEOUT], EVENT_OUTPUT],
@@ -70,4 +77,5 @@ const UNPIVOT: Command = Command::run(
 .long(
     r#"Removes the Pods of DaemonSets from this node, and puts the static Pods back with the manifests that they had before. The API server of
 this node is away for some seconds."#,
-);
+)
+.aliases(&["undo"]);

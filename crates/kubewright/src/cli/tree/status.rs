@@ -4,6 +4,7 @@ use super::OURS;
 use super::shared::{ALL_NODES, KUBECONFIG_SEARCHED, PRINT};
 use crate::cli::command::Command;
 use crate::cli::flag::Flag;
+use crate::cli::task::Task;
 
 pub const HTML: Flag = Flag::text(
     "html",
@@ -12,8 +13,9 @@ pub const HTML: Flag = Flag::text(
 );
 
 pub const STATUS: Command = Command::run(
+    Task::Status,
     "status",
-    "Show how the cluster is, and what needs attention",
+    "Show the state of the cluster, and what needs attention",
     &[
         &[
             KUBECONFIG_SEARCHED,

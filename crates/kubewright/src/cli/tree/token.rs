@@ -3,22 +3,23 @@
 use super::shared::{CONFIG, DRY_RUN, EVENT_OUTPUT, KUBECONFIG_SEARCHED, PRINT};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Task, Token};
 use cluster::api::schema::GoDuration;
 
 pub const TOKEN: Command = Command::group(
     "token",
     "Work with bootstrap tokens",
     &[
-        Command::run("create [token]", "Create a bootstrap token", &[CREATE])
+        Command::run(Task::Token(Token::Create), "create [token]", "Create a bootstrap token", &[CREATE])
             .long("Creates a bootstrap token in the cluster: the given one, or a random one.")
             .takes(Positionals::Any)
             .takes_as_kubewright(Positionals::AtMost(1))
             .usage_without_flags(),
-        Command::run("generate", "Generate a bootstrap token without creating it", &[]).long(
+        Command::run(Task::Token(Token::Generate), "generate", "Generate a bootstrap token without creating it", &[]).long(
             r#"Prints a random bootstrap token for "{program} init" or "{program} join", without adding it to a cluster."#,
         ),
-        Command::run("list", "List the bootstrap tokens of the cluster", &[PRINT]),
-        Command::run("delete [token-value] ...", "Delete bootstrap tokens", &[EVENT_OUTPUT])
+        Command::run(Task::Token(Token::List), "list", "List the bootstrap tokens of the cluster", &[PRINT]),
+        Command::run(Task::Token(Token::Delete), "delete [token-value] ...", "Delete bootstrap tokens", &[EVENT_OUTPUT])
             .long(r#"Deletes bootstrap tokens, given in full ("[a-z0-9]{6}.[a-z0-9]{16}") or by their ids ("[a-z0-9]{6}")."#)
             .takes(Positionals::Any)
             .usage_without_flags(),

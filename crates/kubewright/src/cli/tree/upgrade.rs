@@ -11,6 +11,7 @@ use super::upgrade_phases::{
 };
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Task, Upgrade};
 use cluster::api::schema::GoDuration;
 
 pub const UPGRADE: Command = Command::group(
@@ -18,7 +19,7 @@ pub const UPGRADE: Command = Command::group(
     "Upgrade a cluster to another version",
     &[
         APPLY,
-        Command::run("plan [version] [flags]", "Show the versions that the cluster can be upgraded to", &[
+        Command::run(Task::Upgrade(Upgrade::Plan), "plan [version] [flags]", "Show the versions that the cluster can be upgraded to", &[
             APPLY_AND_PLAN,
             UNSTABLE_VERSIONS,
             PRINT,
@@ -29,7 +30,7 @@ pub const UPGRADE: Command = Command::group(
         )
         .takes(Positionals::Any)
         .takes_as_kubewright(Positionals::AtMost(1)),
-        Command::run("diff [version]", "Show how static Pods would change; see also apply --dry-run", &[&[
+        Command::run(Task::Upgrade(Upgrade::Diff), "diff [version]", "Show how static Pods would change; see also apply --dry-run", &[&[
             CONFIG,
             Flag::int("context-lines", 3, "Lines of context around a difference.").shorthand('c'),
             KUBECONFIG,
@@ -38,18 +39,38 @@ pub const UPGRADE: Command = Command::group(
         .takes_as_kubewright(Positionals::AtMost(1)),
         NODE,
         REHEARSE,
-        Command::run("settle", "Roll back or finish an interrupted upgrade", &[])
+        CONTINUE,
+        ABORT,
+        Command::run(Task::Upgrade(Upgrade::Settle), "settle", "Roll back or finish an interrupted upgrade", &[])
             .long(
                 "Waits until no upgrade is running on this host. If an upgrade was interrupted, rolls it back if the \
                  new control plane was not healthy yet, and finishes it otherwise. During an upgrade, a systemd \
                  service runs this command in the background.",
             )
             .persistent(EVENT_OUTPUT)
-            .offered(OURS),
+            .offered(OURS)
+            .hidden(),
     ],
 );
 
+const CONTINUE: Command =
+    Command::run(Task::Upgrade(Upgrade::Continue), "continue", "Finish an interrupted upgrade of this node", &[EVENT_OUTPUT])
+        .long(
+            "Runs the interrupted command again, with the same arguments. If they name files by relative paths, run it in \
+             the same directory.",
+        )
+        .offered(OURS);
+
+const ABORT: Command =
+    Command::run(Task::Upgrade(Upgrade::Abort), "abort", "Roll back an interrupted upgrade of this node", &[EVENT_OUTPUT])
+        .long(
+            "Restores the earlier control plane. Refuses once the new one has been healthy, and on a worker node: use \
+             'upgrade continue' then.",
+        )
+        .offered(OURS);
+
 const APPLY: Command = Command::run(
+    Task::Upgrade(Upgrade::Apply),
     "apply [version]",
     "Upgrade the cluster to a version",
     &[
@@ -65,6 +86,7 @@ const APPLY: Command = Command::run(
 .commands(&[Command::group("phase", "Run a single phase of apply", APPLY_PHASES)]);
 
 const NODE: Command = Command::run(
+    Task::Upgrade(Upgrade::Node),
     "node",
     "Upgrade this node to the version of the cluster",
     &[

@@ -4,6 +4,7 @@ use super::OURS;
 use super::windows_script::SCRIPT;
 use crate::cli::command::Command;
 use crate::cli::flag::Flag;
+use crate::cli::task::{Program, Task, Windows};
 
 pub const WINDOWS: Command =
     Command::group("windows", "Set up Windows nodes", &[SCRIPT, START]).offered(OURS);
@@ -18,6 +19,7 @@ const NODE: &[Flag] = &[
 ];
 
 const FLANNEL: Command = Command::run(
+    Task::Windows(Windows::Start(Program::Flannel)),
     "flannel",
     "Write the CNI configuration, and run Flannel",
     &[
@@ -29,4 +31,9 @@ const FLANNEL: Command = Command::run(
     ],
 );
 
-const KUBE_PROXY: Command = Command::run("kube-proxy", "Wait for Flannel, and run kube-proxy", &[NODE]);
+const KUBE_PROXY: Command = Command::run(
+    Task::Windows(Windows::Start(Program::KubeProxy)),
+    "kube-proxy",
+    "Wait for Flannel, and run kube-proxy",
+    &[NODE],
+);

@@ -2,6 +2,7 @@
 
 use crate::cli::command::Command;
 use crate::cli::flag::Flag;
+use crate::cli::task::{Script, Task, Windows};
 
 pub const SCRIPT: Command = Command::group(
     "script",
@@ -28,7 +29,7 @@ const FILES: &[Flag] = &[
     ),
 ];
 
-const PREPARE: Command = Command::run("prepare", "Print a script that runs 'node prepare'", &[FILES])
+const PREPARE: Command = Command::run(Task::Windows(Windows::Script(Script::Prepare)), "prepare", "Print a script that runs 'node prepare'", &[FILES])
     .long(
         r#"Prints a script that downloads Kubewright and a bundle, compares their SHA-256, and runs 'node prepare'. If Windows has to
 restart for the feature Containers, the script restarts it without a question, and a scheduled task finishes the preparation.
@@ -37,7 +38,7 @@ See 'kubewright windows script --help' for the files on the server."#,
     )
     .example("  {program} windows script prepare --from https://files.example.com/k8s --kubernetes-version v1.37.0 >prepare.ps1");
 
-const UPGRADE: Command = Command::run("upgrade", "Print a script that runs 'upgrade node'", &[FILES])
+const UPGRADE: Command = Command::run(Task::Windows(Windows::Script(Script::Upgrade)), "upgrade", "Print a script that runs 'upgrade node'", &[FILES])
     .long(
         r#"Prints a script that downloads Kubewright and a bundle, compares their SHA-256, and runs 'upgrade node --drain'. Upgrade the
 control plane first.

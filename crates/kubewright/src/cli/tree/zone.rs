@@ -4,11 +4,13 @@ use super::OURS;
 use super::shared::{EVENT_OUTPUT, KUBECONFIG_SEARCHED, PRINT};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
+use crate::cli::task::{Task, Zone};
 
 pub const ZONE: Command =
-    Command::group("zone", "Zones: what fails together", &[STATUS, LABEL]).offered(OURS);
+    Command::group("zone", "Show and set the zones of nodes", &[STATUS, LABEL]).offered(OURS);
 
 const STATUS: Command = Command::run(
+    Task::Zone(Zone::Status),
     "status",
     "Show what each zone has, and what is left if it is lost",
     &[&[KUBECONFIG_SEARCHED], PRINT],
@@ -26,8 +28,9 @@ topology.kubernetes.io/zone."#,
 );
 
 const LABEL: Command = Command::run(
+    Task::Zone(Zone::Label),
     "label [node...]",
-    "Say in which zone nodes and volumes are",
+    "Label nodes and volumes with their zone",
     &[&[
         Flag::text("zone", "", "Zone. Default: the one that the labels name, also older ones."),
         Flag::text("region", "", "Region. Default: the same."),

@@ -33,6 +33,7 @@ use wanted_release::WantedRelease;
 use super::components::{named_version, unavailable};
 use super::private_cache::private_cache;
 use super::{Command, Failure, wait};
+use crate::cli::task::Bundle;
 use crate::cli::{Flags, names};
 use crate::render::{self, table};
 
@@ -48,14 +49,12 @@ const DIRECTORY: &str = "dir:";
 const TESTS: &str = "conformance";
 
 /// Runs a command of the group.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    match command.invocation.command.as_slice() {
-        ["bundle", "create"] if command.invocation.flags.string(names::OS) == "windows" => {
-            windows::create(command)
-        }
-        ["bundle", "create"] => create(command),
-        ["bundle", "verify"] => verify_all(command),
-        ["bundle", "list"] => {
+pub fn run(command: &Command<'_>, task: Bundle) -> Result<(), Failure> {
+    match task {
+        Bundle::Create if command.invocation.flags.string(names::OS) == "windows" => windows::create(command),
+        Bundle::Create => create(command),
+        Bundle::Verify => verify_all(command),
+        Bundle::List => {
             let manifest = look(command, &Pin::Unpinned)?.manifest;
             let mut text = "PATH\tMODE\tBYTES\tSHA-256\n".to_owned();
             for entry in &manifest.files {
@@ -74,7 +73,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             render::print(&table::align(&text));
             Ok(())
         }
-        ["bundle", "load"] => {
+        Bundle::Load => {
             // Accept any release, because a node gets the images of its next release before it is upgraded.
             let pin = pin(&command.invocation.flags)?;
             let package =
@@ -85,7 +84,6 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             command.report(&text, json!({ "result": "done", "images": count }));
             Ok(())
         }
-        other => Err(Failure::unfinished(&other.join(" "))),
     }
 }
 
@@ -358,7 +356,7 @@ mod tests {
             panic!("{line}")
         };
         let command = Command { invocation: &invocation, output: Output::Text, context };
-        Diagnostic::clone(&run(&command).unwrap_err().diagnostic)
+        Diagnostic::clone(&run(&command, Bundle::Create).unwrap_err().diagnostic)
     }
 
     /// Nodes run the contents of a bundle as root.

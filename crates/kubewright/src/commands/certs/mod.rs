@@ -22,31 +22,31 @@ use serde_json::json;
 use super::{Command, Failure, wait};
 use crate::cli::Flags;
 use crate::cli::names::{self, Name};
+use crate::cli::task::Certs;
 use crate::render;
 
 /// Dispatches the subcommands of `certs`.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    match command.invocation.command.as_slice() {
-        ["certs", "check-expiration"] => expiration::run(command),
-        ["certs", "renew", "all"] => renew::all(command),
-        ["certs", "renew", "due"] => due::run(command),
-        ["certs", "renew", "schedule"] => due::schedule(command),
-        ["certs", "renew", "unschedule"] => due::unschedule(command),
-        ["certs", "renew", name] => renew::one(command, name),
-        ["certs", "certificate-key"] => run_certificate_key(),
-        ["certs", "generate-csr"] => requests::run(command),
-        ["certs", "import"] => import::run(command),
-        ["certs", "copy"] => run_copy(command),
-        ["certs", "signer-manifest"] => signer_manifest::run(command),
-        ["certs", "kubelet-serving", "enable"] => kubelet_serving::run_enable(command),
-        ["certs", "kubelet-serving", "list"] => kubelet_serving::run_list(command),
-        ["certs", "kubelet-serving", "approve"] => kubelet_serving::run_approve(command),
-        ["certs", "rotate-ca", "start"] => rotate_ca::start(command),
-        ["certs", "rotate-ca", "continue"] => rotate_ca::resume(command),
-        ["certs", "rotate-ca", "status"] => rotate_ca::status(command),
-        ["certs", "rotate-ca", "finish"] => rotate_ca::finish(command),
-        ["certs", "rotate-ca", "abort"] => rotate_ca::abort(command),
-        other => Err(Failure::unfinished(&other.join(" "))),
+pub fn run(command: &Command<'_>, task: Certs) -> Result<(), Failure> {
+    match task {
+        Certs::CheckExpiration => expiration::run(command),
+        Certs::RenewAll => renew::all(command),
+        Certs::RenewDue => due::run(command),
+        Certs::RenewSchedule => due::schedule(command),
+        Certs::RenewUnschedule => due::unschedule(command),
+        Certs::Renew(name) => renew::one(command, name),
+        Certs::CertificateKey => run_certificate_key(),
+        Certs::GenerateCsr => requests::run(command),
+        Certs::Import => import::run(command),
+        Certs::Copy => run_copy(command),
+        Certs::SignerManifest => signer_manifest::run(command),
+        Certs::ServingEnable => kubelet_serving::run_enable(command),
+        Certs::ServingList => kubelet_serving::run_list(command),
+        Certs::ServingApprove => kubelet_serving::run_approve(command),
+        Certs::RotationStart => rotate_ca::start(command),
+        Certs::RotationContinue => rotate_ca::resume(command),
+        Certs::RotationStatus => rotate_ca::status(command),
+        Certs::RotationFinish => rotate_ca::finish(command),
+        Certs::RotationAbort => rotate_ca::abort(command),
     }
 }
 

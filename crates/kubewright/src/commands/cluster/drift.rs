@@ -60,14 +60,14 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let done = match choice {
         Choice::Accept => {
             fleet.judge(&seen, |host| DriftDecision::Accept(known_to(&plan.edits, host))).map_err(failed)?;
-            "Everything counts as right from now on, except changes that were put off.\n".to_owned()
+            "The listed changes are accepted. Postponed ones stay postponed.\n".to_owned()
         }
         Choice::Revert => {
             revert(&fleet, &seen, &taken_back(&plan.edits, &only)).map_err(failed)?;
             match (only.is_empty(), note.is_empty()) {
-                (true, true) => "Everything is what it was.\n".into(),
-                (false, true) => "What is listed here is what it was.\n".into(),
-                (_, false) => "Everything else that is listed is what it was.\n".into(),
+                (true, true) => "All changes are undone.\n".into(),
+                (false, true) => "The listed changes are undone.\n".into(),
+                (_, false) => "The other listed changes are undone.\n".into(),
             }
         }
         Choice::Ignore(until) => {

@@ -16,7 +16,8 @@ use super::{Command, Failure, Output, connect, file, holder, usage};
 use crate::cli::names;
 use crate::render::{self, table};
 
-const USAGE: &str = "kubewright cluster rotate-ca FILE [start [ROOT...] | status | finish | abort]";
+const USAGE: &str =
+    "kubewright cluster rotate-ca FILE [start [ROOT...] | continue | status | finish | abort]";
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let (path, file) = file(command)?;
@@ -86,6 +87,7 @@ fn order<'a>(
             let question = "All nodes get new keys. API servers restart, one at a time, and the old keys keep working. Continue?";
             (RotationOrder::Start(roots), question)
         }
+        ("continue", []) => (RotationOrder::Continue, "API servers may restart, one at a time. Continue?"),
         ("status", []) => return Ok(None),
         ("finish", []) => (
             RotationOrder::Finish(finish_flags),

@@ -13,17 +13,17 @@ use cluster::api::Experimental;
 use super::{Command, Failure};
 use crate::cli::Flags;
 use crate::cli::names;
+use crate::cli::task::Config;
 
 /// Dispatches the subcommands of `config`.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    match command.invocation.command.as_slice() {
-        ["config", "print", what] => print::run(command, what),
-        ["config", "validate"] => validate::run(command),
-        ["config", "migrate"] => migrate::run(command),
-        ["config", "schema"] => schema::run(command),
-        ["config", "images", "list"] => images::list(command),
-        ["config", "images", "pull"] => images::pull(command),
-        other => Err(Failure::unfinished(&other.join(" "))),
+pub fn run(command: &Command<'_>, task: Config) -> Result<(), Failure> {
+    match task {
+        Config::Print(what) => print::run(command, what),
+        Config::Validate => validate::run(command),
+        Config::Migrate => migrate::run(command),
+        Config::Schema => schema::run(command),
+        Config::ImagesList => images::list(command),
+        Config::ImagesPull => images::pull(command),
     }
 }
 

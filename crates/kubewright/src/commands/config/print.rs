@@ -5,21 +5,21 @@ use cluster::api::print::{find_component, init_defaults, join_defaults, reset_de
 use host::Code;
 
 use crate::cli::names;
+use crate::cli::task::Defaults;
 use crate::commands::{Command, Failure};
 use crate::render;
 
-/// Prints the defaults that `what` names, such as `init-defaults`.
-pub fn run(command: &Command<'_>, what: &str) -> Result<(), Failure> {
+/// Prints the default configuration of a workflow.
+pub fn run(command: &Command<'_>, what: Defaults) -> Result<(), Failure> {
     let system = System::of(command.context.host);
     let text = match what {
-        "init-defaults" => init(command, system)?,
-        "join-defaults" => {
+        Defaults::Init => init(command, system)?,
+        Defaults::Join => {
             let facts = command.context.host.facts().map_err(|e| Failure::of(&e))?;
             join_defaults(&facts.host_name, system).map_err(|e| Failure::of(&e))?
         }
-        "reset-defaults" => reset_defaults(system).map_err(|e| Failure::of(&e))?,
-        "upgrade-defaults" => upgrade_defaults().map_err(|e| Failure::of(&e))?,
-        other => return Err(Failure::unfinished(&format!("config print {other}"))),
+        Defaults::Reset => reset_defaults(system).map_err(|e| Failure::of(&e))?,
+        Defaults::Upgrade => upgrade_defaults().map_err(|e| Failure::of(&e))?,
     };
     render::print(&text);
     Ok(())

@@ -14,25 +14,25 @@ use dev::components::default_cache_dir;
 use dev::machine::{ClusterName, Lab, LabDirs, Machine, default_state_dir};
 
 use super::{Command, Failure};
+use crate::cli::task::Dev;
 use error::DevError;
 
 /// The cluster to use if none is named.
 const DEFAULT_CLUSTER: &str = "dev";
 
 /// Dispatches the subcommands of `dev`.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    let done = match command.invocation.command.as_slice() {
-        ["dev", "up"] => return up::run(command),
-        ["dev", "nodes"] => return nodes::run(command),
-        ["dev", "ls"] => machines::list(),
-        ["dev", "exec"] => machines::execute(command),
-        ["dev", "logs"] => machines::show_logs(command),
-        ["dev", "cp"] => copy::run(command),
-        ["dev", "kubeconfig"] => kubeconfig::run(command),
-        ["dev", "load"] => machines::load(command),
-        ["dev", "down"] => machines::remove(command),
-        ["dev", "provider"] => provider::run(command),
-        other => return Err(Failure::unfinished(&other.join(" "))),
+pub fn run(command: &Command<'_>, task: Dev) -> Result<(), Failure> {
+    let done = match task {
+        Dev::Up => return up::run(command),
+        Dev::Nodes => return nodes::run(command),
+        Dev::Ls => machines::list(),
+        Dev::Exec => machines::execute(command),
+        Dev::Logs => machines::show_logs(command),
+        Dev::Cp => copy::run(command),
+        Dev::Kubeconfig => kubeconfig::run(command),
+        Dev::Load => machines::load(command),
+        Dev::Down => machines::remove(command),
+        Dev::Provider => provider::run(command),
     };
     done.map_err(|e| Failure::of(&e))
 }

@@ -14,26 +14,35 @@ use serde_json::json;
 
 use super::{Command, Failure, wait};
 use crate::cli::names;
+use crate::cli::task::Etcd;
 
 /// Dispatches the subcommands of `etcd`.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    match command.invocation.command.as_slice() {
-        ["etcd", "create"] => create::run(command),
-        ["etcd", "upgrade"] => create::run_upgrade(command),
-        ["etcd", "status"] => status::run(command),
-        ["etcd", "snapshot", verb] => snapshot::run(command, verb),
-        ["etcd", "drill"] => backup::run_drill(command),
+pub fn run(command: &Command<'_>, task: Etcd) -> Result<(), Failure> {
+    match task {
+        Etcd::Create => create::run(command),
+        Etcd::Upgrade => create::run_upgrade(command),
+        Etcd::Status => status::run(command),
+        Etcd::SnapshotSave => snapshot::run_save(command),
+        Etcd::SnapshotSend => backup::run_send(command),
+        Etcd::SnapshotList => backup::run_list(command),
+        Etcd::SnapshotGet => backup::run_get(command),
+        Etcd::SnapshotVerify => snapshot::run_verify(command),
+        Etcd::SnapshotDecrypt => snapshot::run_decrypt(command),
+        Etcd::SnapshotSchedule => snapshot::run_schedule(command),
+        Etcd::SnapshotUnschedule => snapshot::run_unschedule(command),
+        Etcd::Drill => backup::run_drill(command),
         #[cfg(target_os = "linux")]
-        ["etcd", "sandbox"] => wait(lifecycle::sandbox::run_inside(command.context, std::io::stdin()))
+        Etcd::Sandbox => wait(lifecycle::sandbox::run_inside(command.context, std::io::stdin()))
             .map(|it| crate::render::print(&json!(it).to_string())),
-        ["etcd", "restore"] => restore::run(command),
-        ["etcd", "recover"] => restore::run_recover(command),
-        ["etcd", "rejoin"] => restore::run_rejoin(command),
-        ["etcd", "reconcile"] => restore::run_reconcile(command),
-        ["etcd", "defrag"] => run_defrag(command),
-        ["etcd", "alarm", "list"] => alarm::run_list(command),
-        ["etcd", "alarm", "disarm"] => alarm::run_disarm(command),
-        other => Err(Failure::unfinished(&other.join(" "))),
+        #[cfg(not(target_os = "linux"))]
+        Etcd::Sandbox => Err(super::system::needs_linux("etcd sandbox")),
+        Etcd::Restore => restore::run(command),
+        Etcd::Recover => restore::run_recover(command),
+        Etcd::Rejoin => restore::run_rejoin(command),
+        Etcd::Reconcile => restore::run_reconcile(command),
+        Etcd::Defrag => run_defrag(command),
+        Etcd::AlarmList => alarm::run_list(command),
+        Etcd::AlarmDisarm => alarm::run_disarm(command),
     }
 }
 

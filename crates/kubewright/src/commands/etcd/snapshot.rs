@@ -20,22 +20,7 @@ use crate::render::{size, table};
 
 const HELP: &str = "see: kubewright etcd --help";
 
-/// Dispatches the subcommands of `etcd snapshot`.
-pub fn run(command: &Command<'_>, verb: &str) -> Result<(), Failure> {
-    match verb {
-        "save" => run_save(command),
-        "send" => backup::run_send(command),
-        "list" => backup::run_list(command),
-        "get" => backup::run_get(command),
-        "verify" => run_verify(command),
-        "decrypt" => run_decrypt(command),
-        "schedule" => run_schedule(command),
-        "unschedule" => run_unschedule(command),
-        other => Err(Failure::unfinished(&format!("etcd snapshot {other}"))),
-    }
-}
-
-fn run_save(command: &Command<'_>) -> Result<(), Failure> {
+pub(super) fn run_save(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let file = command.invocation.positionals.first().map(String::as_str);
     let place = match (file, flags.string(names::DIRECTORY)) {
@@ -117,7 +102,7 @@ fn report_of_saved(saved: &Saved) -> Value {
     report
 }
 
-fn run_verify(command: &Command<'_>) -> Result<(), Failure> {
+pub(super) fn run_verify(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let file = command.invocation.positionals.first().ok_or_else(|| usage("no snapshot was given"))?;
     let key = Some(command.invocation.flags.string(names::KEY_FILE)).filter(|key| !key.is_empty());
@@ -128,7 +113,7 @@ fn run_verify(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-fn run_decrypt(command: &Command<'_>) -> Result<(), Failure> {
+pub(super) fn run_decrypt(command: &Command<'_>) -> Result<(), Failure> {
     let [snapshot, copy] = command.invocation.positionals.as_slice() else {
         return Err(usage("give the encrypted snapshot and a file for the plain copy"));
     };
@@ -176,7 +161,7 @@ fn document(verified: &Verified) -> Document {
     Document::own_kind("EtcdSnapshot", fields)
 }
 
-fn run_schedule(command: &Command<'_>) -> Result<(), Failure> {
+pub(super) fn run_schedule(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let every = flags.duration(names::EVERY).or_zero();
     if every.as_secs() == 0 {
@@ -215,7 +200,7 @@ fn run_schedule(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-fn run_unschedule(command: &Command<'_>) -> Result<(), Failure> {
+pub(super) fn run_unschedule(command: &Command<'_>) -> Result<(), Failure> {
     let ended = schedule::end(command.context)
         .and_then(|saved| Ok(lifecycle::backup::end(command.context)? || saved));
     let was_there = ended.map_err(|e| Failure::of(&e))?;

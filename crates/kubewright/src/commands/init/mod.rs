@@ -1,5 +1,6 @@
 //! `init` and its phases.
 
+mod join_file;
 mod report;
 
 use std::path::PathBuf;
@@ -35,6 +36,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         return requests::for_phase(command, flags, name, directory);
     }
     let request = request(command)?;
+    join_file::check(command)?;
     let report = wait(kubeadm::init::run(command.context, &request))?.map_err(|e| failure(&e))?;
     match report {
         InitReport::Joinable(joinable) => return finish(command, request, joinable),
@@ -66,7 +68,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Installs the Pod network if one was requested. Prints the join commands even if that fails.
+/// Installs the Pod network and writes the join file, if requested. Prints the join commands even if that fails.
 fn finish(command: &Command<'_>, request: InitRequest, mut joinable: Joinable) -> Result<(), Failure> {
     let called_as = command.context.called_as;
     let network = request.network.map(|source| network::after_init(command, source, &joinable.kubeconfig));
@@ -76,8 +78,9 @@ fn finish(command: &Command<'_>, request: InitRequest, mut joinable: Joinable) -
         text.push_str(&report::about_administrator(&joinable));
         text.push_str(report::NEXT);
     }
-    let mut report = report::joinable_json(&joinable);
-    match network.transpose() {
+    let mut report = report::joinable_json(called_as, &joinable);
+    let written = join_file::write(command, &report::join_file(called_as, &joinable));
+    match network.transpose().and_then(|network| written.map(|()| network)) {
         Ok(network) => {
             if let Some(AppliedNetwork { json, .. }) = network {
                 report["network"] = json;

@@ -5,7 +5,7 @@ use kubeadm::{CalledAs, Difference};
 use serde_json::{Value, json};
 
 use crate::cli::program;
-use crate::commands::join_command::JoinCommand;
+use crate::commands::join_command::{JoinCommand, on_one_line};
 
 /// Printed if `kubewright init` is run again after it has finished.
 pub const ALREADY_DONE: &str =
@@ -15,7 +15,8 @@ pub const ALREADY_DONE: &str =
 pub const NEXT: &str = "\nWhat usually follows, such as backups and upgrades: kubewright help next\n";
 
 /// The JSON report. It includes the tokens, because they are part of the result.
-pub fn joinable_json(joinable: &Joinable) -> Value {
+pub fn joinable_json(called_as: CalledAs, joinable: &Joinable) -> Value {
+    let (worker, control_plane) = commands(called_as, joinable);
     let tokens: Vec<&str> = joinable.tokens.iter().flatten().map(|token| token.expose().as_str()).collect();
     json!({
         "result": "done",
@@ -24,6 +25,38 @@ pub fn joinable_json(joinable: &Joinable) -> Value {
         "caCertHashes": joinable.cluster.pins,
         "kubeconfig": joinable.kubeconfig,
         "tokens": tokens,
+        "joinCommand": worker,
+        "controlPlaneJoinCommand": control_plane,
+    })
+}
+
+/// The text of `--join-file`.
+pub fn join_file(called_as: CalledAs, joinable: &Joinable) -> String {
+    let (worker, control_plane) = commands(called_as, joinable);
+    let commands = [("worker", worker), ("control-plane", control_plane)].into_iter();
+    commands
+        .filter_map(|(role, command)| Some(format!("# On each {role} node, as root:\n{}\n", command?)))
+        .collect()
+}
+
+/// The commands that join a worker and a control-plane node with the first token, each on one line.
+fn commands(called_as: CalledAs, joinable: &Joinable) -> (Option<String>, Option<String>) {
+    let Joinable { cluster, hardened, .. } = joinable;
+    let Some(token) = joinable.tokens.first() else { return (None, None) };
+    let token = token.as_ref().map(|token| token.expose().as_str());
+    let command = JoinCommand { called_as, hardened: *hardened, cluster, token };
+    let line = |text: String| on_one_line(&text).trim_end().to_owned();
+    (
+        Some(line(command.worker())),
+        joinable.shared_endpoint.then(|| line(command.control_plane(shown_key(joinable)))),
+    )
+}
+
+/// The certificate key, as [`JoinCommand::control_plane`] takes it.
+fn shown_key(joinable: &Joinable) -> Option<Option<&str>> {
+    joinable.certificate_key.as_ref().map(|key| match key {
+        ShownKey::Shown(key) => Some(key.expose().as_str()),
+        ShownKey::Withheld => None,
     })
 }
 
@@ -81,12 +114,8 @@ fn control_planes(joinable: &Joinable, command: JoinCommand<'_>) -> String {
     if !joinable.shared_endpoint {
         return String::new();
     }
-    let key = joinable.certificate_key.as_ref().map(|key| match key {
-        ShownKey::Shown(key) => Some(key.expose().as_str()),
-        ShownKey::Withheld => None,
-    });
     let program = program(command.called_as);
-    let command = command.control_plane(key);
+    let command = command.control_plane(shown_key(joinable));
     match &joinable.certificate_key {
         Some(_) => format!(
             "You can now join any number of control-plane nodes running the following command on each as root:\n\n  \
@@ -125,6 +154,21 @@ mod tests {
         let text = about_administrator(&joinable());
         assert!(text.contains("/etc/kubernetes/admin.conf gives full access"), "{text}");
         assert!(text.contains("kubewright kubeconfig user"), "{text}");
+    }
+
+    #[test]
+    fn the_join_file_has_a_command_for_each_role_that_can_join_and_withholds_what_the_text_does() {
+        let worker = "# On each worker node, as root:\nkubewright join a:6443 --token <value withheld>\n";
+        let alone = Joinable { tokens: vec![None], ..joinable() };
+        assert_eq!(join_file(CalledAs::Kubewright, &alone), worker);
+        let shared = Joinable { shared_endpoint: true, certificate_key: Some(ShownKey::Withheld), ..alone };
+        let report = joinable_json(CalledAs::Kubewright, &shared);
+        let command = report["controlPlaneJoinCommand"].as_str().unwrap();
+        assert!(command.ends_with(" --control-plane --certificate-key <value withheld>"), "{command}");
+        assert_eq!(
+            join_file(CalledAs::Kubewright, &shared),
+            format!("{worker}# On each control-plane node, as root:\n{command}\n")
+        );
     }
 
     #[test]

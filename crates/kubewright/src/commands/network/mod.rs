@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 
 use super::{Command, Failure, wait};
 use crate::cli::names;
+use crate::cli::task::Network;
 use crate::render::table;
 
 /// How long `init --network` waits for the network.
@@ -28,11 +29,10 @@ pub struct AppliedNetwork {
 }
 
 /// Dispatches the subcommands of `network`.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    match command.invocation.command.as_slice() {
-        ["network", "apply"] => run_apply(command),
-        ["network", "status"] => status::run(command),
-        other => Err(Failure::unfinished(&other.join(" "))),
+pub fn run(command: &Command<'_>, task: Network) -> Result<(), Failure> {
+    match task {
+        Network::Apply => run_apply(command),
+        Network::Status => status::run(command),
     }
 }
 

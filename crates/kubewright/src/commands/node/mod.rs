@@ -20,22 +20,22 @@ use serde_json::json;
 
 use super::system::IS_WINDOWS;
 use super::{Command, Failure, wait};
+use crate::cli::task::Node;
 use crate::cli::{Flags, names};
 
 const DRIVERS: [CgroupDriver; 2] = [CgroupDriver::Systemd, CgroupDriver::Cgroupfs];
 
 /// Dispatches the subcommands of `node`.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    match command.invocation.command.as_slice() {
-        ["node", "check"] => check::run(command),
-        ["node", "prepare"] if IS_WINDOWS => windows::run(command),
-        ["node", "prepare"] => prepare::run(command),
-        ["node", "unprepare"] => run_unprepare(command),
-        ["node", "drain"] => run_drain(command),
-        ["node", "patch"] => patch::run(command),
-        ["node", "remove"] => run_remove(command),
-        ["node", "cgroup-driver", "migrate"] => run_migrate(command),
-        other => Err(Failure::unfinished(&other.join(" "))),
+pub fn run(command: &Command<'_>, task: Node) -> Result<(), Failure> {
+    match task {
+        Node::Check => check::run(command),
+        Node::Prepare if IS_WINDOWS => windows::run(command),
+        Node::Prepare => prepare::run(command),
+        Node::Unprepare => run_unprepare(command),
+        Node::Drain => run_drain(command),
+        Node::Patch => patch::run(command),
+        Node::Remove => run_remove(command),
+        Node::MigrateCgroupDriver => run_migrate(command),
     }
 }
 

@@ -8,13 +8,13 @@ use kubeadm::certs::CertsRequest;
 use super::{Command, Failure};
 use crate::cli::Flags;
 use crate::cli::names;
+use crate::cli::task::Pki;
 
 /// Dispatches the subcommands of `pki`.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    match command.invocation.command.as_slice() {
-        ["pki", "plan"] => plan::run(command),
-        ["pki", "verify"] => verify::run(command),
-        other => Err(Failure::unfinished(&other.join(" "))),
+pub fn run(command: &Command<'_>, task: Pki) -> Result<(), Failure> {
+    match task {
+        Pki::Plan => plan::run(command),
+        Pki::Verify => verify::run(command),
     }
 }
 

@@ -5,6 +5,7 @@ use host::{Code, Diagnostic};
 use kubeadm::certs::{Difference, PkiSeverity, Verified, VerifyRequest, verify};
 
 use super::request;
+use crate::cli::names;
 use crate::commands::format::format;
 use crate::commands::{Command, Failure, wait};
 use crate::render::document::Document;
@@ -16,6 +17,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let request = VerifyRequest {
         certificates: request(&command.invocation.flags),
         directory: command.invocation.positionals.first().map(Into::into),
+        is_etcd_host: command.invocation.flags.bool(names::ETCD_HOST),
     };
     let verified = wait(verify(command.context, &request))?.map_err(|e| Failure::of(&e))?;
     let rendered = format.render(&[document(&verified)]).map_err(|e| Failure::of(&e))?;

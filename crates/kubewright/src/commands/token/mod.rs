@@ -14,16 +14,16 @@ use serde_json::json;
 
 use super::{Command, Failure, wait};
 use crate::cli::names;
+use crate::cli::task::Token;
 use crate::render;
 
 /// Dispatches the subcommands of `token`.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    match command.invocation.command.as_slice() {
-        ["token", "create"] => create::run(command),
-        ["token", "list"] => list::run(command),
-        ["token", "delete"] => run_delete(command),
-        ["token", "generate"] => run_generate(),
-        other => Err(Failure::unfinished(&other.join(" "))),
+pub fn run(command: &Command<'_>, task: Token) -> Result<(), Failure> {
+    match task {
+        Token::Create => create::run(command),
+        Token::List => list::run(command),
+        Token::Delete => run_delete(command),
+        Token::Generate => run_generate(),
     }
 }
 

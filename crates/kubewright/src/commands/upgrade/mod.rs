@@ -21,20 +21,23 @@ use serde_json::json;
 use super::node::losses;
 use super::{Command, Failure, bundle, wait};
 use crate::cli::names::{self, Name};
+use crate::cli::task::{Task, Upgrade};
 use crate::cli::{self, Edition, Flags, Parsed};
 
 const DRY_RUN: &str = "[upgrade/successful] Finished dryrunning successfully!\n";
 
 /// Dispatches the subcommands of `upgrade`.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
+pub fn run(command: &Command<'_>, task: Upgrade) -> Result<(), Failure> {
     let typed: Vec<&str> = command.invocation.flags.typed().collect();
-    match command.invocation.command.as_slice() {
-        ["upgrade", "plan"] => plan::run(command, &typed),
-        ["upgrade", "diff"] => diff::run(command, &typed),
-        ["upgrade", "apply", ..] => upgrade(command, Scope::Cluster, &typed),
-        ["upgrade", "rehearse"] => rehearse::run(command),
-        ["upgrade", "settle"] => settle(command),
-        _ => upgrade(command, Scope::Node, &typed),
+    match task {
+        Upgrade::Plan => plan::run(command, &typed),
+        Upgrade::Diff => diff::run(command, &typed),
+        Upgrade::Apply => upgrade(command, Scope::Cluster, &typed),
+        Upgrade::Rehearse => rehearse::run(command),
+        Upgrade::Settle => settle(command),
+        Upgrade::Continue => resume(command),
+        Upgrade::Abort => abort(command),
+        Upgrade::Node => upgrade(command, Scope::Node, &typed),
     }
 }
 
@@ -95,29 +98,56 @@ fn renew_proxy(command: &Command<'_>) -> Result<(), Failure> {
 
 /// Waits for a running upgrade, and rolls back or finishes an interrupted one.
 fn settle(command: &Command<'_>) -> Result<(), Failure> {
-    let words = match wait(kubeadm::upgrade::settle(command.context))?.map_err(|e| Failure::of(&e))? {
-        Settled::GoOn(words) => words,
+    match wait(kubeadm::upgrade::settle(command.context))?.map_err(|e| Failure::of(&e))? {
+        Settled::GoOn(words) => {
+            repeat(command, words)?;
+            kubeadm::upgrade::relieve(command.context).map_err(|e| Failure::of(&e))
+        }
         settled => {
             tell_settled(command, &settled);
-            return Ok(());
+            Ok(())
         }
-    };
-    // This runs unattended, so `upgrade apply` must not prompt.
+    }
+}
+
+/// Finishes an interrupted upgrade, however far it has come.
+fn resume(command: &Command<'_>) -> Result<(), Failure> {
+    match kubeadm::upgrade::unfinished_command(command.context).map_err(|e| Failure::of(&e))? {
+        Some(words) => repeat(command, words),
+        None => {
+            tell_settled(command, &Settled::Nothing);
+            Ok(())
+        }
+    }
+}
+
+/// Rolls back an interrupted upgrade.
+pub fn abort(command: &Command<'_>) -> Result<(), Failure> {
+    let settled = wait(kubeadm::upgrade::roll_back(command.context))?.map_err(|e| Failure::of(&e))?;
+    tell_settled(command, &settled);
+    Ok(())
+}
+
+/// Runs the recorded command line of an upgrade.
+fn repeat(command: &Command<'_>, words: Vec<String>) -> Result<(), Failure> {
+    // The question of `upgrade apply` was answered when it began.
     let asks = words.iter().any(|word| word == "apply");
     let words = words.into_iter().chain(asks.then(|| "--yes".to_owned()));
     let words: Vec<OsString> = words.map(Into::into).collect();
     let edition = Edition { called_as: command.context.called_as, release: command.context.release };
-    match cli::parse(edition, &words) {
-        Parsed::Run(invocation) => {
-            run(&Command { invocation: &invocation, output: command.output, context: command.context })?;
-            kubeadm::upgrade::relieve(command.context).map_err(|e| Failure::of(&e))
-        }
-        _ => Err(Failure::plain(Code("upgrade.failed"), "the record of the upgrade is not valid", None)),
+    if let Parsed::Run(invocation) = cli::parse(edition, &words)
+        && let Task::Upgrade(task @ (Upgrade::Apply | Upgrade::Node)) = invocation.task
+    {
+        return run(
+            &Command { invocation: &invocation, output: command.output, context: command.context },
+            task,
+        );
     }
+    Err(Failure::plain(Code("upgrade.failed"), "the record of the upgrade is not valid", None))
 }
 
 /// Prints the outcome of settling an interrupted upgrade.
-pub fn tell_settled(command: &Command<'_>, settled: &Settled) {
+fn tell_settled(command: &Command<'_>, settled: &Settled) {
     let (text, result) = match settled {
         Settled::TakenBack(version) => (
             format!("The upgrade to {version} was rolled back. The earlier version is running.\n"),

@@ -4,12 +4,12 @@ mod script;
 mod start;
 
 use super::{Command, Failure};
+use crate::cli::task::Windows;
 
 /// Dispatches the subcommands of `windows`.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    match command.invocation.command.as_slice() {
-        ["windows", "script", _] => script::run(command),
-        ["windows", "start", program] => start::run(command, program),
-        other => Err(Failure::unfinished(&other.join(" "))),
+pub fn run(command: &Command<'_>, task: Windows) -> Result<(), Failure> {
+    match task {
+        Windows::Script(which) => script::run(command, which),
+        Windows::Start(program) => start::run(command, program),
     }
 }

@@ -4,6 +4,7 @@ use cluster::api::version::KubernetesVersion;
 use host::Code;
 use kubeadm::actions::bundled::Pin;
 
+use crate::cli::task::Script;
 use crate::cli::{Flags, names};
 use crate::commands::bundle::file_name_for;
 use crate::commands::{Command, Failure};
@@ -15,16 +16,15 @@ const PREPARE: &str = include_str!("script/prepare.ps1");
 const UPGRADE: &str = include_str!("script/upgrade.ps1");
 
 /// Prints the script that the command names.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    render::print(&script(&command.invocation.command, &command.invocation.flags)?);
+pub fn run(command: &Command<'_>, which: Script) -> Result<(), Failure> {
+    render::print(&script(which, &command.invocation.flags)?);
     Ok(())
 }
 
-fn script(command: &[&str], flags: &Flags) -> Result<String, Failure> {
-    let (purpose, ending) = match command {
-        [.., "prepare"] => ("Prepares this machine to become a Kubernetes node", PREPARE),
-        [.., "upgrade"] => ("Upgrades this Kubernetes node", UPGRADE),
-        other => return Err(Failure::unfinished(&other.join(" "))),
+fn script(which: Script, flags: &Flags) -> Result<String, Failure> {
+    let (purpose, ending) = match which {
+        Script::Prepare => ("Prepares this machine to become a Kubernetes node", PREPARE),
+        Script::Upgrade => ("Upgrades this Kubernetes node", UPGRADE),
     };
     let digest = sums_digest(flags)?;
     let from = directory(flags.string(names::FROM), digest.is_some())?;
@@ -99,6 +99,7 @@ mod tests {
     use kubeadm::CalledAs;
 
     use super::*;
+    use crate::cli::task::{Task, Windows};
     use crate::cli::{Edition, Parsed, parse};
 
     const FROM: &str = "--from=https://files.example.com/k8s/";
@@ -109,7 +110,8 @@ mod tests {
         let Parsed::Run(invocation) = parse(Edition::newest(CalledAs::Kubewright), &line) else {
             panic!("{words:?}")
         };
-        script(&invocation.command, &invocation.flags).map_err(|failure| failure.diagnostic.message)
+        let Task::Windows(Windows::Script(which)) = invocation.task else { panic!("{words:?}") };
+        script(which, &invocation.flags).map_err(|failure| failure.diagnostic.message)
     }
 
     fn syntax(script: &str) -> tree_sitter::Tree {

@@ -5,6 +5,7 @@ use host::{Code, foreground};
 use kubeadm::network::windows_start::{Container, Launch, prepare_flannel, prepare_kube_proxy};
 
 use crate::cli::names::{self, Name};
+use crate::cli::task::Program;
 use crate::commands::system::IS_WINDOWS;
 use crate::commands::{Command, Failure};
 use crate::env;
@@ -12,7 +13,7 @@ use crate::env;
 const CODE: Code = Code("windows.start");
 
 /// Prepares the node, runs the program, and ends with its exit status.
-pub fn run(command: &Command<'_>, program: &str) -> Result<(), Failure> {
+pub fn run(command: &Command<'_>, program: Program) -> Result<(), Failure> {
     let root = if IS_WINDOWS { env::variable("CONTAINER_SANDBOX_MOUNT_POINT") } else { None };
     let Some(root) = root else {
         let message = "`windows start` runs only in the HostProcess containers of a Windows node";
@@ -31,7 +32,7 @@ pub fn run(command: &Command<'_>, program: &str) -> Result<(), Failure> {
     }
 }
 
-fn prepare(command: &Command<'_>, program: &str, root: &str) -> Result<Launch, Failure> {
+fn prepare(command: &Command<'_>, program: Program, root: &str) -> Result<Launch, Failure> {
     let (flags, host) = (&command.invocation.flags, command.context.host);
     let invalid = |name: Name<str>, expected: &str| {
         let message = format!("--{} {:?} is not an IPv4 {expected}", name.text(), flags.string(name));
@@ -44,10 +45,10 @@ fn prepare(command: &Command<'_>, program: &str, root: &str) -> Result<Launch, F
     let address = flags.string(names::ADDRESS).parse().map_err(|_| invalid(names::ADDRESS, "address"))?;
     let container = Container { node_name: flags.string(names::NODE_NAME), address, root };
     let launch = match program {
-        "flannel" => {
+        Program::Flannel => {
             prepare_flannel(host, &container, range(names::POD_NETWORK_CIDR)?, range(names::SERVICE_CIDR)?)
         }
-        _ => prepare_kube_proxy(host, &container),
+        Program::KubeProxy => prepare_kube_proxy(host, &container),
     };
     launch.map_err(|e| Failure::of(&e))
 }

@@ -33,7 +33,7 @@ const API_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Starts the service now, and at each boot until it has ended.
 pub(super) fn start(host: &dyn Host) -> Result<(), HostError> {
-    let unit = Unit::new("Patches this node, and lets it take Pods again")
+    let unit = Unit::new("Patches this node, and uncordons it")
         .set("After", "kubelet.service")
         .section("Service")
         .runs(&unit::install_program(host)?, &["node", "patch", "--continue"])

@@ -171,6 +171,16 @@ mod tests {
     use super::*;
 
     #[test]
+    fn mac_addresses_are_listed_with_or_without_a_product_uuid() {
+        let mut host = FakeHost::ready();
+        host.file("/sys/class/net/eth0/address", "02:00:0a:00:00:01\n")
+            .file("/sys/class/net/lo/address", "00:00:00:00:00:00\n");
+        assert_eq!(identity(&host), ["MAC address of eth0: 02:00:0a:00:00:01"]);
+        host.file("/sys/class/dmi/id/product_uuid", "abcd-1\n");
+        assert_eq!(identity(&host)[1..], ["product_uuid: abcd-1"]);
+    }
+
+    #[test]
     fn a_missing_capability_shows_in_the_mask() {
         let check = |status, expected| assert_eq!(lacks_sys_resource(status), expected, "{status}");
         check("Name:\tx\nCapEff:\t000001ffffffffff\n", false);

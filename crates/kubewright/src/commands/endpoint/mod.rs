@@ -1,5 +1,7 @@
 //! `endpoint`: the control-plane endpoint, through which all API servers of a cluster are reached.
 
+mod check;
+
 use std::num::NonZeroU8;
 
 use cluster::api::schema::GoDuration;
@@ -11,34 +13,35 @@ use serde_json::{Value, json};
 use super::format::format;
 use super::{Command, Failure, wait};
 use crate::cli::names;
+use crate::cli::task::Endpoint;
 use crate::render::document::Document;
 use crate::render::{self, table};
 
 /// Dispatches the subcommands of `endpoint`.
-pub fn run(command: &Command<'_>) -> Result<(), Failure> {
-    let (text, mut report) = match command.invocation.command.as_slice() {
-        ["endpoint", "set"] => run_set(command)?,
-        ["endpoint", "forget"] => run_forget(command)?,
-        ["endpoint", "proxy", "start"] => start_proxy(command)?,
-        ["endpoint", "proxy", "stop"] => {
+pub fn run(command: &Command<'_>, task: Endpoint) -> Result<(), Failure> {
+    let (text, mut report) = match task {
+        Endpoint::Check => return check::run(command),
+        Endpoint::Set => run_set(command)?,
+        Endpoint::Forget => run_forget(command)?,
+        Endpoint::ProxyStart => start_proxy(command)?,
+        Endpoint::ProxyStop => {
             let was_there = wait(proxy::stop(command.context))?.map_err(|e| Failure::of(&e))?;
             let text = if was_there { "The proxy was removed.\n" } else { "There is no proxy.\n" };
             (text.to_owned(), json!({ "changed": was_there }))
         }
-        ["endpoint", "proxy", "status"] => return show_proxy(command),
-        ["endpoint", "proxy", "run"] => {
+        Endpoint::ProxyStatus => return show_proxy(command),
+        Endpoint::ProxyRun => {
             wait(proxy::run(command.context, render::print_error))?.map_err(|e| Failure::of(&e))?;
             return Ok(());
         }
-        ["endpoint", "proxy", "refresh"] if command.invocation.flags.bool(names::IF_DUE) => {
+        Endpoint::ProxyRefresh if command.invocation.flags.bool(names::IF_DUE) => {
             wait(proxy::refresh_if_due(command.context))?.map_err(|e| Failure::of(&e))?;
             return Ok(());
         }
-        ["endpoint", "proxy", "refresh"] => {
+        Endpoint::ProxyRefresh => {
             wait(proxy::refresh(command.context))?.map_err(|e| Failure::of(&e))?;
             return Ok(());
         }
-        other => return Err(Failure::unfinished(&other.join(" "))),
     };
     report["result"] = "done".into();
     command.report(&text, report);

@@ -1,0 +1,113 @@
+//! `endpoint check`: tries a load balancer, before the first API server runs or afterwards.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::time::Duration;
+
+use cluster::api::endpoint::{join_host_port, local_url, parse_host_port};
+use cluster::artifacts::kubeconfig::Kubeconfig;
+use cluster::artifacts::layout::{ADMIN_KUBECONFIG, KUBELET_KUBECONFIG};
+use cluster::kube::ApiError;
+use cluster::ports::API_SERVER_PORT;
+use kubeadm::Context;
+use kubeadm::observed::{control_plane_nodes, this_node};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::endpoint_host::{EndpointHost, read};
+use super::servers::answers;
+use super::{EndpointError, reaches};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What a check has found. Each fault that it lists makes clients of the endpoint fail.
+#[derive(Debug)]
+pub struct EndpointCheck {
+    /// `host:port`.
+    pub address: String,
+    pub state: EndpointState,
+    /// On a control-plane node: each control-plane node, and why its API server does not serve the endpoint's name.
+    pub backends: Vec<(String, Option<ApiError>)>,
+}
+
+/// What a connection to the endpoint meets.
+#[derive(Debug)]
+pub enum EndpointState {
+    /// This machine is no node, and nothing listens there. Many load balancers refuse until an API server runs.
+    Refuses,
+    /// This machine is no node, and something accepts connections.
+    Accepts,
+    /// An API server of this node's cluster responds, with a certificate for the name.
+    Serves,
+    /// The name is unknown, there is no route, or packets are dropped.
+    Unreachable(io::Error),
+    /// This machine is a node, and the address does not lead to its cluster.
+    Astray(ApiError),
+}
+
+impl EndpointCheck {
+    /// Whether all is as it should be at this point of the cluster's life.
+    pub fn has_passed(&self) -> bool {
+        !matches!(self.state, EndpointState::Unreachable(_) | EndpointState::Astray(_))
+            && self.backends.iter().all(|(_, fault)| fault.is_none())
+    }
+}
+
+/// Checks `host` or `host:port`, or else the address that this node uses. Changes nothing.
+pub async fn check(context: Context<'_>, address: Option<&str>) -> Result<EndpointCheck, EndpointError> {
+    let address = address.map(str::to_owned).or_else(|| reaches(context)).ok_or(EndpointError::NoAddress)?;
+    let (host, port) = parse_host_port(&address)?;
+    let address = join_host_port(&host, &if port.is_empty() { API_SERVER_PORT.to_string() } else { port });
+    let state = match (connect(&address).await, own_kubeconfig(context)?) {
+        (state @ EndpointState::Unreachable(_), _) | (state, None) => state,
+        (_, Some(kubeconfig)) => answers(&kubeconfig, &format!("https://{address}"), &host)
+            .await?
+            .map_or_else(EndpointState::Astray, |()| EndpointState::Serves),
+    };
+    let mut backends = Vec::new();
+    if this_node::has_control_plane(context.host) {
+        let site = EndpointHost::observe(context).await?;
+        let failed = |source| EndpointError::Api { context: "cannot list the API servers", source };
+        for node in control_plane_nodes::list(&site.client).await.map_err(failed)? {
+            let fault = answers(&site.kubeconfig, &local_url(&node.server), &host).await?.err();
+            backends.push((node.name, fault));
+        }
+    }
+    Ok(EndpointCheck { address, state, backends })
+}
+
+async fn connect(address: &str) -> EndpointState {
+    match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
+        Ok(Ok(_)) => EndpointState::Accepts,
+        Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused => EndpointState::Refuses,
+        Ok(Err(e)) => EndpointState::Unreachable(e),
+        Err(_) => EndpointState::Unreachable(ErrorKind::TimedOut.into()),
+    }
+}
+
+/// The credentials of this machine, if it is a node.
+fn own_kubeconfig(context: Context<'_>) -> Result<Option<Kubeconfig>, EndpointError> {
+    let mut paths = [ADMIN_KUBECONFIG, KUBELET_KUBECONFIG].into_iter().map(Path::new);
+    paths.find(|path| context.host.exists(path)).map(|path| read(context, path)).transpose()
+}
+
+#[cfg(test)]
+mod tests {
+    use kubeadm::testbed::Testbed;
+    use kubeadm::testbed::fake_host::FakeHost;
+
+    use super::*;
+
+    #[test]
+    fn before_init_a_refusal_is_no_fault() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let check = |address: Option<&str>| {
+            Testbed::new(FakeHost::ready()).run(async |context| check(context, address).await).0
+        };
+        let open = check(Some(&listener.local_addr().unwrap().to_string())).unwrap();
+        assert!(matches!(open.state, EndpointState::Accepts) && open.has_passed(), "{open:?}");
+        let closed = check(Some("127.0.0.1:1")).unwrap();
+        assert!(matches!(closed.state, EndpointState::Refuses) && closed.has_passed(), "{closed:?}");
+        assert!(matches!(check(None), Err(EndpointError::NoAddress)));
+    }
+}
