@@ -1,0 +1,37 @@
+# What every change must pass. This file has not run on a forge yet.
+name: checks
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: checks-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    # Test machines need root on Debian 12, and their overlays cannot lie in the container's own.
+    container:
+      image: rust:1.95-bookworm
+      options: --privileged --volume /mnt/kubewright:/var/kubewright
+    env:
+      KUBEWRIGHT_CACHE: /var/kubewright/cache
+      KUBEWRIGHT_STATE: /var/kubewright/state
+      CARGO_PROFILE_DEV_DEBUG: 0
+      CARGO_INCREMENTAL: 0
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false
+      - run: cargo xtask test
