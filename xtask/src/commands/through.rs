@@ -9,6 +9,8 @@ use crate::arguments::ask_for_help;
 use crate::command::{Command, Outcome};
 use crate::error::Error;
 
+const FIRST_RUN: &str = "compiling the program, which takes about 4 minutes on two processors the first time. The first cluster \
+    downloads Kubernetes, or compiles it in about 20 more minutes if it cannot";
 const BUILT: &str = "target/debug/kubewright";
 
 /// Replaces this process with the program, and so does not return on success. Only `up` rebuilds an existing binary, because
@@ -22,7 +24,7 @@ pub fn run(command: &Command, line: &[String]) -> Outcome {
         print!("{}\nAfter `cargo build --package kubewright`, this help lists all flags.\n", command.help());
         return Ok(ExitCode::SUCCESS);
     } else {
-        eprintln!("compiling the program, which takes a few minutes the first time");
+        eprintln!("{FIRST_RUN}");
         build::unoptimized()?
     };
     let source = process::Command::new(&program).args(["dev", command.name]).args(line).exec();
