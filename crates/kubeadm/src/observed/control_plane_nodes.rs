@@ -18,8 +18,12 @@ pub struct ControlPlaneNode {
 
 /// The control-plane nodes of a cluster, with the address of the API server on each.
 pub async fn list(client: &Client) -> Result<Vec<ControlPlaneNode>, ApiError> {
-    let pods = client.list(&ObjectPath::collection("v1", "Pod", KUBE_SYSTEM)?, Some(PODS)).await?;
-    Ok(pods.iter().filter_map(parse).collect())
+    Ok(pods(client).await?.iter().filter_map(parse).collect())
+}
+
+/// The Pods of all API servers.
+pub async fn pods(client: &Client) -> Result<Vec<Value>, ApiError> {
+    client.list(&ObjectPath::collection("v1", "Pod", KUBE_SYSTEM)?, Some(PODS)).await
 }
 
 fn parse(pod: &Value) -> Option<ControlPlaneNode> {

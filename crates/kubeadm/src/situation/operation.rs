@@ -77,7 +77,7 @@ operations! {
     CertsRenewDue       "certs renew due"               [Warn   Warn   Go     Go     Go     Go     Go    ] Planned;
     CertsImport         "certs import"                  [Go     Warn   Go     Go     Go     Go     Go    ] Planned;
     CertsRequests       "certs generate-csr"            [Go     Go     Go     Go     Go     Go     Go    ] Nothing;
-    KubeletServing      "certs kubelet-serving enable"  [Warn   Refuse Warn   Refuse Refuse Go     Go    ] Nothing;
+    KubeletServing      "certs kubelet-serving"         [Warn   Refuse Warn   Refuse Refuse Go     Go    ] Nothing;
     RotationStart       "certs rotate-ca start"         [Refuse Refuse Refuse Refuse Refuse Go     Refuse] Planned;
     Rotation            "certs rotate-ca"               [Refuse Refuse Warn   Warn   Go     Go     Go    ] Planned;
     EncryptionChange    "encryption"                    [Warn   Refuse Warn   Refuse Refuse Refuse Go    ] Planned;

@@ -68,6 +68,7 @@ pub enum Certs {
     RotationStart,
     RotationStatus,
     ServingApprove,
+    ServingDisable,
     ServingEnable,
     ServingList,
     SignerManifest,

@@ -41,6 +41,11 @@ pub enum ServingError {
     /// The administrator has configured a serving certificate.
     #[error("the kubelet of this node serves with a certificate of your own, {certificate}")]
     OwnCertificate { certificate: String },
+    /// An API server would reject self-signed certificates.
+    #[error(
+        "the API server on {node} verifies the certificates of kubelets, so `kubectl logs` would fail with self-signed ones"
+    )]
+    Verified { node: String },
     #[error("there is no certificate signing request {name:?} of a kubelet for a serving certificate")]
     Absent { name: String },
     /// The API server rejected these approvals. The other CSRs were processed.
@@ -79,6 +84,7 @@ impl Explain for ServingError {
             Self::NoKubeconfig { .. } => Code("certs.kubeconfig"),
             Self::Subject(_) => Code("endpoint.address"),
             Self::OwnCertificate { .. } => Code("certs.own-serving"),
+            Self::Verified { .. } => Code("certs.serving-verified"),
             Self::Absent { .. } => Code("certs.no-request"),
             Self::Unfit { .. } => Code("certs.forged-request"),
             Self::Config { .. } => Code("change.bad-file"),
@@ -106,6 +112,7 @@ impl Explain for ServingError {
                  flags --tls-cert-file and --tls-private-key-file"
                     .into(),
             ),
+            Self::Verified { .. } => Some("first remove --kubelet-certificate-authority from all API servers".into()),
             Self::Absent { .. } => Some("list the requests: kubeadm certs kubelet-serving list".into()),
             Self::Unfit { holder: Some(holder), .. } => Some(format!(
                 "find out which machine has the address; if it is not node {holder}, switch that one off, and free the address: \
@@ -129,6 +136,7 @@ impl Explain for ServingError {
         match self {
             Self::Absent { .. } | Self::Config { .. } | Self::OwnCertificate { .. } => ExitStatus::Validation,
             Self::Unfit { .. } => ExitStatus::Trust,
+            Self::Verified { .. } => ExitStatus::Unsafe,
             _ => self.inner().map_or(ExitStatus::General, Explain::exit_status),
         }
     }

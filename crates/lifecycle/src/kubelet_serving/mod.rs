@@ -7,11 +7,11 @@
 //! certificate for any name but that node's. A node's allowed names are decided from data that its kubelet cannot write.
 
 mod decided;
-mod enable;
 mod error;
 mod nodes;
 mod notes;
 mod reserved;
+mod switch;
 mod verdict;
 
 use std::collections::BTreeSet;
@@ -27,11 +27,11 @@ use serde_json::{Value, json};
 use crate::endpoint::api_servers;
 
 pub use decided::name_of_others;
-pub use enable::{EnableRequest, NodeServing, Serving, enable};
 pub use error::ServingError;
 use nodes::{Nodes, Objection};
 pub(crate) use notes::forget_addresses;
 use reserved::Reserved;
+pub use switch::{NodeServing, Serving, SwitchRequest, switch};
 use verdict::SIGNER;
 
 /// A kubelet's request for a serving certificate.

@@ -234,9 +234,14 @@ fn a_certificate_of_ones_own_is_found_before_anything_changes() {
     machine
         .file("/k.conf", api.kubeconfig(""))
         .file(KUBELET_CONFIG, "kind: KubeletConfiguration\ntlsCertFile: /a.crt\n");
-    let request = EnableRequest { kubeconfig: "/k.conf".into(), hosts: Vec::new(), limit: Duration::ZERO };
+    let request = SwitchRequest {
+        is_signed: true,
+        kubeconfig: "/k.conf".into(),
+        hosts: Vec::new(),
+        limit: Duration::ZERO,
+    };
     let testbed = Testbed::new(machine);
-    let (enabled, _) = testbed.run(async |context| enable(context, &request).await);
+    let (enabled, _) = testbed.run(async |context| switch(context, &request).await);
     assert!(matches!(enabled, Err(ServingError::OwnCertificate { .. })), "{enabled:?}");
     assert_eq!(api.requests(), Vec::<String>::new());
 }

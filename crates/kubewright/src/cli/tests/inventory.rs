@@ -72,6 +72,7 @@ fn of_our_own_voice_contains_that_of_each_reference() {
                 "kubewright certs copy",
                 "kubewright certs signer-manifest",
                 "kubewright certs kubelet-serving enable",
+                "kubewright certs kubelet-serving disable",
                 "kubewright certs kubelet-serving list",
                 "kubewright certs kubelet-serving approve",
                 "kubewright certs rotate-ca start",

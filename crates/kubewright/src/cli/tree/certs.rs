@@ -242,6 +242,11 @@ the control plane, run the signer where the key is; otherwise no node can join."
 )
 .offered(OURS);
 
+const SWITCH: &[Flag] = &[
+    KUBECONFIG,
+    Flag::duration("timeout", GoDuration::from_secs(120), "Timeout for the kubelets to serve again."),
+];
+
 const KUBELET_SERVING: Command = Command::group(
     "kubelet-serving",
     "Let the cluster sign the serving certificates of kubelets",
@@ -250,7 +255,7 @@ const KUBELET_SERVING: Command = Command::group(
             Task::Certs(Certs::ServingEnable),
             "enable [HOST...]",
             "Switch a running cluster to signed serving certificates",
-            &[&[KUBECONFIG, Flag::duration("timeout", GoDuration::from_secs(120), "Timeout for the kubelets to serve again.")], EVENT_OUTPUT],
+            &[SWITCH, EVENT_OUTPUT],
         )
         .takes(Positionals::Any)
         .long(
@@ -260,6 +265,17 @@ as a user who may use sudo without one.
 Then prints which certificate each kubelet uses. Pods keep running."#,
         )
         .example("  {program} certs kubelet-serving enable root@10.0.0.21 root@10.0.0.22"),
+        Command::run(
+            Task::Certs(Certs::ServingDisable),
+            "disable [HOST...]",
+            "Switch a running cluster back to self-signed serving certificates",
+            &[SWITCH, EVENT_OUTPUT],
+        )
+        .takes(Positionals::Any)
+        .long(
+            r#"Undoes 'enable' in the cluster's kubelet configuration, on this node, and on the named nodes. It refuses while an API server verifies
+these certificates. Other clients that verify them, such as metrics-server, stop working."#,
+        ),
         Command::run(Task::Certs(Certs::ServingList), "list", "List the requests", &[&[KUBECONFIG], PRINT]),
         Command::run(Task::Certs(Certs::ServingApprove), "approve [REQUEST...]", "Approve requests", &[&[KUBECONFIG], EVENT_OUTPUT])
             .takes(Positionals::Any)

@@ -5,8 +5,8 @@ use std::path::Path;
 use host::Code;
 use host::diagnostic::ExitStatus;
 use lifecycle::kubelet_serving::{
-    CsrDecision, CsrSelection, EnableRequest, NodeServing, RequestState, Serving, ServingRequest, approve,
-    enable, list, name_of_others,
+    CsrDecision, CsrSelection, NodeServing, RequestState, Serving, ServingRequest, SwitchRequest, approve,
+    list, name_of_others, switch,
 };
 use serde_json::{Value, json};
 
@@ -17,31 +17,41 @@ use crate::render;
 use crate::render::document::Document;
 use crate::render::table;
 
-/// Switches kubelets to serving certificates that the cluster signs. Fails unless all nodes have one.
-pub fn run_enable(command: &Command<'_>) -> Result<(), Failure> {
+/// Switches kubelets to serving certificates that the cluster signs, or back. Fails unless all nodes have switched.
+pub fn run_switch(command: &Command<'_>, is_signed: bool) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
-    let request = EnableRequest {
+    let request = SwitchRequest {
+        is_signed,
         kubeconfig: flags.string(names::KUBECONFIG).into(),
         hosts: command.invocation.positionals.clone(),
         limit: flags.duration(names::TIMEOUT).or_zero(),
     };
-    let nodes = wait(enable(command.context, &request))?.map_err(|e| Failure::of(&e))?;
+    let nodes = wait(switch(command.context, &request))?.map_err(|e| Failure::of(&e))?;
     let (text, mut report) =
         (serving(&nodes), json!({ "nodes": nodes.iter().map(node).collect::<Vec<_>>() }));
-    if nodes.iter().all(|node| node.serving == Serving::Signed) {
+    if nodes.iter().all(|node| node.serving == request.wanted()) {
         report["result"] = "done".into();
         command.report(&text, report);
         return Ok(());
     }
-    let help = "for nodes with a self-signed certificate: kubewright certs kubelet-serving enable root@NODE ...; for others, see why \
-                their requests wait: kubewright certs kubelet-serving list";
-    let on_windows = if nodes.iter().any(|node| node.is_windows && node.serving == Serving::SelfSigned) {
+    let (message, help) = if is_signed {
+        (
+            "not every kubelet has a signed serving certificate yet",
+            "for nodes with a self-signed certificate: kubewright certs kubelet-serving enable root@NODE ...; for others, see why \
+             their requests wait: kubewright certs kubelet-serving list",
+        )
+    } else {
+        (
+            "not every kubelet has a self-signed serving certificate yet",
+            "name the other nodes: kubewright certs kubelet-serving disable root@NODE ...",
+        )
+    };
+    let on_windows = if nodes.iter().any(|node| node.is_windows && node.serving != request.wanted()) {
         ". Do not name Windows nodes; run there: kubewright upgrade node phase kubelet-config; Restart-Service kubelet. \
          Then run this command again"
     } else {
         ""
     };
-    let message = "not every kubelet has a signed serving certificate yet";
     let mut failure =
         Failure::plain(Code("certs.serving-unfinished"), message, Some(format!("{help}{on_windows}")));
     failure.diagnostic.exit_status = ExitStatus::Unfinished as u8;

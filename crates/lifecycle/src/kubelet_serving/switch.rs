@@ -1,4 +1,4 @@
-//! Switches the kubelets of a running cluster to serving certificates that the cluster signs.
+//! Switches the kubelets of a running cluster to serving certificates that the cluster signs, or back to self-signed ones.
 //!
 //! A switched kubelet serves nothing until its CSR is approved, so switching and approving are one operation.
 
@@ -8,6 +8,7 @@ use std::time::Duration;
 use cluster::api::internal::Timeouts;
 use cluster::artifacts::layout::KUBELET_CONFIG;
 use cluster::artifacts::object::KUBE_SYSTEM;
+use cluster::artifacts::static_pod::Component;
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
 use host::files::FileSpec;
 use host::{Diagnostic, Explain};
@@ -18,8 +19,9 @@ use kubeadm::context::WithoutProgress;
 use kubeadm::control_plane::certificate_timers;
 use kubeadm::observed::kubelet_service::KubeletService;
 use kubeadm::observed::kubelet_settings::KubeletSettings;
+use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::node_object::is_windows;
-use kubeadm::observed::this_node;
+use kubeadm::observed::{control_plane_nodes, this_node};
 use kubeadm::situation::names::SERVER_TLS_BOOTSTRAP;
 use kubeadm::situation::{Operation, Permit};
 use kubeadm::{Context, Event};
@@ -31,15 +33,25 @@ const CONFIG_MAP: &str = "kubelet-config";
 const MODE: u32 = 0o644;
 /// How often an update of the ConfigMap is tried if it conflicts with another writer.
 const ATTEMPTS: usize = 5;
+const NO_OWN_CERTIFICATE: &str = "! grep -q '^tlsCertFile:' $config || refuse 'its kubelet serves with a certificate of your own (tlsCertFile)'\n";
 
 /// Which kubelets to switch.
 #[derive(Clone, Debug)]
-pub struct EnableRequest {
+pub struct SwitchRequest {
+    /// Whether the cluster is to sign the certificates.
+    pub is_signed: bool,
     pub kubeconfig: PathBuf,
     /// Further nodes, as `ssh` destinations.
     pub hosts: Vec<String>,
     /// The timeout for the kubelets to serve again.
     pub limit: Duration,
+}
+
+impl SwitchRequest {
+    /// The state that every kubelet should reach.
+    pub fn wanted(&self) -> Serving {
+        if self.is_signed { Serving::Signed } else { Serving::SelfSigned }
+    }
 }
 
 /// A node, and the kind of serving certificate that its kubelet uses.
@@ -62,22 +74,27 @@ pub enum Serving {
     },
 }
 
-/// The settings that make a kubelet request and rotate its certificates.
-fn fields() -> [(&'static str, Value); 2] {
-    [("rotateCertificates", json!(true)), (SERVER_TLS_BOOTSTRAP, json!(true))]
+/// The settings that make a kubelet request and rotate its certificates, or sign its serving certificate itself.
+fn fields(is_signed: bool) -> Vec<(&'static str, Value)> {
+    let rotation = is_signed.then_some(("rotateCertificates", json!(true)));
+    rotation.into_iter().chain([(SERVER_TLS_BOOTSTRAP, json!(is_signed))]).collect()
 }
 
 /// Updates the `kubelet-config` ConfigMap, this node and the named hosts, and approves their CSRs. Returns the state of every
 /// node.
 ///
 /// A node that cannot be changed causes a warning, and does not keep the others from getting their certificates.
-pub async fn enable(context: Context<'_>, request: &EnableRequest) -> Result<Vec<NodeServing>, ServingError> {
+pub async fn switch(context: Context<'_>, request: &SwitchRequest) -> Result<Vec<NodeServing>, ServingError> {
     let _permit = Permit::on_host(context, Operation::KubeletServing)?;
     let client = open(context, &request.kubeconfig).await?;
-    let config = config_of_this_node(context)?;
-    change_cluster(&client).await?;
+    let config = config_of_this_node(context, request.is_signed)?;
+    if !request.is_signed {
+        require_no_verifier(&client).await?;
+    }
+    change_cluster(&client, request.is_signed).await?;
     // Set up the approver: kubelets request new certificates months later, unattended.
-    if this_node::has_control_plane(context.host)
+    if request.is_signed
+        && this_node::has_control_plane(context.host)
         && let Err(e) = certificate_timers::begin_to_approve(context.host)
     {
         let reason = Diagnostic::of(&e).one_line();
@@ -90,12 +107,12 @@ pub async fn enable(context: Context<'_>, request: &EnableRequest) -> Result<Vec
         context.tell(Event::warning(format!("the kubelet of {node} was not switched over: {reason}")));
     };
     if let Some(config) = config
-        && let Err(e) = change_this_node(context, &client, &config).await
+        && let Err(e) = change_this_node(context, &client, &config, request.wanted()).await
     {
         tell("this node", &e);
     }
     for host in &request.hosts {
-        if let Err(e) = remote::put(context.host, host, &[], "", &script()) {
+        if let Err(e) = remote::put(context.host, host, &[], "", &script(request.is_signed)) {
             tell(host, &e);
         }
     }
@@ -111,11 +128,26 @@ pub async fn enable(context: Context<'_>, request: &EnableRequest) -> Result<Vec
     }
 }
 
+/// Refuses while an API server verifies the kubelets' certificates: it would lose its access to logs and commands.
+async fn require_no_verifier(client: &Client) -> Result<(), ServingError> {
+    for pod in control_plane_nodes::pods(client).await? {
+        let node = pod["spec"]["nodeName"].as_str().unwrap_or_default().to_owned();
+        let api_server = Manifest::of(pod, Component::KubeApiServer);
+        if api_server.argument("kubelet-certificate-authority").is_some_and(|it| !it.is_empty()) {
+            return Err(ServingError::Verified { node });
+        }
+    }
+    Ok(())
+}
+
 async fn approve_and_survey(
     context: Context<'_>,
     client: &Client,
-    request: &EnableRequest,
+    request: &SwitchRequest,
 ) -> Result<Vec<NodeServing>, ServingError> {
+    if !request.is_signed {
+        return survey(client).await;
+    }
     let quiet = Context { reporter: &WithoutProgress(context.reporter), ..context };
     match approve(quiet, &request.kubeconfig, &CsrSelection::Pending).await {
         // If the refused CSR is a kubelet's, the survey shows which node is affected.
@@ -125,14 +157,14 @@ async fn approve_and_survey(
 }
 
 /// Updates the kubelet configuration that joining nodes get.
-async fn change_cluster(client: &Client) -> Result<(), ServingError> {
+async fn change_cluster(client: &Client, is_signed: bool) -> Result<(), ServingError> {
     let path =
         ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM).map_err(ApiError::from)?.named(CONFIG_MAP);
     let mut attempt = 1;
     loop {
         let mut map = client.get(&path).await?;
         let stored = map.pointer("/data/kubelet").and_then(Value::as_str).unwrap_or_default();
-        let changed = with_fields(stored, &fields())
+        let changed = with_fields(stored, &fields(is_signed))
             .map_err(|source| ServingError::Config { place: format!("ConfigMap {CONFIG_MAP}"), source })?;
         let Some(changed) = changed else { return Ok(()) };
         map["data"]["kubelet"] = changed.into();
@@ -144,26 +176,34 @@ async fn change_cluster(client: &Client) -> Result<(), ServingError> {
 }
 
 /// The new configuration for this node's kubelet. `None` if there is no kubelet here, as on an administrator's workstation.
-fn config_of_this_node(context: Context<'_>) -> Result<Option<String>, ServingError> {
+fn config_of_this_node(context: Context<'_>, is_signed: bool) -> Result<Option<String>, ServingError> {
     KubeletService::observe(context.host).require_config()?;
     let Some(config) = context.host.read(Path::new(KUBELET_CONFIG))? else { return Ok(None) };
-    if let Some(certificate) = KubeletSettings::observe(context.host).serving_certificate {
+    if let Some(certificate) =
+        KubeletSettings::observe(context.host).serving_certificate.filter(|_| is_signed)
+    {
         return Err(ServingError::OwnCertificate { certificate });
     }
     let config = String::from_utf8_lossy(&config).into_owned();
-    let changed = with_fields(&config, &fields())
+    let changed = with_fields(&config, &fields(is_signed))
         .map_err(|source| ServingError::Config { place: KUBELET_CONFIG.into(), source })?;
     Ok(Some(changed.unwrap_or(config)))
 }
 
-async fn change_this_node(context: Context<'_>, client: &Client, config: &str) -> Result<(), ServingError> {
+async fn change_this_node(
+    context: Context<'_>,
+    client: &Client,
+    config: &str,
+    wanted: Serving,
+) -> Result<(), ServingError> {
     let path = Path::new(KUBELET_CONFIG);
     let is_written = context.host.read(path)?.as_deref() == Some(config.as_bytes());
     if !is_written {
         context.host.write_file(&FileSpec::new(path, MODE, config.as_bytes()))?;
     }
     // A killed run may have written the file without restarting the kubelet.
-    if !is_written || serving(client, &this_node::name(context).await).await == Serving::SelfSigned {
+    let is_other = |found: Serving| found != wanted && !matches!(found, Serving::Silent { .. });
+    if !is_written || is_other(serving(client, &this_node::name(context).await).await) {
         restart_kubelet(context, Timeouts::default().kubelet_health_check).await?;
     }
     Ok(())
@@ -171,14 +211,16 @@ async fn change_this_node(context: Context<'_>, client: &Client, config: &str) -
 
 /// A shell script that makes the same change on another node. It expects a file written by kubeadm or Kubewright, with one field
 /// on each line. A marker file beside it shows that the kubelet has not been restarted yet.
-fn script() -> String {
-    let names = fields().map(|(name, _)| format!(" -e '^{name}:'")).concat();
-    let lines = fields().map(|(name, value)| format!("{name}: {value}\\n")).concat();
+fn script(is_signed: bool) -> String {
+    let fields = fields(is_signed);
+    let names: String = fields.iter().map(|(name, _)| format!(" -e '^{name}:'")).collect();
+    let lines: String = fields.iter().map(|(name, value)| format!("{name}: {value}\\n")).collect();
+    let (guard, negation) = if is_signed { (NO_OWN_CERTIFICATE, "! ") } else { ("", "") };
     format!(
         "config={KUBELET_CONFIG}\n\
          grep -qs '^kind: KubeletConfiguration' $config || refuse \"$config is not there: that host is not a node\"\n\
-         ! grep -q '^tlsCertFile:' $config || refuse 'its kubelet serves with a certificate of your own (tlsCertFile)'\n\
-         if ! grep -q '^{SERVER_TLS_BOOTSTRAP}: true' $config; then\n\
+         {guard}\
+         if {negation}grep -q '^{SERVER_TLS_BOOTSTRAP}: true' $config; then\n\
          {{ grep -v{names} $config; printf '{lines}'; }} >$config.new\n\
          chmod {MODE:o} $config.new\n\
          : >$config.unread\n\
@@ -220,11 +262,11 @@ mod tests {
 
     /// Runs the script, optionally after an interrupted run. Returns the resulting configuration, and whether the kubelet was
     /// restarted.
-    fn run(config: &str, is_interrupted: bool) -> (String, bool) {
+    fn run(config: &str, is_signed: bool, is_interrupted: bool) -> (String, bool) {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("config.yaml");
         fs::write(&path, config).unwrap();
-        let script = script().replace(KUBELET_CONFIG, path.to_str().unwrap());
+        let script = script(is_signed).replace(KUBELET_CONFIG, path.to_str().unwrap());
         let run = |restart: &str| {
             let script = format!(
                 "set -eu\nrefuse() {{ echo \"$1\" >&2; exit 1; }}\nsystemctl() {{ {restart}; }}\n{script}"
@@ -243,12 +285,20 @@ mod tests {
 
     #[test]
     fn a_shell_on_another_node_changes_the_same_fields() {
-        let (made, restarted) = run(CONFIG, false);
+        let (made, restarted) = run(CONFIG, true, false);
         assert!(restarted);
-        assert_eq!(with_fields(&made, &fields()).unwrap(), None, "{made}");
-        assert_eq!(run(CONFIG, true), (made.clone(), true));
-        assert_eq!(run(&made, false), (made.clone(), false));
+        assert_eq!(with_fields(&made, &fields(true)).unwrap(), None, "{made}");
+        assert_eq!(run(CONFIG, true, true), (made.clone(), true));
+        assert_eq!(run(&made, true, false), (made.clone(), false));
         let own = format!("{CONFIG}tlsCertFile: /a.crt\n");
-        assert_eq!(run(&own, false), (own.clone(), false));
+        assert_eq!(run(&own, true, false), (own.clone(), false));
+    }
+
+    #[test]
+    fn a_shell_on_another_node_switches_back() {
+        let (made, restarted) = run(&run(CONFIG, true, false).0, false, false);
+        assert!(restarted && made.contains("rotateCertificates: true"), "{made}");
+        assert_eq!(with_fields(&made, &fields(false)).unwrap(), None, "{made}");
+        assert_eq!(run(&made, false, false), (made.clone(), false));
     }
 }
