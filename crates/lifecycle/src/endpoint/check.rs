@@ -7,14 +7,15 @@ use std::time::Duration;
 use cluster::api::endpoint::{join_host_port, local_url, parse_host_port};
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::layout::{ADMIN_KUBECONFIG, KUBELET_KUBECONFIG};
-use cluster::kube::ApiError;
+use cluster::kube::{ApiError, Client, Connection};
 use cluster::ports::API_SERVER_PORT;
 use kubeadm::Context;
-use kubeadm::observed::{control_plane_nodes, this_node};
+use kubeadm::observed::control_plane_nodes::{self, ControlPlaneNode};
+use kubeadm::observed::this_node::{self, api_server_endpoint};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::endpoint_host::{EndpointHost, read};
+use super::endpoint_host::read;
 use super::servers::answers;
 use super::{EndpointError, reaches};
 
@@ -58,22 +59,37 @@ pub async fn check(context: Context<'_>, address: Option<&str>) -> Result<Endpoi
     let address = address.map(str::to_owned).or_else(|| reaches(context)).ok_or(EndpointError::NoAddress)?;
     let (host, port) = parse_host_port(&address)?;
     let address = join_host_port(&host, &if port.is_empty() { API_SERVER_PORT.to_string() } else { port });
-    let state = match (connect(&address).await, own_kubeconfig(context)?) {
+    let (kubeconfig, url) = (own_kubeconfig(context)?, format!("https://{address}"));
+    let state = match (connect(&address).await, &kubeconfig) {
         (state @ EndpointState::Unreachable(_), _) | (state, None) => state,
-        (_, Some(kubeconfig)) => answers(&kubeconfig, &format!("https://{address}"), &host)
+        (_, Some(kubeconfig)) => answers(kubeconfig, &url, &host)
             .await?
             .map_or_else(EndpointState::Astray, |()| EndpointState::Serves),
     };
     let mut backends = Vec::new();
-    if this_node::has_control_plane(context.host) {
-        let site = EndpointHost::observe(context).await?;
-        let failed = |source| EndpointError::Api { context: "cannot list the API servers", source };
-        for node in control_plane_nodes::list(&site.client).await.map_err(failed)? {
-            let fault = answers(&site.kubeconfig, &local_url(&node.server), &host).await?.err();
+    if let Some((kubeconfig, local)) = kubeconfig.zip(api_server_endpoint(context.host)) {
+        let mut listed = api_servers(&kubeconfig, &local_url(&local)).await?;
+        if listed.is_none() && matches!(state, EndpointState::Serves) {
+            listed = api_servers(&kubeconfig, &url).await?;
+        }
+        // If no API server can list the others, only this node's is known.
+        let own = ControlPlaneNode { name: this_node::name(context).await, server: local };
+        for node in listed.unwrap_or_else(|| vec![own]) {
+            let fault = answers(&kubeconfig, &local_url(&node.server), &host).await?.err();
             backends.push((node.name, fault));
         }
     }
     Ok(EndpointCheck { address, state, backends })
+}
+
+/// The control-plane nodes, if the API server at `url` lists them.
+async fn api_servers(
+    kubeconfig: &Kubeconfig,
+    url: &str,
+) -> Result<Option<Vec<ControlPlaneNode>>, EndpointError> {
+    let connection = Connection { server: Some(url), ..Connection::default() };
+    let client = Client::from_kubeconfig(&kubeconfig.render(), &connection).await?;
+    Ok(timeout(CONNECT_TIMEOUT, control_plane_nodes::list(&client)).await.ok().and_then(Result::ok))
 }
 
 async fn connect(address: &str) -> EndpointState {
