@@ -4,6 +4,7 @@ use std::path::Path;
 
 use host::files::FileSpec;
 use host::{Code, FileKind};
+use kubeadm::Event;
 
 use crate::cli::names;
 use crate::commands::{Command, Failure};
@@ -34,6 +35,15 @@ pub(super) fn check(command: &Command<'_>) -> Result<(), Failure> {
         message,
         Some("name a file, such as /root/join.txt".into()),
     ))
+}
+
+/// Warns that a run which has created no token has no commands for the file.
+pub(super) fn leave(command: &Command<'_>) {
+    let Some(path) = path(command) else { return };
+    command.context.tell(Event::warning(format!(
+        "{path:?} was not written, because this run created no token. For a new join command: kubewright token create \
+         --print-join-command"
+    )));
 }
 
 /// Writes the commands, which only the owner may read.

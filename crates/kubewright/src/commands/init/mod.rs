@@ -41,6 +41,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     match report {
         InitReport::Joinable(joinable) => return finish(command, request, joinable),
         InitReport::AlreadyDone => {
+            join_file::leave(command);
             // An earlier run may have stopped before it installed the network.
             let network =
                 request.network.map(|source| network::after_init(command, source, &request.kubeconfig));
