@@ -9,6 +9,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use dev::cluster::CONFLIST;
 use dev::cluster::kubeadm_config::PATH as CONFIG;
 use dev::cluster::scenario::check_network;
 use dev::cluster::{Cluster, ClusterSpec, Kubeadm};
@@ -18,7 +19,7 @@ use super::test::expect;
 use super::{BUILD, Ground, VERSION, build};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
-use crate::fixture::{ensure_bundle, host, prepared_machines};
+use crate::fixture::{ensure_bundle, host, prepared_machines, shell};
 use crate::progress::Progress;
 
 const OPENRC: Flag = Flag { name: "--openrc", value: None, help: "only the worker without systemd" };
@@ -33,6 +34,18 @@ const BY_HAND: &str = include_str!("../../../../crates/kubeadm/src/certs/tests/t
 /// kube-proxy runs as a service on these workers.
 const KEEP_PROXY_AWAY: &str =
     r#"{"spec":{"template":{"spec":{"nodeSelector":{"node-role.kubernetes.io/control-plane":""}}}}}"#;
+
+/// Prints the kubelet's statuses for no credentials, a foreign certificate, a false token and a token without rights. Then
+/// the API server's own certificate reads the limit for calls to the runtime.
+const ASK_KUBELET: &str = r#"
+url=https://$1:10250/configz; cd /etc/kubernetes/pki
+status() { curl --silent --insecure --output /dev/null --write-out '%{http_code} ' "$@" $url; }
+status
+status --cert front-proxy-client.crt --key front-proxy-client.key
+status --oauth2-bearer false
+status --oauth2-bearer "$(kubectl --kubeconfig ../admin.conf create token default)"
+curl --silent --insecure --cert apiserver-kubelet-client.crt --key apiserver-kubelet-client.key $url | grep -oP 'runtimeRequestTimeout":"\K[^"]*'
+"#;
 
 /// Describes a worker's files without names, addresses, keys and dates, so that workers can be compared. Certificates are
 /// compared by their fields.
@@ -164,7 +177,20 @@ impl Trial<'_> {
         let command = wanted.command();
         self.step("hard-way worker all, on the control-plane node", self.first, &command)?;
         self.bring(worker, bundle, &[&wanted.directory, CONFIG])?;
+        shell(worker, &format!("mv {CONFLIST} /root/conflist"))?;
         let found = self.step("hard-way worker all, on the worker", worker, &command)?;
+        expect(
+            "the node waits for a network plugin",
+            found.contains("NotReady until it has a network plugin"),
+            &found,
+        )?;
+        shell(worker, &format!("mv /root/conflist {CONFLIST}"))?;
+        let statuses = self.step(
+            "clients ask the kubelet",
+            self.first,
+            &["sh", "-c", ASK_KUBELET, "sh", &wanted.address],
+        )?;
+        expect("only clients with rights get an answer", statuses == "401 401 401 403 15m0s\n", &statuses)?;
         expect("the worker belongs to the cluster", found.contains("refuses strangers"), &found)?;
         let again = self.step("the same once more", worker, &command)?;
         expect("nothing is made twice", again.matches("done before").count() == 3, &again)

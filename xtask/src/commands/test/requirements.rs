@@ -21,8 +21,6 @@ struct Requirements {
     by_campaign: BTreeMap<String, Vec<String>>,
     /// The reason why a requirement does not apply.
     does_not_apply: BTreeMap<String, String>,
-    /// What is missing of a requirement.
-    open: BTreeMap<String, String>,
     /// The text of each requirement.
     texts: BTreeMap<String, String>,
 }
@@ -33,13 +31,12 @@ pub fn check(report: &mut Report) -> Result<(), Error> {
     for (requirement, outcome) in judge(&requirements, report) {
         report.add(format!("requirement:{requirement}"), outcome);
     }
-    let Requirements { by_test, by_campaign, does_not_apply, open, .. } = requirements;
+    let Requirements { by_test, by_campaign, does_not_apply, .. } = requirements;
     println!(
-        "requirements: {} shown by tests, {} by campaigns, {} do not apply, {} are open",
+        "requirements: {} shown by tests, {} by campaigns, {} do not apply",
         by_test.len(),
         by_campaign.len(),
-        does_not_apply.len(),
-        open.len()
+        does_not_apply.len()
     );
     Ok(())
 }
@@ -99,8 +96,7 @@ mod tests {
 
     #[test]
     fn the_requirements_of_this_tree_are_well_formed() {
-        let Requirements { by_test, by_campaign, does_not_apply, open, texts } =
-            read_toml(&in_tree(PATH)).unwrap();
+        let Requirements { by_test, by_campaign, does_not_apply, texts } = read_toml(&in_tree(PATH)).unwrap();
         for id in texts.keys() {
             let (group, number) = id.split_once('-').unwrap();
             assert!(group.bytes().all(|b| b.is_ascii_uppercase()) && number.parse::<u8>().is_ok(), "{id}");
@@ -109,13 +105,8 @@ mod tests {
             let exists = |name| CAMPAIGNS.iter().any(|campaign| campaign.name == name);
             assert!(!names.is_empty() && names.iter().map(String::as_str).all(exists), "{id}");
         }
-        assert!(does_not_apply.values().chain(open.values()).all(|reason| !reason.is_empty()));
-        let mut all: Vec<_> = by_test
-            .keys()
-            .chain(by_campaign.keys())
-            .chain(does_not_apply.keys())
-            .chain(open.keys())
-            .collect();
+        assert!(does_not_apply.values().all(|reason| !reason.is_empty()));
+        let mut all: Vec<_> = by_test.keys().chain(by_campaign.keys()).chain(does_not_apply.keys()).collect();
         all.sort();
         assert_eq!(all, texts.keys().collect::<Vec<_>>(), "each is in one table, and has a text");
     }

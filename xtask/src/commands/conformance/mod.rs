@@ -1,5 +1,5 @@
 //! `cargo xtask campaign conformance`: runs upstream's conformance tests on a cluster of Kubewright and on one of kubeadm.
-//! The same tests must pass on both.
+//! The same tests must pass on both. `--node` tries `conformance node` instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use dev::cluster::{Cluster, ClusterSpec, ControlPlaneJoins, Kubeadm};
 use dev::components::{Image, ensure_conformance};
+use dev::machine::Machine;
 use serde::Deserialize;
 
 use super::test::expect;
@@ -24,7 +25,12 @@ const FOCUS: Flag = Flag {
     value: Some("REGEX"),
     help: "only tests whose names match, to repeat some that a busy host has disturbed",
 };
-pub const FLAGS: &[Flag] = &[VERSION, BUILD, MODE, FOCUS, WRITE];
+const NODE: Flag = Flag {
+    name: "--node",
+    value: None,
+    help: "try `conformance node` on a good and on broken machines instead",
+};
+pub const FLAGS: &[Flag] = &[VERSION, BUILD, MODE, FOCUS, NODE, WRITE];
 
 const CLUSTER: &str = "conformance";
 const PROGRAM: &str = "/root/kubewright";
@@ -85,6 +91,15 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let tests = ensure_conformance(&lab.dirs().cache, &set.version, &mut &progress)?;
     let images = Image { reference: "tests".into(), archive: tests.images.archive, of_nodes: false };
     let bundle = ensure_bundle(&program, &set.version, &["--with=conformance"])?;
+    if arguments.has(NODE.name) {
+        let spec = ClusterSpec { workers: 0, ..ClusterSpec::new(CLUSTER.parse()?, Kubeadm::Reference) };
+        let cluster = prepared_machines(&lab, &set, &spec)?;
+        cluster.bootstrap(ControlPlaneJoins::OneByOne, &mut &progress)?;
+        let script = ["bash", "-c", include_str!("node.sh"), "bash", PROGRAM, BUNDLE];
+        let machine = equip(&cluster, &program, &bundle)?;
+        print!("{}", machine.command(&script).timeout(CONFORMANCE_RUN_TIMEOUT).succeed()?.text());
+        return Ok(ExitCode::SUCCESS);
+    }
 
     let mut reports = Vec::new();
     for (name, kubeadm) in
@@ -109,8 +124,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     Ok(if is_same { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Tests a cluster from its first machine, and checks that the tests leave no cluster-scoped objects behind.
-fn test(cluster: &Cluster<'_>, program: &Path, bundle: &Path, chosen: &[&str]) -> Result<Report, Error> {
+/// Returns the first machine, with the program and the bundle, once the system's Pods are ready.
+fn equip<'a>(cluster: &'a Cluster<'_>, program: &Path, bundle: &Path) -> Result<&'a Machine, Error> {
     let machine = cluster.first()?;
     machine.copy_in(program, PROGRAM, 0o755)?;
     machine.copy_in(bundle, BUNDLE, 0o600)?;
@@ -123,6 +138,12 @@ fn test(cluster: &Cluster<'_>, program: &Path, bundle: &Path, chosen: &[&str]) -
         "--all",
         "--timeout=300s",
     ])?;
+    Ok(machine)
+}
+
+/// Tests a cluster from its first machine, and checks that the tests leave no cluster-scoped objects behind.
+fn test(cluster: &Cluster<'_>, program: &Path, bundle: &Path, chosen: &[&str]) -> Result<Report, Error> {
+    let machine = equip(cluster, program, bundle)?;
     let inventory = || -> Result<BTreeSet<String>, Error> {
         let listed =
             machine.command(&["sh", "-c", INVENTORY]).timeout(CONFORMANCE_RUN_TIMEOUT).succeed()?.text();
