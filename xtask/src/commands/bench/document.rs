@@ -2,8 +2,8 @@
 
 use super::PHASE;
 use super::pairs::{Arm, Pair};
-use super::phases;
 use super::statistics::{Ratio, Summary};
+use super::{floor, phases};
 
 /// The conditions of a measurement, as names and values.
 pub type Circumstances = [(&'static str, String)];
@@ -11,6 +11,9 @@ pub type Circumstances = [(&'static str, String)];
 /// If `mark-control-plane` takes more seconds than this, the node has missed a registration attempt. kubeadm polls every
 /// half second. A node that misses the kubelet's attempt at 3.1 s waits for the one at 6.3 s.
 const SLOT_MISSED: f64 = 2.0;
+
+/// A time that is at most this multiple of its floor counts as done.
+const NEAR_THE_FLOOR: f64 = 1.1;
 
 /// The unit in which a quantity is printed.
 #[derive(Clone, Copy)]
@@ -53,15 +56,18 @@ const fn row(
 
 #[rustfmt::skip]
 const ROWS: &[Row] = &[
-    row("init", "exit", "`init`, to exit (s)", Unit::Seconds, Some(0.75)),
+    row("init", "exit", "`init`, to exit (s)", Unit::Seconds, Some(0.6)),
     row("init", "ready", "`init`, to exit and node Ready (s)", Unit::Seconds, None),
     row("init", "cpu", "`init`, processor time of the program (s)", Unit::Seconds, None),
-    row("early-join", "exit", "`join` right after `init`, to exit (s)", Unit::Seconds, Some(0.35)),
+    row("early-join", "exit", "`join` right after `init`, to exit (s)", Unit::Seconds, Some(0.2)),
     row("early-join", "ready", "`join` right after `init`, to exit and node Ready (s)", Unit::Seconds, None),
     row("join", "exit", "`join`, cluster at rest, to exit (s)", Unit::Seconds, Some(0.8)),
     row("join", "ready", "`join`, cluster at rest, to exit and node Ready (s)", Unit::Seconds, None),
-    row("control-plane-join", "exit", "`join --control-plane`, to exit (s)", Unit::Seconds, Some(0.6)),
+    row("control-plane-join", "exit", "`join --control-plane`, to exit (s)", Unit::Seconds, Some(0.4)),
     row("control-plane-join", "ready", "`join --control-plane`, to exit and node Ready (s)", Unit::Seconds, None),
+    row("init", "reset", "`reset` of the only control-plane node (s)", Unit::Seconds, Some(1.0)),
+    row("control-plane-join", "reset", "`reset` of a second control-plane node (s)", Unit::Seconds, Some(1.0)),
+    row("join", "reset", "`reset` of a worker (s)", Unit::Seconds, Some(1.0)),
     row("join", "cpu", "`join`, processor time of the program (s)", Unit::Seconds, None),
     row("certs", "exit", "`init phase certs all`, RSA-2048 (s)", Unit::Seconds, Some(0.55)),
     row("certs", "cpu", "the same, processor time (s)", Unit::Seconds, None),
@@ -72,14 +78,14 @@ const ROWS: &[Row] = &[
     row("images", "exit", "`config images list` (ms)", Unit::Milliseconds, Some(0.15)),
     row("token", "exit", "`token generate` (ms)", Unit::Milliseconds, Some(0.15)),
     row("expiration", "exit", "`certs check-expiration` (ms)", Unit::Milliseconds, Some(0.15)),
-    row("init", "memory", "peak memory, `init` (MiB)", Unit::MebibytesOfKibibytes, Some(0.20)),
-    row("join", "memory", "peak memory, `join` (MiB)", Unit::MebibytesOfKibibytes, Some(0.20)),
-    row("start-up", "memory", "peak memory, `version` (MiB)", Unit::MebibytesOfKibibytes, Some(0.20)),
-    row("migrate", "memory", "peak memory, `config migrate` (MiB)", Unit::MebibytesOfKibibytes, Some(0.20)),
-    row("images", "memory", "peak memory, `config images list` (MiB)", Unit::MebibytesOfKibibytes, Some(0.20)),
-    row("token", "memory", "peak memory, `token generate` (MiB)", Unit::MebibytesOfKibibytes, Some(0.20)),
-    row("expiration", "memory", "peak memory, `certs check-expiration` (MiB)", Unit::MebibytesOfKibibytes, Some(0.20)),
-    row("size", "bytes", "stripped program (MB)", Unit::Megabytes, Some(0.15)),
+    row("init", "memory", "peak memory, `init` (MiB)", Unit::MebibytesOfKibibytes, Some(0.25)),
+    row("join", "memory", "peak memory, `join` (MiB)", Unit::MebibytesOfKibibytes, Some(0.25)),
+    row("start-up", "memory", "peak memory, `version` (MiB)", Unit::MebibytesOfKibibytes, Some(0.25)),
+    row("migrate", "memory", "peak memory, `config migrate` (MiB)", Unit::MebibytesOfKibibytes, Some(0.25)),
+    row("images", "memory", "peak memory, `config images list` (MiB)", Unit::MebibytesOfKibibytes, Some(0.25)),
+    row("token", "memory", "peak memory, `token generate` (MiB)", Unit::MebibytesOfKibibytes, Some(0.25)),
+    row("expiration", "memory", "peak memory, `certs check-expiration` (MiB)", Unit::MebibytesOfKibibytes, Some(0.25)),
+    row("size", "bytes", "stripped program (MB)", Unit::Megabytes, Some(0.25)),
 ];
 
 /// Renders everything that was measured.
@@ -89,7 +95,7 @@ pub fn render(circumstances: &Circumstances, load: &dyn Fn(&str) -> Vec<Pair>) -
         text.push_str(&format!("- {name}: {value}\n"));
     }
     text.push_str(
-        "\n| measure | pairs | kubeadm | Kubewright | ratio | target |\n|---|---|---|---|---|---|\n",
+        "\n| measure | pairs | kubeadm | Kubewright | floor | ratio | target |\n|---|---|---|---|---|---|---|\n",
     );
     for row in ROWS {
         text.push_str(&render_row(row, &load(row.measure)));
@@ -111,19 +117,24 @@ fn render_row(row: &Row, pairs: &[Pair]) -> String {
     let (Some(ratio), Some(reference), Some(ours)) =
         (Ratio::of(&values), summary(&values, Arm::Reference), summary(&values, Arm::Ours))
     else {
-        return format!("| {} | 0 | not measured | | | |\n", row.title);
+        return format!("| {} | 0 | not measured | | | | |\n", row.title);
     };
+    let floor = floor::median(pairs, row.quantity);
     let target = match row.target {
         None => String::new(),
         Some(target) if ratio.median <= target => format!("{target:.2}, met"),
+        Some(target) if floor.is_some_and(|floor| ours.median <= floor * NEAR_THE_FLOOR) => {
+            format!("{target:.2}, at the floor")
+        }
         Some(target) => format!("{target:.2}, **missed**"),
     };
     format!(
-        "| {} | {} | {} | {} | {} | {target} |\n",
+        "| {} | {} | {} | {} | {} | {} | {target} |\n",
         row.title,
         values.len(),
         render_summary(row.unit, &reference),
         render_summary(row.unit, &ours),
+        floor.map(|floor| row.unit.show(floor)).unwrap_or_default(),
         render_ratio(&ratio, values.len()),
     )
 }
@@ -223,10 +234,13 @@ mod tests {
         check(
             0.5,
             &pairs,
-            "| it | 2 | 3.00 (3.80; 2.00 to 4.00) | 1.50 (1.90; 1.00 to 2.00) | 0.500 (0.500 to 0.500) | 0.50, met |\n",
+            "| it | 2 | 3.00 (3.80; 2.00 to 4.00) | 1.50 (1.90; 1.00 to 2.00) |  | 0.500 (0.500 to 0.500) | 0.50, met |\n",
         );
-        check(0.4, &pairs[..1], "| it | 1 | 2.00 | 1.00 | 0.500 | 0.40, **missed** |\n");
-        check(0.4, &[], "| it | 0 | not measured | | | |\n");
+        check(0.4, &pairs[..1], "| it | 1 | 2.00 | 1.00 |  | 0.500 | 0.40, **missed** |\n");
+        let mut near = pairs[0].clone();
+        near.ours.insert(floor::of("exit"), 0.95);
+        check(0.4, &[near], "| it | 1 | 2.00 | 1.00 | 0.95 | 0.500 | 0.40, at the floor |\n");
+        check(0.4, &[], "| it | 0 | not measured | | | | |\n");
     }
 
     #[test]

@@ -6,6 +6,7 @@
 mod circumstances;
 mod document;
 mod error;
+pub mod floor;
 mod local;
 mod nodes;
 pub mod pairs;

@@ -69,11 +69,12 @@ impl<'lab> Stand<'lab> {
     }
 
     /// Writes what the worker needs to join with the token that `init` has printed.
-    pub fn write_ticket(&self, init: &Run) -> Result<(), Error> {
+    pub fn write_ticket(&self, init: &Run) -> Result<JoinTicket, Error> {
         let missing = || BenchError::Unexpected { what: "join command", found: init.stdout.clone() };
         let ticket = JoinTicket::parse(&init.stdout).ok_or_else(missing)?;
         let discovery = self.cluster.discovery_by(&ticket)?;
-        Ok(self.cluster.write_join_config(&self.worker, discovery, None)?)
+        self.cluster.write_join_config(&self.worker, discovery, None)?;
+        Ok(ticket)
     }
 
     /// Writes the join configuration of the second control-plane node.
@@ -123,19 +124,20 @@ impl<'lab> Stand<'lab> {
     /// Deletes a machine's Node and its Pods. Otherwise the control plane takes 40 s to notice that the Pods have no node.
     pub fn forget(&self, machine: &Machine) -> Result<(), Error> {
         let name = machine.name();
-        self.cluster.kubectl(&["delete", "node", name])?;
+        self.cluster.kubectl(&["delete", "node", name, "--ignore-not-found"])?;
         let selector = format!("spec.nodeName={name}");
         let pods = ["delete", "pods", "--all-namespaces", "--force", "--field-selector", &selector];
         self.cluster.kubectl(&pods)?;
         Ok(())
     }
 
-    /// Undoes `init` or `join`, and makes sure that no container is left.
-    pub fn reset(&self, machine: &Machine, arm: Arm) -> Result<(), Error> {
-        machine.command(&[&program(arm), "reset", "--force"]).timeout(STEP_TIMEOUT).succeed()?;
+    /// Undoes `init` or `join`, and makes sure that no container is left. Returns the seconds of the command.
+    pub fn reset(&self, machine: &Machine, arm: Arm) -> Result<f64, Error> {
+        let run = timed::run(machine, arm, &["reset", "--force"])?;
         eventually(STEP_TIMEOUT, || {
             let left = machine.command(CONTAINERS).succeed()?.text();
             expect(&format!("{arm} leaves no container on {}", machine.name()), left.is_empty(), &left)
-        })
+        })?;
+        Ok(run.sample.get("exit").copied().unwrap_or_default())
     }
 }

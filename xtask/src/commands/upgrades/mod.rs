@@ -10,6 +10,7 @@ use std::process::ExitCode;
 
 use dev::components;
 
+use super::bench::floor;
 use super::bench::pairs::{self, Arm, Pair};
 use super::bench::statistics::{Ratio, Summary};
 use super::{BUILD, DEFAULT_VERSION, build, open_lab};
@@ -103,6 +104,12 @@ fn render(from: &str, to: &str, pairs: &[Pair]) -> String {
             format!("{:.2} ({:.2} to {:.2})", ratio.median, ratio.interval.0, ratio.interval.1)
         });
         let _ = writeln!(text, "| {name} | {reference:.1} s | {ours:.1} s | {ratio} |");
+    }
+    if let Some(floor) = floor::median(pairs, "apply") {
+        let _ = writeln!(
+            text,
+            "\nThe floor of `upgrade apply`, one restart of the kubelet and the control plane, is {floor:.1} s."
+        );
     }
     text
 }

@@ -10,6 +10,7 @@ use dev::machine::{Lab, Machine};
 
 use super::outcome::Outcome;
 use super::settled::Settled;
+use crate::commands::bench::floor;
 use crate::commands::bench::pairs::{Arm, Sample};
 use crate::commands::expect;
 use crate::commands::writer::Writer;
@@ -71,8 +72,11 @@ impl Stand<'_> {
         for machine in cluster.machines() {
             machine.copy_in(kubeadm, KUBEADM, 0o755)?;
         }
-        let sample = self.upgrade_all(&cluster)?;
+        let mut sample = self.upgrade_all(&cluster)?;
         self.outcome.borrow_mut().check(&cluster)?;
+        if arm == Arm::Ours {
+            sample.insert(floor::of("apply"), floor::time(cluster.first()?, &["restart"])?);
+        }
         tell(&format!("{arm}: {sample:.1?}"));
         Ok(sample)
     }
