@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use self::plan::Plan;
 use super::campaigns::CAMPAIGNS;
-use super::{answer, expect};
+use super::{BUILD, answer, expect};
 use crate::arguments::{Arguments, Flag};
 use crate::command::Command;
 use crate::documents::records::{Part, Record};
@@ -21,8 +21,10 @@ use crate::progress::Progress;
 const LAST_LINES: usize = 30;
 const SHORT: Flag = Flag { name: "--short", value: None, help: "take the fixed sample of each campaign" };
 const LIST: Flag = Flag { name: "--list", value: None, help: "only print the parts that are due" };
+const PROGRAM: Flag =
+    Flag { help: "test this build of the present sources, wherever no failpoints are needed", ..BUILD };
 
-pub const COMMAND: Command = Command::campaign("all", &[SHORT, LIST], run)
+pub const COMMAND: Command = Command::campaign("all", &[SHORT, LIST, PROGRAM], run)
     .about("runs what has not passed with the present sources, and records it in tests/results")
     .takes("[CAMPAIGN]...")
     .example("--short");
@@ -50,7 +52,9 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
                 changes.is_empty(),
                 &changes,
             )?;
-            let part = Part { sample: !plan.parts(false).contains(&part), ..run_part(campaign, part)? };
+            let program = arguments.text(PROGRAM.name).filter(|_| !plan.needs_failpoints(&part));
+            let part =
+                Part { sample: !plan.parts(false).contains(&part), ..run_part(campaign, part, program)? };
             if arguments.has(SHORT.name) && part.seconds > plan.minutes * 60 {
                 progress.tell(&format!("{line}: took longer than its minutes in tests/campaigns.toml"));
             }
@@ -78,7 +82,7 @@ fn due(plan: &Plan, is_short: bool, record: &Record, is_current: impl Fn(&Part) 
 }
 
 /// Runs a part in a process of its own, which cannot take the others down.
-fn run_part(campaign: &Command, arguments: String) -> Result<Part, Error> {
+fn run_part(campaign: &Command, arguments: String, program: Option<&str>) -> Result<Part, Error> {
     let commit = git(&["log", "-1", "--format=%h"], &[])?.trim().to_owned();
     let failed = |source| Error::Build { command: format!("cargo xtask campaign {}", campaign.name), source };
     let xtask = std::env::current_exe().map_err(failed)?;
@@ -89,6 +93,9 @@ fn run_part(campaign: &Command, arguments: String) -> Result<Part, Error> {
     command.args(["campaign", campaign.name]).args(arguments.split_whitespace());
     if campaign.accepts(&format!("{} FILE", WRITE.name)) {
         command.arg(WRITE.name).arg(&report);
+    }
+    if let Some(program) = program.filter(|_| campaign.accepts(&format!("{} FILE", PROGRAM.name))) {
+        command.args([PROGRAM.name, program]);
     }
     let begin = Instant::now();
     let mut child = command.stdout(process::Stdio::piped()).spawn().map_err(failed)?;

@@ -23,6 +23,8 @@ pub struct Plan {
     pub minutes: u64,
     /// Its module in `xtask/src/commands`, unless that has its name.
     module: Option<String>,
+    /// The beginnings of the parts that need a build with failpoints. An empty one stands for all parts.
+    failpoints: Vec<String>,
     /// Other files that it depends on.
     reads: Vec<String>,
 }
@@ -37,6 +39,11 @@ impl Plan {
     pub fn parts(&self, is_short: bool) -> Vec<String> {
         let parts = self.short.as_ref().filter(|_| is_short).or(self.parts.as_ref());
         parts.cloned().unwrap_or_else(|| vec![String::new()])
+    }
+
+    /// Whether a part needs a build with failpoints.
+    pub fn needs_failpoints(&self, part: &str) -> bool {
+        self.failpoints.iter().any(|beginning| part.starts_with(beginning))
     }
 
     /// The paths whose change outdates a result.
