@@ -1,8 +1,12 @@
 //! Removes the Pod sandboxes of this host.
 
 use cri::{Limits, PodSandbox, Runtime};
+use futures_util::future::join_all;
 
 use crate::actions::components::disruption::Disruption;
+
+/// How many Pods of one turn are removed at once. Each removal mostly waits for processes to end.
+const AT_ONCE: usize = 8;
 
 /// Why not all Pods were removed.
 #[derive(Debug, thiserror::Error)]
@@ -50,15 +54,14 @@ pub async fn remove_all(
         sandboxes.push((turn(&sandbox, is_on_host_network), sandbox.id));
     }
     sandboxes.sort_by_key(|(turn, _)| *turn);
-    let mut failed = None;
     let mut failures = Vec::new();
-    for (turn, id) in sandboxes {
-        if needed == Needed::Stay && failed.is_some_and(|failed| failed < turn) {
-            break;
+    for turn in sandboxes.chunk_by(|(one, _), (next, _)| one == next) {
+        for some in turn.chunks(AT_ONCE) {
+            let removed = join_all(some.iter().map(|(_, id)| runtime.remove_pod(id))).await;
+            failures.extend(removed.into_iter().filter_map(Result::err).map(|e| e.to_string()));
         }
-        if let Err(e) = runtime.remove_pod(&id).await {
-            failed = Some(turn);
-            failures.push(e.to_string());
+        if needed == Needed::Stay && !failures.is_empty() {
+            break;
         }
     }
     if failures.is_empty() { Ok(()) } else { Err(SandboxError::Left(failures)) }
