@@ -25,7 +25,6 @@ fn main() -> io::Result<()> {
 
 fn tell_linker() {
     println!("cargo:rerun-if-changed=build.rs");
-    println!("cargo:rerun-if-changed=no-unwinding.ld");
     println!("cargo:rerun-if-env-changed=RUSTC_LINKER");
     if var("PROFILE").as_deref() != Ok("release") {
         return;
@@ -36,7 +35,10 @@ fn tell_linker() {
     linker.tell("--icf=all");
     // Merge strings of which one is the end of the other.
     linker.tell("-O2");
-    linker.tell(&format!("-T{directory}/no-unwinding.ld"));
+    for script in ["no-unwinding.ld", "rare-code.ld"] {
+        println!("cargo:rerun-if-changed={script}");
+        linker.tell(&format!("-T{directory}/{script}"));
+    }
     if linker == Linker::LldOfCompiler {
         // At a fixed load address, as with Go programs, 23,000 relocations are not needed. They took half of the
         // startup time.
