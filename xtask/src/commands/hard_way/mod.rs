@@ -184,7 +184,8 @@ impl Trial<'_> {
             found.contains("NotReady until it has a network plugin"),
             &found,
         )?;
-        shell(worker, &format!("mv /root/conflist {CONFLIST}"))?;
+        // containerd does not notice a file that is moved in.
+        shell(worker, &format!("cat /root/conflist >{CONFLIST}; rm /root/conflist"))?;
         let statuses = self.step(
             "clients ask the kubelet",
             self.first,
