@@ -12,8 +12,13 @@ pub fn describe(campaign: &str, arguments: &Arguments) -> String {
     let line =
         [&["cargo", "xtask", "campaign", campaign].map(str::to_owned)[..], &arguments.retyped(WRITE.name)]
             .concat();
-    // With uncommitted changes, the commit gets the suffix "-dirty".
-    let commit = output("git", &["describe", "--always", "--dirty", "--exclude", "*"]);
+    // The results of earlier campaigns change nothing that is measured.
+    let changes = output(
+        "git",
+        &["status", "--porcelain", "--", ".", ":!tests/results", ":!tests/years/covered.toml", ":!*.md"],
+    );
+    let commit =
+        output("git", &["log", "-1", "--format=%h"]) + if changes.is_empty() { "" } else { "-dirty" };
     format!("`{}`, {}, commit {commit}, {}.", line.join(" "), output("date", &["--utc", "+%F"]), machine())
 }
 

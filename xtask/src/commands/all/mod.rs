@@ -21,10 +21,12 @@ use crate::progress::Progress;
 const LAST_LINES: usize = 30;
 const SHORT: Flag = Flag { name: "--short", value: None, help: "take the fixed sample of each campaign" };
 const LIST: Flag = Flag { name: "--list", value: None, help: "only print the parts that are due" };
+const PART: Flag =
+    Flag { name: "--part", value: Some("TEXT"), help: "only the parts whose arguments begin with this" };
 const PROGRAM: Flag =
     Flag { help: "test this build of the present sources, wherever no failpoints are needed", ..BUILD };
 
-pub const COMMAND: Command = Command::campaign("all", &[SHORT, LIST, PROGRAM], run)
+pub const COMMAND: Command = Command::campaign("all", &[SHORT, LIST, PART, PROGRAM], run)
     .about("runs what has not passed with the present sources, and records it in tests/results")
     .takes("[CAMPAIGN]...")
     .example("--short");
@@ -40,7 +42,8 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         let plan = plans.remove(campaign.name).unwrap_or_default();
         let (sources, mut record) = (plan.sources(campaign.name), Record::of(campaign.name)?);
         let is_current = |part: &Part| git(&["diff", "--quiet", &part.commit], &sources).is_ok();
-        for part in due(&plan, arguments.has(SHORT.name), &record, is_current) {
+        let is_chosen = |part: &String| part.starts_with(arguments.text(PART.name).unwrap_or_default());
+        for part in due(&plan, arguments.has(SHORT.name), &record, is_current).into_iter().filter(is_chosen) {
             let line = format!("{} {part}", campaign.name);
             progress.tell(&line);
             if arguments.has(LIST.name) {
