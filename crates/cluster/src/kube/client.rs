@@ -1,5 +1,6 @@
 //! Requests to one API server.
 
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use host::Secret;
@@ -49,6 +50,8 @@ pub struct Client {
     pub(super) trust: Trust,
     pub(super) request_timeout: Duration,
     pub(super) end: Option<Instant>,
+    /// The reason and cause of the latest request, if it did not reach the server.
+    pub(super) failure: Arc<Mutex<Option<(String, String)>>>,
 }
 
 impl Client {
@@ -65,7 +68,7 @@ impl Client {
         let inner = transport::client(config).map_err(|e| user::explain(e, &identity))?;
         // Trust does not come from the kubeconfig: a user who disables verification there still trusts the server.
         let Connection { trust, request_timeout, .. } = *connection;
-        Ok(Self { inner, tokens, server, proxy, trust, request_timeout, end: None })
+        Ok(Self { inner, tokens, server, proxy, trust, request_timeout, end: None, failure: Arc::default() })
     }
 
     /// A copy of an anonymous client that sends a bearer token over the same connections. `None` if the server is not
@@ -77,7 +80,7 @@ impl Client {
 
     /// A copy of the client whose requests end at the deadline, whatever the server does.
     pub fn until(&self, deadline: Deadline<'_>) -> Self {
-        Self { end: Some(deadline.end()), ..self.clone() }
+        Self { end: Some(deadline.end()), failure: Arc::default(), ..self.clone() }
     }
 
     /// The server's URL.

@@ -2,6 +2,7 @@
 //!
 //! Corresponds to `client-go/rest/with_retry.go`.
 
+use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 use http::{HeaderMap, Request, Response, StatusCode, header};
@@ -110,14 +111,28 @@ impl Client {
     ) -> Result<T, ApiError> {
         let left = self.end.map(|end| end.saturating_duration_since(Instant::now()));
         let limit = left.map_or(limit, |left| limit.min(left.max(MIN_REQUEST_TIMEOUT)));
-        timeout(limit, work).await.unwrap_or_else(|_| {
+        let ended = timeout(limit, work).await;
+        let mut failure = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        let earlier = failure.take().filter(|_| limit < self.request_timeout);
+        let ended = ended.unwrap_or_else(|_| {
+            // A retry that the deadline has cut short says less than the attempt before it, such as a slow name lookup.
+            let (reason, cause) = earlier.unwrap_or_else(|| {
+                (
+                    format!("no complete response within {} s", limit.as_secs_f64().ceil()),
+                    "no response".into(),
+                )
+            });
             Err(ApiError::Unreachable {
                 method: request.method().to_string(),
                 url: self.url(request),
-                reason: format!("no complete response within {} s", limit.as_secs_f64().ceil()),
-                cause: "no response".into(),
+                reason,
+                cause,
             })
-        })
+        });
+        if let Err(ApiError::Unreachable { reason, cause, .. }) = &ended {
+            *failure = Some((reason.clone(), cause.clone()));
+        }
+        ended
     }
 
     fn broken_off(
@@ -192,6 +207,19 @@ mod tests {
             stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}").unwrap();
         });
         assert!(ask(&server, &Connection::default(), Duration::from_millis(5)).is_ok());
+    }
+
+    #[test]
+    fn a_retry_that_the_deadline_cuts_short_reports_the_earlier_cause() {
+        let (server, _) = serve(|_, number| thread::sleep(Duration::from_secs(3) * u32::from(number > 0)));
+        let kubeconfig = format!("clusters: [{{name: '', cluster: {{server: '{server}'}}}}]");
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let [first, last] = runtime.block_on(async {
+            let client = Client::from_kubeconfig(&kubeconfig, &Connection::default()).await.unwrap();
+            let client = client.until(Deadline::after(Duration::ZERO));
+            [client.get_raw("/api").await, client.get_raw("/api").await].map(|it| it.unwrap_err().cause())
+        });
+        assert_eq!(first, last);
     }
 
     #[test]
