@@ -56,6 +56,8 @@ impl Go {
         let base = version.split('-').next().unwrap_or(version);
         let minor = base.rsplit_once('.').map_or(version, |(minor, _)| minor);
         match self.resolve(module, minor) {
+            // The first question has failed for another reason, such as the network.
+            Ok(newest) if newest == version => Ok(()),
             Ok(newest) => {
                 let (module, version, minor) = (module.into(), version.into(), minor.into());
                 Err(Unpublished { module, version, minor, newest, source }.into())
@@ -105,6 +107,7 @@ mod tests {
     #[test]
     fn a_version_that_nobody_has_published_is_refused_with_the_newest() {
         assert_eq!(refused("v1.37.0"), None);
+        assert_eq!(refused("v1.37.3"), None);
         let newest = "m v1.37.9 is not published; the newest release of v1.37 is v1.37.3";
         assert_eq!(refused("v1.37.9").as_deref(), Some(newest));
         // If Go finds no version at all, its own message is the reason.
