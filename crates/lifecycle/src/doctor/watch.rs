@@ -60,6 +60,9 @@ pub fn begin(context: Context<'_>, program: &Path, every: Duration) -> Result<()
     if !program.is_absolute() || context.host.info(program)?.is_none() {
         return Err(WatchError::Missing { program: shown() });
     }
+    // Links are refused, and `/bin` is one on most distributions. The timer runs the path that is checked.
+    let directory = context.host.canonical(program.parent().unwrap_or(program))?.unwrap_or_default();
+    let program = &directory.join(program.file_name().unwrap_or_default());
     if let Some(exposed) = exposed(context.host, program)? {
         return Err(WatchError::Exposed { program: shown(), exposed: exposed.display().to_string() });
     }
