@@ -11,7 +11,7 @@ use std::path::Path;
 use host::portable::os_string;
 
 pub(crate) use program::forget as forget_program;
-pub use program::{exposed, install as install_program};
+pub use program::{SHARED_DIRECTORY, exposed, install as install_program};
 pub use renew::renew;
 
 /// The directory for units that do not come from a package.

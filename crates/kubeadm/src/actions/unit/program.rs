@@ -27,6 +27,8 @@ const LOCAL: &str = "/usr/local";
 const STAFF: u32 = 50;
 /// The directories for the copy. The second is for a read-only `/usr/local`. Earlier releases delete all of [`FORMER_COPIES`].
 const COPIES: [&str; 2] = ["/usr/local/libexec/kubewright", "/opt/kubewright-units"];
+/// The directory above the usual copy, which Debian 12 lacks. It stays when the copy goes, because others may own it.
+pub const SHARED_DIRECTORY: &str = "/usr/local/libexec";
 const FORMER_COPIES: &str = "/usr/local/lib/kubewright";
 /// Red Hat's SELinux policy lets a service connect to other hosts only if its program is in a directory with such a name.
 const UNCONFINED: [&str; 2] = ["bin", "sbin"];

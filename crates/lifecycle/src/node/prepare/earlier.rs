@@ -11,6 +11,7 @@ use host::service::{Query, ServiceAction};
 use host::{Diagnostic, Host, HostError, KeepTop, Observe};
 use kubeadm::actions::bundled::error::PrepareError;
 use kubeadm::actions::bundled::{ITSELF, doing};
+use kubeadm::actions::unit;
 use kubeadm::context::event::{Warning, WarningPrefix};
 use kubeadm::reset::unmount;
 use kubeadm::{Context, Event};
@@ -112,7 +113,7 @@ impl Earlier {
         host.create_directories(&directory, 0o700)?;
         let is_first = self.files.is_empty();
         if is_first {
-            self.directories = absent(host, DATA.iter().map(Path::new))?;
+            self.directories = absent(host, DATA.iter().chain(&[unit::SHARED_DIRECTORY]).map(Path::new))?;
         }
         self.restart_pending |= steps.iter().any(|step| matches!(step, Step::StartRuntime(_)));
         for step in steps {
