@@ -15,14 +15,17 @@ member_id() { etcd --endpoints "$1" member list | grep -F "$(own_member)" | cut 
 
 kubelet() { systemctl start kubelet; await get http://127.0.0.1:10248/healthz; }
 
+components() {
+    await get "https://$(own_server)/livez"
+    await get https://127.0.0.1:10257/healthz
+    await get https://127.0.0.1:10259/livez
+}
+
 # All components are healthy, and the node has registered.
 control_plane() {
     kubelet
-    local server=https://$(own_server)
-    await get "$server/livez"
-    await get https://127.0.0.1:10257/healthz
-    await get https://127.0.0.1:10259/livez
-    await get --cert /var/lib/kubelet/pki/kubelet-client-current.pem "$server/api/v1/nodes/$HOSTNAME"
+    components
+    await get --cert /var/lib/kubelet/pki/kubelet-client-current.pem "https://$(own_server)/api/v1/nodes/$HOSTNAME"
 }
 
 # worker SERVER TOKEN: the cluster signs a certificate, while the kubelet starts.
@@ -38,12 +41,13 @@ worker() {
     wait
 }
 
-# further_control_plane ETCD: the member is added as a learner, and gets its vote.
+# further_control_plane ETCD: the member is added as a learner, and gets its vote. The kubelet's pauses between its attempts
+# to register are left out, because an installer can cut them short.
 further_control_plane() {
     await etcd --endpoints "$1" member add "$HOSTNAME" --learner --peer-urls "$(own_member)"
     kubelet
     await etcd --endpoints "$1" member promote "$(member_id "$1")"
-    control_plane
+    components
 }
 
 # stop [ETCD]: the member leaves, and the kubelet and all containers end.
