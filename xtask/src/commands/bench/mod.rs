@@ -150,7 +150,7 @@ const MEASURES: &[Measure] = &[
 ];
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let wanted = choose(&arguments.words)?;
+    let mut wanted = choose(&arguments.words)?;
     let progress = Progress::begin();
     let mut tell = |line: &str| progress.tell(line);
     let lab = open_lab()?;
@@ -164,6 +164,12 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         let stand = Stand::prepare(&lab, &set, &programs.ours)?;
         let bench = Bench { stand: &stand, programs: &programs };
         let pairs = |measure: &Measure| arguments.number("--pairs", measure.pairs);
+        // A whole run that has stopped goes on with what it lacks.
+        let is_lacking =
+            |measure: &&Measure| store.load(measure.name).map_or(true, |it| it.len() != measure.pairs);
+        if arguments.words.is_empty() && !arguments.has("--pairs") && wanted.iter().any(is_lacking) {
+            wanted.retain(is_lacking);
+        }
         for measure in wanted {
             tell(measure.name);
             store.keep(measure.name, &(measure.run)(&bench, pairs(measure)?, &mut tell)?)?;

@@ -1,6 +1,7 @@
 //! Measures `init`, `join` and `reset`. Each run starts on a machine that was reset, and must leave the same state.
 
-use std::time::Instant;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
 use dev::machine::Machine;
 
@@ -12,6 +13,8 @@ use super::{BenchError, floor};
 use crate::error::Error;
 
 const RESET: &str = "reset";
+/// etcd refuses to remove a member until it has been connected for this long, which only a slow join would have covered.
+const MEMBER_SETTLES: Duration = Duration::from_secs(5);
 
 /// `init` on a machine that has the images.
 pub fn init(stand: &Stand<'_>, pairs: usize, tell: &mut dyn FnMut(&str)) -> Result<Vec<Pair>, Error> {
@@ -102,16 +105,25 @@ fn server(stand: &Stand<'_>) -> String {
     format!("{}:6443", stand.control_plane.addresses().v4)
 }
 
+fn settle(stand: &Stand<'_>, machine: &Machine) {
+    if machine.name() == stand.further.name() {
+        sleep(MEMBER_SETTLES);
+    }
+}
+
 /// Keeps the node's files for the floors, and returns the seconds of its reset.
 fn reset(stand: &Stand<'_>, machine: &Machine, arm: Arm) -> Result<f64, Error> {
     floor::time(machine, &["keep_files"])?;
+    settle(stand, machine);
     stand.reset(machine, arm)
 }
 
 /// Starts and stops a node from the files that it had before its reset.
 fn floors(stand: &Stand<'_>, machine: &Machine, start: &[&str], stop: &[&str]) -> Result<Sample, Error> {
     floor::time(machine, &["restore_files"])?;
-    let (start, stop) = (floor::time(machine, start)?, floor::time(machine, stop)?);
+    let start = floor::time(machine, start)?;
+    settle(stand, machine);
+    let stop = floor::time(machine, stop)?;
     stand.reset(machine, Arm::Reference)?;
     Ok([(floor::of("exit"), start), (floor::of(RESET), stop)].into())
 }

@@ -136,6 +136,10 @@ impl<'lab> Stand<'lab> {
         let run = timed::run(machine, arm, &["reset", "--force"])?;
         eventually(STEP_TIMEOUT, || {
             let left = machine.command(CONTAINERS).succeed()?.text();
+            // kubeadm misses a Pod that the kubelet was just creating.
+            if arm == Arm::Reference && !left.is_empty() {
+                timed::run(machine, arm, &["reset", "--force"])?;
+            }
             expect(&format!("{arm} leaves no container on {}", machine.name()), left.is_empty(), &left)
         })?;
         Ok(run.sample.get("exit").copied().unwrap_or_default())
