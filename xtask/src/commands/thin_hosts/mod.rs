@@ -91,7 +91,7 @@ const LATE: [Hostile; 1] = [Hostile {
     what: "its clock is an hour late",
     user: "root",
     // Wraps the `sh` on the PATH, so that the clock in its output is an hour behind.
-    script: "printf '%s\\n' '#!/bin/sh' '/bin/sh \"$@\" | sed -u \"s/\\\"clock\\\":[0-9]*/\\\"clock\\\":$(($(date +%s) - 3600))/\"' \
+    script: "printf '%s\\n' '#!/bin/bash' 'set -o pipefail' '/bin/sh \"$@\" | sed -u \"s/\\\"clock\\\":[0-9]*/\\\"clock\\\":$(($(date +%s) - 3600))/\"' \
                  >$root/usr/local/bin/sh; chmod +x $root/usr/local/bin/sh",
     says: "its clock differs",
 }];
