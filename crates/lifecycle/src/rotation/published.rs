@@ -130,6 +130,7 @@ pub(super) async fn remove_replaced(client: &Client, record: &Record) -> Result<
 async fn renew_tokens(client: &Client, key_ids: &[String]) -> Result<(), ApiError> {
     let secrets = ObjectPath::collection("v1", "Secret", "")?;
     let selector = format!("fieldSelector=type={TOKEN_TYPE}");
+    let mut emptied = Vec::new();
     for secret in patiently(async || client.list(&secrets, Some(&selector)).await).await? {
         if !key_ids.is_empty() && key_ids.iter().all(|id| has_token_of_another_key(&secret, id)) {
             let text = |field: &str| secret["metadata"][field].as_str().unwrap_or_default();
@@ -137,9 +138,18 @@ async fn renew_tokens(client: &Client, key_ids: &[String]) -> Result<(), ApiErro
             let patch = json!({ "data": { "token": null } });
             match patiently(async || client.patch_strategic(&path, &patch).await).await {
                 Err(e) if !e.is_not_found() => return Err(e),
-                _ => {}
+                _ => emptied.push(path),
             }
         }
+    }
+    // Scripts read the new tokens next, and the controller manager may have restarted with the API server.
+    let (deadline, mut poll) = (Deadline::after(API_TIMEOUT), Poll::shared());
+    let is_empty = |secret: Option<Value>| secret.is_some_and(|it| it["data"]["token"].is_null());
+    for path in emptied {
+        while !deadline.passed()
+            && client.find(&path).await.map_or(true, is_empty)
+            && poll.pause(deadline).await
+        {}
     }
     Ok(())
 }
