@@ -12,7 +12,7 @@ pub type Circumstances = [(&'static str, String)];
 /// half second. A node that misses the kubelet's attempt at 3.1 s waits for the one at 6.3 s.
 const SLOT_MISSED: f64 = 2.0;
 
-/// A time that is at most this multiple of its floor counts as done.
+/// A time that is at most this multiple of its floor counts as done. A floor above the time shows nothing.
 const NEAR_THE_FLOOR: f64 = 1.1;
 
 /// The unit in which a quantity is printed.
@@ -123,7 +123,9 @@ fn render_row(row: &Row, pairs: &[Pair]) -> String {
     let target = match row.target {
         None => String::new(),
         Some(target) if ratio.median <= target => format!("{target:.2}, met"),
-        Some(target) if floor.is_some_and(|floor| ours.median <= floor * NEAR_THE_FLOOR) => {
+        Some(target)
+            if floor.is_some_and(|floor| (floor..=floor * NEAR_THE_FLOOR).contains(&ours.median)) =>
+        {
             format!("{target:.2}, at the floor")
         }
         Some(target) => format!("{target:.2}, **missed**"),
