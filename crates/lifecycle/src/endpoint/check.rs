@@ -52,6 +52,14 @@ impl EndpointCheck {
         !matches!(self.state, EndpointState::Unreachable(_) | EndpointState::Astray(_))
             && self.backends.iter().all(|(_, fault)| fault.is_none())
     }
+
+    /// A fault is worth reporting in any case, but a check that has missed API servers must not pass.
+    fn unless_incomplete(self, unlisted: Option<ApiError>) -> Result<Self, EndpointError> {
+        match unlisted.filter(|_| self.has_passed()) {
+            Some(source) => Err(EndpointError::Api { context: "cannot list the API servers", source }),
+            None => Ok(self),
+        }
+    }
 }
 
 /// Checks `host` or `host:port`, or else the address that this node uses. Changes nothing.
@@ -66,30 +74,32 @@ pub async fn check(context: Context<'_>, address: Option<&str>) -> Result<Endpoi
             .await?
             .map_or_else(EndpointState::Astray, |()| EndpointState::Serves),
     };
-    let mut backends = Vec::new();
+    let (mut backends, mut unlisted) = (Vec::new(), None);
     if let Some((kubeconfig, local)) = kubeconfig.zip(api_server_endpoint(context.host)) {
         let mut listed = api_servers(&kubeconfig, &local_url(&local)).await?;
-        if listed.is_none() && matches!(state, EndpointState::Serves) {
+        if listed.is_err() && matches!(state, EndpointState::Serves) {
             listed = api_servers(&kubeconfig, &url).await?;
         }
         // If no API server can list the others, only this node's is known.
-        let own = ControlPlaneNode { name: this_node::name(context).await, server: local };
-        for node in listed.unwrap_or_else(|| vec![own]) {
+        let own = [ControlPlaneNode { name: this_node::name(context).await, server: local }];
+        for node in listed.as_deref().unwrap_or(&own) {
             let fault = answers(&kubeconfig, &local_url(&node.server), &host).await?.err();
-            backends.push((node.name, fault));
+            backends.push((node.name.clone(), fault));
         }
+        unlisted = listed.err();
     }
-    Ok(EndpointCheck { address, state, backends })
+    EndpointCheck { address, state, backends }.unless_incomplete(unlisted)
 }
 
-/// The control-plane nodes, if the API server at `url` lists them.
+/// The control-plane nodes, or why the API server at `url` does not list them.
 async fn api_servers(
     kubeconfig: &Kubeconfig,
     url: &str,
-) -> Result<Option<Vec<ControlPlaneNode>>, EndpointError> {
-    let connection = Connection { server: Some(url), ..Connection::default() };
+) -> Result<Result<Vec<ControlPlaneNode>, ApiError>, EndpointError> {
+    let connection =
+        Connection { server: Some(url), request_timeout: CONNECT_TIMEOUT, ..Connection::default() };
     let client = Client::from_kubeconfig(&kubeconfig.render(), &connection).await?;
-    Ok(timeout(CONNECT_TIMEOUT, control_plane_nodes::list(&client)).await.ok().and_then(Result::ok))
+    Ok(control_plane_nodes::list(&client).await)
 }
 
 async fn connect(address: &str) -> EndpointState {
@@ -125,5 +135,19 @@ mod tests {
         let closed = check(Some("127.0.0.1:1")).unwrap();
         assert!(matches!(closed.state, EndpointState::Refuses) && closed.has_passed(), "{closed:?}");
         assert!(matches!(check(None), Err(EndpointError::NoAddress)));
+    }
+
+    #[test]
+    fn a_check_without_the_list_of_api_servers_does_not_pass() {
+        let failure =
+            || ApiError::Status { code: 500, reason: String::new(), message: String::new(), causes: vec![] };
+        let with = |fault| EndpointCheck {
+            address: "api:6443".into(),
+            state: EndpointState::Serves,
+            backends: vec![("cp1".into(), fault)],
+        };
+        assert!(with(None).unless_incomplete(None).unwrap().has_passed());
+        assert!(matches!(with(None).unless_incomplete(Some(failure())), Err(EndpointError::Api { .. })));
+        assert!(!with(Some(failure())).unless_incomplete(Some(failure())).unwrap().has_passed());
     }
 }
