@@ -9,9 +9,9 @@ use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::object::{KUBE_PUBLIC, KUBE_SYSTEM};
 use cluster::artifacts::upload_certs::KUBEADM_CERTS;
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
-use kubeadm::Context;
 use kubeadm::observed::certificates::files::load_certificates;
 use kubeadm::observed::certificates::rotation::bridge;
+use kubeadm::{Context, Event};
 use pki::Certificate;
 use serde_json::{Value, json};
 
@@ -74,7 +74,7 @@ pub(super) async fn repair(context: Context<'_>, client: &Client, directory: &Pa
     let mut key_ids = key_ids_of_api_server(host);
     // The tokens of very old clusters name no key, and may well be valid.
     key_ids.extend((has_own_ca && !key_ids.is_empty()).then(String::new));
-    renew_tokens(client, &key_ids).await?;
+    renew_tokens(context, client, &key_ids).await?;
     if has_own_ca {
         return Ok(());
     }
@@ -104,13 +104,17 @@ pub(super) async fn remove_uploaded_certificates(client: &Client) -> Result<(), 
 
 /// Removes the replaced CAs, the bridges and the tokens of the replaced key from the cluster. Call this only when no
 /// API server accepts them any more.
-pub(super) async fn remove_replaced(client: &Client, record: &Record) -> Result<(), ApiError> {
+pub(super) async fn remove_replaced(
+    context: Context<'_>,
+    client: &Client,
+    record: &Record,
+) -> Result<(), ApiError> {
     remove_uploaded_certificates(client).await?;
     if let Some(ca) = record.cas.get(&Root::Cluster) {
         cluster_info(client, &Trusted { succession: ca, cas: vec![&ca.to] }).await?;
     }
     if let Some(ids) = &record.token_keys {
-        renew_tokens(client, std::slice::from_ref(&ids.to)).await?;
+        renew_tokens(context, client, std::slice::from_ref(&ids.to)).await?;
     }
     for (root, key) in AUTHENTICATION_KEYS {
         let Some(ca) = record.cas.get(&root) else { continue };
@@ -127,7 +131,7 @@ pub(super) async fn remove_replaced(client: &Client, record: &Record) -> Result<
 
 /// Makes the controller manager reissue the tokens in Secrets that none of `key_ids` signed. This invalidates the old
 /// tokens at once, so it is done only when API servers reject them anyway.
-async fn renew_tokens(client: &Client, key_ids: &[String]) -> Result<(), ApiError> {
+async fn renew_tokens(context: Context<'_>, client: &Client, key_ids: &[String]) -> Result<(), ApiError> {
     let secrets = ObjectPath::collection("v1", "Secret", "")?;
     let selector = format!("fieldSelector=type={TOKEN_TYPE}");
     let mut emptied = Vec::new();
@@ -138,18 +142,23 @@ async fn renew_tokens(client: &Client, key_ids: &[String]) -> Result<(), ApiErro
             let patch = json!({ "data": { "token": null } });
             match patiently(async || client.patch_strategic(&path, &patch).await).await {
                 Err(e) if !e.is_not_found() => return Err(e),
-                _ => emptied.push(path),
+                _ => emptied.push((format!("{}/{}", text("namespace"), text("name")), path)),
             }
         }
     }
     // Scripts read the new tokens next, and the controller manager may have restarted with the API server.
     let (deadline, mut poll) = (Deadline::after(API_TIMEOUT), Poll::shared());
     let is_empty = |secret: Option<Value>| secret.is_some_and(|it| it["data"]["token"].is_null());
-    for path in emptied {
-        while !deadline.passed()
-            && client.find(&path).await.map_or(true, is_empty)
-            && poll.pause(deadline).await
-        {}
+    for (name, path) in emptied {
+        while client.find(&path).await.map_or(true, is_empty) {
+            if !poll.pause(deadline).await {
+                context.tell(Event::warning(format!(
+                    "Secret {name} has no new token yet, and others may have none. kube-controller-manager issues \
+                     them; 'kubewright doctor' tells why it does not"
+                )));
+                return Ok(());
+            }
+        }
     }
     Ok(())
 }

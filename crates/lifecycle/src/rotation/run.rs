@@ -255,7 +255,7 @@ impl<'a> Run<'a> {
             return Ok(RotationOutcome::UnderWay(Progress::of(record, &members)));
         }
         etcd_hosts::warn_of_rest(node, record).await;
-        published::remove_replaced(client, record).await?;
+        published::remove_replaced(node.context, client, record).await?;
         Record::delete(client).await?;
         Ok(RotationOutcome::Ended { is_aborted: record.is_aborted })
     }
