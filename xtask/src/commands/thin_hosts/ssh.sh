@@ -33,7 +33,7 @@ while read -r question; do
     '"facts"') echo "{\"Ok\":$facts}" ;;
     '"nodes"') printf '{"Ok":'; cat "$here/nodes.json"; echo '}' ;;
     '"edits"') echo '{"Ok":[]}' ;;
-    '{"settings"'* | '{"fields"'*) echo '{"Ok":{}}' ;;
+    '{"settings"'* | '{"fields"'* | '{"ownSettings"'*) echo '{"Ok":{}}' ;;
     '{"invite"'*) echo '{"Ok":{"token":"abcdef.0123456789abcdef","key":null}}' ;;
     '{"listen"'*) echo '{"Ok":[{"protocol":"Tcp","number":10250}]}' ;;
     '{"reach"'*)
