@@ -90,7 +90,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
 }
 
 /// Replaces the Pod ranges, or removes them so that the program has to choose.
-fn with_ranges(config: &str, ranges: Option<&str>) -> String {
+pub(super) fn with_ranges(config: &str, ranges: Option<&str>) -> String {
     let lines =
         config.lines().filter_map(|line| match (line.trim_start().starts_with("podSubnet:"), ranges) {
             (false, _) => Some(line.to_owned()),

@@ -1,7 +1,9 @@
-//! `cargo xtask campaign downloads`: creates a bundle from published files, and a node from that bundle.
+//! `cargo xtask campaign downloads`: makes clusters and a bundle from published files, and a node from that bundle.
 //!
 //! A local program simulates the projects' servers and serves our own builds, so that no campaign depends on external
 //! servers. Like the real ones, it is sometimes busy, and keeps signatures in a different place than images.
+
+mod readme;
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -29,15 +31,17 @@ const RUNC: &str = "github.com/opencontainers/runc/releases/download/v9.9.9/runc
 const CNI_PLUGINS: &str = "github.com/containernetworking/plugins/releases/download/v9.9.9/cni-plugins-linux-{architecture}-v9.9.9.tgz";
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let Ground { progress, lab, set } = Ground::prepare(&arguments)?;
+    let ground = Ground::prepare(&arguments)?;
+    let Ground { progress, lab, set } = &ground;
     let (program, publisher) = (build::chosen(&arguments)?, build::tool("publisher")?);
     let place = lab.dirs().state.join("downloads");
     let failed = |source| Error::File { path: place.clone(), source };
     if place.exists() {
         fs::remove_dir_all(&place).map_err(failed)?;
     }
-    publish(&set, &place)?;
+    publish(set, &place)?;
     progress.tell("the sites of the projects are there");
+    readme::follow(&ground, &program, &place)?;
     let mut publisher = Command::new(publisher)
         .arg(&place)
         .stdin(Stdio::piped())
@@ -76,7 +80,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let told = answer(&mut verify)?;
     expect("its signatures are proven without a network", told.contains("signed by"), &told)?;
     expect("what has no signature is listed", told.contains("Not signed:"), &told)?;
-    offline::become_node(&lab, &set, &bundle, &progress)?;
+    offline::become_node(lab, set, &bundle, progress)?;
     fs::remove_dir_all(&place).map_err(failed)?;
     Ok(ExitCode::SUCCESS)
 }

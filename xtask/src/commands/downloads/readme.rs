@@ -1,0 +1,56 @@
+//! A plain Debian machine becomes a cluster by the README's first lines.
+
+use std::path::Path;
+
+use dev::cluster::import_images;
+use dev::cluster::kubeadm_config::PATH;
+use dev::components::ensure_flannel;
+
+use crate::commands::pod_network::with_ranges;
+use crate::commands::{Ground, build};
+use crate::error::Error;
+use crate::fixture::{init_config, plain_machines, step};
+
+const PREPARE: &str = "kubewright node prepare";
+const INIT: &str = "kubewright init --network flannel";
+/// Starts the publisher on the machine, which has no other way to it.
+const SERVE: &str =
+    "systemd-run --quiet --unit sites sh -c 'sleep infinity | /root/publisher /root/sites >/root/sites/url'
+    until test -s /root/sites/url; do systemctl is-active --quiet sites || exit; sleep 1; done";
+/// The flags that put the publisher in the place of the internet.
+const MIRROR: &str =
+    "--mirror $(cat /root/sites/url) --trusted-root /root/sites/trusted_root.json --pins /root/sites/pins";
+const READY: &str = "kubewright network status --wait 5m && kubectl --kubeconfig /etc/kubernetes/admin.conf \
+    --namespace kube-system wait --for=condition=Ready pod --all --timeout=300s";
+
+/// Runs the lines with `program`. The publisher serves `sites`, but not the images of Flannel, which are imported.
+pub fn follow(Ground { progress, lab, set }: &Ground, program: &Path, sites: &Path) -> Result<(), Error> {
+    let flannel = ensure_flannel(&lab.dirs().cache, &set.version, &mut { progress })?;
+    let (_claim, machines) = plain_machines(lab, &set.rootfs, &"readme".parse()?, &["plain"])?;
+    let [machine] = &machines[..] else { return Ok(()) };
+    machine.copy_in(program, "/usr/local/bin/kubewright", 0o755)?;
+    machine.copy_in(&build::tool("publisher")?, "/root/publisher", 0o755)?;
+    machine.send(sites, "/root/sites")?;
+    step(progress, machine, "the sites are served", SERVE)?;
+    step(progress, machine, PREPARE, &format!("SSL_CERT_FILE=/root/sites/ca.pem {PREPARE} {MIRROR}"))?;
+    flannel.iter().try_for_each(|image| import_images(machine, &image.archive))?;
+    // The configuration has only what a machine needs that shares this host's kernel.
+    let config = with_ranges(&init_config(lab, machine, &set.version)?, None);
+    machine.write_file(PATH, config.as_bytes(), 0o600)?;
+    step(progress, machine, INIT, &format!("{INIT} --config {PATH}"))?;
+    step(progress, machine, "the node and all Pods are Ready", READY).map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::documents::{in_tree, read};
+
+    #[test]
+    fn these_are_the_lines_of_the_readme() {
+        let readme = read(&in_tree("README.md")).unwrap();
+        let commands = readme.lines().filter_map(|line| line.strip_prefix("    sudo ")?.split('#').next());
+        let ours: Vec<_> = commands.map(str::trim).filter(|it| it.starts_with("kubewright ")).collect();
+        assert_eq!(ours, [PREPARE, INIT]);
+    }
+}
