@@ -80,6 +80,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     }
     let lab = open_lab()?;
     components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
+    components::ensure_linters(&mut &progress)?;
     let target = Target::of_this_machine().ok_or(Error::NoLibrary { triple: std::env::consts::ARCH })?;
     let files = match arguments.text(PACKAGES.name) {
         Some(directory) => packages::files_in(Path::new(directory))?,

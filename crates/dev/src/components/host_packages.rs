@@ -156,6 +156,11 @@ pub fn ensure_browser(progress: &mut dyn Progress) -> Result<(), HostPackagesErr
     install(&[&[Package { name: "chromium", file: "chromium" }, font]], progress)
 }
 
+/// Installs the programs that check deb and rpm packages, if they are missing.
+pub fn ensure_linters(progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
+    install(&[&["lintian", "rpmlint"].map(|name| Package { name, file: name })], progress)
+}
+
 fn install(lists: &[&[Package]], progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
     let missing = missing(lists, &Path::exists);
     if missing.is_empty() {
