@@ -101,7 +101,7 @@ impl<'a> Stage<'a> {
 
     /// Runs `upgrade plan` for a version.
     pub fn plan(&self, version: &str) -> Result<Output, Error> {
-        let command = [PROGRAM, "upgrade", "plan", version, "--ignore-preflight-errors=CreateJob"];
+        let command = [PROGRAM, "upgrade", "plan", version, IGNORED, "--ignore-preflight-errors=CreateJob"];
         Ok(self.machine.command(&command).timeout(STEP_TIMEOUT).run()?)
     }
 
