@@ -2,15 +2,21 @@
 
 use std::process::{Command, ExitCode};
 
+use dev::components::{Package, ensure_packages};
+
 use super::build::{Target, variables_of_c};
 use crate::arguments::{Arguments, Flag};
 use crate::error::Error;
+use crate::progress::Progress;
 
 pub const FLAGS: &[Flag] = &[];
 
 /// A 32-bit architecture.
 const PROCESSOR: &str = "arm";
-/// From Debian's packages qemu-user-static and libc6-armhf-cross.
+const EMULATOR: &[Package] = &[
+    Package { name: "libc6-armhf-cross", file: "/usr/arm-linux-gnueabihf/lib/libc.so.6" },
+    Package { name: "qemu-user-static", file: "qemu-arm-static" },
+];
 const RUNNER: &str = "qemu-arm-static -L /usr/arm-linux-gnueabihf";
 /// The packages that make no system calls themselves, and those that build operations from them.
 const PACKAGES: [&str; 6] = ["bundle", "cluster", "kubeadm", "lifecycle", "pki", "yaml"];
@@ -18,6 +24,7 @@ const PACKAGES: [&str; 6] = ["bundle", "cluster", "kubeadm", "lifecycle", "pki",
 pub fn run(_: Arguments) -> Result<ExitCode, Error> {
     let target = Target::find(PROCESSOR).ok_or(Error::NoLibrary { triple: PROCESSOR })?;
     target.require_library()?;
+    ensure_packages(EMULATOR, &mut &Progress::begin())?;
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut test = Command::new(cargo);
     test.args(["test", "--locked", "--lib", "--target", target.triple])

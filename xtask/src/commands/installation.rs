@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 use dev::cluster::kubeadm_config::PATH;
-use dev::components::{self, Debian};
+use dev::components::{self, Debian, Package};
 use dev::machine::{Lab, Machine};
 
 use super::build::Target;
@@ -65,6 +65,8 @@ const SYSTEMS: [System; 3] = [
     },
 ];
 
+const LINTERS: &[Package] =
+    &[Package { name: "lintian", file: "lintian" }, Package { name: "rpmlint", file: "rpmlint" }];
 const BUNDLE: &str = "/root/node.bundle";
 const PREPARE: &str = "kubewright node prepare --bundle /root/node.bundle --pod-range 10.244.0.0/24";
 const READY: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf; kubectl wait --for=condition=Ready node --all --timeout=300s";
@@ -80,7 +82,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     }
     let lab = open_lab()?;
     components::ensure(&lab.dirs().cache, DEFAULT_VERSION, &mut &progress)?;
-    components::ensure_linters(&mut &progress)?;
+    components::ensure_packages(LINTERS, &mut &progress)?;
     let target = Target::of_this_machine().ok_or(Error::NoLibrary { triple: std::env::consts::ARCH })?;
     let files = match arguments.text(PACKAGES.name) {
         Some(directory) => packages::files_in(Path::new(directory))?,

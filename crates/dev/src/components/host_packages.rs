@@ -10,11 +10,11 @@ use super::workspace::{CommandError, answer};
 use crate::progress::Progress;
 
 /// A package, and a file that shows that it is installed. Checking a file is a thousand times faster than asking dpkg.
-struct Package {
+pub struct Package {
     /// The name in Debian.
-    name: &'static str,
-    /// The path of a file, or the name of a program in one of the [`PROGRAM_DIRECTORIES`].
-    file: &'static str,
+    pub name: &'static str,
+    /// The path of a file, or the name of a program in `/usr/bin` or the like.
+    pub file: &'static str,
 }
 
 const PROGRAM_DIRECTORIES: [&str; 4] = ["/usr/bin", "/usr/sbin", "/bin", "/sbin"];
@@ -59,13 +59,6 @@ const ARM64: &[Package] = &[
     Package { name: "libc6-dev-arm64-cross", file: "/usr/aarch64-linux-gnu/include/stdlib.h" },
     Package { name: "qemu-system-arm", file: "qemu-system-aarch64" },
     Package { name: "qemu-user-static", file: "qemu-aarch64-static" },
-];
-
-/// What compiles and runs programs for Windows.
-const WINE: &[Package] = &[
-    Package { name: "gcc-mingw-w64-x86-64", file: "x86_64-w64-mingw32-gcc" },
-    Package { name: "wine", file: "wine" },
-    Package { name: "wine64", file: "/usr/lib/wine/wine64" },
 ];
 
 /// Another package manager than apt.
@@ -145,20 +138,9 @@ pub fn ensure_emulator(processor: Processor, progress: &mut dyn Progress) -> Res
     Ok(())
 }
 
-/// Installs the missing packages for compiling and running programs for Windows.
-pub fn ensure_wine(progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
-    install(&[WINE], progress)
-}
-
-/// Installs Chromium and a font, if they are missing.
-pub fn ensure_browser(progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
-    let font = Package { name: "fonts-dejavu-core", file: "/usr/share/fonts/truetype/dejavu/DejaVuSans.ttf" };
-    install(&[&[Package { name: "chromium", file: "chromium" }, font]], progress)
-}
-
-/// Installs the programs that check deb and rpm packages, if they are missing.
-pub fn ensure_linters(progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
-    install(&[&["lintian", "rpmlint"].map(|name| Package { name, file: name })], progress)
+/// Installs those of these packages that are missing.
+pub fn ensure_packages(packages: &[Package], progress: &mut dyn Progress) -> Result<(), HostPackagesError> {
+    install(&[packages], progress)
 }
 
 fn install(lists: &[&[Package]], progress: &mut dyn Progress) -> Result<(), HostPackagesError> {

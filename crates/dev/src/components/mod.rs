@@ -43,8 +43,7 @@ pub use files::FileError;
 use go::Go;
 pub use go::{GoError, Module, Unpublished, WrongVersion};
 pub use host_packages::{
-    HostPackagesError, ensure_browser, ensure_host_packages, ensure_linters, ensure_wine,
-    require_tree_builder,
+    HostPackagesError, Package, ensure_host_packages, ensure_packages, require_tree_builder,
 };
 use host_packages::{ensure_emulator, ensure_for_machines, ensure_tree_builder};
 pub use image::conformance::TestImages;

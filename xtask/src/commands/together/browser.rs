@@ -2,13 +2,17 @@
 
 use std::process::Command;
 
-use dev::components::ensure_browser;
+use dev::components::{Package, ensure_packages};
 
 use crate::commands::{answer, expect};
 use crate::documents::{in_tree, write};
 use crate::error::Error;
 use crate::progress::Progress;
 
+const PACKAGES: &[Package] = &[
+    Package { name: "chromium", file: "chromium" },
+    Package { name: "fonts-dejavu-core", file: "/usr/share/fonts/truetype/dejavu/DejaVuSans.ttf" },
+];
 /// Has the page in three widths, and compares each with the JSON.
 const FRAMES: &str = include_str!("frames.html");
 /// The browser gets no network. Campaigns run as root, for whom it has no sandbox.
@@ -17,7 +21,7 @@ const BROWSER: &str = "--net chromium --headless --no-sandbox --disable-gpu --no
 
 /// Fails unless the page agrees with `json`, which is one status or a list of them. Returns the text that a reader sees.
 pub fn show(name: &str, page: &str, json: &str, mut progress: &Progress) -> Result<String, Error> {
-    ensure_browser(&mut progress)?;
+    ensure_packages(PACKAGES, &mut progress)?;
     let directory = in_tree("target/pages").join(name);
     std::fs::create_dir_all(&directory).map_err(|source| Error::File { path: directory.clone(), source })?;
     for (file, text) in

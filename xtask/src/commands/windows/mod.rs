@@ -18,7 +18,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use dev::cluster::{Cluster, ClusterSpec, ControlPlaneJoins, Kubeadm, add_plain, boot_plain};
-use dev::components::{WindowsBuild, ensure_for_windows, ensure_wine};
+use dev::components::{Package, WindowsBuild, ensure_for_windows, ensure_packages};
 use dev::machine::ClusterName;
 
 use super::{BUILD, Ground, build, open_lab};
@@ -45,6 +45,13 @@ const FROM: Flag =
 const KEEP: Flag = Flag { name: "--keep", value: None, help: "keep the cluster and the files of Wine" };
 pub const FLAGS: &[Flag] = &[EVERY, FROM, ONLY, KEEP, WRITE, BUILD, WINDOWS_BUILD];
 
+/// What compiles and runs programs for Windows.
+const WINE: &[Package] = &[
+    Package { name: "gcc-mingw-w64-x86-64", file: "x86_64-w64-mingw32-gcc" },
+    Package { name: "wine", file: "wine" },
+    Package { name: "wine64", file: "/usr/lib/wine/wine64" },
+];
+
 const CLUSTER: &str = "windows";
 const PARTS: [&str; 7] = ["build", "units", "life", "kills", "reference", "flags", "releases"];
 /// The parts that run if none is named. The others take long, or compile for long.
@@ -57,7 +64,7 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
     let mut story = Story::begin(&progress);
     if parts != ["releases"] {
-        ensure_wine(&mut &progress)?;
+        ensure_packages(WINE, &mut &progress)?;
     }
     if parts.contains(&"build") {
         cargo::lint(&mut story)?;
