@@ -132,10 +132,10 @@ const CASES: &[Case] = &[
         &["EtcdVersion", "3.9.0"],
     ),
     case(
-        "the machine of an etcd member does not exist",
+        "the machine of an etcd learner does not exist",
         "etcdctl member add ghost --learner --peer-urls https://10.255.255.1:2380",
         "etcdctl member remove $(etcdctl member list | sed -n 's/, unstarted.*//p')",
-        Verdict::Refused,
+        Verdict::Told,
         &["EtcdMembers", "10.255.255.1"],
     ),
     case("etcd has raised an alarm", RAISE_ALARM, LOWER_ALARM, Verdict::Refused, &["EtcdAlarms", "NOSPACE"]),
