@@ -20,6 +20,8 @@ const EMULATOR: &[Package] = &[
 const RUNNER: &str = "qemu-arm-static -L /usr/arm-linux-gnueabihf";
 /// The packages that make no system calls themselves, and those that build operations from them.
 const PACKAGES: [&str; 6] = ["bundle", "cluster", "kubeadm", "lifecycle", "pki", "yaml"];
+/// Tests that start a program that does not exist. QEMU turns `vfork` into `fork`, so the parent learns only of the status 127.
+const NOT_EMULATED: [&str; 1] = ["plugins_that_fail_are_named_without_what_they_know"];
 
 pub fn run(_: Arguments) -> Result<ExitCode, Error> {
     let target = Target::find(PROCESSOR).ok_or(Error::NoLibrary { triple: PROCESSOR })?;
@@ -27,8 +29,10 @@ pub fn run(_: Arguments) -> Result<ExitCode, Error> {
     ensure_packages(EMULATOR, &mut &Progress::begin())?;
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut test = Command::new(cargo);
-    test.args(["test", "--locked", "--lib", "--target", target.triple])
+    test.args(["test", "--locked", "--no-fail-fast", "--lib", "--target", target.triple])
         .args(PACKAGES.iter().flat_map(|package| ["--package", package]))
+        .arg("--")
+        .args(NOT_EMULATED.iter().flat_map(|name| ["--skip", name]))
         .envs(variables_of_c(target)?)
         .env(format!("CARGO_TARGET_{}_RUNNER", target.triple.replace('-', "_").to_uppercase()), RUNNER);
     let command = format!("cargo test --target {}", target.triple);
