@@ -61,9 +61,10 @@ const ENVIRONMENT: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf ETCDCTL_
     ETCDCTL_CERT=/etc/kubernetes/pki/etcd/server.crt ETCDCTL_KEY=/etc/kubernetes/pki/etcd/server.key";
 const NO_EFFECT: &str = "true";
 
-/// Fills etcd's database up to its limit.
+/// Fills etcd's database up to its limit, and waits until the API server reads from the restarted etcd.
 pub const RAISE_ALARM: &str = "sed -i 's/^    - etcd$/&\\n    - --quota-backend-bytes=1000000/' /etc/kubernetes/manifests/etcd.yaml && \
-    until etcdctl alarm list | grep NOSPACE; do head -c 700000 /dev/zero | tr '\\0' x | etcdctl put x; sleep 1; done >&2";
+    until etcdctl alarm list | grep NOSPACE; do head -c 700000 /dev/zero | tr '\\0' x | etcdctl put x; sleep 1; done >&2 && \
+    until kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 5s get deployments -A; do sleep 1; done >&2";
 /// Frees the space and disarms the alarm.
 pub const LOWER_ALARM: &str = "sed -i '/quota-backend-bytes/d' /etc/kubernetes/manifests/etcd.yaml && sleep 3; until etcdctl del x && etcdctl alarm disarm; do sleep 1; done; \
          until kubectl get --raw /readyz && [ -z \"$(etcdctl alarm list)\" ]; do sleep 1; done";
