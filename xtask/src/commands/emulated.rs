@@ -20,8 +20,13 @@ const EMULATOR: &[Package] = &[
 const RUNNER: &str = "qemu-arm-static -L /usr/arm-linux-gnueabihf";
 /// The packages that make no system calls themselves, and those that build operations from them.
 const PACKAGES: [&str; 6] = ["bundle", "cluster", "kubeadm", "lifecycle", "pki", "yaml"];
-/// Tests that start a program that does not exist. QEMU turns `vfork` into `fork`, so the parent learns only of the status 127.
-const NOT_EMULATED: [&str; 1] = ["plugins_that_fail_are_named_without_what_they_know"];
+/// The tests that cannot pass under QEMU.
+const NOT_EMULATED: [&str; 2] = [
+    // QEMU turns `vfork` into `fork`, so the parent of a missing program learns only of the status 127.
+    "plugins_that_fail_are_named_without_what_they_know",
+    // Its limit is for a real processor.
+    "the_time_to_read_grows_with_the_size_only",
+];
 
 pub fn run(_: Arguments) -> Result<ExitCode, Error> {
     let target = Target::find(PROCESSOR).ok_or(Error::NoLibrary { triple: PROCESSOR })?;
