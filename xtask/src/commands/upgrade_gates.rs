@@ -173,11 +173,11 @@ const CASES: &[Case] = &[
     Case {
         version: "v1.35.4",
         ..case(
-            "the version is older than the running one",
+            "the version is a minor version older, and its release does not know the running CoreDNS",
             NO_EFFECT,
             NO_EFFECT,
             Verdict::Refused,
-            &["v1.35.4"],
+            &["CoreDNSMigration"],
         )
     },
     case(
