@@ -62,18 +62,24 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
                 progress.tell(&format!("{line}: took longer than its minutes in tests/campaigns.toml"));
             }
             failed.extend((!part.passed).then_some(line));
-            let planned = [plan.parts(false), plan.parts(true)].concat();
-            record.parts.retain(|it| it.arguments != part.arguments && planned.contains(&it.arguments));
-            record.parts.push(part);
-            if due(&plan, false, &record, |_| true).is_empty() {
-                record.unattributed.clear();
-            }
+            add(&mut record, part, &plan);
             record.store(campaign.name)?;
             figures::generate()?.iter().try_for_each(|page| write(&in_tree(&page.path), &page.text))?;
         }
     }
     failed.iter().for_each(|line| println!("failed: {line}"));
     Ok(if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Records how a part has ended. A campaign that has passed whole replaces its earlier samples and figures.
+fn add(record: &mut Record, part: Part, plan: &Plan) {
+    let (planned, is_sample) = ([plan.parts(false), plan.parts(true)].concat(), part.sample);
+    record.parts.retain(|it| it.arguments != part.arguments && planned.contains(&it.arguments));
+    record.parts.push(part);
+    if due(plan, false, record, |_| true).is_empty() {
+        record.unattributed.clear();
+        record.parts.retain(|it| is_sample || !it.sample);
+    }
 }
 
 /// The parts that have not passed. A campaign that has passed whole needs no sample.
@@ -141,5 +147,20 @@ mod tests {
         assert_eq!(due(false, &[("a", true), ("b", false), ("s", true)]), "b");
         assert_eq!(due(true, &[("a", true)]), "s");
         assert_eq!(due(true, &[("a", true), ("b", true)]), "");
+    }
+
+    #[test]
+    fn a_whole_campaign_replaces_earlier_samples_only() {
+        let (plan, mut record) = (toml::from_str("parts = ['a']\nshort = ['s']").unwrap(), Record::default());
+        let mut after = |arguments: &str, passed| {
+            let part =
+                Part { arguments: arguments.into(), sample: arguments == "s", passed, ..Part::default() };
+            add(&mut record, part, &plan);
+            record.parts.iter().map(|it| it.arguments.as_str()).collect::<String>()
+        };
+        assert_eq!(after("s", false), "s");
+        assert_eq!(after("a", false), "sa");
+        assert_eq!(after("a", true), "a");
+        assert_eq!(after("s", false), "as");
     }
 }
