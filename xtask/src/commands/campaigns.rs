@@ -178,7 +178,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .results("Diagnoses and errors")
         .example("--kind single --keep"),
     Command::campaign("downloads", downloads::FLAGS, downloads::run)
-        .about("a bundle and a cluster can be downloaded from servers that play the official ones")
+        .about("the README's lines, a bundle and `dev up` work with servers that play the official ones")
         .time("12 min")
         .results("Installation"),
     Command::campaign("offline", offline::FLAGS, offline::run)
