@@ -11,7 +11,7 @@ use super::aggregated::Backends;
 use super::members::Members;
 use super::record::{Record, patiently};
 use super::workloads::{self, Workload};
-use super::{Phase, Root, old_copies, published};
+use super::{Phase, Root, old_copies, tokens};
 
 /// The label with the day on which the token of a Secret was last used.
 const LAST_USED: &str = "kubernetes.io/legacy-token-last-used";
@@ -77,8 +77,7 @@ impl Dependents {
     }
 
     fn look_at(&mut self, kind: &str, object: &Value, record: &Record) {
-        if record.token_keys.as_ref().is_some_and(|ids| published::has_token_of_another_key(object, &ids.to))
-        {
+        if record.token_keys.as_ref().is_some_and(|ids| tokens::is_of_another_key(object, &ids.to)) {
             let last_used = object["metadata"]["labels"][LAST_USED].as_str().map(str::to_owned);
             self.tokens.push((name_of(object), last_used));
         }

@@ -29,6 +29,7 @@ mod root;
 mod run;
 mod start;
 mod state;
+mod tokens;
 mod transfer;
 mod trial;
 mod turned_away;

@@ -1,30 +1,26 @@
-//! The objects in which a cluster publishes its CAs, and the tokens that it stores.
+//! The objects in which a cluster publishes its CAs.
 
 use std::path::Path;
 
-use base64::Engine;
-use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use cluster::artifacts::cluster_info::{CLUSTER_INFO, KUBECONFIG_KEY};
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::object::{KUBE_PUBLIC, KUBE_SYSTEM};
 use cluster::artifacts::upload_certs::KUBEADM_CERTS;
 use cluster::kube::{ApiError, Client, Deadline, ObjectPath, Poll};
+use kubeadm::Context;
 use kubeadm::observed::certificates::files::load_certificates;
 use kubeadm::observed::certificates::rotation::bridge;
-use kubeadm::{Context, Event};
 use pki::Certificate;
-use serde_json::{Value, json};
 
-use super::Root;
 use super::credential::{Trusted, trust};
 use super::record::{API_TIMEOUT, Record, key_ids_of_api_server, patiently};
+use super::{Root, tokens};
 
 /// The ConfigMap from which aggregated API servers read their CAs. API servers only ever add to it
 /// (kubernetes/kubernetes#82429).
 const AUTHENTICATION: &str = "extension-apiserver-authentication";
 const AUTHENTICATION_KEYS: [(Root, &str); 2] =
     [(Root::Cluster, "client-ca-file"), (Root::FrontProxy, "requestheader-client-ca-file")];
-const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
 
 /// Publishes the CAs that joining nodes trust. The controller manager signs the new content by itself.
 pub(super) async fn cluster_info(client: &Client, trusted: &Trusted<'_>) -> Result<(), ApiError> {
@@ -74,7 +70,7 @@ pub(super) async fn repair(context: Context<'_>, client: &Client, directory: &Pa
     let mut key_ids = key_ids_of_api_server(host);
     // The tokens of very old clusters name no key, and may well be valid.
     key_ids.extend((has_own_ca && !key_ids.is_empty()).then(String::new));
-    renew_tokens(context, client, &key_ids).await?;
+    tokens::renew(context, client, &key_ids, API_TIMEOUT).await?;
     if has_own_ca {
         return Ok(());
     }
@@ -114,7 +110,7 @@ pub(super) async fn remove_replaced(
         cluster_info(client, &Trusted { succession: ca, cas: vec![&ca.to] }).await?;
     }
     if let Some(ids) = &record.token_keys {
-        renew_tokens(context, client, std::slice::from_ref(&ids.to)).await?;
+        tokens::renew(context, client, std::slice::from_ref(&ids.to), API_TIMEOUT).await?;
     }
     for (root, key) in AUTHENTICATION_KEYS {
         let Some(ca) = record.cas.get(&root) else { continue };
@@ -127,51 +123,6 @@ pub(super) async fn remove_replaced(
         edit_config_map(client, KUBE_SYSTEM, AUTHENTICATION, key, edit).await?;
     }
     Ok(())
-}
-
-/// Makes the controller manager reissue the tokens in Secrets that none of `key_ids` signed. This invalidates the old
-/// tokens at once, so it is done only when API servers reject them anyway.
-async fn renew_tokens(context: Context<'_>, client: &Client, key_ids: &[String]) -> Result<(), ApiError> {
-    let secrets = ObjectPath::collection("v1", "Secret", "")?;
-    let selector = format!("fieldSelector=type={TOKEN_TYPE}");
-    let mut emptied = Vec::new();
-    for secret in patiently(async || client.list(&secrets, Some(&selector)).await).await? {
-        if !key_ids.is_empty() && key_ids.iter().all(|id| has_token_of_another_key(&secret, id)) {
-            let text = |field: &str| secret["metadata"][field].as_str().unwrap_or_default();
-            let path = ObjectPath::collection("v1", "Secret", text("namespace"))?.named(text("name"));
-            let patch = json!({ "data": { "token": null } });
-            match patiently(async || client.patch_strategic(&path, &patch).await).await {
-                Err(e) if !e.is_not_found() => return Err(e),
-                _ => emptied.push((format!("{}/{}", text("namespace"), text("name")), path)),
-            }
-        }
-    }
-    // Scripts read the new tokens next, and the controller manager may have restarted with the API server.
-    let (deadline, mut poll) = (Deadline::after(API_TIMEOUT), Poll::shared());
-    let is_empty = |secret: Option<Value>| secret.is_some_and(|it| it["data"]["token"].is_null());
-    for (name, path) in emptied {
-        while client.find(&path).await.map_or(true, is_empty) {
-            if !poll.pause(deadline).await {
-                context.tell(Event::warning(format!(
-                    "Secret {name} has no new token yet, and others may have none. kube-controller-manager issues \
-                     them; 'kubewright doctor' tells why it does not"
-                )));
-                return Ok(());
-            }
-        }
-    }
-    Ok(())
-}
-
-/// Whether a Secret has a service account token that the key with this ID has not signed.
-pub(super) fn has_token_of_another_key(secret: &Value, key_id: &str) -> bool {
-    let header = || {
-        let token = STANDARD.decode(secret["data"]["token"].as_str()?).ok()?;
-        let header = URL_SAFE_NO_PAD.decode(token.split(|byte| *byte == b'.').next()?).ok()?;
-        serde_json::from_slice::<Value>(&header).ok()
-    };
-    secret["type"] == TOKEN_TYPE
-        && header().is_some_and(|header| header["kid"].as_str().unwrap_or_default() != key_id)
 }
 
 /// Changes one entry of a ConfigMap, if it exists and `edit` returns a new text.
