@@ -40,7 +40,7 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     for campaign in CAMPAIGNS.iter().filter(|it| names.is_empty() || names.iter().any(|name| name == it.name))
     {
         let plan = plans.remove(campaign.name).unwrap_or_default();
-        let (sources, mut record) = (plan.sources(campaign.name), Record::of(campaign.name)?);
+        let (sources, record) = (plan.sources(campaign.name), Record::of(campaign.name)?);
         let is_current = |part: &Part| git(&["diff", "--quiet", &part.commit], &sources).is_ok();
         let is_chosen = |part: &String| part.starts_with(arguments.text(PART.name).unwrap_or_default());
         for part in due(&plan, arguments.has(SHORT.name), &record, is_current).into_iter().filter(is_chosen) {
@@ -62,6 +62,8 @@ fn run(arguments: Arguments) -> Result<ExitCode, Error> {
                 progress.tell(&format!("{line}: took longer than its minutes in tests/campaigns.toml"));
             }
             failed.extend((!part.passed).then_some(line));
+            // Another part may have ended meanwhile, in another process.
+            let mut record = Record::of(campaign.name)?;
             add(&mut record, part, &plan);
             record.store(campaign.name)?;
             figures::generate()?.iter().try_for_each(|page| write(&in_tree(&page.path), &page.text))?;
