@@ -1,9 +1,13 @@
 //! The key of backups. Users write it as a certificate key or as age identities, and each form implies the other.
 
+use aws_lc_rs::digest::{Context as Digest, SHA256};
 use thiserror::Error;
 
 use crate::age::{AgeIdentity, derive};
 use crate::sealed::{CertificateKey, CertificateKeyError};
+
+/// The length of a fingerprint, in bytes. It only has to tell the few keys of one administrator apart.
+const FINGERPRINT_LENGTH: usize = 6;
 
 /// The key of a cluster's backups, in both forms.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -78,9 +82,26 @@ impl BackupKey {
         self.is_derived
     }
 
+    /// Twelve hexadecimal digits that name the key, and reveal neither the key nor its public half. Both forms of a key have the same.
+    pub fn fingerprint(&self) -> String {
+        fingerprint_of(&self.identity)
+    }
+
+    /// Whether this key, or a further identity of its file, has the fingerprint.
+    pub fn has_fingerprint(&self, fingerprint: &str) -> bool {
+        self.identities().iter().any(|identity| fingerprint_of(identity) == fingerprint)
+    }
+
     pub(crate) fn identities(&self) -> Vec<AgeIdentity> {
         [&self.identity].into_iter().chain(&self.former).cloned().collect()
     }
+}
+
+fn fingerprint_of(identity: &AgeIdentity) -> String {
+    let mut digest = Digest::new(&SHA256);
+    digest.update(b"kubewright.dev/backup/fingerprint");
+    digest.update(identity.0.as_slice());
+    crate::hex::encode(&digest.finish().as_ref()[..FINGERPRINT_LENGTH])
 }
 
 #[cfg(test)]
@@ -114,6 +135,16 @@ mod tests {
             crate::hex::encode(key.identity().0.as_slice()),
             "d2246c08ac1edd26d68ccf74dbc0bf7dca8a895f029831c2388c3ff9d177032b"
         );
+    }
+
+    #[test]
+    fn both_forms_of_a_key_have_one_fingerprint_that_never_changes() {
+        let key = BackupKey::parse(&"1".repeat(64)).unwrap();
+        assert_eq!(key.fingerprint(), "503a59542a99");
+        let as_identity = key.identity().expose();
+        assert_eq!(BackupKey::parse(&as_identity).unwrap().fingerprint(), key.fingerprint());
+        let newer = BackupKey::parse(&format!("{IDENTITY}\n{}", *as_identity)).unwrap();
+        assert!(newer.has_fingerprint(&key.fingerprint()) && !key.has_fingerprint(&newer.fingerprint()));
     }
 
     #[test]
