@@ -35,6 +35,10 @@ pub enum Action<'a> {
     AddToRunlevel(&'a str),
     /// Makes systemd reload all unit files.
     ReloadUnits,
+    /// Starts a systemd service of the type `oneshot`, and waits for its end.
+    RunOnce(&'a str),
+    /// Waits until the journal has stored all lines that it has received.
+    SyncJournal,
     /// Runs a package manager.
     Packages(PackageManager, PackageAction<'a>),
     /// Sets SELinux to enforcing (`true`) or permissive (`false`) until the next boot.
@@ -95,6 +99,18 @@ const AS_ROOT: &str = "exec sh -c '[ \"$(id -u)\" = 0 ] || exec sudo -n sh -s; e
 /// Keeps needrestart from restarting the service that runs an update.
 const PATCHING: &[&str] = &["NEEDRESTART_SUSPEND"];
 
+/// What a program of the user needs to find its settings and to reach other hosts.
+const OF_USER: &[&str] = &[
+    "HOME",
+    "SSH_AUTH_SOCK",
+    "HTTP_PROXY",
+    "HTTPS_PROXY",
+    "NO_PROXY",
+    "http_proxy",
+    "https_proxy",
+    "no_proxy",
+];
+
 /// The tool that imports an image archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Importer {
@@ -149,6 +165,8 @@ impl Action<'_> {
             }
             Self::AddToRunlevel(service) => Invocation::new("rc-update", &["add", service, "default"]),
             Self::ReloadUnits => Invocation::new("systemctl", &["daemon-reload"]),
+            Self::RunOnce(service) => Invocation::new("systemctl", &["start", service]),
+            Self::SyncJournal => Invocation::new("journalctl", &["--sync"]),
             Self::Packages(manager, action) => {
                 Invocation { inherited: PATCHING, ..manager.invocation(*action) }
             }
@@ -179,7 +197,9 @@ impl Action<'_> {
             Self::EtcdUtility(program, arguments) => {
                 Invocation::new(&path(program), &arguments.iter().map(String::as_str).collect::<Vec<_>>())
             }
-            Self::Notify { program, .. } => Invocation::new(&path(program), &[]),
+            Self::Notify { program, .. } => {
+                Invocation { inherited: OF_USER, ..Invocation::new(&path(program), &[]) }
+            }
             Self::ImportImages(_, importer) => importer.invocation(),
             Self::MountImage { socket, image, directory } => {
                 ctr_images(socket, &["mount", image, &path(directory)])
@@ -194,11 +214,9 @@ impl Action<'_> {
             },
             Self::Reboot => Invocation::new("systemctl", &["reboot", "--no-block"]),
             Self::RaiseLoopback => Invocation::new("ip", &["link", "set", "lo", "up"]),
-            Self::Transfer { program, arguments, .. } => Invocation {
-                program: (*program).into(),
-                arguments: arguments.to_vec(),
-                inherited: &["HOME", "SSH_AUTH_SOCK"],
-            },
+            Self::Transfer { program, arguments, .. } => {
+                Invocation { program: (*program).into(), arguments: arguments.to_vec(), inherited: OF_USER }
+            }
         }
     }
 
@@ -223,6 +241,8 @@ impl Action<'_> {
             Self::Packages(..) | Self::Maintain { .. } => 3600,
             // A large snapshot is copied, and read several times.
             Self::EtcdUtility(..) => 1800,
+            // The service may send a large backup over a slow line. Its own steps have timeouts.
+            Self::RunOnce(_) => 24 * 3600,
             Self::Transfer { limit, .. } => limit.as_secs(),
             _ => 120,
         })

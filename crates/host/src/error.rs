@@ -62,6 +62,13 @@ pub enum HostError {
         /// Why the program could not be copied to a safe place.
         source: io::Error,
     },
+    /// A command has failed when systemd ran it as a timer would.
+    #[error("`{command}` fails when systemd runs it, as the timer would:\n{}", quoted(printed))]
+    TimerProof {
+        command: String,
+        /// The last lines of its output.
+        printed: String,
+    },
     /// Another run of this program holds the lock.
     #[error("another run holds the lock {path}: {holder}")]
     Locked {
@@ -77,6 +84,11 @@ pub enum HostError {
         action: String,
         source: io::Error,
     },
+}
+
+/// Marks each line as the output of another program.
+fn quoted(text: &str) -> String {
+    text.lines().map(|line| format!("  | {line}")).collect::<Vec<_>>().join("\n")
 }
 
 impl HostError {
@@ -114,6 +126,7 @@ impl Explain for HostError {
             Self::TimedOut { .. } => "host.command-timeout",
             Self::NoServiceManager => "host.no-service-manager",
             Self::UnitProgram { .. } => "host.unit-program",
+            Self::TimerProof { .. } => "host.timer-proof",
             Self::Locked { .. } => "host.locked",
             Self::System { .. } => "host.system",
         })
@@ -128,6 +141,9 @@ impl Explain for HostError {
             Self::NoProgram { program, .. } => Some(format!("install the package that contains {program}")),
             Self::UnitProgram { .. } => Some(
                 "install it in a directory that only root can change, such as /usr/bin or /opt/bin, and run the command from there".into(),
+            ),
+            Self::TimerProof { .. } => Some(
+                "a timer has another environment than a shell: it gets HOME and the proxy variables, but no SSH agent, no other variables, and systemd's PATH. The schedule was not changed; fix the cause, then run the command again".into(),
             ),
             Self::Locked { .. } => Some("wait for that run to finish, or stop its process, then run the command again".into()),
             Self::File { source, .. } => match source.kind() {

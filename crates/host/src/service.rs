@@ -43,6 +43,8 @@ pub enum Query<'a> {
     ServiceUnit(&'a str),
     /// The recent log lines of the service.
     Journal(&'a str),
+    /// The last lines that the journal has with this `SyslogIdentifier`.
+    Printed(&'a str),
     /// `kubelet --version`.
     KubeletVersion,
     /// The version of the `etcd` at this path.
@@ -157,12 +159,20 @@ impl ServiceManager {
                 let arguments = ["--unit", service, "--lines", "200", "--output", "cat", "--no-pager"];
                 Invocation::new("journalctl", &arguments)
             }
+            (Self::Systemd, Query::Printed(tag)) => {
+                let arguments =
+                    ["--identifier", tag, "--lines", "20", "--output", "cat", "--quiet", "--no-pager"];
+                Invocation::new("journalctl", &arguments)
+            }
             (Self::Systemd, Query::ServiceUnit(service)) => {
                 let properties =
                     "--property=LoadState,FragmentPath,ExecStart,Environment,EnvironmentFiles,MainPID";
                 Invocation::new("systemctl", &["show", properties, service])
             }
-            (Self::OpenRc, Query::ServiceFiles(_) | Query::ServiceUnit(_) | Query::Journal(_)) => {
+            (
+                Self::OpenRc,
+                Query::ServiceFiles(_) | Query::ServiceUnit(_) | Query::Journal(_) | Query::Printed(_),
+            ) => {
                 return None;
             }
             (Self::OpenRc, Query::ServiceEnabled(_)) => Invocation::new("rc-update", &["show", "default"]),

@@ -40,6 +40,8 @@ pub const KUBELET_INSTANCE_CONFIG: &str = "/var/lib/kubelet/instance-config.yaml
 /// The kubelet's arguments, as an environment file.
 pub const KUBELET_FLAGS_ENV: &str = "/var/lib/kubelet/kubeadm-flags.env";
 
+/// Kubewright's records and notes.
+pub const STATE_DIR: &str = "/var/lib/kubewright";
 /// The units that an administrator has installed.
 pub const SYSTEMD_UNITS_DIR: &str = "/etc/systemd/system";
 /// The CNI network configurations.

@@ -61,7 +61,7 @@ pub fn begin(host: &dyn Host, every: Duration, certificates: &str) -> Result<boo
     let mut is_changed = false;
     for timer in [approver(), renewal(every, certificates)] {
         if !timer.is_running(host)? {
-            timer.begin(host)?;
+            timer.install(host)?;
             is_changed = true;
         }
     }
@@ -73,7 +73,7 @@ pub fn begin(host: &dyn Host, every: Duration, certificates: &str) -> Result<boo
 /// Sets up the approver timer, unless it is already running.
 pub fn begin_to_approve(host: &dyn Host) -> Result<(), HostError> {
     let approver = approver();
-    if approver.is_running(host)? { Ok(()) } else { approver.begin(host) }
+    if approver.is_running(host)? { Ok(()) } else { approver.install(host) }
 }
 
 /// Stops automatic renewal, and returns whether it was on. The approver stays if the kubelet has `serverTLSBootstrap`.

@@ -11,7 +11,7 @@ use host::service::{ServiceAction, ServiceManager};
 use host::{HostError, Observe};
 
 use super::given;
-use crate::actions::unit::{self, Unit};
+use crate::actions::unit::{self, Unit, Variables};
 use crate::context::lock::Holder;
 use crate::situation::{Operation, Permit};
 use crate::{Context, Difference, Environment};
@@ -65,10 +65,9 @@ pub(super) fn post<'a>(
     }
     host.create_directories(context.state_directory, 0o700)?;
     given::keep(context, config, patches)?;
-    // Manifests inherit the proxy variables of the process that renders them. The values may contain passwords, and units
-    // are world-readable, so they go into a private file.
+    // Manifests inherit the proxy variables of the process that renders them.
     let environment = environment_file(context);
-    host.write_file(&FileSpec::new(&environment, 0o600, render(context.environment).as_bytes()))?;
+    variables(context.environment).save(host, &environment)?;
     let program = unit::install_program(host)?;
     // Paths on the command line may be relative to the working directory.
     let directory = host.read_link(Path::new("/proc/self/cwd"))?;
@@ -99,12 +98,10 @@ fn environment_file(context: Context<'_>) -> PathBuf {
     context.state_directory.join("upgrade.env")
 }
 
-/// The proxy variables and `KUBECONFIG`, in the format of an `EnvironmentFile`.
-fn render(environment: &Environment) -> String {
+/// The proxy variables and `KUBECONFIG`.
+fn variables(environment: &Environment) -> Variables {
     let kubeconfig = environment.kubeconfig.iter().map(|value| ("KUBECONFIG".to_owned(), value.clone()));
-    let variables = environment.proxies.iter().cloned().chain(kubeconfig);
-    let quoted = |value: &str| value.replace('\\', r"\\").replace('"', r#"\""#);
-    variables.map(|(name, value)| format!("{name}=\"{}\"\n", quoted(&value))).collect()
+    environment.proxies.iter().cloned().chain(kubeconfig).collect()
 }
 
 /// Removes the service. The guard can call this itself: its process keeps running until it exits.
@@ -138,15 +135,5 @@ mod tests {
         check("0::/system.slice/kubewright-upgrade.service\n", true);
         check("3:cpu,cpuacct:/system.slice/kubewright-upgrade.service\n0::/\n", true);
         check("0::/system.slice/my-kubewright-upgrade.service-test.scope\n", false);
-    }
-
-    #[test]
-    fn the_guard_gets_the_proxies_as_they_were() {
-        let environment = Environment {
-            proxies: vec![("HTTPS_PROXY".into(), r#"http://a:p"\w@proxy"#.into())],
-            kubeconfig: Some("/a b".into()),
-            ..Environment::default()
-        };
-        assert_eq!(render(&environment), "HTTPS_PROXY=\"http://a:p\\\"\\\\w@proxy\"\nKUBECONFIG=\"/a b\"\n");
     }
 }

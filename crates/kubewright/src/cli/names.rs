@@ -48,6 +48,7 @@ names! {
     DRILL_EVERY: GoDuration = "drill-every",
     GONE: [String] = "gone",
     RECOVER: bool = "recover",
+    NEW_CLUSTER: bool = "new-cluster",
     TAKE_OVER: bool = "take-over",
     TO: str = "to",
     TRUST: str = "trust",

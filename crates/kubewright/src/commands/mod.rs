@@ -60,9 +60,6 @@ use crate::render::{self, JsonReporter, TextProgress, TextReporter};
 
 pub use failure::Failure;
 
-/// The directory for records and the lock.
-const STATE_DIRECTORY: &str = "/var/lib/kubewright";
-
 /// What a command works with.
 pub struct Command<'a> {
     pub invocation: &'a Invocation,
@@ -105,7 +102,7 @@ pub fn run(
             release: acting.release,
             rule: acting.rule,
             reporter,
-            state_directory: Path::new(STATE_DIRECTORY),
+            state_directory: Path::new(::cluster::artifacts::layout::STATE_DIR),
         },
     };
     let prepared = system::check(&invocation.command).and_then(|()| change_root(invocation));

@@ -80,9 +80,9 @@ pub async fn begin(
         None => drop(host.remove_file(&directory.join(IDENTITY))?),
     }
     settings.save(context)?;
-    sending(settings).begin(host)?;
+    sending(settings).begin(context)?;
     match drilling(settings) {
-        Some(drilling) => drilling.begin(host)?,
+        Some(drilling) => drilling.begin(context)?,
         None => drop(timer::end(host, DRILL_TIMER)?),
     }
     Ok(Scheduled { proven, identity })

@@ -75,7 +75,7 @@ pub fn begin(context: Context<'_>, program: &Path, every: Duration) -> Result<()
         directory: None,
         needs: None,
     };
-    Ok(timer.begin(context.host)?)
+    Ok(timer.begin(context)?)
 }
 
 /// Removes the timer. Returns whether it existed.

@@ -62,7 +62,7 @@ impl HostChange {
             Self::SystemUsers(users) => Ok(system_users::add(host, users)?),
             Self::Own(owner) => system_users::own(host, owner),
             Self::EtcdUser(wanted) => etcd_user::perform(host, wanted),
-            Self::Timer(timer) => Ok(timer.begin(host)?),
+            Self::Timer(timer) => Ok(timer.install(host)?),
             Self::Bundled(bundled) => Ok(bundled.perform(host)?),
         }
     }

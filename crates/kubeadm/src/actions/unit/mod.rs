@@ -1,8 +1,10 @@
 //! The systemd units that run Kubewright: their text, their timers, and the binary that they run.
 
 mod program;
+mod proof;
 mod renew;
 pub mod timer;
+mod variables;
 
 use std::ffi::{OsStr, OsString};
 use std::fmt::Display;
@@ -13,6 +15,7 @@ use host::portable::os_string;
 pub(crate) use program::forget as forget_program;
 pub use program::{SHARED_DIRECTORY, exposed, install as install_program};
 pub use renew::renew;
+pub(crate) use variables::Variables;
 
 /// The directory for units that do not come from a package.
 pub const DIRECTORY: &str = cluster::artifacts::layout::SYSTEMD_UNITS_DIR;

@@ -4,12 +4,17 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cluster::artifacts::layout::STATE_DIR;
 use host::action::Action;
 use host::files::FileSpec;
 use host::service::{ServiceAction, ServiceManager, is_active};
 use host::{Host, HostError, Observe};
 
-use super::{DIRECTORY, Unit, program, renew, words_of};
+use super::{DIRECTORY, Unit, Variables, program, proof, renew, words_of};
+use crate::Context;
+use crate::observed::private_place;
+
+const HOME: &str = "HOME";
 
 /// A Kubewright command that runs periodically.
 #[derive(Clone, Debug)]
@@ -33,14 +38,29 @@ pub struct Timer {
 }
 
 impl Timer {
-    /// Installs the timer, and starts it now and at every boot.
-    pub fn begin(&self, host: &dyn Host) -> Result<(), HostError> {
-        if host.service_manager() != Some(ServiceManager::Systemd) {
-            return Err(HostError::NoServiceManager);
+    /// Installs the timer, and starts it now and at every boot. Its service gets the `HOME` and the proxy variables of this
+    /// command. A stored variable that this command lacks stays, because a shell without it says nothing against it.
+    pub fn begin(&self, context: Context<'_>) -> Result<(), HostError> {
+        require_systemd(context.host)?;
+        let (variables, given) = (self.variables(context)?, &context.environment.proxies);
+        let is_kept = |name: &&str| *name != HOME && given.iter().all(|(other, _)| other != name);
+        for name in variables.names().filter(is_kept) {
+            context.say(format!(
+                "The timer {} keeps {name} from its earlier schedule. To remove it, run this command with {name}=''",
+                self.name
+            ));
         }
+        variables.save(context.host, &environment_file(self.name))?;
+        self.install(context.host)
+    }
+
+    /// Like [`Self::begin`], for a timer that an operation sets up by itself. The stored variables stay as they are.
+    pub fn install(&self, host: &dyn Host) -> Result<(), HostError> {
+        require_systemd(host)?;
         let program = program::install(host)?;
         let [service, timer] = files(self.name);
-        for (path, unit) in [(service, self.service(&program)), (timer, self.timer())] {
+        let environment = environment_file(self.name);
+        for (path, unit) in [(service, self.service(&program, &environment)), (timer, self.timer())] {
             host.write_file(&FileSpec::new(&path, 0o644, unit.text().as_bytes()))?;
         }
         host.act(Action::ReloadUnits)?;
@@ -61,7 +81,19 @@ impl Timer {
         Ok(is_same && is_active(host, &unit(self.name))?)
     }
 
-    fn service(&self, program: &Path) -> Unit {
+    /// The variables that [`Self::begin`] stores.
+    pub(super) fn variables(&self, context: Context<'_>) -> Result<Variables, HostError> {
+        let mut given = context.environment.proxies.clone();
+        // sudo can keep the user's `HOME`. Programs read their settings there, so the service then gets that of root.
+        if let Some(home) = context.environment.home.as_ref().filter(|home| home.is_absolute())
+            && private_place::exposed(context.host, home)?.is_none()
+        {
+            given.extend(home.to_str().map(|home| (HOME.to_owned(), home.to_owned())));
+        }
+        Ok(Variables::load(context.host, &environment_file(self.name))?.updated(&given))
+    }
+
+    pub(super) fn service(&self, program: &Path, environment: &Path) -> Unit {
         let unit = Unit::new(self.description);
         let unit = match &self.directory {
             Some(directory) => unit.mounted(directory),
@@ -71,7 +103,12 @@ impl Timer {
             Some(path) => unit.set("ConditionPathExists", path),
             None => unit,
         };
-        unit.section("Service").set("Type", "oneshot").runs(program, &self.words)
+        unit.section("Service")
+            .set("Type", "oneshot")
+            // systemd sets `HOME` only for a service that names its user.
+            .set("User", "root")
+            .path("EnvironmentFile", environment)
+            .runs(program, &self.words)
     }
 
     fn timer(&self) -> Unit {
@@ -91,7 +128,7 @@ pub fn is_there(host: &dyn Observe, name: &str) -> Result<bool, HostError> {
     Ok(host.info(&timer)?.is_some())
 }
 
-/// Removes a timer. Returns whether it existed.
+/// Removes a timer and its variables. Returns whether it existed.
 pub fn end(host: &dyn Host, name: &str) -> Result<bool, HostError> {
     let [service, timer] = files(name);
     let is_there = is_there(host, name)?;
@@ -103,8 +140,20 @@ pub fn end(host: &dyn Host, name: &str) -> Result<bool, HostError> {
     if host.remove_file(&service)? | host.remove_file(&timer)? {
         host.act(Action::ReloadUnits)?;
     }
+    host.remove_file(&environment_file(name))?;
+    proof::remove(host, name)?;
     program::forget(host)?;
     Ok(is_there)
+}
+
+pub(super) fn require_systemd(host: &dyn Observe) -> Result<(), HostError> {
+    let is_systemd = host.service_manager() == Some(ServiceManager::Systemd);
+    if is_systemd { Ok(()) } else { Err(HostError::NoServiceManager) }
+}
+
+/// The private file with the variables of a service.
+pub(super) fn environment_file(name: &str) -> PathBuf {
+    Path::new(STATE_DIR).join("timers").join(format!("{name}.env"))
 }
 
 fn unit(name: &str) -> String {
@@ -132,7 +181,7 @@ mod tests {
             directory: Some("/srv/backup".into()),
             needs: Some("/etc/x"),
         };
-        let service = timer.service(Path::new("/usr/bin/kubewright")).text();
+        let service = timer.service(Path::new("/usr/bin/kubewright"), Path::new("/x.env")).text();
         let expected = r#"ExecStart=@/usr/bin/kubewright kubewright x --into "/srv/my \"100%%\" x""#;
         assert_eq!(service.lines().last(), Some(expected));
         assert!(
@@ -160,7 +209,7 @@ mod tests {
             directory: None,
             needs: None,
         };
-        wanted.begin(&host).unwrap();
+        wanted.install(&host).unwrap();
         let text = String::from_utf8(host.read(&service).unwrap().unwrap()).unwrap();
         assert!(text.ends_with("ExecStart=@/usr/bin/kubewright kubewright x\n"), "{text}");
         let host = Overlay::over(&machine);

@@ -165,6 +165,8 @@ const SCHEDULE: Command = Command::run(
         KEEP,
         DRILL_EVERY,
         TAKE_OVER,
+        Flag::switch("new-cluster", "Accept that etcd has lost its data, and back up the cluster as it is now."),
+        YES,
         ENCRYPT,
         WITH_PKI,
         Flag::text(

@@ -76,7 +76,7 @@ pub(super) fn begin_refresh(host: &dyn Host) -> Result<(), HostError> {
         directory: None,
         needs: None,
     };
-    timer.begin(host)
+    timer.install(host)
 }
 
 fn socket(listener: Listener) -> Unit {

@@ -41,7 +41,7 @@ pub fn begin(context: Context<'_>, schedule: &Schedule) -> Result<(), HostError>
         directory: Some(schedule.directory.clone()),
         needs: None,
     };
-    timer.begin(context.host)
+    timer.begin(context)
 }
 
 /// Removes the timer, and returns whether there was one. Existing snapshots are kept.
