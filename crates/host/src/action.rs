@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use crate::Secret;
 use crate::commands::Invocation;
 use crate::packages::{PackageAction, PackageManager};
 use crate::packet_filter::PacketFilter;
@@ -90,6 +91,9 @@ pub enum Action<'a> {
         arguments: &'a [String],
         input: &'a [u8],
         limit: Duration,
+        variables: &'a [(String, Secret<String>)],
+        /// Whether the program gets nothing from the caller's login, as under a timer.
+        is_unattended: bool,
     },
 }
 
@@ -214,9 +218,13 @@ impl Action<'_> {
             },
             Self::Reboot => Invocation::new("systemctl", &["reboot", "--no-block"]),
             Self::RaiseLoopback => Invocation::new("ip", &["link", "set", "lo", "up"]),
-            Self::Transfer { program, arguments, .. } => {
-                Invocation { program: (*program).into(), arguments: arguments.to_vec(), inherited: OF_USER }
-            }
+            Self::Transfer { program, arguments, variables, is_unattended, .. } => Invocation {
+                program: (*program).into(),
+                arguments: arguments.to_vec(),
+                inherited: if *is_unattended { &[] } else { &["HOME", "SSH_AUTH_SOCK"] },
+                variables: variables.to_vec(),
+                directory: is_unattended.then_some("/"),
+            },
         }
     }
 

@@ -7,8 +7,8 @@ use std::sync::mpsc::{self, Receiver};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::HostError;
 use crate::portable::{self, NEEDED_VARIABLES, describe};
+use crate::{HostError, Secret};
 
 /// Where programs are looked for when the caller's environment has no `PATH`.
 pub const DEFAULT_SEARCH_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -24,12 +24,16 @@ pub struct Invocation {
     pub arguments: Vec<String>,
     /// Environment variables of this process to pass on, in addition to those that every program gets.
     pub inherited: &'static [&'static str],
+    /// Environment variables that replace all others of the same name.
+    pub variables: Vec<(String, Secret<String>)>,
+    /// The working directory, if it is not that of this process.
+    pub directory: Option<&'static str>,
 }
 
 impl Invocation {
     pub fn new(program: &str, arguments: &[&str]) -> Self {
         let arguments = arguments.iter().map(|a| (*a).to_owned()).collect();
-        Self { program: program.into(), arguments, inherited: &[] }
+        Self { program: program.into(), arguments, inherited: &[], variables: Vec::new(), directory: None }
     }
 
     /// The command line for display. Arguments are not quoted.
@@ -79,6 +83,9 @@ pub(crate) fn run(
         .iter()
         .chain(invocation.inherited)
         .filter_map(|name| Some((*name, std::env::var_os(name)?)));
+    if let Some(directory) = invocation.directory {
+        command.current_dir(directory);
+    }
     // A separate process group lets a timeout kill the program together with its children.
     let mut child = portable::in_own_group(&mut command)
         .args(&invocation.arguments)
@@ -88,6 +95,7 @@ pub(crate) fn run(
         // Debian packages must not prompt, because no user can answer.
         .env("DEBIAN_FRONTEND", "noninteractive")
         .envs(inherited)
+        .envs(invocation.variables.iter().map(|(name, value)| (name, value.expose())))
         .stdin(if input.is_empty() { Stdio::null() } else { Stdio::piped() })
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())

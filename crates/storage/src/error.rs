@@ -36,7 +36,7 @@ pub enum StorageError {
     #[error("{place} does not answer as expected: {reason}")]
     Answer { place: String, reason: String },
     #[error("cannot {action} by SFTP at {login}: {said}")]
-    Sftp { login: String, action: &'static str, said: String },
+    Sftp { login: String, action: &'static str, said: String, is_unattended: bool },
     #[error("{name} has arrived with {size} of {expected} bytes")]
     Incomplete { name: String, size: u64, expected: u64 },
 }
@@ -110,6 +110,11 @@ impl Explain for StorageError {
             }
             Self::Refused { .. } => "check whether the target is full or broken, then run the command again".into(),
             Self::Answer { .. } => "check that the address is that of the right service".into(),
+            Self::Sftp { said, is_unattended: true, .. } if said.contains("Permission denied (") => {
+                "a timer has no SSH agent: name a private key without a passphrase that the server accepts, with --credentials FILE \
+                 or backup.credentials"
+                    .into()
+            }
             Self::Sftp { .. } => "check that the directory exists and has room, that the server accepts the key without a question, \
                  and that its host key is known: --trust FILE, or backup.trust"
                 .into(),

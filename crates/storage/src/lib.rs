@@ -5,6 +5,8 @@
 #![allow(missing_docs, reason = "not published: a comment is there where a name does not say it")]
 
 mod address;
+mod comparison;
+mod environment;
 mod error;
 mod program;
 mod s3;
@@ -13,10 +15,11 @@ mod sftp;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cluster::kube::Proxies;
 use host::{Host, HostError, Observe};
 
 pub use address::Address;
+use comparison::Comparison;
+use environment::Environment;
 pub use error::StorageError;
 use program::Program;
 use s3::Bucket;
@@ -26,14 +29,21 @@ use sftp::Server;
 pub const PATIENCE: Duration = Duration::from_secs(120);
 /// The slowest transfer that is waited for, in bytes a second.
 const SLOWEST: u64 = 32 << 10;
+/// The search for backups near a target only improves a message, so it ends after this time.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(15);
+const MOST_OTHER_PLACES: usize = 5;
 
-/// The files that give access to a target.
+/// What gives access to a target.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Access<'a> {
     /// For S3, variables as AWS names them. For SFTP, a private key.
     pub credentials: Option<&'a Path>,
     /// For S3, the certificates of private CAs. For SFTP, lines of `known_hosts`.
     pub trust: Option<&'a Path>,
+    /// `HTTPS_PROXY` and its relatives, with their values. Those in the credentials of S3 take precedence.
+    pub proxies: &'a [(String, String)],
+    /// Whether programs run as under a timer, whoever calls: with root's home directory, the system's `PATH`, and no SSH agent.
+    pub is_unattended: bool,
 }
 
 /// A stored file.
@@ -42,6 +52,16 @@ pub struct Object {
     pub folder: String,
     pub name: String,
     pub size: u64,
+    /// The version of an object that a delete marker hides; see [`Target::list_hidden`].
+    pub version: Option<String>,
+}
+
+/// What a deletion has done.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Deletion {
+    Removed,
+    /// A bucket with versions has only added a delete marker, so the data still takes up space.
+    Hidden,
 }
 
 /// A place for files.
@@ -66,26 +86,21 @@ impl Object {
     fn at(path: &str, size: u64) -> Option<Self> {
         let (folder, name) =
             path.split_once('/').filter(|(_, name)| !name.is_empty() && !name.contains('/'))?;
-        Some(Self { folder: folder.into(), name: name.into(), size })
+        Some(Self { folder: folder.into(), name: name.into(), size, version: None })
     }
 }
 
 impl<'a> Target<'a> {
     /// Reads the credentials. Opens no connection.
-    pub fn open(
-        host: &'a dyn Host,
-        address: &Address,
-        access: Access<'_>,
-        proxies: &Proxies<'_>,
-    ) -> Result<Self, StorageError> {
+    pub fn open(host: &'a dyn Host, address: &Address, access: Access<'_>) -> Result<Self, StorageError> {
         let kind = match address {
-            Address::S3 { bucket, prefix } => {
-                Kind::S3(Bucket::open(host, (bucket, prefix), access, proxies)?.into())
-            }
+            Address::S3 { bucket, prefix } => Kind::S3(Bucket::open(host, (bucket, prefix), access)?.into()),
             Address::Sftp { login, port, directory } => {
                 Kind::Sftp(Server::new(host, (login, *port), directory, access)?)
             }
-            Address::Program(path) => Kind::Program(Program(path.clone())),
+            Address::Program(path) => {
+                Kind::Program(Program { path: path.clone(), environment: Environment::of(host, access)? })
+            }
         };
         Ok(Self { host, kind, patience: PATIENCE })
     }
@@ -105,6 +120,27 @@ impl<'a> Target<'a> {
         objects.retain(|object| folder.is_none_or(|folder| object.folder == folder));
         objects.sort();
         Ok(objects)
+    }
+
+    /// The newest version of each object that somebody has deleted in a bucket with versions, sorted. Other targets have none.
+    pub async fn list_hidden(&self, folder: Option<&str>) -> Result<Vec<Object>, StorageError> {
+        let Kind::S3(bucket) = &self.kind else { return Ok(Vec::new()) };
+        let mut objects = bucket.list_hidden(folder, self.patience).await?;
+        objects.sort();
+        Ok(objects)
+    }
+
+    /// A few addresses near this one that have backups. What cannot be searched in a short time is left out.
+    pub async fn other_places(&self) -> Vec<String> {
+        let limit = self.patience.min(SEARCH_TIMEOUT);
+        let places = match &self.kind {
+            Kind::S3(bucket) => {
+                tokio::time::timeout(limit, bucket.other_places(limit)).await.unwrap_or_default()
+            }
+            Kind::Sftp(server) => server.other_places(self.host, limit),
+            Kind::Program(_) => Vec::new(),
+        };
+        places.iter().take(MOST_OTHER_PLACES).map(Address::to_string).collect()
     }
 
     /// Stores a file of the object's size. An object of the same name is replaced.
@@ -135,18 +171,41 @@ impl<'a> Target<'a> {
         completed
     }
 
-    /// Deletes objects, up to the first failure.
-    pub async fn delete(&self, objects: &[&Object]) -> Result<(), StorageError> {
+    /// Reads an object back, and returns whether it has exactly the bytes of `file`. A failed read is an error.
+    ///
+    /// SFTP and programs need room for a second file beside `file`.
+    pub async fn holds(&self, object: &Object, file: &Path) -> Result<bool, StorageError> {
+        let (host, fetched_file) = (self.host, file.with_added_extension("part"));
+        let comparison = Comparison::with(host, file)?;
+        // What a killed run has left must not pass for what the target hands out.
+        host.remove_file(&fetched_file)?;
+        let fetched = match &self.kind {
+            Kind::S3(bucket) => return bucket.holds(object, comparison).await,
+            Kind::Sftp(server) => server.get(host, object, &fetched_file),
+            Kind::Program(program) => program.transfer(host, "get", object, &fetched_file),
+        };
+        let is_equal = fetched.and_then(|()| Ok(comparison.equals(&fetched_file)?));
+        host.remove_file(&fetched_file)?;
+        is_equal
+    }
+
+    /// Deletes objects, up to the first failure. Versions in a bucket are never deleted.
+    pub async fn delete(&self, objects: &[&Object]) -> Result<Deletion, StorageError> {
+        let mut deletion = Deletion::Removed;
         match &self.kind {
             Kind::S3(bucket) => {
                 for object in objects {
-                    bucket.delete(object).await?;
+                    if bucket.delete(object).await? == Deletion::Hidden {
+                        deletion = Deletion::Hidden;
+                    }
                 }
-                Ok(())
             }
-            Kind::Sftp(server) => server.delete(self.host, objects.iter().map(|it| it.path())),
-            Kind::Program(program) => objects.iter().try_for_each(|object| program.delete(self.host, object)),
+            Kind::Sftp(server) => server.delete(self.host, objects.iter().map(|it| it.path()))?,
+            Kind::Program(program) => {
+                objects.iter().try_for_each(|object| program.delete(self.host, object))?
+            }
         }
+        Ok(deletion)
     }
 
     /// Removes what broken uploads have left in a folder, of the files whose names `is_abandoned` accepts.
@@ -157,6 +216,13 @@ impl<'a> Target<'a> {
             Kind::Program(_) => Ok(()),
         }
     }
+}
+
+/// For the path of a backup, what precedes its folder: nothing, or a text with a slash at its end.
+fn place_of_backup(path: &str) -> Option<&str> {
+    let (folder, name) = path.rsplit_once('/')?;
+    let is_backup = name.starts_with("etcd-") && name.ends_with(".tar.age");
+    is_backup.then(|| folder.rfind('/').map_or("", |end| &folder[..=end]))
 }
 
 /// How long the transfer of so many bytes may take.

@@ -5,11 +5,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use host::Host;
-use host::action::Action;
 
+use crate::environment::{Environment, absolute};
 use crate::{Object, PATIENCE, StorageError, transfer_limit};
 
-pub(crate) struct Program(pub PathBuf);
+pub(crate) struct Program {
+    pub path: PathBuf,
+    pub environment: Environment,
+}
 
 impl Program {
     pub fn list(&self, host: &dyn Host, limit: Duration) -> Result<Vec<Object>, StorageError> {
@@ -20,7 +23,7 @@ impl Program {
                 .split_once(char::is_whitespace)
                 .and_then(|(size, name)| Some((size.parse().ok()?, name)));
             let (size, name) = entry.ok_or_else(|| StorageError::Answer {
-                place: self.0.display().to_string(),
+                place: self.path.display().to_string(),
                 reason: format!("line {number} of `list` is not a size in bytes and a name"),
             })?;
             objects.extend(Object::at(name.trim_start().trim_start_matches("./"), size));
@@ -35,8 +38,7 @@ impl Program {
         object: &Object,
         file: &Path,
     ) -> Result<(), StorageError> {
-        self.run(host, &[verb.into(), object.path(), file.display().to_string()], transfer_limit(object.size))
-            .map(drop)
+        self.run(host, &[verb.into(), object.path(), absolute(file)?], transfer_limit(object.size)).map(drop)
     }
 
     pub fn delete(&self, host: &dyn Host, object: &Object) -> Result<(), StorageError> {
@@ -44,11 +46,6 @@ impl Program {
     }
 
     fn run(&self, host: &dyn Host, arguments: &[String], limit: Duration) -> Result<String, StorageError> {
-        Ok(host.act_and_read(Action::Transfer {
-            program: &self.0.to_string_lossy(),
-            arguments,
-            input: &[],
-            limit,
-        })?)
+        Ok(self.environment.run(host, &self.path.to_string_lossy(), arguments, &[], limit)?)
     }
 }

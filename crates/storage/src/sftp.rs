@@ -1,12 +1,13 @@
 //! A directory on an SFTP server, reached with OpenSSH's `sftp`.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use host::action::Action;
 use host::{Host, HostError, Observe};
 
-use crate::{Access, Object, PATIENCE, StorageError, read_named, transfer_limit};
+use crate::environment::{Environment, absolute};
+use crate::{Access, Address, Object, PATIENCE, StorageError, place_of_backup, read_named, transfer_limit};
 
 /// The ending of a file while it is written.
 const PARTIAL: &str = ".part";
@@ -14,8 +15,10 @@ const OPTIONS: [&str; 3] = ["ConnectTimeout=15", "ServerAliveInterval=15", "LogL
 
 pub(crate) struct Server {
     login: String,
+    port: Option<u16>,
     arguments: Vec<String>,
     directory: String,
+    environment: Environment,
 }
 
 /// A line of `ls -ln`, which the client formats.
@@ -42,14 +45,13 @@ impl Server {
             let Some(file) = file else { continue };
             // `ssh` would only warn of a missing file.
             read_named(host, file)?;
-            options.extend([
-                format!("{option}={}", quoted(&file.to_string_lossy().replace('%', "%%"))),
-                only.into(),
-            ]);
+            options
+                .extend([format!("{option}={}", quoted(&absolute(file)?.replace('%', "%%"))), only.into()]);
         }
         let options = options.into_iter().flat_map(|option| ["-o".into(), option]);
         let arguments = options.chain(["-b", "-", "--", login].map(String::from)).collect();
-        Ok(Self { login: login.into(), arguments, directory: directory.into() })
+        let environment = Environment::of(host, access)?;
+        Ok(Self { login: login.into(), port, arguments, directory: directory.into(), environment })
     }
 
     pub fn list(
@@ -88,9 +90,30 @@ impl Server {
                 folder: folder.name.into(),
                 name: it.name.into(),
                 size: it.size,
+                version: None,
             }));
         }
         Ok(objects)
+    }
+
+    /// Searches this directory, which may be the folder of a cluster, and those below and beside it.
+    pub fn other_places(&self, host: &dyn Host, limit: Duration) -> Vec<Address> {
+        let commands = ["", "*/*/", "../*/*/"].map(|folders| format!("-ls -1 {folders}etcd-*.tar.age"));
+        let listed = self.run(host, "list files", &commands, limit).unwrap_or_default();
+        let own = self.directory.trim_end_matches('/');
+        let above = own.rsplit_once('/').map(|(above, _)| above);
+        let place = |line: &str| {
+            let path = match line.strip_prefix("../") {
+                Some(beside) => format!("{}/{beside}", above?),
+                None => format!("{own}/{line}"),
+            };
+            let place = place_of_backup(&path)?.strip_suffix('/').filter(|place| *place != own)?;
+            Some(if place.is_empty() { "/".into() } else { place.to_owned() })
+        };
+        let lines = listed.lines().filter(|line| !line.starts_with("sftp>"));
+        let places: BTreeSet<String> = lines.filter_map(|line| place(line.trim_end())).collect();
+        let address = |directory| Address::Sftp { login: self.login.clone(), port: self.port, directory };
+        places.into_iter().map(address).collect()
     }
 
     pub fn put(&self, host: &dyn Host, object: &Object, file: &Path) -> Result<(), StorageError> {
@@ -98,7 +121,7 @@ impl Server {
         let commands = [
             // With the dash, a failure does not count.
             format!("-mkdir {}", quoted(&object.folder)),
-            format!("put -f {} {}", quoted(&file.to_string_lossy()), quoted(&partial)),
+            format!("put -f {} {}", quoted(&absolute(file)?), quoted(&partial)),
             format!("rename {} {}", quoted(&partial), quoted(&object.path())),
         ];
         self.run(host, "store a file", &commands, transfer_limit(object.size)).map(drop).inspect_err(|_| {
@@ -108,7 +131,7 @@ impl Server {
     }
 
     pub fn get(&self, host: &dyn Host, object: &Object, file: &Path) -> Result<(), StorageError> {
-        let command = format!("get {} {}", quoted(&object.path()), quoted(&file.to_string_lossy()));
+        let command = format!("get {} {}", quoted(&object.path()), quoted(&absolute(file)?));
         self.run(host, "fetch a file", &[command], transfer_limit(object.size)).map(drop)
     }
 
@@ -144,11 +167,10 @@ impl Server {
             .chain(commands)
             .map(|it| format!("{it}\n"))
             .collect();
-        let transfer =
-            Action::Transfer { program: "sftp", arguments: &self.arguments, input: script.as_bytes(), limit };
         let failed = |said: String| StorageError::Sftp {
             login: self.login.clone(),
             action,
+            is_unattended: self.environment.is_unattended,
             // The folder exists nearly always.
             said: said
                 .replace('\r', "")
@@ -157,10 +179,12 @@ impl Server {
                 .collect::<Vec<_>>()
                 .join("; "),
         };
-        host.act_and_read(transfer).map_err(|error| match error {
-            HostError::Failed { stderr, .. } => failed(stderr),
-            HostError::TimedOut { seconds, .. } => failed(format!("no end within {seconds} s")),
-            other => other.into(),
+        self.environment.run(host, "sftp", &self.arguments, script.as_bytes(), limit).map_err(|error| {
+            match error {
+                HostError::Failed { stderr, .. } => failed(stderr),
+                HostError::TimedOut { seconds, .. } => failed(format!("no end within {seconds} s")),
+                other => other.into(),
+            }
         })
     }
 }

@@ -22,6 +22,7 @@ pub mod internal;
 pub mod ip;
 pub mod node_ranges;
 pub mod print;
+pub mod proxies;
 pub mod schema;
 pub mod token;
 pub mod url;

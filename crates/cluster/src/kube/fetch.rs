@@ -171,7 +171,7 @@ impl WebServer {
         let connection = |reason: String| FetchError::Connection { url: url.to_owned(), reason };
         let encrypts = root.scheme_str() == Some("https");
         let host = root.host().unwrap_or_default().trim_matches(['[', ']']);
-        let proxy = proxies(host, root.port_u16().unwrap_or(443)).filter(|_| encrypts);
+        let proxy = proxies(host, root.port_u16().unwrap_or(if encrypts { 443 } else { 80 }));
         let proxy = proxy.map(|proxy| config::proxy(&proxy)).transpose().map_err(connection)?;
         let mut config = kube::Config::new(root);
         // The caller decides about retries.

@@ -87,8 +87,9 @@ impl Backup {
         BackupKey::parse(&self.key.text())
             .map_err(|e| self.key.fault(format!("it has no valid key: {e}")))?;
         let Place { to, credentials, trust } = self.settings().place;
-        let access = Access { credentials: credentials.as_deref(), trust: trust.as_deref() };
-        let opened = to.parse().and_then(|address| Target::open(host, &address, access, &|_, _| None));
+        let access =
+            Access { credentials: credentials.as_deref(), trust: trust.as_deref(), ..Access::default() };
+        let opened = to.parse().and_then(|address| Target::open(host, &address, access));
         opened.map(drop).map_err(|e| Fault {
             place: None,
             message: Diagnostic::of(&e).one_line(),

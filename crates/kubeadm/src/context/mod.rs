@@ -4,7 +4,6 @@ pub mod difference;
 pub mod event;
 pub mod finding;
 pub mod lock;
-pub(crate) mod proxies;
 pub mod question;
 pub mod rule;
 pub(crate) mod told;
@@ -12,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster::api::Warning;
+use cluster::api::proxies::ProxyEnvironment;
 use cluster::api::version::KubernetesVersion;
 use cluster::kube::{FetchError, fetch_text};
 use cluster::release::Release;
@@ -20,7 +20,6 @@ use jiff::Timestamp;
 
 use crate::Event;
 use crate::context::event::Notice;
-use crate::context::proxies::ProxyEnvironment;
 use difference::Difference;
 use rule::Rule;
 

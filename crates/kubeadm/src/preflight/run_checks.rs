@@ -3,13 +3,13 @@
 use cluster::api::internal::{
     Etcd, ExternalEtcd, InitConfiguration, JoinConfiguration, NodeRegistration, ResetConfiguration,
 };
+use cluster::api::proxies::ProxyEnvironment;
 use cluster::artifacts::kubeconfig::{Credentials, Kubeconfig};
 use cluster::kube::{ApiError, Client, Connection};
 use cluster::release::Practice;
 use cri::Limits;
 
 use crate::context::event::{Notice, Warning, WarningPrefix};
-use crate::context::proxies::ProxyEnvironment;
 use crate::preflight::checks::{self, SharedCertificates};
 use crate::preflight::external_etcd::{self, EtcdIdentity, Reply};
 use crate::preflight::extra::{self, Extra};

@@ -4,6 +4,7 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use cluster::api::proxies::ProxyEnvironment;
 use cluster::api::version::KubernetesVersion;
 use host::Observe;
 
@@ -11,7 +12,6 @@ use super::external_etcd::EtcdAnswer;
 use super::kubelet_version::{self, KubeletVersionError};
 use super::runtime::RuntimeAnswers;
 use crate::CalledAs;
-use crate::context::proxies::ProxyEnvironment;
 use crate::observed::etcd::status::ClusterStatus;
 
 /// Everything that checks may inspect.

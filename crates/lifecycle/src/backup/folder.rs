@@ -228,7 +228,7 @@ mod tests {
     }
 
     fn object(name: String) -> Object {
-        Object { folder: "ours".into(), name, size: 1 }
+        Object { folder: "ours".into(), name, size: 1, version: None }
     }
 
     fn copy(hour: i64) -> Object {

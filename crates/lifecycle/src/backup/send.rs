@@ -163,7 +163,9 @@ pub(super) async fn mark(
     const TEXT: &[u8] = b"Kubewright reads only the name of this file.\n";
     let file = Path::new("/run").join(format!("kubewright-{name}"));
     context.host.write_file(&FileSpec::new(&file, 0o600, TEXT))?;
-    let stored = target.put(&Object { folder: cluster.into(), name, size: TEXT.len() as u64 }, &file).await;
+    let stored = target
+        .put(&Object { folder: cluster.into(), name, size: TEXT.len() as u64, version: None }, &file)
+        .await;
     context.host.remove_file(&file)?;
     Ok(stored?)
 }
@@ -267,7 +269,7 @@ impl Run<'_> {
         if let Some(last) = sent.stored.last() {
             let outdated = folder.outdated(self.settings.keep, last, self.now());
             match self.target.delete(&outdated).await {
-                Ok(()) => {
+                Ok(_) => {
                     sent.removed = outdated.into_iter().filter(|it| Copy::of(it).is_some()).cloned().collect()
                 }
                 // A locked bucket deletes by its own rules.
@@ -298,7 +300,12 @@ impl Run<'_> {
         let (host, outbox) = (self.context.host, self.outbox());
         let copy = |name: std::ffi::OsString| {
             let size = host.info(&outbox.join(&name)).ok()??.size;
-            Copy::of(&Object { folder: self.own.cluster.clone(), name: name.into_string().ok()?, size })
+            Copy::of(&Object {
+                folder: self.own.cluster.clone(),
+                name: name.into_string().ok()?,
+                size,
+                version: None,
+            })
         };
         Ok(host.list(&outbox)?.unwrap_or_default().into_iter().filter_map(copy).next_back())
     }

@@ -42,10 +42,13 @@ pub struct Settings {
 impl Place {
     /// Reads the credentials anew, because temporary ones are replaced.
     pub fn open<'a>(&self, context: Context<'a>) -> Result<Target<'a>, BackupError> {
-        let access = Access { credentials: self.credentials.as_deref(), trust: self.trust.as_deref() };
-        Ok(Target::open(context.host, &self.to.parse()?, access, &|host, port| {
-            context.proxy_for(host, port)
-        })?)
+        let access = Access {
+            credentials: self.credentials.as_deref(),
+            trust: self.trust.as_deref(),
+            proxies: &context.environment.proxies,
+            is_unattended: false,
+        };
+        Ok(Target::open(context.host, &self.to.parse()?, access)?)
     }
 }
 

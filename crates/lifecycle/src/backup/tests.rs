@@ -49,7 +49,7 @@ fn the_names_of_version_1_say_what_a_folder_holds() {
     let listing = String::from_utf8(stored("backup/objects.txt")).unwrap();
     let object = |line: &str| {
         let [size, folder, name] = line.split([' ', '/']).collect::<Vec<_>>().try_into().unwrap();
-        Object { folder: folder.into(), name: name.into(), size: size.parse().unwrap() }
+        Object { folder: folder.into(), name: name.into(), size: size.parse().unwrap(), version: None }
     };
     let [folder] = Folder::all(listing.lines().map(object).collect()).try_into().unwrap();
     let now = "2027-01-01T00:00:00Z".parse().unwrap();

@@ -1,5 +1,6 @@
 //! A folder in an S3 bucket.
 
+mod listing;
 mod request;
 mod settings;
 #[cfg(test)]
@@ -7,30 +8,30 @@ mod tests;
 
 use std::cell::Cell;
 use std::path::Path;
-use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::kube::{Proxies, WebServer};
+use cluster::api::proxies::ProxyEnvironment;
+use cluster::kube::WebServer;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use host::{Host, Observe};
+use host::{Host, HostError, Observe};
 use http::{Method, StatusCode};
 use http_body_util::BodyExt;
 use pki::Certificate;
 
 use self::request::{Client, Request, child, header, repeated};
 use self::settings::Settings;
-use crate::{Access, Object, PATIENCE, StorageError, read_named};
+use crate::comparison::Comparison;
+use crate::{Access, Deletion, Object, PATIENCE, StorageError, read_named};
 
 /// S3 demands at least 5 MiB for each part but the last, and at most 10,000 parts.
 const PART: u64 = 8 << 20;
 const MOST_PARTS: u64 = 10_000;
 const PARTS_AT_ONCE: usize = 3;
-/// With 1000 objects on each, more than any folder of backups has.
-const MOST_PAGES: usize = 200;
 const STORE: &str = "store an object";
 
 pub(crate) struct Bucket {
     client: Client,
+    name: String,
     prefix: String,
 }
 
@@ -39,7 +40,6 @@ impl Bucket {
         host: &dyn Observe,
         (bucket, prefix): (&str, &str),
         access: Access<'_>,
-        proxies: &Proxies<'_>,
     ) -> Result<Self, StorageError> {
         let unusable = |path: &Path, reason| StorageError::Unusable { path: path.into(), reason };
         let path = access.credentials.ok_or(StorageError::NoCredentials)?;
@@ -52,44 +52,20 @@ impl Bucket {
             Ok::<_, StorageError>(all.iter().map(|it| it.der().to_vec()).collect())
         });
         let server = settings.server.to_string();
-        let web = WebServer::new(settings.server.clone(), authorities.transpose()?, &server, proxies);
+        let proxies = ProxyEnvironment::from_variables(&settings.proxy_variables(access.proxies));
+        let has_tls = settings.server.scheme_str() == Some("https");
+        let proxy_for = |host: &str, port| {
+            if has_tls { proxies.for_https(host, port) } else { proxies.for_http(host, port) }
+                .map(String::from)
+        };
+        let web = WebServer::new(settings.server.clone(), authorities.transpose()?, &server, &proxy_for);
         let web = web.map_err(|e| StorageError::of_request(&server, e))?;
         let client = Client { settings, web, place: format!("s3://{bucket}"), skew: Cell::default() };
-        Ok(Self { client, prefix: prefix.into() })
+        Ok(Self { client, name: bucket.into(), prefix: prefix.into() })
     }
 
     fn key(&self, object: &Object) -> String {
         format!("{}{}", self.prefix, object.path())
-    }
-
-    pub async fn list(&self, folder: Option<&str>, limit: Duration) -> Result<Vec<Object>, StorageError> {
-        let prefix = folder.map_or_else(|| self.prefix.clone(), |folder| format!("{}{folder}/", self.prefix));
-        let (client, mut objects, mut token) = (&self.client, Vec::new(), None::<String>);
-        for _ in 0..MOST_PAGES {
-            let mut request =
-                Request::new("list objects", Method::GET, "", &[("list-type", "2"), ("prefix", &prefix)]);
-            request.query.extend(token.as_deref().map(|token| ("continuation-token", token)));
-            let (_, text) = client.within(limit, client.exchange(&request)).await??;
-            let page = client.document(&text, "ListBucketResult")?;
-            let page = page.root_element();
-            objects.extend(page.children().filter(|it| it.has_tag_name("Contents")).filter_map(|it| {
-                Object::at(
-                    child(it, "Key")?.strip_prefix(&self.prefix)?,
-                    child(it, "Size").map_or(Ok(0), str::parse).ok()?,
-                )
-            }));
-            if child(page, "IsTruncated") != Some("true") {
-                return Ok(objects);
-            }
-            let next = child(page, "NextContinuationToken").filter(|next| Some(*next) != token.as_deref());
-            token = Some(
-                next.ok_or_else(|| client.odd("its list of objects is incomplete, and names no next page"))?
-                    .into(),
-            );
-        }
-        Err(client.odd(format!(
-            "the folder has more than {MOST_PAGES} pages of objects; use one for backups alone"
-        )))
     }
 
     pub async fn put(&self, host: &dyn Observe, object: &Object, file: &Path) -> Result<(), StorageError> {
@@ -171,44 +147,67 @@ impl Bucket {
         Ok(())
     }
 
-    /// After a break, goes on where it was.
     pub async fn get(&self, host: &dyn Host, object: &Object, path: &Path) -> Result<(), StorageError> {
-        let (client, key) = (&self.client, self.key(object));
-        let (mut file, mut size) = (host.begin_file(path, 0o600)?, 0);
+        let mut file = host.begin_file(path, 0o600)?;
+        if self.download(object, object.size, |data| file.append(data).map(|()| true)).await? {
+            Ok(file.complete(&[])?)
+        } else {
+            Err(self.client.odd(format!("{} does not have the size with which it is listed", object.path())))
+        }
+    }
+
+    pub async fn holds(&self, object: &Object, mut comparison: Comparison<'_>) -> Result<bool, StorageError> {
+        self.download(object, comparison.size, |data| comparison.continues_with(data)).await
+    }
+
+    /// Hands an object to `accept` piece by piece, and resumes after a break. Returns whether the object has the expected size, and
+    /// every piece was accepted.
+    async fn download(
+        &self,
+        object: &Object,
+        expected: u64,
+        mut accept: impl FnMut(&[u8]) -> Result<bool, HostError>,
+    ) -> Result<bool, StorageError> {
+        let (client, key, mut size) = (&self.client, self.key(object), 0);
+        let version = object.version.as_deref().map(|version| ("versionId", version));
+        let request = Request::new("hand out an object", Method::GET, &key, version.as_slice());
         repeated(async || {
-            let response = client
-                .send(&Request { from: size, ..Request::new("hand out an object", Method::GET, &key, &[]) })
-                .await?;
+            let response = client.send(&Request { from: size, ..request.clone() }).await?;
             if size > 0 && response.status() != StatusCode::PARTIAL_CONTENT {
                 return Err(client.odd("it cannot resume a download"));
             }
-            let mut body = response.into_body();
-            while size < object.size {
-                let incomplete =
-                    || StorageError::Incomplete { name: object.path(), size, expected: object.size };
-                let frame = client.within(PATIENCE, body.frame()).await?.ok_or_else(incomplete)?;
-                let data = frame.map_err(|e| client.unreachable(e))?.into_data().unwrap_or_default();
-                file.append(&data)?;
-                size += data.len() as u64;
+            let length = header(response.headers(), "content-length").and_then(|it| it.parse::<u64>().ok());
+            if length.is_some_and(|length| length != expected - size) {
+                return Ok(false);
             }
-            if size == object.size {
-                Ok(())
+            let mut body = response.into_body();
+            while let Some(frame) = client.within(PATIENCE, body.frame()).await? {
+                let data = frame.map_err(|e| client.unreachable(e))?.into_data().unwrap_or_default();
+                size += data.len() as u64;
+                if size > expected || !accept(&data)? {
+                    return Ok(false);
+                }
+            }
+            if size == expected {
+                Ok(true)
             } else {
-                Err(client.odd("an object is larger than it is listed"))
+                Err(StorageError::Incomplete { name: object.path(), size, expected })
             }
         })
-        .await?;
-        Ok(file.complete(&[])?)
+        .await
     }
 
-    pub async fn delete(&self, object: &Object) -> Result<(), StorageError> {
-        match self
-            .client
-            .exchange(&Request::new("delete an object", Method::DELETE, &self.key(object), &[]))
-            .await
-        {
+    pub async fn delete(&self, object: &Object) -> Result<Deletion, StorageError> {
+        if object.version.is_some() {
+            return Ok(Deletion::Hidden);
+        }
+        let key = self.key(object);
+        match self.client.exchange(&Request::new("delete an object", Method::DELETE, &key, &[])).await {
+            Ok((headers, _)) if header(&headers, "x-amz-delete-marker") == Some("true") => {
+                Ok(Deletion::Hidden)
+            }
             // Unlike Amazon's, some servers report that an object was gone already.
-            Ok(_) | Err(StorageError::Refused { status: 404, .. }) => Ok(()),
+            Ok(_) | Err(StorageError::Refused { status: 404, .. }) => Ok(Deletion::Removed),
             Err(e) => Err(e),
         }
     }

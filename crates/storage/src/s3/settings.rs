@@ -21,6 +21,8 @@ pub(super) struct Settings {
     pub root: String,
     /// The path in `AWS_CA_BUNDLE`.
     pub authorities: Option<String>,
+    /// `HTTPS_PROXY` and its relatives, in upper case.
+    proxies: Vec<(&'static str, Secret<String>)>,
 }
 
 impl Settings {
@@ -67,10 +69,21 @@ impl Settings {
             secret: Secret::new(required("SECRET_ACCESS_KEY")?),
             token: value(&["SESSION_TOKEN"]).map(Secret::new),
             authorities: value(&["CA_BUNDLE"]),
+            proxies: ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"]
+                .into_iter()
+                .filter_map(|name| Some((name, Secret::new(value(&[name])?))))
+                .collect(),
             region,
             server,
             root,
         })
+    }
+
+    /// The proxy variables that count. If the file names a proxy, the caller's exceptions do not apply to that proxy.
+    pub fn proxy_variables(&self, of_caller: &[(String, String)]) -> Vec<(String, String)> {
+        let own = self.proxies.iter().map(|(name, value)| ((*name).to_owned(), value.expose().clone()));
+        let names_proxy = self.proxies.iter().any(|(name, _)| *name != "NO_PROXY");
+        own.chain(of_caller.iter().filter(|_| !names_proxy).cloned()).collect()
     }
 }
 

@@ -57,16 +57,17 @@ fn against<T>(answers: Vec<String>, work: impl AsyncFnOnce(&Target<'_>, &Path) -
             stream.get_mut().write_all(answer.as_bytes()).unwrap();
         }
     });
-    let (host, access) = (LocalHost::new(None), Access { credentials: Some(&credentials), trust: None });
+    let (host, access) =
+        (LocalHost::new(None), Access { credentials: Some(&credentials), ..Access::default() });
     let done = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
-        let target = Target::open(&host, &"s3://b/my prod".parse().unwrap(), access, &|_, _| None).unwrap();
+        let target = Target::open(&host, &"s3://b/my prod".parse().unwrap(), access).unwrap();
         work(&target, &directory.path().join("file")).await
     });
     (done, heads.lock().unwrap().clone())
 }
 
 fn object(size: u64) -> Object {
-    Object { folder: "c".into(), name: "a".into(), size }
+    Object { folder: "c".into(), name: "a".into(), size, version: None }
 }
 
 #[test]

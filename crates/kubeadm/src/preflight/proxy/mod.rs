@@ -2,8 +2,7 @@
 
 use cluster::api::go_text::quote;
 use cluster::api::ip::{Subnet, parse_ip};
-
-use crate::context::proxies::ProxyEnvironment;
+use cluster::api::proxies::ProxyEnvironment;
 
 use crate::context::finding::Problem;
 

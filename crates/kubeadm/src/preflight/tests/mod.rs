@@ -6,6 +6,7 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use cluster::api::internal::JoinConfiguration;
+use cluster::api::proxies::ProxyEnvironment;
 use cluster::api::{Documents, JoinDraft};
 use cluster::release::Release;
 use cri::{Call, Error, Failure, Service};
@@ -16,7 +17,6 @@ use super::names::{all_kinds, code_of, nearest};
 use super::runtime::RuntimeAnswers;
 use super::{Check, Exemptions, IgnoredChecks, PreflightError, View, checks, run};
 use crate::context::finding::{CheckName, Finding, Severity};
-use crate::context::proxies::ProxyEnvironment;
 use crate::testbed::configuration::{INIT, facts, init, policy};
 use crate::testbed::fake_host::{FakeHost, lines, output, runtime, shown};
 

@@ -4,13 +4,14 @@
 
 use std::net::IpAddr;
 
-use cluster::api::ip::{Subnet, parse_ip};
-use cluster::api::url::Url;
+use crate::api::ip::{Subnet, parse_ip};
+use crate::api::url::Url;
 
-/// The HTTPS proxy, and the hosts that are reached without it.
+/// The proxies, and the hosts that are reached without them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProxyEnvironment {
     https: Option<String>,
+    http: Option<String>,
     direct: Vec<Direct>,
 }
 
@@ -31,10 +32,10 @@ enum Direct {
 impl ProxyEnvironment {
     /// No proxy at all.
     pub const fn none() -> Self {
-        Self { https: None, direct: Vec::new() }
+        Self { https: None, http: None, direct: Vec::new() }
     }
 
-    /// Reads `HTTPS_PROXY` and `NO_PROXY`, or their lower-case forms where those are unset or empty.
+    /// Reads `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, or their lower-case forms where those are unset or empty.
     pub fn from_variables(variables: &[(String, String)]) -> Self {
         let value = |names: [&str; 2]| {
             let set =
@@ -43,6 +44,7 @@ impl ProxyEnvironment {
         };
         Self {
             https: proxy_url(value(["HTTPS_PROXY", "https_proxy"])),
+            http: proxy_url(value(["HTTP_PROXY", "http_proxy"])),
             direct: value(["NO_PROXY", "no_proxy"]).split(',').filter_map(Direct::parse).collect(),
         }
     }
@@ -54,12 +56,19 @@ impl ProxyEnvironment {
 
     /// The proxy through which a host is reached; `None` when the host is reached directly.
     pub fn for_https(&self, host: &str, port: u16) -> Option<&str> {
-        let proxy = self.https.as_deref()?;
+        self.https.as_deref().filter(|_| !self.is_direct(host, port))
+    }
+
+    /// The proxy through which a host is reached without TLS.
+    pub fn for_http(&self, host: &str, port: u16) -> Option<&str> {
+        self.http.as_deref().filter(|_| !self.is_direct(host, port))
+    }
+
+    fn is_direct(&self, host: &str, port: u16) -> bool {
         let address = parse_ip(host);
         let is_loopback = host == "localhost" || address.is_some_and(|address| address.is_loopback());
         let host = host.trim().to_lowercase();
-        let is_direct = is_loopback || self.direct.iter().any(|rule| rule.covers(&host, address, port));
-        (!is_direct).then_some(proxy)
+        is_loopback || self.direct.iter().any(|rule| rule.covers(&host, address, port))
     }
 }
 
