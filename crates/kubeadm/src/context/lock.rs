@@ -28,6 +28,11 @@ impl Display for Holder {
 }
 
 impl Holder {
+    /// The error of a command that has to wait for this holder.
+    pub(crate) fn refusal(&self) -> HostError {
+        HostError::Locked { path: PATH.into(), holder: self.to_string() }
+    }
+
     /// Parses the content of the lock file. Returns `None` if the holder has not written it yet.
     pub fn parse(text: &str) -> Option<Self> {
         let (operation, rest) = text.strip_prefix('`')?.split_once("`, pid ")?;

@@ -62,13 +62,28 @@ impl Permit {
 }
 
 impl Operation {
-    /// Fails as [`Permit::take`] would, before a command asks the user or runs long checks.
+    /// Asks the table without taking the lock: for an operation that needs no [`Permit`], or before a command asks the user
+    /// or runs long checks. An operation that is running counts as one that is unfinished.
     pub async fn check(self, context: Context<'_>) -> Result<(), HostError> {
-        // If another command is running, the lock will say so.
-        if lock::under_way(context.host).is_some() {
-            return Ok(());
+        let mut found = self.unfinished(context).await;
+        let Some(holder) = lock::under_way(context.host) else { return self.refuse_beside(context, &found) };
+        // A running upgrade may replace manifests at any moment, even if its record has none yet.
+        if holder.operation == Self::Upgrade.row().command {
+            let upgrades = found.iter().filter(|it| it.condition == Condition::UpgradeRest);
+            let replacing = |it: &Unfinished| Unfinished { condition: Condition::Upgrade, ..it.clone() };
+            found.extend(upgrades.map(replacing).collect::<Vec<_>>());
         }
-        self.refuse_beside(context, &self.unfinished(context).await)
+        // The advice for an unfinished operation would be wrong while its command is still at it.
+        self.refuse_beside(context, &found).map_err(|_| holder.refusal())
+    }
+
+    /// Like [`Self::check`], for a timer. Returns `false` if the table refuses, because the timer simply comes again.
+    pub async fn may_run_now(self, context: Context<'_>) -> bool {
+        let checked = self.check(context).await;
+        if let Err(refusal) = &checked {
+            context.say(format!("`{}` waits for a later run: {refusal}", self.row().command));
+        }
+        checked.is_ok()
     }
 
     /// Asks the table about the cluster of a client, which this host is about to join.

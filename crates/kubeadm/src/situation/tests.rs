@@ -62,6 +62,31 @@ fn every_operation_does_what_its_row_says() {
     }
 }
 
+#[test]
+fn a_running_command_does_not_switch_the_table_off() {
+    let check = |holder: &str, condition, operation: Operation, is_refused: bool| {
+        let mut machine = machine(condition);
+        let holder = format!("`{holder}`, pid 4999999, started 2026-01-01T00:00:00Z");
+        machine.file("/run/kubewright.lock", &holder).file("/proc/4999999", "");
+        let mut testbed = Testbed::new(machine);
+        testbed.called_as = CalledAs::Kubewright;
+        let ((checked, may_run), _) = testbed
+            .run(async |context| (operation.check(context).await, operation.may_run_now(context).await));
+        let is_locked = matches!(checked, Err(host::HostError::Locked { .. }));
+        assert_eq!((is_locked, may_run), (is_refused, !is_refused), "{operation:?} beside {holder}");
+    };
+    for condition in [Condition::Upgrade, Condition::UpgradeRest] {
+        check("upgrade", condition, Operation::EtcdDrill, true);
+        check("upgrade", condition, Operation::UpgradeRehearse, true);
+        check("upgrade", condition, Operation::EtcdSend, false);
+    }
+    check("etcd restore", Condition::Restore, Operation::EtcdDrill, true);
+    check("certs renew due", Condition::Migration, Operation::EtcdDrill, true);
+    check("certs renew due", Condition::UpgradeRest, Operation::EtcdDrill, false);
+    // A user's upgrade has to get as far as stopping the guard.
+    check("upgrade settle", Condition::Upgrade, Operation::Upgrade, false);
+}
+
 /// Whatever is unfinished at once, one of the operations can be ended, and so in turn can all.
 #[test]
 fn no_refusal_is_a_dead_end() {

@@ -55,7 +55,11 @@ pub async fn drill(
     occasion: Occasion,
 ) -> Result<Option<Drill>, BackupError> {
     let (begin, time) = (Instant::now(), context.clock.now());
-    Operation::EtcdDrill.check(context).await?;
+    if occasion != Occasion::Timer {
+        Operation::EtcdDrill.check(context).await?;
+    } else if !Operation::EtcdDrill.may_run_now(context).await {
+        return Ok(None);
+    }
     sealed::read_key(context.host, &settings.key)?;
     let ended = |copy, outcome| Drill {
         time,
