@@ -156,6 +156,7 @@ names! {
     AT_ONCE: bool = "at-once",
     BARE: bool = "bare",
     CERTIFICATE_RENEWAL: bool = "certificate-renewal",
+    CHECK: bool = "check",
     CLEANUP: bool = "cleanup",
     CLEANUP_TMP_DIR: bool = "cleanup-tmp-dir",
     COMPACT: bool = "compact",

@@ -27,7 +27,7 @@ use super::look::{ComponentView, KubeletView, Look, RuntimeView};
 use super::objects::{Objects, OpenRequest, Storage, Webhook};
 use super::system_pod::SystemPod;
 use super::{chain, rules};
-use crate::etcd::snapshot::schedule::Backups;
+use crate::etcd::snapshot::scheduled::Backups;
 use crate::status::{Certificates, ClusterView, Component, Node, Status};
 
 /// A worker node and its cluster, with all observations.
@@ -449,12 +449,7 @@ fn one_member_without_snapshots_is_told() {
         case.status.backups = backups;
         case
     };
-    let backups = Backups {
-        directory: "/backups".into(),
-        newest: Some(now()),
-        since: None,
-        foreign: Default::default(),
-    };
+    let backups = Backups { directory: "/backups".into(), newest: Some(now()), ..Backups::default() };
     assert!(has_note(case(1, None)));
     assert!(!has_note(case(1, Some(backups))) && !has_note(case(3, None)));
 }

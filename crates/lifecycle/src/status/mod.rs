@@ -21,7 +21,7 @@ use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::backup::{self, Copies};
-use crate::etcd::snapshot::schedule::Backups;
+use crate::etcd::snapshot::scheduled::{self, Backups};
 
 pub use kubeadm::context::lock::Holder;
 pub use members::{Component, Node};
@@ -81,7 +81,7 @@ pub async fn status(context: Context<'_>, request: &StatusRequest) -> Status {
     let (has_control_plane, missing) = this_host::control_plane(context.host);
     let client = client(context, request).await;
     let server = client.as_ref().ok().map(|client| client.address());
-    let (situation, cluster, (etcd, etcd_unseen), certificates) = tokio::join!(
+    let (situation, cluster, (etcd, etcd_unseen), certificates, backups) = tokio::join!(
         Situation::observe(context),
         async {
             match client {
@@ -95,6 +95,7 @@ pub async fn status(context: Context<'_>, request: &StatusRequest) -> Status {
                 timeout(request.patience, this_host::certificates(context, request, has_control_plane));
             looked.await.unwrap_or_default()
         },
+        async { scheduled::observe(context, request.patience).await.ok().flatten() },
     );
     Status {
         kubeconfig: request.kubeconfig.clone(),
@@ -103,7 +104,7 @@ pub async fn status(context: Context<'_>, request: &StatusRequest) -> Status {
         etcd,
         etcd_unseen,
         certificates,
-        backups: this_host::backups(context),
+        backups,
         // `sftp` would hold up the other requests.
         copies: backup::observe(context, request.patience).await,
         under_way: lock::under_way(context.host),

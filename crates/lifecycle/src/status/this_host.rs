@@ -12,7 +12,6 @@ use kubeadm::observed::manifest::certificates_dir;
 use kubeadm::{Context, Event, Reporter};
 
 use super::StatusRequest;
-use crate::etcd::snapshot::schedule::{self, Backups};
 use crate::rotation;
 
 /// The components that every control-plane node has.
@@ -76,10 +75,6 @@ pub(super) async fn certificates(
         _ => None,
     });
     Certificates { first: ends.min_by_key(|(_, end)| *end), all: found, warnings }
-}
-
-pub(super) fn backups(context: Context<'_>) -> Option<Backups> {
-    schedule::observe(context).ok().flatten()
 }
 
 pub(super) fn kubelet_runs(host: &dyn Observe) -> Option<bool> {

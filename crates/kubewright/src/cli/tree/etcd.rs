@@ -123,6 +123,10 @@ const SAVE: Command = Command::run(
                 GoDuration::from_secs(0),
                 "How long to retry if etcd is not ready yet, for example after a reboot.",
             ),
+            Flag::switch(
+                "check",
+                "Only check that a snapshot can be saved and read back; keep and delete nothing.",
+            ),
         ],
         EVENT_OUTPUT,
     ],

@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf, absolute};
 
 use host::Code;
 use kubeadm::observed::etcd::access::EtcdPurpose;
-use lifecycle::etcd::snapshot::schedule::{self, Schedule};
+use lifecycle::etcd::snapshot::schedule::{self, AfterLoss, ProvenSchedule, Schedule};
 use lifecycle::etcd::snapshot::{
-    Encrypted, KeySource, Place, SaveRequest, Saved, Verified, decrypt, save, verify,
+    Encrypted, KeySource, Place, SaveRequest, Saved, Verified, check, decrypt, save, verify,
 };
 use serde_json::{Value, json};
 
@@ -43,6 +43,11 @@ pub(super) fn run_save(command: &Command<'_>) -> Result<(), Failure> {
         ));
     }
     let request = SaveRequest { etcd, place, encryption, patience: flags.duration(names::WAIT).or_zero() };
+    if flags.bool(names::CHECK) {
+        wait(check(command.context, &request))?.map_err(|e| failure(command, &e))?;
+        command.report("A snapshot can be saved there.\n", json!({ "result": "done", "changed": false }));
+        return Ok(());
+    }
     let saved = wait(save(command.context, &request))?.map_err(|e| failure(command, &e))?;
     command.report(&text_of_saved(&saved), report_of_saved(&saved));
     Ok(())
@@ -179,8 +184,12 @@ pub(super) fn run_schedule(command: &Command<'_>) -> Result<(), Failure> {
     };
     let directory =
         flags.changed(names::DIRECTORY).then(|| full(flags.string(names::DIRECTORY))).transpose()?;
-    let (keep, sending) = (keep(command)?, backup::schedule(command)?);
-    if sending.is_none() && directory.is_none() {
+    let keep = keep(command)?;
+    let local = directory.map(|directory| Schedule { every, keep, directory, encryption });
+    // The snapshots on this node are proved first, and begin last: if either half fails, both earlier schedules go on.
+    let proven = local.as_ref().map(|local| prove_schedule(command, local)).transpose()?;
+    let sending = backup::schedule(command)?;
+    if sending.is_none() && local.is_none() {
         return Err(Failure::plain(
             Code("etcd.usage"),
             "name a target with --to, or a --directory",
@@ -188,16 +197,29 @@ pub(super) fn run_schedule(command: &Command<'_>) -> Result<(), Failure> {
         ));
     }
     let (mut text, report) = sending.unwrap_or_else(|| (String::new(), json!({ "result": "done" })));
-    if let Some(directory) = directory {
+    if let Some((local, proven)) = local.as_ref().zip(proven) {
+        let key = proven.begin().map_err(|e| Failure::of(&e))?;
         text += &format!(
             "Snapshots will be saved in {}, the first within a minute. To see the schedule: systemctl list-timers 'kubewright-*'\n",
-            directory.display()
+            local.directory.display()
         );
-        schedule::begin(command.context, &Schedule { every, keep, directory, encryption })
-            .map_err(|e| Failure::of(&e))?;
+        text.extend(key.map(|key| {
+            format!("The schedule has its own copy of the key {key}. Keep the key away from this node too.\n")
+        }));
     }
     command.report(&text, report);
     Ok(())
+}
+
+/// Makes all checks of a schedule for this node's directory, and asks before its key changes.
+fn prove_schedule<'a>(command: &Command<'a>, local: &'a Schedule) -> Result<ProvenSchedule<'a>, Failure> {
+    let is_accepted = command.invocation.flags.bool(names::NEW_CLUSTER);
+    let after_loss = if is_accepted { AfterLoss::AcceptNewCluster } else { AfterLoss::Refuse };
+    let checked = wait(schedule::check(command.context, local, after_loss))?.map_err(|e| Failure::of(&e))?;
+    if let Some(question) = checked.question() {
+        command.confirm(Code("etcd.not-confirmed"), &question)?;
+    }
+    checked.prove().map_err(|e| Failure::of(&e))
 }
 
 pub(super) fn run_unschedule(command: &Command<'_>) -> Result<(), Failure> {

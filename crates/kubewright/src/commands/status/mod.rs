@@ -200,6 +200,12 @@ fn snapshots(found: &Status, now: Timestamp) -> String {
         return "none scheduled here; see kubewright etcd snapshot schedule --help".into();
     };
     let directory = backups.directory.display();
+    if let Some(loss) = &backups.loss {
+        return table::cell(&match &loss.last_good {
+            Some(path) => format!("etcd has lost its data; the last good snapshot is {}", path.display()),
+            None => format!("etcd has lost its data, and {directory} has no snapshot from before"),
+        });
+    }
     match backups.newest {
         Some(newest) => {
             format!("the newest is {} old, in {directory}", human_duration::short(now.duration_since(newest)))

@@ -1,8 +1,7 @@
-//! Rules for unfinished commands, missing backups, and the user's credentials.
+//! Rules for unfinished commands and the user's credentials.
 
 use cluster::artifacts::ca_rotation::STATE_FILE;
 use host::Code;
-use jiff::SignedDuration;
 use kubeadm::observed::manifest::certificates_dir;
 use kubeadm::situation::{Condition, Disagreement, Unfinished};
 
@@ -11,12 +10,7 @@ use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
 
-pub(super) const RULES: &[Rule] = &[under_way, unfinished, disagreements, backups, foreign_backups, refused];
-
-/// If the newest snapshot is older than this, the schedule is not working.
-const OLDEST_BACKUP: SignedDuration = SignedDuration::from_hours(7 * 24);
-/// How long a new schedule may take for its first snapshot.
-const FIRST_BACKUP: SignedDuration = SignedDuration::from_mins(5);
+pub(super) const RULES: &[Rule] = &[under_way, unfinished, disagreements, refused];
 
 fn under_way(look: &Look<'_>) -> Vec<Fault> {
     let fault = |holder: &crate::status::Holder| {
@@ -53,34 +47,6 @@ fn disagreements(look: &Look<'_>) -> Vec<Fault> {
         .filter(|_| look.status.under_way.is_none())
         .map(fault)
         .collect()
-}
-
-fn foreign_backups(look: &Look<'_>) -> Vec<Fault> {
-    let Some(backups) = look.status.backups.as_ref().filter(|it| !it.foreign.is_empty()) else {
-        return Vec::new();
-    };
-    let message = format!(
-        "snapshots in {} are of another cluster or cannot be read, so --keep never deletes them",
-        backups.directory.display()
-    );
-    let fault = Fault::note(Part::Administration, Code("doctor.foreign-snapshots"), message)
-        .fixed_by("move or delete them yourself");
-    vec![backups.foreign.iter().fold(fault, |fault, path| fault.seen(path.display().to_string()))]
-}
-
-fn backups(look: &Look<'_>) -> Vec<Fault> {
-    let Some(backups) = &look.status.backups else { return Vec::new() };
-    let age = backups.newest.map(|newest| look.now.duration_since(newest));
-    if age.is_some_and(|age| age < OLDEST_BACKUP)
-        || backups.since.is_some_and(|since| look.now.duration_since(since) < FIRST_BACKUP)
-    {
-        return Vec::new();
-    }
-    let message = format!("the scheduled snapshots in {} are not being taken", backups.directory.display());
-    vec![
-        Fault::cause(Part::Administration, Code("doctor.snapshots"), message)
-            .fixed_by("journalctl --unit kubewright-etcd-snapshot"),
-    ]
 }
 
 /// The API server responds, but not to this kubeconfig.

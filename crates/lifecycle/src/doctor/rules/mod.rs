@@ -17,6 +17,7 @@ mod plugins;
 mod runtime;
 mod services;
 mod size;
+mod snapshots;
 mod static_pods;
 mod volumes;
 mod windows;
@@ -49,6 +50,7 @@ pub(super) const LINUX: &Rules = &[
     volumes::RULES,
     size::RULES,
     administration::RULES,
+    snapshots::RULES,
     planned_stops::RULES,
     backups::RULES,
     age::RULES,

@@ -1,12 +1,14 @@
 //! The errors of `etcd snapshot save`.
 
+use std::path::PathBuf;
+
 use cluster::etcd::EtcdError;
 use host::{Code, Explain, HostError};
 use kubeadm::actions::etcd::take::TakeError;
 use kubeadm::observed::stacked_etcd::EtcdAccessError;
 use thiserror::Error;
 
-use super::SealError;
+use super::{ReadError, SealError};
 
 #[derive(Debug, Error)]
 pub enum SaveError {
@@ -25,6 +27,12 @@ pub enum SaveError {
     Seal(#[from] SealError),
     #[error(transparent)]
     Randomness(#[from] pki::RandomnessError),
+    /// A new key is unusable.
+    #[error(transparent)]
+    Key(#[from] pki::BackupKeyError),
+    /// The disk returns other bytes than were written.
+    #[error("the new snapshot in {directory} cannot be read back, so it was removed and the older ones stay")]
+    ReadBack { directory: PathBuf, source: ReadError },
 }
 
 impl Explain for SaveError {
@@ -39,9 +47,20 @@ impl Explain for SaveError {
         })
     }
 
+    fn help(&self) -> Option<String> {
+        match self {
+            Self::ReadBack { .. } => {
+                Some("look for errors of that disk: journalctl --dmesg --priority err".into())
+            }
+            _ => self.inner()?.help(),
+        }
+    }
+
     fn code(&self) -> Code {
         match self {
             Self::Randomness(_) => Code("host.randomness"),
+            Self::Key(_) => Code("etcd.keys-sealed"),
+            Self::ReadBack { .. } => Code("etcd.snapshot-damaged"),
             Self::Access(_) | Self::Etcd(_) | Self::Host(_) | Self::Take(_) | Self::Seal(_) => {
                 self.inner_code()
             }

@@ -1,37 +1,40 @@
 //! Saves etcd snapshots, prunes old ones, and schedules them.
 
 mod attempt;
+mod directory;
 pub(crate) mod encrypted;
 mod error;
 mod kept;
+mod names;
 mod owners;
+mod restorable;
 mod retention;
 pub mod schedule;
+mod schedule_key;
+pub mod scheduled;
 pub(crate) mod sealed;
+mod watched;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use cluster::etcd::snapshot::{self, Snapshot};
-use host::Diagnostic;
-use host::HostError;
 use host::files::FileSpec;
 use kubeadm::Context;
-use kubeadm::actions::etcd::space::SpaceError;
-use kubeadm::actions::etcd::take::TakeError;
 use kubeadm::context::event::etcd::EtcdNotice;
 use kubeadm::context::event::{Notice, Warning};
 use kubeadm::observed::etcd::access::EtcdPurpose;
-use pki::CertificateKey;
+use pki::{BackupKey, CertificateKey};
 
-use self::owners::Owners;
+use self::attempt::Attempted;
+use self::directory::Directory;
 use crate::etcd::utility;
 pub use encrypted::{Decrypted, ReadError, decrypt};
 pub use error::SaveError;
 pub(crate) use kept::Kept;
 pub(crate) use owners::own_cluster;
-use sealed::sealed_path;
 pub use sealed::{SealError, keys_of, read_key};
+use sealed::{Sealed, sealed_path};
 
 /// The options of `etcd snapshot save`.
 #[derive(Clone, Debug)]
@@ -109,85 +112,80 @@ pub struct Saved {
 /// Takes a snapshot. A failed or interrupted run leaves no file under the final name.
 pub async fn save(context: Context<'_>, request: &SaveRequest) -> Result<Saved, SaveError> {
     let begin = Instant::now();
-    let host = context.host;
-    let file = match &request.place {
-        Place::File(file) => file.clone(),
-        Place::Directory { path, .. } => {
-            host.create_directories(path, 0o700)?;
-            retention::clean(host, path)?;
-            path.join(retention::name(context.clock.now()))
-        }
+    let saving = Saving::prepare(context, request).await?;
+    let (file, attempted, removed) = match &request.place {
+        Place::File(file) => (file.clone(), saving.write(file).await?, Vec::new()),
+        Place::Directory { path, keep } => Directory { saving: &saving, path, keep: *keep }.save().await?,
     };
-    // Do the steps that can fail without etcd first.
-    let encrypted = request.encryption.as_ref().map(|(encrypted, _)| *encrypted);
-    let key = match &request.encryption {
-        None => None,
-        Some((_, KeySource::New)) => Some(CertificateKey::generate()?),
-        Some((_, KeySource::File(path))) => Some(sealed::read_key(host, path)?.certificate_key().clone()),
-    };
-    let key_if = |is_wanted: fn(Encrypted) -> bool| key.as_ref().filter(|_| encrypted.is_some_and(is_wanted));
-    let keys = key_if(Encrypted::has_pki).map(|key| sealed::seal(context, key)).transpose()?;
-    let snapshot_key = key_if(Encrypted::has_snapshot);
-    for path in keys.iter().flat_map(|keys| &keys.left) {
-        context.tell(Notice::from(EtcdNotice::NotKept(path.clone())).into());
-    }
-    let mut taken = attempt::take_within(context, request, &file, snapshot_key).await;
-    let mut removed = Vec::new();
-    let own_snapshots = async |directory: &Path| {
-        let Some(owners) = Owners::observe(context, request.etcd, directory, key.as_ref(), &file).await
-        else {
-            context.tell(
-                Warning::new("older snapshots stay, because etcd does not say which cluster it holds").into(),
-            );
-            return Vec::new();
-        };
-        // On a full disk the notes cannot be written, and room has to be made all the same.
-        let _: Result<(), HostError> = owners.note(context, directory);
-        owners.sort(host, directory).unwrap_or_default().0
-    };
-    if let Place::Directory { path, keep } = &request.place
-        && let Err(SaveError::Take(TakeError::Space(SpaceError::Full { free, needed, .. }))) = &taken
-    {
-        removed = retention::make_room(host, &own_snapshots(path).await, *keep, &file, needed - free)?;
-        if !removed.is_empty() {
-            taken = attempt::take_within(context, request, &file, snapshot_key).await;
-        }
-    }
-    let taken = taken?;
     // Warn now if `etcdutl` is missing, rather than during a disaster.
-    if let Some(shortage) = utility::shortage(host).await {
+    if let Some(shortage) = utility::shortage(context.host).await {
         context.tell(Warning::new(shortage).into());
     }
-    let sealed = keys.map(|keys| {
-        let path = sealed_path(&file);
-        let written = host.write_file(&FileSpec::new(&path, 0o600, &keys.content));
-        // A snapshot without its keys must not displace one that has them, or fill the disk.
-        if written.is_err() && host.info(&path)?.is_none() {
-            host.remove_file(&file)?;
-        }
-        written.map(|()| path)
-    });
-    let sealed = sealed.transpose()?;
-    if let Place::Directory { path, keep } = &request.place {
-        // The snapshot is complete, so a failure to prune is only a warning.
-        match retention::prune(host, &own_snapshots(path).await, *keep, &file) {
-            Ok(pruned) => removed.extend(pruned),
-            Err(e) => {
-                let reason = Diagnostic::of(&e).one_line();
-                context.tell(Warning::new(format!("an older snapshot stays: {reason}")).into());
-            }
-        }
-    }
+    let is_key_new = matches!(request.encryption, Some((_, KeySource::New)));
     Ok(Saved {
+        sealed: saving.sealed.is_some().then(|| sealed_path(&file)),
         file,
-        size: taken.size,
-        hash: taken.hash,
+        size: attempted.taken.size,
+        hash: attempted.taken.hash,
         took: begin.elapsed(),
-        sealed,
-        encrypted,
-        key: key.filter(|_| matches!(request.encryption, Some((_, KeySource::New)))),
+        encrypted: request.encryption.as_ref().map(|(encrypted, _)| *encrypted),
+        key: saving.key.filter(|_| is_key_new).map(|key| key.certificate_key().clone()),
         removed,
     })
+}
+
+/// Checks that a snapshot can be saved in a directory and read back. It is removed again, and no other one is deleted.
+pub async fn check(context: Context<'_>, request: &SaveRequest) -> Result<(), SaveError> {
+    let (path, keep) = match &request.place {
+        Place::File(file) => (file.parent().unwrap_or(file), usize::MAX),
+        Place::Directory { path, keep } => (path.as_path(), *keep),
+    };
+    Directory { saving: &Saving::prepare(context, request).await?, path, keep }.check().await
+}
+
+/// A request whose steps without etcd are done. They come first, because they can fail too.
+struct Saving<'a> {
+    context: Context<'a>,
+    request: &'a SaveRequest,
+    key: Option<BackupKey>,
+    /// The encrypted certificates and keys, if they are saved too.
+    sealed: Option<Sealed>,
+}
+
+impl<'a> Saving<'a> {
+    async fn prepare(context: Context<'a>, request: &'a SaveRequest) -> Result<Self, SaveError> {
+        let mut saving = Self { context, request, key: None, sealed: None };
+        let Some((encrypted, source)) = &request.encryption else { return Ok(saving) };
+        let key = match source {
+            KeySource::New => BackupKey::of(CertificateKey::generate()?)?,
+            KeySource::File(path) => sealed::read_key(context.host, path)?,
+        };
+        if encrypted.has_pki() {
+            saving.sealed = Some(sealed::seal(context, key.certificate_key())?);
+        }
+        for path in saving.sealed.iter().flat_map(|sealed| &sealed.left) {
+            context.tell(Notice::from(EtcdNotice::NotKept(path.clone())).into());
+        }
+        Ok(Self { key: Some(key), ..saving })
+    }
+
+    /// Writes a snapshot, and the certificates and keys beside it.
+    async fn write(&self, file: &Path) -> Result<Attempted, SaveError> {
+        let Self { context, request, key, sealed } = self;
+        let is_encrypted = request.encryption.as_ref().is_some_and(|(encrypted, _)| encrypted.has_snapshot());
+        let key = key.as_ref().filter(|_| is_encrypted).map(BackupKey::certificate_key);
+        let attempted = attempt::take_within(*context, request, file, key).await?;
+        if let Some(sealed) = sealed {
+            let (host, path) = (context.host, sealed_path(file));
+            let written = host.write_file(&FileSpec::new(&path, 0o600, &sealed.content));
+            // A snapshot without its keys must not displace one that has them, or fill the disk.
+            if written.is_err() && host.info(&path)?.is_none() {
+                host.remove_file(file)?;
+            }
+            written?;
+        }
+        Ok(attempted)
+    }
 }
 
 /// A snapshot that is intact.

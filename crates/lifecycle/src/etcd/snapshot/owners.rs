@@ -4,7 +4,7 @@
 //! notes outlive a reset, as the snapshots do.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::static_pod::Component;
@@ -17,10 +17,13 @@ use kubeadm::observed::encryption::hex;
 use kubeadm::observed::etcd::access::{self, EtcdPurpose};
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::situation::responding_server;
-use pki::{BackupKey, CertificateKey};
+use pki::BackupKey;
 use serde::{Deserialize, Serialize};
 
-use super::retention;
+use super::names;
+use super::retention::Listed;
+use super::sealed::{self, sealed_path};
+use super::watched::Watched;
 
 const FILE: &str = "snapshots.json";
 
@@ -31,64 +34,100 @@ type Notes = BTreeMap<String, Owners>;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Owners {
     /// The cluster that has last saved a snapshot here.
-    own: String,
+    pub own: String,
     /// The cluster of each snapshot, by the last bytes of its file.
     clusters: BTreeMap<String, String>,
+    /// Version 1 lacks this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    watched: Option<Watched>,
 }
 
 impl Owners {
-    /// Finds the cluster of every snapshot that can be read. `None` if this node's own cluster does not say who it is.
-    pub async fn observe(
-        context: Context<'_>,
-        purpose: EtcdPurpose,
-        directory: &Path,
-        key: Option<&CertificateKey>,
-        new: &Path,
-    ) -> Option<Self> {
-        let (host, noted) = (context.host, Self::noted(context, directory).unwrap_or_default());
-        let mut owners = Self { own: own_cluster(context, purpose).await?, clusters: BTreeMap::new() };
-        for path in retention::all(host, directory).ok()? {
-            let Some(end) = end_of(host, &path) else { continue };
-            let cluster = match noted.clusters.get(&end) {
-                _ if path == new => Some(owners.own.clone()),
-                Some(cluster) => Some(cluster.clone()),
-                None => read(host, &path, key).await,
-            };
-            owners.clusters.extend(cluster.map(|cluster| (end, cluster)));
-        }
-        Some(owners)
-    }
-
-    /// What the last run has noted of a directory.
-    pub fn noted(context: Context<'_>, directory: &Path) -> Option<Self> {
-        load(context).remove(&*directory.to_string_lossy())
+    /// What earlier runs have noted of a directory.
+    pub fn load(context: Context<'_>, directory: &Path) -> Result<Self, HostError> {
+        Ok(load(context)?.remove(&*directory.to_string_lossy()).unwrap_or_default())
     }
 
     /// Stores the notes.
-    pub fn note(&self, context: Context<'_>, directory: &Path) -> Result<(), HostError> {
-        let mut notes = load(context);
+    pub fn save(&self, context: Context<'_>, directory: &Path) -> Result<(), HostError> {
+        let mut notes = load(context)?;
         notes.insert(directory.to_string_lossy().into(), self.clone());
         context.host.create_directories(context.state_directory, 0o700)?;
         let text = serde_json::to_vec(&notes).unwrap_or_default();
         context.host.write_file(&FileSpec::new(&context.state_directory.join(FILE), 0o600, &text))
     }
 
-    /// The snapshots of this cluster in a directory, and all others.
-    pub fn sort(
+    /// The cluster that the directory is for; `None` if no cluster has used it yet.
+    pub fn watched(&self) -> Option<Watched> {
+        self.watched.clone().or_else(|| (!self.own.is_empty()).then(|| Watched::of(&self.own)))
+    }
+
+    /// Notes that the node has `cluster` now, and changes what is known of the cluster that the directory is for.
+    pub fn watch(&mut self, cluster: &str, change: impl FnOnce(&mut Watched)) {
+        let mut watched = self.watched().unwrap_or_else(|| Watched::of(cluster));
+        change(&mut watched);
+        (self.own, self.watched) = (cluster.to_owned(), Some(watched));
+    }
+
+    /// Notes the cluster of a snapshot that was just taken.
+    pub fn add(&mut self, host: &dyn Observe, snapshot: &Path, cluster: &str) {
+        self.clusters.extend(end_of(host, snapshot).map(|end| (end, cluster.to_owned())));
+    }
+
+    /// Reads the cluster of each snapshot that is not known yet, and forgets the snapshots that are gone.
+    pub async fn update(
+        &mut self,
+        host: &dyn Observe,
+        directory: &Path,
+        key: Option<&BackupKey>,
+    ) -> Result<(), HostError> {
+        let (paths, mut clusters, mut is_complete) = (names::all(host, directory)?, BTreeMap::new(), true);
+        for path in paths {
+            let Some(end) = end_of(host, &path) else {
+                is_complete = false;
+                continue;
+            };
+            let cluster = match self.clusters.get(&end) {
+                Some(cluster) => Some(cluster.clone()),
+                None => read(host, &path, key).await,
+            };
+            clusters.extend(cluster.map(|cluster| (end, cluster)));
+        }
+        // A file that cannot be read now may be one of the noted snapshots.
+        if is_complete {
+            self.clusters.clear();
+        }
+        self.clusters.extend(clusters);
+        Ok(())
+    }
+
+    /// The snapshots in a directory, ordered by their names.
+    pub fn list(
         &self,
         host: &dyn Observe,
         directory: &Path,
-    ) -> Result<(Vec<PathBuf>, Vec<PathBuf>), HostError> {
-        let is_own =
-            |path: &PathBuf| end_of(host, path).and_then(|end| self.clusters.get(&end)) == Some(&self.own);
-        Ok(retention::all(host, directory)?.into_iter().partition(is_own))
+        key: Option<&BackupKey>,
+    ) -> Result<Vec<Listed>, HostError> {
+        let listed = |path: std::path::PathBuf| {
+            let keys = host.info(&sealed_path(&path))?;
+            Ok(Listed {
+                size: host.info(&path)?.iter().chain(&keys).map(|info| info.size).sum(),
+                cluster: end_of(host, &path).and_then(|end| self.clusters.get(&end).cloned()),
+                has_keys: keys.is_some(),
+                is_opened: source(host, &path, key).is_ok()
+                    && (keys.is_none()
+                        || key.is_some_and(|key| sealed::open(host, &sealed_path(&path), key).is_ok())),
+                path,
+            })
+        };
+        names::all(host, directory)?.into_iter().map(listed).collect()
     }
 }
 
 /// Damaged notes count as none, and the snapshots are read again.
-fn load(context: Context<'_>) -> Notes {
-    let text = context.host.read(&context.state_directory.join(FILE)).ok().flatten().unwrap_or_default();
-    serde_json::from_slice(&text).unwrap_or_default()
+fn load(context: Context<'_>) -> Result<Notes, HostError> {
+    let text = context.host.read(&context.state_directory.join(FILE))?.unwrap_or_default();
+    Ok(serde_json::from_slice(&text).unwrap_or_default())
 }
 
 /// A snapshot ends with its hash, and an encrypted one with a tag.
@@ -97,12 +136,17 @@ fn end_of(host: &dyn Observe, path: &Path) -> Option<String> {
     Some(hex(&host.read_part(path, offset, HASH_LENGTH as usize).ok()?))
 }
 
-async fn read(host: &dyn Observe, path: &Path, key: Option<&CertificateKey>) -> Option<String> {
-    let source = Source::open(host, path, || {
-        Ok::<_, SnapshotError>(key.cloned().and_then(|key| BackupKey::of(key).ok()))
-    })
-    .ok()?;
-    snapshot::open(&source).await.ok()?.contents.cluster_uid().map(str::to_owned)
+/// Opens a snapshot as a restore does, with a key that has been read already: its file may be a pipe.
+pub(super) fn source<'a>(
+    host: &'a dyn Observe,
+    path: &Path,
+    key: Option<&BackupKey>,
+) -> Result<Source<'a>, SnapshotError> {
+    Source::open(host, path, || Ok(key.cloned()))
+}
+
+async fn read(host: &dyn Observe, path: &Path, key: Option<&BackupKey>) -> Option<String> {
+    snapshot::open(&source(host, path, key).ok()?).await.ok()?.contents.cluster_uid().map(str::to_owned)
 }
 
 /// The UID of this node's cluster.
@@ -133,19 +177,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_cannot_be_attributed_is_not_ours() {
+    fn a_snapshot_is_known_by_its_end() {
         let mut machine = FakeHost::ready();
         let paths = [1, 2, 3].map(|day| format!("/srv/etcd-2026010{day}T000000Z.db"));
         paths.iter().zip(1..).for_each(|(path, byte)| _ = machine.file(path, [byte; 40]));
         let clusters = [(hex(&[1; 32]), "former".into()), (hex(&[2; 32]), "own".into())].into();
-        let (own, others) = Owners { own: "own".into(), clusters }.sort(&machine, Path::new("/srv")).unwrap();
-        assert_eq!((own, others.len()), (vec![PathBuf::from(&paths[1])], 2));
+        let listed =
+            Owners { clusters, ..Owners::default() }.list(&machine, Path::new("/srv"), None).unwrap();
+        let clusters: Vec<_> = listed.iter().map(|it| it.cluster.as_deref()).collect();
+        assert_eq!(clusters, [Some("former"), Some("own"), None]);
     }
 
     #[test]
-    fn notes_of_version_1_open_whole() {
-        let notes: Notes = serde_json::from_slice(&stored(FILE)).unwrap();
-        assert_eq!(serde_json::to_vec(&notes).unwrap(), stored(FILE));
-        assert!(notes.values().any(|it| it.clusters.values().any(|cluster| *cluster == it.own)));
+    fn notes_of_each_version_open_whole() {
+        for (file, has_authorities) in [(FILE, false), ("../v2/snapshots.json", true)] {
+            let notes: Notes = serde_json::from_slice(&stored(file)).unwrap();
+            assert_eq!(serde_json::to_vec(&notes).unwrap(), stored(file));
+            let owners = notes.values().next().unwrap();
+            assert!(owners.clusters.values().any(|cluster| *cluster == owners.own));
+            let watched = owners.watched().unwrap();
+            assert_eq!(watched.cluster, owners.own);
+            assert_eq!(watched.is_lost("another", &["another CA".to_owned()].into()), !has_authorities);
+        }
     }
 }
