@@ -56,24 +56,36 @@ fn renewal(every: Duration, certificates: &str) -> Timer {
     }
 }
 
-/// Sets up both timers. Returns whether anything changed.
-pub fn begin(host: &dyn Host, every: Duration, certificates: &str) -> Result<bool, HostError> {
-    let mut is_changed = false;
-    for timer in [approver(), renewal(every, certificates)] {
-        if !timer.is_running(host)? {
-            timer.install(host)?;
-            is_changed = true;
-        }
+/// Proves both timers and sets them up, as a person has asked. Returns whether anything changed.
+pub fn begin(context: Context<'_>, every: Duration, certificates: &str) -> Result<bool, HostError> {
+    let renewal = renewal(every, certificates);
+    // A timer that is running needs the proof too: `init` gives it none, and `etcd create` may have added hosts since.
+    renewal.prove_by_check(context)?;
+    let (is_approver_new, is_renewal_new) = (begin_to_approve(context)?, !renewal.is_current(context)?);
+    if is_renewal_new {
+        renewal.begin(context)?;
     }
     // The program that the timers run may have been moved since they were set up.
-    unit::renew(host)?;
-    Ok(is_changed)
+    unit::renew(context.host)?;
+    Ok(is_approver_new || is_renewal_new)
 }
 
-/// Sets up the approver timer, unless it is already running.
-pub fn begin_to_approve(host: &dyn Host) -> Result<(), HostError> {
+/// Proves that the renewal timer can do its work, as it would run.
+pub fn prove_renewal(context: Context<'_>, certificates: &str) -> Result<(), HostError> {
+    renewal(EVERY, certificates).prove_by_check(context)
+}
+
+/// Sets up the approver timer, and returns `false` if it is already running. It needs no variables of a shell.
+pub fn begin_to_approve(context: Context<'_>) -> Result<bool, HostError> {
     let approver = approver();
-    if approver.is_running(host)? { Ok(()) } else { approver.install(host) }
+    if approver.is_running(context.host)? {
+        return Ok(false);
+    }
+    // The host of `etcd create` may be no node, and its timer then does nothing.
+    if context.host.exists(ADMIN_KUBECONFIG.as_ref()) {
+        approver.prove_or_warn(context, &approver.words);
+    }
+    approver.install(context.host).map(|()| true)
 }
 
 /// Stops automatic renewal, and returns whether it was on. The approver stays if the kubelet has `serverTLSBootstrap`.
@@ -127,7 +139,8 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::plan::overlay::Overlay;
+    use crate::Environment;
+    use crate::testbed::Testbed;
     use crate::testbed::fake_host::{FakeHost, output};
 
     const UNIT: &str = "/etc/systemd/system/kubewright-certs-renewal.service";
@@ -143,17 +156,33 @@ mod tests {
 
     #[test]
     fn a_second_run_changes_nothing() {
-        let machine = machine();
-        let host = Overlay::over(&machine);
-        assert!(begin(&host, EVERY, CERTIFICATES_DIR).unwrap());
-        assert!(is_renewing(&host).unwrap());
-        let files = host.files();
-        assert!(!begin(&host, EVERY, CERTIFICATES_DIR).unwrap());
-        assert_eq!(host.files().len(), files.len());
-        // A changed directory rewrites the unit.
-        assert!(begin(&host, EVERY, "/srv/pki").unwrap());
-        let unit = String::from_utf8(host.read(Path::new(UNIT)).unwrap().unwrap()).unwrap();
-        assert!(unit.ends_with(" kubewright certs renew due --cert-dir /srv/pki\n"), "{unit}");
+        Testbed::new(machine()).run(async |context| {
+            assert!(begin(context, EVERY, CERTIFICATES_DIR).unwrap());
+            assert!(is_renewing(context.host).unwrap());
+            assert!(!begin(context, EVERY, CERTIFICATES_DIR).unwrap());
+            // A changed directory rewrites the unit.
+            assert!(begin(context, EVERY, "/srv/pki").unwrap());
+            let unit = String::from_utf8(context.host.read(Path::new(UNIT)).unwrap().unwrap()).unwrap();
+            assert!(unit.ends_with(" kubewright certs renew due --cert-dir /srv/pki\n"), "{unit}");
+        });
+    }
+
+    #[test]
+    fn proxies_stay_until_the_timer_goes() {
+        const FILE: &str = "/var/lib/kubewright/timers/kubewright-certs-renewal.env";
+        let proxies = vec![("HTTPS_PROXY".into(), "http://proxy".into())];
+        let environment = &Environment { proxies, ..Environment::default() };
+        Testbed::new(machine()).run(async |context| {
+            let mode = || context.host.info(Path::new(FILE)).unwrap().map(|info| info.mode);
+            begin(context, EVERY, "").unwrap();
+            assert_eq!(mode(), None);
+            assert!(begin(Context { environment, ..context }, EVERY, "").unwrap());
+            assert!(!begin(context, EVERY, "").unwrap());
+            assert!(begin(context, EVERY / 2, "").unwrap());
+            assert_eq!(mode(), Some(0o600));
+            end(context.host).unwrap();
+            assert_eq!(mode(), None);
+        });
     }
 
     #[test]
@@ -161,8 +190,8 @@ mod tests {
         let check = |config: &str, is_needed: bool| {
             let mut machine = machine();
             machine.file(cluster::artifacts::layout::KUBELET_CONFIG, config);
-            let host = Overlay::over(&machine);
-            begin(&host, EVERY, "").unwrap();
+            let testbed = Testbed::new(machine);
+            let (_, host) = testbed.run(async |context| begin(context, EVERY, "").unwrap());
             assert!(end(&host).unwrap());
             assert!(!end(&host).unwrap());
             assert_eq!(is_there(&host, APPROVER_TIMER).unwrap(), is_needed, "{config}");

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use host::{Code, HostError};
-use kubeadm::Context;
 use kubeadm::token::find_kubeconfig;
+use kubeadm::{Context, Environment};
 use lifecycle::doctor::fix::{self, Fix};
 use lifecycle::doctor::{Cause, Diagnosis, Fault, Weight, diagnose, diagnose_windows, report, watch};
 use lifecycle::status::StatusRequest;
@@ -143,7 +143,10 @@ fn run_schedule(command: &Command<'_>) -> Result<(), Failure> {
     let program = file(command, "a program")?;
     let every = command.invocation.flags.duration(names::EVERY).or_zero();
     watch::begin(command.context, program, every).map_err(|e| Failure::of(&e))?;
-    let text = format!("{} runs when a fault appears, and when it is gone.\n", program.display());
+    let text = format!(
+        "{} runs when a fault appears, and when it is gone. It has run once now, as a test.\n",
+        program.display()
+    );
     command.report(&text, json!({ "result": "done" }));
     Ok(())
 }
@@ -158,8 +161,13 @@ fn run_unschedule(command: &Command<'_>) -> Result<(), Failure> {
 
 fn run_notify(command: &Command<'_>) -> Result<(), Failure> {
     let program = file(command, "a program")?;
-    let found = look(command)?;
+    // `HOME` is for the program. A person's own kubeconfig is no reason to notify anybody.
+    let environment = &Environment { home: None, ..command.context.environment.clone() };
+    let found = look(&Command { context: Context { environment, ..command.context }, ..*command })?;
     let report = document(&found).to_json(2);
+    if command.invocation.flags.bool(names::CHECK) {
+        return watch::check(command.context, program, report.as_bytes()).map_err(|e| Failure::of(&e));
+    }
     let told = watch::notify(command.context, &found, program, report.as_bytes());
     if told.map_err(|e| Failure::of(&e))? {
         render::print(&format!("{} was told.\n", program.display()));

@@ -54,7 +54,7 @@ impl Explain for WatchError {
     }
 }
 
-/// Sets up a systemd timer that runs the check periodically.
+/// Sets up a systemd timer that runs the check periodically, after systemd has run the program once.
 pub fn begin(context: Context<'_>, program: &Path, every: Duration) -> Result<(), WatchError> {
     let shown = || program.display().to_string();
     if !program.is_absolute() || context.host.info(program)?.is_none() {
@@ -75,6 +75,7 @@ pub fn begin(context: Context<'_>, program: &Path, every: Duration) -> Result<()
         directory: None,
         needs: None,
     };
+    timer.prove_by_check(context)?;
     Ok(timer.begin(context)?)
 }
 
@@ -111,6 +112,11 @@ fn news(cause: &Cause) -> impl Iterator<Item = String> {
     let on_nodes = cause.consequences.iter().filter(|fault| fault.node.is_some());
     let errors = iter::once(&cause.fault).chain(on_nodes).filter(|fault| fault.is_error());
     errors.map(|fault| format!("{} {}", fault.code.0, fault.node.as_deref().unwrap_or_default()))
+}
+
+/// Passes `report` to `program`, to show that notifications arrive.
+pub fn check(context: Context<'_>, program: &Path, report: &[u8]) -> Result<(), HostError> {
+    context.host.act(Action::Notify { program, report })
 }
 
 /// Passes `report` to `program` if something changed since the last notification. Returns whether it did.

@@ -164,7 +164,16 @@ pub async fn create(context: Context<'_>, request: &CreateRequest) -> Result<Cre
         let answer = client.at(std::slice::from_ref(url)).metrics().await;
         answer.map_err(|source| CreateError::NoHttp { url: url.clone(), source })?;
     }
-    let is_renewed = certificate_timers::is_renewing(context.host)?;
+    // This command may have reached the hosts with an SSH agent, which the timer lacks.
+    let is_renewed = certificate_timers::is_renewing(context.host)?
+        && certificate_timers::prove_renewal(context, &config.cluster.certificates_dir)
+            .inspect_err(|e| {
+                let reason = host::Diagnostic::of(e).one_line();
+                context.tell(kubeadm::Event::warning(format!(
+                    "the timer cannot renew the members' certificates: {reason}"
+                )));
+            })
+            .is_ok();
     Ok(Created { endpoints, http_endpoints, files, is_renewed })
 }
 

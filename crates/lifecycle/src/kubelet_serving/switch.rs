@@ -95,7 +95,7 @@ pub async fn switch(context: Context<'_>, request: &SwitchRequest) -> Result<Vec
     // Set up the approver: kubelets request new certificates months later, unattended.
     if request.is_signed
         && this_node::has_control_plane(context.host)
-        && let Err(e) = certificate_timers::begin_to_approve(context.host)
+        && let Err(e) = certificate_timers::begin_to_approve(context)
     {
         let reason = Diagnostic::of(&e).one_line();
         context.tell(Event::warning(format!(

@@ -5,6 +5,8 @@ use host::{Code, Explain, HostError};
 use kubeadm::certs::CertsError;
 use thiserror::Error;
 
+use crate::etcd::CreateError;
+
 /// Why automatic renewal did not run.
 #[derive(Debug, Error)]
 pub enum RenewalError {
@@ -12,6 +14,8 @@ pub enum RenewalError {
     Certs(#[from] CertsError),
     #[error(transparent)]
     Host(#[from] HostError),
+    #[error(transparent)]
+    EtcdHosts(Box<CreateError>),
     /// This is not a control-plane node. Its kubelet renews its own certificates.
     #[error("this host has no control plane whose certificates could be renewed")]
     NoControlPlane,
@@ -22,6 +26,7 @@ impl Explain for RenewalError {
         match self {
             Self::Certs(e) => Some(e),
             Self::Host(e) => Some(e),
+            Self::EtcdHosts(e) => Some(&**e),
             Self::NoControlPlane => None,
         }
     }
@@ -32,6 +37,7 @@ impl Explain for RenewalError {
 
             Self::Certs(e) => e.code(),
             Self::Host(e) => e.code(),
+            Self::EtcdHosts(e) => e.code(),
         }
     }
 

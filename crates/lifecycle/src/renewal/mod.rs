@@ -59,6 +59,14 @@ pub async fn renew_due(context: Context<'_>, request: &CertsRequest) -> Result<U
     Ok(upkept)
 }
 
+/// Checks what a renewal needs besides this node's files: that the hosts of `etcd create` can be reached. Changes nothing.
+pub async fn check(context: Context<'_>, request: &CertsRequest) -> Result<(), RenewalError> {
+    let upkeep = Upkeep::open(context, request).await?;
+    upkeep.warn();
+    hosts::check_renewal(context, Path::new(upkeep.certificates_dir()))
+        .map_err(|e| RenewalError::EtcdHosts(e.into()))
+}
+
 async fn renew_own(context: Context<'_>, upkeep: &Upkeep<'_>) -> Result<Upkept, RenewalError> {
     if !upkeep.is_due() && upkeep.outdated().await.is_empty() {
         // Another program may have renewed the files.
@@ -94,7 +102,7 @@ pub async fn schedule(
     {
         return Err(RenewalError::NoControlPlane);
     }
-    Ok(certificate_timers::begin(context.host, every, upkeep.certificates_dir())?)
+    Ok(certificate_timers::begin(context, every, upkeep.certificates_dir())?)
 }
 
 /// Stops automatic renewal. Returns whether it was on.

@@ -10,11 +10,11 @@ use std::path::{Path, PathBuf};
 use host::action::Action;
 use host::files::FileSpec;
 use host::service::{Query, ServiceAction};
-use host::{Host, HostError};
+use host::{Diagnostic, Host, HostError};
 
 use super::timer::{Timer, environment_file, require_systemd};
 use super::{DIRECTORY, command_line, program};
-use crate::Context;
+use crate::{Context, Event};
 
 /// The directory for units that end with a reboot.
 const TEMPORARY_UNITS: &str = "/run/systemd/system";
@@ -36,6 +36,19 @@ impl Timer {
             let _: Result<(), HostError> = program::forget(context.host);
         }
         outcome.and(removed)
+    }
+
+    /// Proves the timer's own command with `--check`, with which it changes nothing.
+    pub fn prove_by_check(&self, context: Context<'_>) -> Result<(), HostError> {
+        self.prove(context, &[self.words.as_slice(), &["--check".into()]].concat())
+    }
+
+    /// Proves a timer whose work needs an API server, and only warns of a failure: the server may be back for its next run.
+    pub fn prove_or_warn(&self, context: Context<'_>, words: &[OsString]) {
+        if let Err(e) = self.prove(context, words) {
+            let reason = Diagnostic::of(&e).one_line();
+            context.tell(Event::warning(format!("the timer {} does not work yet: {reason}", self.name)));
+        }
     }
 
     fn run_once(&self, context: Context<'_>, words: &[OsString]) -> Result<(), HostError> {

@@ -81,6 +81,12 @@ impl Timer {
         Ok(is_same && is_active(host, &unit(self.name))?)
     }
 
+    /// Whether [`Self::begin`] would change nothing that matters. `HOME` alone does not, so the units of earlier releases stay.
+    pub fn is_current(&self, context: Context<'_>) -> Result<bool, HostError> {
+        let stored = Variables::load(context.host, &environment_file(self.name))?;
+        Ok(stored.clone().updated(&context.environment.proxies) == stored && self.is_running(context.host)?)
+    }
+
     /// The variables that [`Self::begin`] stores.
     pub(super) fn variables(&self, context: Context<'_>) -> Result<Variables, HostError> {
         let mut given = context.environment.proxies.clone();

@@ -97,7 +97,7 @@ const DUE: Command = Command::run(
     Task::Certs(Certs::RenewDue),
     "due",
     "Renew the certificates that have less than a third of their life left",
-    &[COMMON, EVENT_OUTPUT],
+    &[COMMON, &[Flag::switch("check", "Renew nothing; only check that the hosts of 'etcd create' can be reached.")], EVENT_OUTPUT],
 )
 .offered(OURS)
 .long(
@@ -123,6 +123,9 @@ const SCHEDULE: Command = Command::run(
 .long(
     r#"Sets up two systemd timers on this control-plane node: one renews certificates before they expire ('certs renew due'), the other
 approves the serving certificates that kubelets request ('certs kubelet-serving approve').
+
+First, systemd runs 'certs renew due --check' as the timer would. A timer has no SSH agent, so root needs a key without a passphrase
+for the hosts of 'etcd create'.
 
 'init' and 'join --control-plane' do this too. Run this command on each control-plane node of a cluster that was created by kubeadm."#,
 );

@@ -64,7 +64,9 @@ const SCHEDULE: Command = Command::run(
 .long(
     r#"Sets up a systemd timer that looks for faults regularly, and runs PROGRAM, as root, when something has broken and when everything works
 again. The program reads what 'doctor -o json' prints from its standard input. A fault counts when it is found twice in a row. Run the
-command again to change the program or the interval."#,
+command again to change the program or the interval.
+
+To prove the schedule, systemd first runs PROGRAM once with today's diagnosis. PROGRAM gets HOME and the proxy variables of this command."#,
 )
 .example("  {program} doctor schedule /usr/local/bin/alert --every 1m");
 
@@ -79,6 +81,6 @@ const NOTIFY: Command = Command::run(
     Task::Doctor(Doctor::Notify),
     "notify program",
     "Look once, and run a program if something has changed since the last look; the timer of 'doctor schedule' does this",
-    &[&[KUBECONFIG_SEARCHED]],
+    &[&[KUBECONFIG_SEARCHED, Flag::switch("check", "Run the program even if nothing has changed, and remember nothing.")]],
 )
 .takes(Positionals::AtMost(1)).hidden();

@@ -12,6 +12,14 @@ use crate::render;
 
 /// Renews the certificates that are close to expiry.
 pub fn run(command: &Command<'_>) -> Result<(), Failure> {
+    if command.invocation.flags.bool(names::CHECK) {
+        wait(renewal::check(command.context, &of_cluster(command)))?.map_err(|e| Failure::of(&e))?;
+        command.report(
+            "Certificates can be renewed from here.\n",
+            json!({ "result": "done", "changed": false }),
+        );
+        return Ok(());
+    }
     let upkept = wait(renewal::renew_due(command.context, &of_cluster(command)))?;
     let upkept = upkept.map_err(|e| Failure::of(&e))?;
     let mut failure = match (upkept.failures.first(), upkept.etcd_failures.first()) {

@@ -126,6 +126,10 @@ pub async fn start(context: Context<'_>, request: &ProxyRequest) -> Result<Strin
         None => settings.adapted_to(former.check_every),
     };
     units::install(context.host, &settings)?;
+    // The refresh goes through the proxy, so it cannot be proved any earlier.
+    if installed.is_none() {
+        units::prove_refresh(context);
+    }
     Ok(self::address(context.host).unwrap_or_default())
 }
 

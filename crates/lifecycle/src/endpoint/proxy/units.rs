@@ -3,10 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cluster::artifacts::layout::KUBELET_KUBECONFIG;
 use host::action::Action;
 use host::files::FileSpec;
 use host::service::{ServiceAction, ServiceManager};
 use host::{Host, HostError, Observe};
+use kubeadm::Context;
 use kubeadm::actions::unit::timer::{Timer, end as end_timer};
 use kubeadm::actions::unit::{DIRECTORY as UNITS, Unit, install_program};
 
@@ -67,7 +69,18 @@ pub(super) fn write(host: &dyn Host, listener: Listener) -> Result<PathBuf, Host
 
 /// Starts the timer that keeps the list of API servers current.
 pub(super) fn begin_refresh(host: &dyn Host) -> Result<(), HostError> {
-    let timer = Timer {
+    refresh_timer().install(host)
+}
+
+/// Lets systemd refresh the list once, and warns if that fails. A host that is no node yet has nothing to refresh it with.
+pub(super) fn prove_refresh(context: Context<'_>) {
+    if context.host.exists(Path::new(KUBELET_KUBECONFIG)) {
+        refresh_timer().prove_or_warn(context, &["endpoint", "proxy", "refresh"].map(Into::into));
+    }
+}
+
+fn refresh_timer() -> Timer {
+    Timer {
         name: REFRESH,
         description: "Updates the proxy's list of API servers",
         words: ["endpoint", "proxy", "refresh", "--if-due"].map(Into::into).into(),
@@ -75,8 +88,7 @@ pub(super) fn begin_refresh(host: &dyn Host) -> Result<(), HostError> {
         every: REFRESH_EVERY,
         directory: None,
         needs: None,
-    };
-    timer.install(host)
+    }
 }
 
 fn socket(listener: Listener) -> Unit {

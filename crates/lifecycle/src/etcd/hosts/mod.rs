@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use super::CreateError;
 use super::create::{MemberHost, address_of};
 
-pub(crate) use reissue::{MemberIssuer, renew_due};
+pub(crate) use reissue::{MemberIssuer, check_renewal, renew_due};
 
 /// The version of the stored format.
 const VERSION: u32 = 1;

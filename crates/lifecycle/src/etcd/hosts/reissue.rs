@@ -40,6 +40,18 @@ pub(crate) fn renew_due(context: Context<'_>, directory: &Path) -> Vec<Result<St
     try_to_renew(context, directory).unwrap_or_else(|e| vec![Err(e)])
 }
 
+/// Checks that this host has the key of the etcd CA, and reaches all hosts whose certificates it renews. Nothing is changed.
+pub(crate) fn check_renewal(context: Context<'_>, directory: &Path) -> Result<(), CreateError> {
+    let paths = PairPaths::of(directory, ETCD_CA.base_name);
+    for notes in EtcdHosts::load_all(context.host, directory)? {
+        let (ca, mut known) = load_chain(context.host, &paths.certificate)?;
+        load_key(context.host, &paths.key)?;
+        known.insert(0, ca);
+        notes.check_access(context, &known)?;
+    }
+    Ok(())
+}
+
 fn try_to_renew(
     context: Context<'_>,
     directory: &Path,
