@@ -15,7 +15,7 @@ use kubeadm::actions::unit;
 use kubeadm::situation::{Situation, Summary};
 use kubeadm::{Context, Event, Reporter};
 use lifecycle::endpoint::kubeconfig_for_others;
-use lifecycle::etcd::survivor;
+use lifecycle::etcd::{restore_notes, survivor};
 use lifecycle::node::addon_sizes::{compare_addons, size_addons};
 use lifecycle::node::drift::{begin, edits, judge, settle};
 use lifecycle::node::facts::HostFacts;
@@ -241,8 +241,14 @@ async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Re
         }
         Question::ClusterUid => serde_json::to_value(backup::cluster_uid(context).await),
         Question::Survivor => serde_json::to_value(survivor::observe(context).await.map_err(|e| refuse(&e))?),
-        Question::Halt(is_halted) => {
-            serde_json::to_value(survivor::halt(context, is_halted).await.map_err(|e| refuse(&e))?)
+        Question::Member(order) => {
+            serde_json::to_value(survivor::carry_out(context, order).await.map_err(|e| refuse(&e))?)
+        }
+        Question::RecordRestore(record) => {
+            serde_json::to_value(record.save(context).map_err(|e| refuse(&e))?)
+        }
+        Question::EndRestore { twin_of } => {
+            serde_json::to_value(restore_notes::end(context, twin_of.as_deref()).map_err(|e| refuse(&e))?)
         }
         Question::ForgetLost { lost, living, is_rewound } => serde_json::to_value(
             forget_lost(context, &lost, &living, is_rewound).await.map_err(|e| refuse(&e))?,

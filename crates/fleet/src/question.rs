@@ -6,6 +6,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use lifecycle::encryption::EncryptionGoal;
+use lifecycle::etcd::restore_notes::RestoreRecord;
+use lifecycle::etcd::survivor::MemberOrder;
 use lifecycle::node::addon_sizes::AddonSizes;
 use lifecycle::node::drift::{DriftDecision, Edit};
 use lifecycle::node::features::{ApiServerFiles, BackupOrder, Features, RegistryFiles};
@@ -167,8 +169,15 @@ pub enum Question {
     ClusterUid,
     /// Reports the host's etcd member, as a [`lifecycle::etcd::survivor::Survivor`].
     Survivor,
-    /// Stops the host's etcd member and its control plane, or with `false` starts them again.
-    Halt(bool),
+    /// Stops or starts the host's etcd member and its control plane. The answer is the directory to which data was moved.
+    Member(MemberOrder),
+    /// Stores the record of a `cluster restore`.
+    RecordRestore(RestoreRecord),
+    /// Ends the record of a `cluster restore`, if the host has one.
+    EndRestore {
+        /// The target of backups that the host's cluster leaves to its original.
+        twin_of: Option<String>,
+    },
     /// Removes nodes from a restored cluster.
     ForgetLost {
         /// These, unless they are living.
@@ -262,7 +271,8 @@ impl fmt::Display for Question {
             Self::PlaceFiles(_) | Self::LinkFiles => "storing the files for the API server",
             Self::BackupFiles(_) => "storing the key of the backups",
             Self::Survivor => "looking at its etcd member",
-            Self::Halt(_) => "stopping or starting its control plane",
+            Self::Member(_) => "stopping or starting its control plane",
+            Self::RecordRestore(_) | Self::EndRestore { .. } => "recording how far the restore is",
             Self::ForgetLost { .. } => "removing lost nodes",
             Self::PatchProspect(_) => "looking for updates",
             Self::BeginPatch { .. } | Self::PatchStage | Self::ForgetPatch => "patching",

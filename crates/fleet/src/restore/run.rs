@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use lifecycle::backup::{Inventory, Ownership};
+use lifecycle::etcd::survivor::MemberOrder;
 use serde_json::{Value, json};
 
 use super::{Course, Data, Remains, Restore};
@@ -60,7 +61,9 @@ impl Restore<'_> {
                 // If the data is as it was, the former cluster goes on.
                 let is_unchanged = matches!(step.action, Action::Halt | Action::Restore);
                 for host in halted.iter().filter(|_| is_unchanged) {
-                    let _ = self.connection(host).and_then(|host| host.query::<()>(&Question::Halt(false)));
+                    let _ = self
+                        .connection(host)
+                        .and_then(|host| host.query::<()>(&Question::Member(MemberOrder::Start)));
                 }
             })?;
             former.extend(
@@ -97,7 +100,7 @@ impl Restore<'_> {
             (Action::Prepare, Some(bundle)) => fleet.prepare(site, bundle),
             (Action::AddImages, Some(bundle)) => fleet.add_images(site, bundle, false),
             (Action::StartProxy, _) => fleet.start_proxy(site, &order.plan.api_servers),
-            (Action::Halt, _) => node.query(&Question::Halt(true)),
+            (Action::Halt, _) => node.query(&Question::Member(MemberOrder::Halt)),
             (Action::Restore, _) => {
                 let force = order.is_forced.then_some("--force");
                 return with_copy(order, node, |copy, key| {

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use host::{Host, HostError, KeepTop};
 
 use super::warning;
+use crate::actions::etcd::halt;
 use crate::actions::unit::timer::end as end_timer;
 use crate::plan::{Record, RecordError};
 use crate::situation::{Feature, names, records};
@@ -68,5 +69,6 @@ pub(super) fn forget(context: Context<'_>) -> Result<(), RecordError> {
         }
     }
     host.remove_file(&state_directory.join(names::PATCH))?;
+    halt::release(context)?;
     records::ALL.into_iter().try_for_each(|name| Record::of(state_directory, name).clear(host))
 }

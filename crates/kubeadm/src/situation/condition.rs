@@ -4,6 +4,7 @@ use cluster::artifacts::ca_rotation::{OBJECT_NAME, STATE_FILE};
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{Client, ObjectPath};
 
+use super::names;
 use crate::Context;
 use crate::observed::manifest::certificates_dir;
 use crate::plan::{Fold, Record, RunState};
@@ -43,11 +44,15 @@ pub enum Condition {
     Rotation,
     /// A change of the cluster's encryption.
     Encryption,
+    /// A `cluster restore` that gives this host the data.
+    ClusterRestore,
+    /// A `cluster restore` that has stopped this host's etcd member, which still has the former data.
+    Halted,
 }
 
 impl Condition {
     /// All conditions, in the order of the table's columns.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 9] = [
         Self::Setup,
         Self::Upgrade,
         Self::UpgradeRest,
@@ -55,6 +60,8 @@ impl Condition {
         Self::Restore,
         Self::Rotation,
         Self::Encryption,
+        Self::ClusterRestore,
+        Self::Halted,
     ];
 
     /// Whether it concerns all nodes, and may have begun on another one.
@@ -87,6 +94,10 @@ impl Condition {
                 "finish it, on each control-plane node: kubewright encryption continue. To give it up and \
                  keep all keys: kubewright encryption abort"
             }
+            Self::ClusterRestore | Self::Halted => {
+                "run the same `kubewright cluster restore` again: it resumes where it stopped. To give it up, if \
+                 no data was replaced yet: kubewright cluster restore FILE --abort"
+            }
         }
     }
 }
@@ -112,6 +123,12 @@ impl Unfinished {
             (_, Some(began)) => {
                 format!("'{}', begun at {began}, was not finished on this machine", self.name)
             }
+            (Condition::Halted, _) => {
+                "'cluster restore' has halted the etcd member of this machine, whose data must not be served beside \
+                 the restored data"
+                    .into()
+            }
+            (Condition::ClusterRestore, _) => "'cluster restore' was not finished on this machine".into(),
             (Condition::Rotation, _) => "a rotation of CAs is under way".into(),
             _ => format!("a change of {} is not finished", self.name),
         }
@@ -133,7 +150,12 @@ pub(super) fn on_host(context: Context<'_>) -> Vec<Unfinished> {
         Some(Unfinished { condition, name, began: fold.began })
     };
     let rotates = context.host.exists(&certificates_dir(context.host).join(STATE_FILE));
-    records::ALL.into_iter().filter_map(recorded).chain(rotates.then_some(Unfinished::ROTATION)).collect()
+    let noted = [(names::HALTED, Condition::Halted), (names::CLUSTER_RESTORE, Condition::ClusterRestore)]
+        .into_iter()
+        .filter(|(note, _)| context.host.exists(&context.state_directory.join(note)))
+        .map(|(_, condition)| Unfinished { condition, name: "cluster restore", began: None });
+    let recorded = records::ALL.into_iter().filter_map(recorded);
+    noted.chain(recorded).chain(rotates.then_some(Unfinished::ROTATION)).collect()
 }
 
 fn can_roll_back(upgrade: &Fold) -> bool {

@@ -33,6 +33,12 @@ pub mod names {
     pub const EVENTS_ETCD_HOSTS: &str = "etcd/events-hosts.json";
     /// How far `node patch` is, in the state directory.
     pub const PATCH: &str = "patch.json";
+    /// The record of an unfinished `cluster restore`, in the state directory.
+    pub const CLUSTER_RESTORE: &str = "cluster-restore.json";
+    /// Exists in the state directory while `cluster restore` has halted this host's etcd member.
+    pub const HALTED: &str = "halted";
+    /// Names the target of backups that a restored cluster leaves to its original, in the state directory.
+    pub const TWIN: &str = "twin";
     /// The baseline of `cluster drift`, in the state directory.
     pub const BASELINE: &str = "settled.json";
     /// The node's own key file while a restore has added older keys to it, in the state directory.
@@ -131,7 +137,10 @@ impl Feature {
             },
             Self::KeptEdits => Owned { notes: &[manifest_notes::FILE], ..named("kept-edits") },
             Self::ClusterFile => Owned { notes: &[names::BASELINE], ..named("cluster-file") },
-            Self::Restored => Owned { notes: &[restored::MANIFESTS], ..named("restored") },
+            Self::Restored => Owned {
+                notes: &[restored::MANIFESTS, names::CLUSTER_RESTORE, names::TWIN],
+                ..named("restored")
+            },
             Self::SelfHosting => named("self-hosting"),
         }
     }

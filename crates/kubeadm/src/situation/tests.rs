@@ -40,6 +40,8 @@ fn machine(condition: Condition) -> FakeHost {
         Condition::Restore => record(records::RESTORE, &[BEGIN]),
         Condition::Rotation => cluster(cluster::artifacts::ca_rotation::OBJECT_NAME),
         Condition::Encryption => cluster(ENCRYPTION_PLAN),
+        Condition::ClusterRestore => (format!("/var/lib/kubewright/{}", names::CLUSTER_RESTORE), "{}".into()),
+        Condition::Halted => (format!("/var/lib/kubewright/{}", names::HALTED), "kubelet\n".into()),
     };
     machine.file(&path, content);
     machine
@@ -98,6 +100,8 @@ fn no_refusal_is_a_dead_end() {
         Condition::Restore => Operation::EtcdReconcile,
         Condition::Rotation => Operation::Rotation,
         Condition::Encryption => Operation::EncryptionAbort,
+        Condition::ClusterRestore => Operation::ClusterRestore,
+        Condition::Halted => Operation::EtcdRejoin,
     };
     for set in 1..1 << Condition::ALL.len() {
         let all: Vec<_> = Condition::ALL.into_iter().filter(|it| set >> *it as usize & 1 == 1).collect();
@@ -111,7 +115,10 @@ fn no_refusal_is_a_dead_end() {
 fn nothing_holds_up_a_renewal_or_a_repair() {
     use Operation::{CertsRenew, CertsRenewDue, EtcdDefrag, EtcdRecover, EtcdRejoin, EtcdRestore, Reset};
     for operation in [CertsRenew, CertsRenewDue, EtcdDefrag, EtcdRecover, EtcdRejoin, EtcdRestore, Reset] {
-        assert!(Condition::ALL.iter().all(|it| operation.row().beside(*it) != Rule::Refuse), "{operation:?}");
+        // A recovery would serve the former data beside the restored data.
+        let mut conditions =
+            Condition::ALL.into_iter().filter(|it| (operation, *it) != (EtcdRecover, Condition::Halted));
+        assert!(conditions.all(|it| operation.row().beside(it) != Rule::Refuse), "{operation:?}");
     }
 }
 
@@ -131,6 +138,8 @@ fn render() -> String {
         "restore",
         "CA rotation",
         "encryption",
+        "`cluster restore`",
+        "halted member",
     ];
     let line = |cells: &[&str]| format!("| {} |\n", cells.join(" | "));
     let head = |title: &str, cells: &[&str]| {

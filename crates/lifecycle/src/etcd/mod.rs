@@ -10,6 +10,7 @@ pub(crate) mod hosts;
 pub mod recover;
 pub mod rejoin;
 pub mod restore;
+pub mod restore_notes;
 mod returned;
 pub mod snapshot;
 mod standstill;

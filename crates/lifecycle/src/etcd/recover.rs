@@ -39,6 +39,7 @@ pub async fn recover(context: Context<'_>, request: RecoverRequest<'_>) -> Resul
     if host.info(&site.data())?.is_none() {
         return Err(RestoreError::NoData { saved: all_beside(host, &site.directory, SAVED)?.pop() });
     }
+    Operation::EtcdRecover.check(context).await?;
     // An interrupted run may have left the kubelet stopped.
     Standstill::prepare(context, &site).await?.end()?;
     let client = access::client(host)?;
@@ -83,7 +84,13 @@ pub async fn recover(context: Context<'_>, request: RecoverRequest<'_>) -> Resul
         // The snapshot is not needed, because this node's member still has all its data.
         let _ = host.remove_file(&snapshot);
     }
-    Ok(Restored { revision, former: rebuilt?, client_url: site.client_url, next: None })
+    Ok(Restored {
+        revision,
+        former: rebuilt?,
+        client_url: site.client_url,
+        has_other_members: Some(true),
+        next: None,
+    })
 }
 
 /// Fails if other members have returned with quorum, or with newer data than this node has. `ended_at` is the local member's

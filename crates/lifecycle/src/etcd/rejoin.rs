@@ -81,6 +81,7 @@ pub async fn rejoin(
     members::pass_without(&client, &site.peer_url).await?;
     let progress = look(host, &client, &site).await?;
     if progress == Progress::Votes {
+        standstill.release()?;
         standstill.end_in_health().await?;
         return Ok(None);
     }
@@ -148,6 +149,7 @@ async fn prepare(
     if let Some(former) = &former {
         context.tell(Notice::from(EtcdNotice::MovedAside(former.clone())).into());
     }
+    standstill.release()?;
     Ok(former)
 }
 

@@ -7,8 +7,11 @@ use cri::Runtime;
 use host::service::ServiceAction;
 use kubeadm::Context;
 use kubeadm::actions::components::disruption::Disruption;
+use kubeadm::actions::etcd::halt;
 use kubeadm::actions::etcd::member_host::{self, EtcdMemberHost, kubelet, start_control_plane};
+use kubeadm::actions::node::settled_notes;
 use kubeadm::observed::etcd::access;
+use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::this_node::has_control_plane;
 
 use super::restore::RestoreError;
@@ -41,18 +44,35 @@ impl<'a> Standstill<'a> {
         Ok(self.site.service().map_or(Ok(()), |service| service.stop(self.context.host, disruption))?)
     }
 
+    /// Keeps the member and its control plane from starting until [`Self::release`], also at a boot.
+    pub fn hold(&self) -> Result<(), RestoreError> {
+        let kubelet = self.runtime.as_ref().map(|_| "kubelet");
+        let services: Vec<&str> = kubelet.into_iter().chain(self.site.service().map(|it| it.name)).collect();
+        Ok(halt::mark(self.context, &services)?)
+    }
+
+    /// Lets a halted member start again. Call it once the former data is out of the way, or the restore is given up.
+    pub fn release(&self) -> Result<(), RestoreError> {
+        Ok(halt::release(self.context)?)
+    }
+
     /// Keeps the member from founding a cluster when it starts without data. It joins these members, if some are given.
     pub fn expect_cluster(&self, members: Option<&str>) -> Result<(), RestoreError> {
         let mut arguments = vec![("initial-cluster-state", "existing")];
         arguments.extend(members.map(|members| ("initial-cluster", members)));
-        Ok(match self.site.service() {
-            Some(service) => service.set_arguments(self.context.host, &arguments),
-            None => member_host::set_arguments(self.context.host, &arguments),
-        }?)
+        if let Some(service) = self.site.service() {
+            return Ok(service.set_arguments(self.context.host, &arguments)?);
+        }
+        member_host::set_arguments(self.context.host, &arguments)?;
+        let change = |text: &str| Some(Manifest::parse(text, Component::Etcd)?.with_arguments(&arguments));
+        Ok(settled_notes::follow(self.context, &Component::Etcd.manifest(), change)?)
     }
 
-    /// Starts whatever is stopped.
+    /// Starts whatever is stopped, unless the member is halted.
     pub fn end(&self) -> Result<(), RestoreError> {
+        if halt::is_marked(self.context) {
+            return Ok(());
+        }
         let kubelet = self.kubelet(ServiceAction::Start);
         if let Some(service) = self.site.service() {
             self.context.host.service(ServiceAction::Start, service.name)?;

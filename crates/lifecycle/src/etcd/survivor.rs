@@ -1,10 +1,11 @@
 //! What `cluster restore` asks of a host that still has its etcd member.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use kubeadm::Context;
 use kubeadm::actions::components::disruption::Disruption;
-use kubeadm::actions::etcd::member_host::EtcdMemberHost;
+use kubeadm::actions::etcd::member_host::{EtcdMemberHost, STAGE};
 use kubeadm::observed::etcd::status::{find_quorum, status};
 use kubeadm::situation::{Operation, Permit};
 use serde::{Deserialize, Serialize};
@@ -29,6 +30,8 @@ pub struct Survivor {
     pub working_voters: Option<usize>,
     /// The names of the members that respond.
     pub responding: Vec<String>,
+    /// Whether data that is moved aside stays in the data directory, which a reset empties. That is so for a mount point.
+    pub keeps_data_inside: bool,
 }
 
 /// `None` if this host has no member.
@@ -49,20 +52,43 @@ pub async fn observe(context: Context<'_>) -> Result<Option<Survivor>, RestoreEr
         revision: live.or(contents.map(|it| it.revision)),
         working_voters: working,
         responding: answers().map(|(member, _)| member.name.clone()).collect(),
+        keeps_data_inside: site.beside(context.host, STAGE)?.parent()
+            == context.host.canonical(&site.directory)?.as_deref(),
         name: site.name,
         client_url: site.client_url,
     }))
 }
 
-/// Stops the member and its control plane, so that the former cluster does not go on beside the restored one. With `false`, starts
-/// them again.
-pub async fn halt(context: Context<'_>, is_halted: bool) -> Result<(), RestoreError> {
+/// What `cluster restore` does to a member besides the `etcd` commands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum MemberOrder {
+    /// Stops the member and its control plane, and keeps them from starting beside the restored cluster.
+    Halt,
+    /// Halts them, and moves the data aside, so that a reset does not delete it.
+    SetAside,
+    /// Starts them again. They may need other members to become healthy.
+    Start,
+    /// Starts them, and waits until they are healthy.
+    StartAndWait,
+}
+
+/// Carries out an order. Returns the directory to which data was moved.
+pub async fn carry_out(context: Context<'_>, order: MemberOrder) -> Result<Option<PathBuf>, RestoreError> {
     let site = EtcdMemberHost::observe_any(context.host)?.ok_or(RestoreError::NoMember)?;
     let standstill = Standstill::prepare(context, &site).await?;
     let permit = Permit::on_host(context, Operation::ClusterRestore)?;
-    if !is_halted {
-        return standstill.end();
+    if matches!(order, MemberOrder::Halt | MemberOrder::SetAside) {
+        standstill.hold()?;
+        standstill.begin()?;
+        standstill.stop(&Disruption::exempt(&permit)?).await?;
+    } else {
+        standstill.release()?;
     }
-    standstill.begin()?;
-    standstill.stop(&Disruption::exempt(&permit)?).await
+    match order {
+        MemberOrder::Halt => Ok(None),
+        MemberOrder::SetAside => Ok(site.move_aside(context.host, context.clock.now())?),
+        MemberOrder::Start => standstill.end().map(|()| None),
+        MemberOrder::StartAndWait => standstill.end_in_health().await.map(|()| None),
+    }
 }

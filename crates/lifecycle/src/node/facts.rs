@@ -25,6 +25,7 @@ use super::drift::is_unsettled;
 pub use super::prepare::facts::INTERFACE;
 use super::prepare::{facts, sign_of_use};
 use crate::endpoint::{proxy, reaches};
+use crate::etcd::restore_notes::RestoreNotes;
 
 /// The commands that resume when they are run again.
 const RESUMED: [&str; 2] = ["init", "join"];
@@ -80,6 +81,9 @@ pub struct HostFacts {
     pub renews_certificates: Option<bool>,
     /// The command that is currently changing the machine.
     pub under_way: Option<String>,
+    /// What `cluster restore` has left on the machine.
+    #[serde(skip_serializing_if = "RestoreNotes::is_empty")]
+    pub restore: RestoreNotes,
 }
 
 impl HostFacts {
@@ -144,6 +148,7 @@ impl HostFacts {
             renews_certificates: renews_certificates(host),
             under_way: lock::under_way(host).map(|holder| holder.to_string()),
             unfinished: RESUMED.into_iter().find(is_unfinished).map(str::to_owned),
+            restore: RestoreNotes::observe(context),
             host_name,
         }
     }

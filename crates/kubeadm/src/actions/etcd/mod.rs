@@ -5,6 +5,7 @@ pub mod alarm;
 pub mod change;
 pub mod error;
 pub mod founding;
+pub mod halt;
 pub mod idle_learner;
 pub mod join_etcd;
 pub(crate) mod leadership;

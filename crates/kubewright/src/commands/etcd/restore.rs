@@ -132,7 +132,7 @@ pub fn run_rejoin(command: &Command<'_>) -> Result<(), Failure> {
 
 /// The JSON report. It names the next step: the `endpoint` at which the other members rejoin, or else the `init` command in `next`.
 fn report(restored: &Restored) -> Value {
-    let Restored { revision, former, client_url, next } = restored;
+    let Restored { revision, former, client_url, next, .. } = restored;
     let mut report =
         json!({ "result": "done", "revision": revision, "oldData": former.as_deref().map(name) });
     match next {
@@ -152,13 +152,20 @@ fn name(path: &Path) -> String {
 }
 
 fn text(restored: &Restored, force: &str, hosts: &str) -> String {
-    let Restored { revision, former, client_url, next } = restored;
+    let Restored { revision, former, client_url, has_other_members, next } = restored;
     let former = text_of_former(former.as_deref());
     match next {
-        None => format!(
-            "\netcd is running again with the data of revision {revision}. This node has its only member.\n{former}\n\
-             Now run this on every other {hosts}, one at a time:\n  kubewright etcd rejoin {client_url}{force}\n"
-        ),
+        None => {
+            let rejoin = format!("one at a time:\n  kubewright etcd rejoin {client_url}{force}\n");
+            let others = match has_other_members {
+                Some(true) => format!("\nNow run this on every other {hosts}, {rejoin}"),
+                Some(false) => String::new(),
+                None => format!("\nIf the cluster has other {hosts}s, run this on each of them, {rejoin}"),
+            };
+            format!(
+                "\netcd is running again with the data of revision {revision}. This node has its only member.\n{former}{others}"
+            )
+        }
         Some(next) => {
             let missing: String = next.missing.iter().map(|path| format!("  {}\n", path.display())).collect();
             let missing = match missing.as_str() {

@@ -12,6 +12,7 @@ use host::diagnostic::Explain;
 use host::service::Query;
 use kubeadm::observed::{administrator_flags, evidence, this_node};
 use kubeadm::preflight;
+use kubeadm::situation::Condition;
 
 use super::Rule;
 use crate::doctor::fault::Fault;
@@ -37,7 +38,9 @@ fn stopped(look: &Look<'_>) -> Vec<Fault> {
     // A healthy kubelet may run under another service. But with its health endpoint disabled, it looks healthy even when
     // stopped.
     let is_well = look.kubelet.complaint.is_none() && look.kubelet.config["healthzPort"] != 0;
-    if look.node.is_none() || is_well || !look.is_stopped(SERVICE) {
+    // The rule for unfinished commands says what a halted member needs.
+    let is_halted = look.status.situation.unfinished.iter().any(|it| it.condition == Condition::Halted);
+    if look.node.is_none() || is_well || is_halted || !look.is_stopped(SERVICE) {
         return Vec::new();
     }
     let fault = Fault::cause(Part::Kubelet, Code("doctor.kubelet-stopped"), "the kubelet is stopped");

@@ -173,6 +173,7 @@ pub(super) async fn restore(
         revision,
         former,
         client_url: site.map(|site| site.client_url).unwrap_or_default(),
+        has_other_members: None,
         next: Some(next),
     })
 }

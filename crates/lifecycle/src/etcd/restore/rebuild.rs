@@ -19,6 +19,7 @@ use kubeadm::context::event::etcd::EtcdNotice;
 use kubeadm::situation::Permit;
 
 use super::RestoreError;
+use crate::etcd::restore_notes;
 use crate::etcd::snapshot::encrypted::write_plain;
 use crate::etcd::standstill::Standstill;
 use crate::etcd::utility::{self, Utility};
@@ -66,7 +67,8 @@ pub(crate) async fn rebuild(
         standstill.stop(&Disruption::exempt(permit)?).await?;
         still_lost().await?;
         standstill.expect_cluster(None)?;
-        place(context, site, &stage)
+        let former = place(context, site, &stage)?;
+        standstill.release().map(|()| former)
     };
     let placed = placed.await;
     // Remove the staging directory before etcd starts, because etcd may need the space.
@@ -175,10 +177,10 @@ fn bump(revision: u64, now: Timestamp) -> u64 {
 }
 
 fn place(context: Context<'_>, site: &EtcdMemberHost, stage: &Path) -> Result<Option<PathBuf>, RestoreError> {
-    let host = context.host;
-
+    let (host, data) = (context.host, stage.join("data/member"));
+    restore_notes::stamp(context, &data)?;
     let former = site.move_aside(host, context.clock.now())?;
-    if let Err(e) = site.move_in(host, &stage.join("data/member")) {
+    if let Err(e) = site.move_in(host, &data) {
         if let Some(former) = former {
             host.rename(&former.join(DATA), &site.data())?;
             host.remove_tree(&former, KeepTop::Remove)?;

@@ -1,0 +1,172 @@
+//! What `cluster restore` notes on the hosts. The operator's machine keeps nothing, so any machine can resume a run.
+
+use std::path::Path;
+
+use host::files::FileSpec;
+use host::{HostError, Observe};
+use jiff::Timestamp;
+use kubeadm::Context;
+use kubeadm::actions::etcd::halt;
+use kubeadm::actions::etcd::member_host::EtcdMemberHost;
+use kubeadm::situation::{Feature, names};
+use serde::{Deserialize, Serialize};
+
+/// A file in the member's data, with the start time of the run that has built this data. It arrives with the data in one
+/// rename, so no interruption can leave a doubt whether the data was replaced.
+const STAMP: &str = "kubewright-restore";
+
+/// An unfinished `cluster restore`, on the host that gets the data.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RestoreRecord {
+    /// When the run began, which also identifies it.
+    pub began: Timestamp,
+    /// The path of the backup at the target, or its file; `None` if the data of a survivor is used.
+    pub backup: Option<String>,
+    /// The UID of the cluster that comes back.
+    pub cluster: Option<String>,
+    /// Whether the run has `--practice`.
+    pub is_practice: bool,
+    /// The target of backups that the run leaves to the original cluster.
+    pub twin_of: Option<String>,
+    /// Whether an earlier run has replaced data while the same members were halted.
+    pub follows_replacement: bool,
+    /// Set once an empty host has the backup, and `init` may begin.
+    pub init: Option<RestoredInit>,
+    /// Whether lost nodes and stale Leases were removed.
+    pub is_cleaned: bool,
+}
+
+/// The options with which `init` builds a control plane on restored data.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RestoredInit {
+    /// Whether the cluster was created with `--hardened`.
+    pub is_hardened: bool,
+    /// The preflight check that would reject the restored data.
+    pub ignored_check: Option<String>,
+}
+
+/// What a host shows of restores.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RestoreNotes {
+    /// The unfinished run.
+    pub record: Option<RestoreRecord>,
+    /// Whether that run has replaced the data of this host's member.
+    pub is_replaced: bool,
+    /// Whether the member is halted.
+    pub is_halted: bool,
+    /// If the host's cluster was restored beside its original, the target that belongs to the original.
+    pub twin_of: Option<String>,
+    /// Whether a user has scheduled backups on this host of a twin since.
+    pub has_taken_over: bool,
+    /// Why the notes cannot be read.
+    pub damage: Option<String>,
+}
+
+impl RestoreNotes {
+    /// Reads the notes of this host.
+    pub fn observe(context: Context<'_>) -> Self {
+        let is_halted = halt::is_marked(context);
+        let read = || -> Result<Self, HostError> {
+            let record = RestoreRecord::load(context)?;
+            let mark = context.host.read(&context.state_directory.join(names::TWIN))?;
+            let marked = mark.map(|text| String::from_utf8_lossy(&text).trim_end().to_owned());
+            let twin_of = record.as_ref().map_or(marked, |record| record.twin_of.clone());
+            Ok(Self {
+                is_replaced: record.as_ref().map_or(Ok(false), |record| record.has_stamped(context.host))?,
+                has_taken_over: twin_of.is_some() && Feature::Backups.is_on(context),
+                record,
+                is_halted,
+                twin_of,
+                damage: None,
+            })
+        };
+        read().unwrap_or_else(|e| Self {
+            is_halted,
+            damage: Some(host::Diagnostic::of(&e).one_line()),
+            ..Self::default()
+        })
+    }
+
+    /// Whether no restore has left anything on the host.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+impl RestoreRecord {
+    fn load(context: Context<'_>) -> Result<Option<Self>, HostError> {
+        let path = context.state_directory.join(names::CLUSTER_RESTORE);
+        let Some(text) = context.host.read(&path)? else { return Ok(None) };
+        serde_json::from_slice(&text).map_err(|e| HostError::Foreign {
+            reason: format!("{} is damaged: {e}", path.display()),
+            help: "move it away".into(),
+        })
+    }
+
+    /// Stores the record on this host, in place of an earlier one.
+    pub fn save(&self, context: Context<'_>) -> Result<(), HostError> {
+        write(context, names::CLUSTER_RESTORE, &serde_json::to_vec_pretty(self).unwrap_or_default())
+    }
+
+    fn has_stamped(&self, host: &dyn Observe) -> Result<bool, HostError> {
+        let Some(site) = EtcdMemberHost::observe_any(host)? else { return Ok(false) };
+        Ok(host
+            .read(&site.data().join(STAMP))?
+            .is_some_and(|stamp| stamp == self.began.to_string().as_bytes()))
+    }
+}
+
+/// Marks new data as the work of the unfinished `cluster restore`, if there is one.
+pub(super) fn stamp(context: Context<'_>, data: &Path) -> Result<(), HostError> {
+    // A damaged record stops `cluster restore`, and must not stop the repair of a member.
+    let Ok(Some(record)) = RestoreRecord::load(context) else { return Ok(()) };
+    context.host.write_file(&FileSpec::new(&data.join(STAMP), 0o600, record.began.to_string().as_bytes()))
+}
+
+/// Ends the record. The host remembers `twin_of`, so that no later command takes it for a host of the original cluster.
+pub fn end(context: Context<'_>, twin_of: Option<&str>) -> Result<(), HostError> {
+    match twin_of {
+        Some(target) => write(context, names::TWIN, format!("{target}\n").as_bytes())?,
+        None => drop(context.host.remove_file(&context.state_directory.join(names::TWIN))?),
+    }
+    context.host.remove_file(&context.state_directory.join(names::CLUSTER_RESTORE)).map(drop)
+}
+
+fn write(context: Context<'_>, name: &str, content: &[u8]) -> Result<(), HostError> {
+    context.host.create_directories(context.state_directory, 0o700)?;
+    context.host.write_file(&FileSpec::new(&context.state_directory.join(name), 0o600, content))
+}
+
+#[cfg(test)]
+mod tests {
+    use kubeadm::testbed::fake_host::FakeHost;
+    use kubeadm::testbed::{Testbed, stored};
+
+    use super::*;
+
+    fn observe(files: &[(&str, Vec<u8>)]) -> RestoreNotes {
+        let mut machine = FakeHost::ready();
+        for (name, content) in files {
+            machine.file(&format!("/var/lib/kubewright/{name}"), String::from_utf8_lossy(content).as_ref());
+        }
+        Testbed::new(machine).run(async |context| RestoreNotes::observe(context)).0
+    }
+
+    #[test]
+    fn released_notes_are_read() {
+        let file = |name: &'static str| (name, stored(&format!("cluster-restore/{name}")));
+        let begun = observe(&[file(names::CLUSTER_RESTORE)]);
+        assert!(begun.record.is_some_and(|record| record.backup.is_some() && record.cluster.is_some()));
+        assert!(!begun.is_replaced && observe(&[file(names::HALTED)]).is_halted);
+        assert_eq!(observe(&[file(names::TWIN)]).twin_of.as_deref(), Some("exec:/usr/local/bin/copies"));
+    }
+
+    #[test]
+    fn a_damaged_record_is_not_an_absent_one() {
+        assert!(observe(&[]).is_empty());
+        assert!(observe(&[(names::CLUSTER_RESTORE, b"{".into())]).damage.is_some());
+    }
+}
