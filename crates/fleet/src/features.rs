@@ -18,14 +18,13 @@ use crate::plan::{Action, Plan, member, only_own_nodes};
 const VISITS: usize = 6;
 
 impl Fleet<'_> {
-    /// Carries out an action for one of these fields. Does nothing for other actions.
+    /// Carries out an action for one of these fields but `backup`. Does nothing for other actions.
     pub(crate) fn set_feature(&self, site: Site<'_>, action: Action) -> Result<(), FleetError> {
         let (wanted, node) = (self.file.features(site.host), site.connection);
         match (action, wanted.registries, wanted.files, &self.file.encryption) {
             (Action::SetRegistries, Some(files), ..) => node.query(&Question::Registries(files)),
             (Action::PlaceFiles, _, Some(files), _) => node.query(&Question::PlaceFiles(files)),
             (Action::Harden, ..) => node.query(&Question::Harden),
-            (Action::ScheduleBackups, ..) => self.schedule_backups(site, Ownership::Respect),
             (Action::Encrypt, .., Some(wanted)) => {
                 self.change_keys(node, &wanted.words(), &|_, event| (site.event)(event)).map(drop)
             }
@@ -55,6 +54,7 @@ impl Fleet<'_> {
         )))
     }
 
+    /// The user has seen a changed key in the plan, so the node does not ask about it.
     pub(crate) fn schedule_backups(&self, site: Site<'_>, ownership: Ownership) -> Result<(), FleetError> {
         let Some(order) = self.file.features(site.host).backups else { return Ok(()) };
         let settings: Settings = site.connection.query(&Question::BackupFiles(order))?;
@@ -67,7 +67,7 @@ impl Fleet<'_> {
         flags.extend(files.chain(drill_every_seconds.map(|seconds| format!("--drill-every={seconds}s"))));
         flags.extend((ownership == Ownership::TakeOver).then(|| "--take-over".into()));
         site.operate(
-            &["etcd", "snapshot", "schedule"]
+            &["etcd", "snapshot", "schedule", "--yes"]
                 .into_iter()
                 .chain(flags.iter().map(String::as_str))
                 .collect::<Vec<_>>(),

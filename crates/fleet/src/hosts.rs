@@ -7,8 +7,10 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use host::Code;
 use jiff::Timestamp;
 use kubeadm::network::Source;
+use kubeadm::situation::Condition;
 use lifecycle::node::KnownNode;
 use lifecycle::node::drift::{DriftDecision, Edit};
 use lifecycle::node::facts::HostFacts;
@@ -71,6 +73,14 @@ impl<'a> Arrival<'a> {
         }
         let silent = absent.into_iter().map(|(host, _)| host.name.clone()).collect();
         let hosts = self.fleet.wait_for_leftovers(self.hosts, on_wait)?;
+        if let Some((host, _)) = hosts.iter().find(|(_, (facts, _))| facts.restore.is_halted) {
+            let reason = format!("an unfinished `cluster restore` has halted the etcd member of {host}");
+            return Err(FleetError::Refused {
+                code: Code("host.unfinished-operation"),
+                reason,
+                help: Condition::Halted.advice().into(),
+            });
+        }
         let seen = self.fleet.survey(hosts, silent)?;
         Ok((self.fleet, seen))
     }

@@ -1,5 +1,6 @@
 //! Plans the steps that bring the hosts in line with the cluster file. Has no side effects.
 
+mod backups;
 mod changes;
 mod features;
 mod overwritten;
@@ -24,6 +25,7 @@ use crate::FleetError;
 use crate::drift::{Difference, Kind};
 use crate::file::{ClusterFile, HostSpec, Role};
 pub use crate::step::{Action, Step};
+pub use backups::{other_cluster, target, twin_of};
 use changes::Consequences;
 pub use changes::Note;
 pub(crate) use changes::{NEXT_ENDPOINT, remembered_of};
@@ -54,6 +56,8 @@ pub struct FleetState {
     pub settings: SettingChanges,
     /// The cluster's values for the fields outside the kubeadm documents.
     pub cluster: ClusterFields,
+    /// The UID of the cluster, if the file has one to compare it with.
+    pub cluster_uid: Option<String>,
     /// How the sizes of add-ons differ from the file.
     pub addons: SizeChanges,
     /// How each node differs from its own settings in the file, by host.
@@ -115,6 +119,9 @@ pub struct Plan {
     /// What the steps of `cluster patch` do.
     #[serde(skip)]
     pub patch: Option<lifecycle::node::patch::Order>,
+    /// Whether the cluster sends backups even if another instance has done so last.
+    #[serde(skip)]
+    pub takes_over: bool,
     /// The state of the hosts that the plan is based on.
     pub hosts: Vec<Basis>,
 }
@@ -298,8 +305,9 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
     let gone: BTreeSet<String> =
         steps.iter().filter(|step| step.action == Action::Forget).map(|step| step.host.clone()).collect();
     let is_forgotten = |node: &&KnownNode| gone.contains(&node.name);
-    Ok(Plan {
+    let plan = Plan {
         patch: None,
+        takes_over: false,
         forgotten: seen.nodes.iter().filter(is_forgotten).cloned().collect(),
         steps,
         member: view.member.map(|host| host.name.clone()),
@@ -315,7 +323,8 @@ pub fn plan(file: &ClusterFile, seen: &FleetState) -> Result<Plan, FleetError> {
         situations: seen.situations.clone(),
         remembered,
         hosts: seen.hosts.iter().map(|(name, (found, _))| Basis::of(name, found)).collect(),
-    })
+    };
+    Ok(plan.mind_backups(file, seen))
 }
 
 /// Finds hosts that share an identity, as cloned machines do. A cluster would take them for one machine.

@@ -8,6 +8,7 @@ use std::thread;
 
 use cluster::api::schema::GoDuration;
 use cluster::artifacts::node_labels::ZONE;
+use lifecycle::backup::Ownership;
 use lifecycle::node::facts::HostFacts;
 use lifecycle::node::labels_and_taints::Marks;
 use lifecycle::node::own_settings::Phase;
@@ -428,6 +429,10 @@ impl<'a> Run<'a> {
             (Action::LeaveCertificates, ..) => {
                 site.connection.ask(&["certs", "renew", "unschedule"], &[]).map(drop)
             }
+            (Action::ScheduleBackups, ..) => fleet.schedule_backups(
+                site,
+                if self.order.plan.takes_over { Ownership::TakeOver } else { Ownership::Respect },
+            ),
             (action, ..) => fleet.set_feature(site, action),
         }
     }

@@ -74,6 +74,12 @@ pub enum Action {
     SwitchEndpoint,
     /// Creates the cluster, with this host as its first node.
     Init,
+    /// Stops the host's etcd member of another cluster, and moves its data aside before the host is reset.
+    SetAside,
+    /// Lets a halted member and its control plane start again.
+    Release,
+    /// Starts the member that an interrupted run has restored, and waits for its control plane.
+    Start,
     /// Stops the host's etcd member and control plane, before the data is replaced elsewhere.
     Halt,
     /// Replaces the data of the host's etcd member with a copy.
@@ -82,11 +88,11 @@ pub enum Action {
     Recover,
     /// Joins the host's etcd member to the restored cluster.
     Rejoin,
-    /// Brings the node together with a restored external etcd.
+    /// Brings the node together with a restored etcd.
     Reconcile,
     /// Restores a copy on the empty host, and makes it the first control-plane node.
     Refound,
-    /// Removes lost nodes from a restored cluster, and takes over its backups.
+    /// Removes lost nodes from a restored cluster.
     ForgetLost,
     /// Changes how resources are encrypted, on all control-plane nodes.
     Encrypt,
@@ -175,6 +181,9 @@ impl Action {
             Self::SetRegistries => "set-registries",
             Self::PlaceFiles => "place-files",
             Self::Harden => "harden",
+            Self::SetAside => "set-aside",
+            Self::Release => "release",
+            Self::Start => "start",
             Self::Halt => "halt",
             Self::Restore => "restore",
             Self::Recover => "recover",
@@ -220,13 +229,16 @@ impl fmt::Display for Action {
             Self::SetRegistries => "set the registries",
             Self::PlaceFiles => "store the files for the API server",
             Self::Harden => "harden the host",
+            Self::SetAside => "stop the other cluster's etcd, and keep its data aside",
+            Self::Release => "start etcd and the control plane again, with their former data",
+            Self::Start => "start etcd and the control plane, with the restored data",
             Self::Halt => "stop etcd and the control plane",
             Self::Restore => "restore the copy, and keep the present data aside",
             Self::Recover => "make a new etcd cluster of this member's data",
             Self::Rejoin => "join the new etcd cluster, and keep the present data aside",
             Self::Reconcile => "bring the node and the restored data together",
             Self::Refound => "restore the copy, and become the first control-plane node",
-            Self::ForgetLost => "remove lost nodes, and take over the backups",
+            Self::ForgetLost => "remove lost nodes",
             Self::Encrypt => "encrypt Secrets in etcd",
             Self::ScheduleBackups => "send backups",
             Self::Maintain => "drain and patch",

@@ -35,6 +35,9 @@ impl Fleet<'_> {
         {
             seen.settings = member.query(&Question::Settings { wanted: self.file.kubeadm.to_vec() })?;
             seen.cluster = self.ask_fields(member)?;
+            if self.file.backup.is_some() && self.file.cluster_uid.is_some() {
+                seen.cluster_uid = self.cluster_uid(&member.name);
+            }
             if !self.file.addons.is_empty() {
                 seen.addons = member.query(&Question::Addons(self.file.addon_sizes()))?;
             }

@@ -1,9 +1,14 @@
 //! The features of a running cluster, as fields of a new cluster file.
 
+use std::time::Duration;
+
 use cluster::api::schema::GoDuration;
 use lifecycle::encryption::ProviderChoice;
 use lifecycle::node::features::FoundFeatures;
 use serde_json::json;
+
+/// The time between two drills in a new file, if the cluster has none yet.
+const USUAL_DRILL_INTERVAL: Duration = Duration::from_hours(24);
 
 /// Returns the lines for the file, and notes on what it cannot take over. Secrets stay on the host.
 pub fn of_features(found: &FoundFeatures) -> (String, Vec<String>) {
@@ -26,14 +31,13 @@ pub fn of_features(found: &FoundFeatures) -> (String, Vec<String>) {
             ("trust", settings.place.trust.as_ref()),
         ];
         let named = || named.iter().filter_map(|(field, path)| Some((field, (*path)?)));
-        let drills = settings
-            .drill_every()
-            .map(|every| format!(", drillEvery: {}", GoDuration::from(every)))
-            .unwrap_or_default();
+        let drills = GoDuration::from(settings.drill_every().unwrap_or(USUAL_DRILL_INTERVAL));
         let fields: String = named().map(|(field, _)| format!(", {field}: backup.{field}")).collect();
         let (to, every) = (json!(settings.place.to), GoDuration::from(settings.every()));
-        lines
-            .push(format!("# backup: {{to: {to}, every: {every}, keep: {}{drills}{fields}}}", settings.keep));
+        lines.push(format!(
+            "# backup: {{to: {to}, every: {every}, keep: {}, drillEvery: {drills}{fields}}}",
+            settings.keep
+        ));
         let paths: Vec<String> = named().map(|(_, path)| json!(path.to_string_lossy()).to_string()).collect();
         notes.push(format!("backup is only a comment, and the nodes go on by themselves. To use it, copy these files from the host: {}", paths.join(", ")));
     }

@@ -143,8 +143,8 @@ pub(super) fn camel_case(name: &str) -> String {
     let mut words = name.split('_');
     let first = words.next().unwrap_or_default().to_owned();
     words.fold(first, |name, word| {
-        let (initial, rest) =
-            if word == "uid" { (word, "") } else { word.split_at_checked(1).unwrap_or((word, "")) };
+        let capitals = if word.starts_with("uid") { "uid".len() } else { 1 };
+        let (initial, rest) = word.split_at_checked(capitals).unwrap_or((word, ""));
         name + &initial.to_uppercase() + rest
     })
 }

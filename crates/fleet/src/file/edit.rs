@@ -18,6 +18,8 @@ struct Place {
 pub const CA: &str = "caCertHash";
 /// The field with the UID of the cluster.
 pub const UID: &str = "clusterUID";
+/// The field with the UIDs of the clusters that came after it.
+pub const NEW_UIDS: &str = "newClusterUIDs";
 
 /// The text of a cluster file, parsed for editing its list of hosts.
 pub struct Hosts<'a> {
@@ -118,14 +120,21 @@ impl<'a> Hosts<'a> {
         before.copied().chain(new).chain(after.copied()).map(|line| format!("{line}{}", self.end)).collect()
     }
 
-    /// Returns the text with the field [`CA`] or [`UID`] set or, for `None`, removed. Returns `None` if the layout cannot be edited
+    /// Returns the text with the field [`CA`], [`UID`] or [`NEW_UIDS`] set or, for `None`, removed. Returns `None` if the layout cannot be edited
     /// safely.
     pub fn with_identity(&self, field: &str, value: Option<&str>) -> Option<String> {
         let line: Vec<String> = value.iter().map(|value| format!("{field}: {value}")).collect();
         match self.field(field) {
             Some(_) => {
                 let place = self.line_of(field)?;
-                Some(self.with(place, place + 1, &line))
+                // A value may continue in the following lines.
+                let continues = |line: &&&str| {
+                    line.starts_with([' ', '-', ']'])
+                        && !line.trim_start().starts_with(['#'])
+                        && !line.starts_with("---")
+                };
+                let more = self.lines.iter().skip(place + 1).take_while(continues).count();
+                Some(self.with(place, place + 1 + more, &line)).filter(|text| Hosts::read(text).is_some())
             }
             None => {
                 let place = self.line_of("kind")? + 1;

@@ -40,7 +40,7 @@ use network::Network;
 
 pub use backup::Backup;
 pub use bundle::{Bundle, Bundles};
-pub use edit::{CA, Hosts, UID};
+pub use edit::{CA, Hosts, NEW_UIDS, UID};
 pub use encryption::Encryption;
 pub(crate) use endpoint::PROXY;
 pub use endpoint::{Endpoint, SharedAddress};
@@ -74,10 +74,15 @@ described! {
         #[serde(default)]
         pub ca_cert_hash: Option<String>,
         /// Identifies the cluster's backups: the UID of its namespace kube-system. Written by kubewright cluster apply, if the file has
-        /// the field backup.
-        #[changes(Fixed, "`cluster restore` takes only copies of this cluster.")]
+        /// the field backup, and never overwritten.
+        #[changes(Fixed, "`cluster restore` takes the backups of this cluster. If another cluster runs, `plan` says so.")]
         #[serde(default, rename = "clusterUID")]
         pub cluster_uid: Option<String>,
+        /// The UIDs of clusters that have run on the hosts in place of that of clusterUID. Written by kubewright cluster apply. While
+        /// there are any, kubewright cluster restore does not choose a cluster by itself.
+        #[changes(Fixed, "To give up the former cluster, delete this field and clusterUID, and run `apply`.")]
+        #[serde(default, rename = "newClusterUIDs")]
+        pub new_cluster_uids: Vec<String>,
         /// The Kubernetes version of all nodes, for example v1.37.0.
         #[changes(Rolling, "Each node is drained and upgraded. An older version is refused.")]
         pub kubernetes_version: String,
@@ -355,6 +360,11 @@ impl ClusterFile {
     pub fn of_etcd_hosts(&self) -> Self {
         let host = |EtcdHost { name, ssh }| HostSpec { name, ssh, ..HostSpec::default() };
         Self { hosts: self.etcd_hosts.iter().cloned().map(host).collect(), ..Self::default() }
+    }
+
+    /// The UIDs of all clusters that the file names.
+    pub fn cluster_uids(&self) -> impl Iterator<Item = &str> {
+        self.cluster_uid.iter().chain(&self.new_cluster_uids).map(String::as_str)
     }
 
     /// Whether certificates are renewed automatically.

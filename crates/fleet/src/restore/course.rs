@@ -1,32 +1,47 @@
 //! Decides where a restored cluster gets its data, and what is refused. Has no side effects.
 
-use host::Code;
+use host::{Code, ShellWord};
+use jiff::SignedDuration;
 use lifecycle::backup::Inventory;
-use lifecycle::etcd::survivor::Survivor;
+use lifecycle::etcd::restore::guard::{Kinship, PresentData, RestoreObjection, RestoreScope};
+use lifecycle::etcd::restore_notes::RestoreRecord;
 
-use super::Remains;
+use super::{BackupWish, Choice, Interrupted, Remains, RestoreWish, identity, refused};
 use crate::FleetError;
 use crate::file::{ClusterFile, Role};
 use crate::plan::{Action, Step, only_own_nodes};
 
-/// What the user has said about data that is newer than the copy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Choice {
-    /// Nothing yet.
-    Open,
-    /// The cluster goes on from it.
-    Recover,
-    /// It is discarded, even if a majority of members works.
-    Force,
+/// After this time, `--force` more likely asks for a new restore than for the rest of a forgotten one.
+const RESUME_TIMEOUT: SignedDuration = SignedDuration::from_hours(24);
+const HAS_QUORUM: Code = Code("etcd.has-quorum");
+const UNFINISHED: Code = Code("host.unfinished-operation");
+
+const EXTERNAL: &str = "if `kubewright etcd create` has made its hosts and they still have their members, name them in etcdHosts. Otherwise:
+  1. fetch the copy: kubewright etcd snapshot get newest copy.tar.age --to ... --key-file KEY
+  2. unpack it: age -d -i KEY copy.tar.age | tar -x. The certificates of etcd's clients are below files/
+  3. restore etcd.db on etcd's hosts, at their former addresses: etcdutl snapshot restore --bump-revision 1000000000 --mark-compacted
+  4. run this command again with --recover, which takes etcd as it is";
+
+/// All that a decision rests on, besides the file and the wish.
+#[derive(Clone, Copy, Debug)]
+pub struct Observation<'a> {
+    /// The hosts and their members.
+    pub remains: &'a Remains,
+    /// The backup, if [`super::needs_backup`] has asked for one.
+    pub backup: Option<&'a Inventory>,
+    /// The members of the backup that still accept connections, on hosts that the file does not list.
+    pub elsewhere: &'a [String],
 }
 
 /// Where the data comes from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Data {
-    /// From the copy, into the member on this host; or with `None`, on an empty host.
+    /// From the backup, into the member on this host; or with `None`, on an empty host.
     Copy(Option<String>),
     /// From the member on this host, which has lost its majority.
     Survivor(String),
+    /// An interrupted run has given it to the member on this host.
+    Restored(String),
     /// etcd works, and stays as it is.
     Living,
 }
@@ -38,120 +53,119 @@ pub struct Course {
     pub data: Data,
     /// The surviving control-plane node that serves it first.
     pub control_plane: Option<String>,
-    /// With [`Choice::Open`], the host that has newer data than the copy, and its revision. The user has to choose.
+    /// With [`Choice::Open`], the host that has newer data than the backup, and its revision. The user has to choose.
     pub offer: Option<(String, u64)>,
+    /// The hosts that are reset first: nodes of a cluster that has taken this one's place, and hosts whose reset was interrupted.
+    pub displaced: Vec<String>,
+    /// The target of backups that stays with the original cluster. With `None`, the restored cluster takes it over.
+    pub twin_of: Option<String>,
+    /// The record of the interrupted run that this one resumes.
+    pub resumed: Option<RestoreRecord>,
 }
 
 impl Course {
+    /// The host of the member that the others join.
+    pub(super) fn first<'a>(&'a self, remains: &'a Remains) -> Option<&'a str> {
+        match &self.data {
+            Data::Copy(host) => host.as_deref(),
+            Data::Survivor(host) | Data::Restored(host) => Some(host),
+            Data::Living => remains.working(),
+        }
+    }
+
+    /// The steps that empty the displaced hosts. Members go last: while one is left, it shows whose nodes the others are.
+    pub(super) fn clearing(&self, remains: &Remains) -> Vec<Step> {
+        let (members, others): (Vec<&String>, Vec<_>) =
+            self.displaced.iter().partition(|host| remains.member(host).is_some());
+        let of_members = members
+            .into_iter()
+            .flat_map(|host| [Action::SetAside, Action::Reset].map(|action| Step::new(host, action)));
+        others.into_iter().map(|host| Step::new(host, Action::Reset)).chain(of_members).collect()
+    }
+
     /// The steps on the hosts that have survived.
     pub(super) fn steps(&self, remains: &Remains) -> Vec<Step> {
-        let (first, action) = match &self.data {
-            Data::Copy(Some(host)) => (host, Action::Restore),
-            Data::Survivor(host) => (host, Action::Recover),
-            Data::Copy(None) | Data::Living => return Vec::new(),
+        let Some(first) = self.first(remains) else { return Vec::new() };
+        let others: Vec<&str> =
+            remains.members.iter().map(|(host, _)| host.as_str()).filter(|host| *host != first).collect();
+        let halted: Vec<&str> = remains.halted().into_iter().filter(|host| *host != first).collect();
+        let (first, control_plane) = ([first], Vec::from_iter(self.control_plane.as_deref()));
+        let apart = if control_plane == first { &[] } else { control_plane.as_slice() };
+        let parts: Vec<(Action, &[&str])> = match (&self.data, &self.resumed) {
+            (Data::Copy(_), _) => {
+                vec![
+                    (Action::Halt, &others),
+                    (Action::Restore, &first),
+                    (Action::Rejoin, &others),
+                    (Action::Reconcile, apart),
+                ]
+            }
+            (Data::Survivor(_), _) => vec![(Action::Recover, &first), (Action::Rejoin, &others)],
+            (Data::Restored(_), Some(record)) if !record.is_cleaned => {
+                vec![(Action::Start, &first), (Action::Rejoin, &others), (Action::Reconcile, &control_plane)]
+            }
+            (Data::Restored(_), _) => vec![(Action::Start, &first), (Action::Rejoin, &halted)],
+            (Data::Living, _) => vec![(Action::Rejoin, &halted)],
         };
-        let others = |action| {
-            remains
-                .members
-                .iter()
-                .filter(|(host, _)| host != first)
-                .map(move |(host, _)| Step::new(host, action))
-        };
-        let halts = others(Action::Halt).filter(|_| action == Action::Restore);
-        let apart = self.control_plane.iter().filter(|host| *host != first && action == Action::Restore);
-        halts
-            .chain([Step::new(first, action)])
-            .chain(others(Action::Rejoin))
-            .chain(apart.map(|host| Step::new(host, Action::Reconcile)))
+        parts
+            .into_iter()
+            .flat_map(|(action, hosts)| hosts.iter().map(move |host| Step::new(host, action)))
             .collect()
     }
 }
 
-fn refused(code: Code, reason: String, help: impl Into<String>) -> FleetError {
-    FleetError::Refused { code, reason, help: help.into() }
-}
-
-/// `elsewhere` are the members of the copy that still accept connections.
-pub fn decide(
-    file: &ClusterFile,
-    remains: &Remains,
-    copy: &Inventory,
-    elsewhere: &[String],
-    choice: Choice,
-) -> Result<Course, FleetError> {
-    check_cluster(file, remains, copy, choice)?;
-    let members = &remains.members;
-    if copy.has_external_etcd && members.is_empty() && choice != Choice::Recover {
-        return Err(refused(
-            Code("cluster.external-etcd"),
-            "the cluster has an external etcd, and no host in etcdHosts has a member".into(),
-            EXTERNAL,
-        ));
+/// Decides how the cluster comes back, or why it does not.
+pub fn decide(file: &ClusterFile, seen: Observation<'_>, wish: &RestoreWish) -> Result<Course, FleetError> {
+    identity::check_practice(seen.remains, wish)?;
+    let interrupted = seen.remains.interrupted(wish);
+    let is_half_reset = |host: &&String| seen.remains.member(host).is_none();
+    let halted =
+        seen.remains.hosts.iter().filter(|(_, (facts, _))| facts.restore.is_halted).map(|(host, _)| host);
+    let mut displaced: Vec<String> = halted.filter(is_half_reset).cloned().collect();
+    if let Some(backup) = seen.backup.filter(|_| interrupted.is_none()) {
+        let remains = seen.remains.without(&displaced);
+        identity::check_backup(file, &remains, backup, wish)?;
+        displaced.extend(identity::displaced(file, &remains, backup, wish)?);
     }
-    let voters = members.iter().find_map(|(_, member)| member.working_voters);
-    let is_ours = |name: &&String| members.iter().any(|(_, member)| member.name == **name);
-    let unlisted = members.iter().flat_map(|(_, member)| &member.responding).find(|name| !is_ours(name));
-    if let Some(name) = unlisted.filter(|_| voters.is_none() || choice != Choice::Recover) {
-        let reason = format!(
-            "the etcd member {name:?} still responds, but its host is declared gone or is not in the file"
-        );
-        return Err(refused(
-            Code("etcd.has-quorum"),
-            reason,
-            "switch that host off, or make it reachable: it could go on as a second cluster",
-        ));
+    let remains = &seen.remains.without(&displaced);
+    let seen = Observation { remains, ..seen };
+    let control_planes: Vec<&str> = remains.nodes(file, Role::ControlPlane).map(|(name, _)| name).collect();
+    if let Some(run) = interrupted {
+        check_resumption(file, remains, run, wish)?;
+    } else if !control_planes.is_empty() {
+        only_own_nodes(file, &remains.hosts, "nothing is changed")?;
     }
-    if !elsewhere.is_empty() && choice != Choice::Force {
-        let reason =
-            format!("something still listens where the copy's etcd members were: {}", elsewhere.join(", "));
-        return Err(refused(
-            Code("etcd.has-quorum"),
-            reason,
-            "switch those hosts off, or put them into the file. If they are not of this cluster, add --force",
-        ));
-    }
-    // Of members with the same revision, the first in the file.
-    let answers = |member: &Survivor| member.responding.contains(&member.name);
-    let with_data =
-        members.iter().rev().filter_map(|(host, member)| Some((host, member.revision?, answers(member))));
-    let freshest = with_data
-        .max_by_key(|(_, revision, answers)| (*answers, *revision))
-        .map(|(host, revision, _)| (host.clone(), revision));
-    let data = match (choice, voters, &freshest) {
-        (Choice::Recover, Some(_), _) => Data::Living,
-        (Choice::Recover, None, _) if copy.has_external_etcd && members.is_empty() => Data::Living,
-        (Choice::Recover, None, Some((host, _))) => Data::Survivor(host.clone()),
-        (Choice::Recover, None, None) => {
-            return Err(refused(
-                Code("etcd.no-data"),
-                "no host has data from which the cluster could go on".into(),
-                "leave out --recover",
-            ));
-        }
-        (Choice::Open, Some(voters @ 2..), _) => {
-            let help = "to keep its data and replace what is lost, add --recover. To go back to the copy, and lose all newer data, add --force";
-            return Err(refused(
-                Code("etcd.has-quorum"),
-                format!("etcd is working: a majority of its {voters} voting members is healthy"),
-                help,
-            ));
-        }
-        _ => Data::Copy(
-            members
-                .iter()
-                .find(|(host, _)| has_version(file, remains, host))
-                .or(members.first())
-                .map(|(host, _)| host.clone()),
-        ),
+    let (data, offer) = match (interrupted.and_then(|run| run.member), seen.backup) {
+        (Some(host), _) => (Data::Restored(host.into()), None),
+        (None, Some(backup)) if wish.choice != Choice::Recover => from_backup(file, seen, backup, wish)?,
+        (None, _) => (from_survivors(file, seen, wish)?, None),
     };
-    let mut control_planes = remains.nodes(file, Role::ControlPlane).map(|(name, _)| name);
     let control_plane = match &data {
-        Data::Copy(Some(host)) | Data::Survivor(host) if !copy.has_external_etcd => Some(host.as_str()),
+        Data::Copy(Some(host)) | Data::Survivor(host) | Data::Restored(host)
+            if control_planes.contains(&host.as_str()) =>
+        {
+            Some(host.as_str())
+        }
         // One whose member is down has no API server either.
-        _ => control_planes.find(|name| members.iter().all(|(host, member)| host != name || answers(member))),
+        _ => control_planes
+            .iter()
+            .copied()
+            .find(|name| remains.member(name).is_none_or(|member| member.responds())),
     };
-    let version =
-        control_plane.map_or(Some(&copy.version), |host| remains.hosts.get(host)?.0.api_server.as_ref());
+    let version = match (control_plane, seen.backup) {
+        (Some(host), _) => remains.hosts.get(host).and_then(|(facts, _)| facts.api_server.as_ref()),
+        (None, Some(backup)) => {
+            identity::check_workers(file, remains, backup).map(|()| Some(&backup.version))?
+        }
+        (None, None) => {
+            let reason = "the etcd member of no control-plane node in the file responds".into();
+            return Err(refused(
+                Code("etcd.member-down"),
+                reason,
+                "start one of them, or add a working node to the file",
+            ));
+        }
+    };
     if let Some(version) = version.filter(|version| **version != file.kubernetes_version) {
         let reason = format!(
             "the cluster would come back with Kubernetes {version}, and the file asks for {}",
@@ -163,84 +177,216 @@ pub fn decide(
             "give the file that version and its bundle; upgrade after the restore",
         ));
     }
-    if control_plane.is_none() {
-        check_workers(file, remains, copy)?;
+    Ok(Course {
+        control_plane: control_plane.map(String::from),
+        data,
+        offer,
+        displaced,
+        twin_of: identity::left_target(file, seen, wish),
+        resumed: interrupted.map(|run| run.record.clone()),
+    })
+}
+
+/// The steps that give up an unfinished restore.
+pub fn decide_abort(remains: &Remains, wish: &RestoreWish) -> Result<Vec<Step>, FleetError> {
+    if remains.is_past_return() {
+        let reason = "the data was replaced already, and the former members would be a second cluster".into();
+        let help = format!("finish the restore: run the same command again, or: {} --recover", wish.command);
+        return Err(refused(UNFINISHED, reason, help));
     }
-    let offer = freshest
-        .filter(|(_, revision)| choice == Choice::Open && voters.is_none() && *revision > copy.revision);
-    Ok(Course { control_plane: control_plane.map(String::from), data, offer })
+    // The host with the record goes first: it refuses while an `etcd restore` is still running there.
+    let holders = remains
+        .notes()
+        .filter(|(host, notes)| notes.record.is_some() && !notes.is_halted && remains.member(host).is_some());
+    Ok(holders
+        .map(|(host, _)| host)
+        .chain(remains.halted())
+        .map(|host| Step::new(host, Action::Release))
+        .collect())
 }
 
-const EXTERNAL: &str = "if `kubewright etcd create` has made its hosts and they still have their members, name them in etcdHosts. Otherwise:
-  1. fetch the copy: kubewright etcd snapshot get newest copy.tar.age --to ... --key-file KEY
-  2. unpack it: age -d -i KEY copy.tar.age | tar -x. The certificates of etcd's clients are below files/
-  3. restore etcd.db on etcd's hosts, at their former addresses: etcdutl snapshot restore --bump-revision 1000000000 --mark-compacted
-  4. run this command again with --recover, which takes etcd as it is";
-
-fn has_version(file: &ClusterFile, remains: &Remains, host: &str) -> bool {
-    remains
-        .hosts
-        .get(host)
-        .is_none_or(|(facts, _)| facts.api_server.as_ref() == Some(&file.kubernetes_version))
-}
-
-/// The file, the hosts and the copy must all be of one cluster.
-fn check_cluster(
+fn check_resumption(
     file: &ClusterFile,
     remains: &Remains,
-    copy: &Inventory,
-    choice: Choice,
+    run: Interrupted<'_>,
+    wish: &RestoreWish,
 ) -> Result<(), FleetError> {
-    let of_hosts =
-        remains.members.iter().filter_map(|(host, member)| Some((host.as_str(), member.cluster.as_ref()?)));
-    let known: Vec<(&str, &String)> =
-        file.cluster_uid.iter().map(|uid| ("the file", uid)).chain(of_hosts).collect();
-    if let Some((place, uid)) =
-        known.iter().find(|(_, uid)| copy.cluster.as_ref().is_some_and(|own| own != *uid))
-    {
-        let reason = format!(
-            "the copy is of the cluster {}, and {place} of {uid:?}",
-            copy.cluster.as_deref().unwrap_or_default()
-        );
+    let RestoreRecord { began, is_cleaned, is_founding, .. } = run.record;
+    if wish.choice == Choice::Force && *is_cleaned && wish.now.duration_since(*began) > RESUME_TIMEOUT {
+        let reason = format!("the restore that began at {began} has replaced the data, and was not finished");
+        let command = format!("kubewright cluster restore {} --recover", ShellWord::of(&wish.path));
         return Err(refused(
-            Code("etcd.snapshot-foreign"),
+            UNFINISHED,
             reason,
-            "choose another copy, or correct the file",
+            format!("finish it, which keeps the data: {command}. Afterwards, you can restore again"),
         ));
     }
-    let has_other_ca = file.ca_cert_hash.as_ref().is_some_and(|hash| !copy.authorities.contains(hash));
-    if has_other_ca && (known.is_empty() || copy.cluster.is_none()) && choice != Choice::Force {
-        let reason = "the copy has another CA than the file's caCertHash, and nothing else shows that it is of this cluster".into();
-        return Err(refused(
-            Code("etcd.snapshot-foreign"),
-            reason,
-            "choose another copy. If the CA was replaced after this one, add --force",
-        ));
+    // On an empty host the backup's CA has come back, and the file may still have a later one.
+    let file =
+        ClusterFile { ca_cert_hash: file.ca_cert_hash.clone().filter(|_| !is_founding), ..file.clone() };
+    if remains.nodes(&file, Role::ControlPlane).next().is_none() {
+        return Ok(());
     }
-    if remains.nodes(file, Role::ControlPlane).next().is_some() {
-        only_own_nodes(file, &remains.hosts, "nothing is changed")
-    } else {
-        Ok(())
+    only_own_nodes(&file, &remains.hosts, "nothing is changed")
+}
+
+/// Where the backup is restored, and the newer data that the user has to be asked about.
+fn from_backup(
+    file: &ClusterFile,
+    seen: Observation<'_>,
+    backup: &Inventory,
+    wish: &RestoreWish,
+) -> Result<(Data, Option<(String, u64)>), FleetError> {
+    let (remains, members) = (seen.remains, &seen.remains.members);
+    if backup.has_external_etcd && members.is_empty() {
+        let reason = "the cluster has an external etcd, and no host in etcdHosts has a member".into();
+        return Err(refused(Code("cluster.external-etcd"), reason, EXTERNAL));
+    }
+    check_unlisted(remains)?;
+    check_elsewhere(seen, wish)?;
+    let has_version = |host: &str| {
+        remains
+            .hosts
+            .get(host)
+            .is_none_or(|(facts, _)| facts.api_server.as_ref() == Some(&file.kubernetes_version))
+    };
+    let has_record =
+        |host: &str| remains.notes().any(|(holder, notes)| holder == host && notes.record.is_some());
+    let first = members.iter().min_by_key(|(host, _)| (!has_version(host), !has_record(host)));
+    let data = Data::Copy(first.map(|(host, _)| host.clone()));
+    if wish.choice == Choice::Force {
+        return Ok((data, None));
+    }
+    let uid = backup.cluster.as_deref();
+    let strangers: Vec<_> =
+        remains.clusters().filter(|(_, own, _)| uid.is_some_and(|uid| uid != *own)).collect();
+    let kinship = match uid {
+        _ if strangers.is_empty() => Kinship::Same,
+        Some(uid)
+            if !remains.has_cluster(uid) && strangers.iter().all(|(.., member)| member.has_lost(uid)) =>
+        {
+            Kinship::StartedEmpty
+        }
+        _ => Kinship::Foreign,
+    };
+    let working_voters = members.iter().filter_map(|(_, member)| member.working_voters).max();
+    let is_newer = members.iter().any(|(_, member)| member.revision > Some(backup.revision));
+    let present =
+        PresentData { kinship, working_voters, has_other_voters: working_voters > Some(1), is_newer };
+    match present.objection(RestoreScope::Cluster) {
+        None => Ok((data, None)),
+        Some(RestoreObjection::Foreign) => {
+            let (host, own) = strangers.first().map(|(host, own, _)| (*host, *own)).unwrap_or_default();
+            let reason = format!(
+                "the backup is of the cluster {}, and {host} has the data of {own:?}",
+                uid.unwrap_or_default()
+            );
+            let help = "if etcd has lost its data and started empty, add --force. The present data is moved aside, not deleted";
+            Err(refused(Code("etcd.snapshot-foreign"), reason, help))
+        }
+        Some(RestoreObjection::Working { voters }) => {
+            let reason = match voters {
+                1 => "etcd is working: its only voting member is healthy".into(),
+                _ => format!("etcd is working: a majority of its {voters} voting members is healthy"),
+            };
+            let help = "to keep its data and replace what is lost, add --recover. To go back to the backup, and lose all newer data, add --force";
+            Err(refused(HAS_QUORUM, reason, help))
+        }
+        Some(RestoreObjection::Newer) => {
+            check_not_halted(remains, wish)?;
+            let newer = |(_, revision): &(String, u64)| *revision > backup.revision;
+            let of_any = || {
+                members.iter().filter_map(|(host, member)| Some((host.clone(), member.revision?))).find(newer)
+            };
+            Ok((data, freshest(remains).filter(newer).or_else(of_any)))
+        }
     }
 }
 
-/// On empty hosts the copy's CA comes back, and workers that have another one cannot.
-fn check_workers(file: &ClusterFile, remains: &Remains, copy: &Inventory) -> Result<(), FleetError> {
-    let is_stranger =
-        |authority: &Option<String>| authority.as_ref().is_none_or(|hash| !copy.authorities.contains(hash));
-    let strangers: Vec<&str> = remains
-        .nodes(file, Role::Worker)
-        .filter(|(_, facts)| is_stranger(&facts.authority))
-        .map(|(name, _)| name)
-        .collect();
-    if strangers.is_empty() {
+/// Where the data comes from with `--recover`.
+fn from_survivors(file: &ClusterFile, seen: Observation<'_>, wish: &RestoreWish) -> Result<Data, FleetError> {
+    let remains = seen.remains;
+    identity::check_survivors(file, remains)?;
+    check_not_halted(remains, wish)?;
+    check_elsewhere(seen, wish)?;
+    let has_control_plane = remains.nodes(file, Role::ControlPlane).next().is_some();
+    let is_external = remains.members.is_empty()
+        && seen.backup.map_or(has_control_plane, |backup| backup.has_external_etcd);
+    if is_external || remains.members.iter().any(|(_, member)| member.working_voters.is_some()) {
+        return Ok(Data::Living);
+    }
+    check_unlisted(remains)?;
+    let no_data = || {
+        refused(
+            Code("etcd.no-data"),
+            "no host has data from which the cluster could go on".into(),
+            "leave out --recover",
+        )
+    };
+    freshest(remains).map(|(host, _)| Data::Survivor(host)).ok_or_else(no_data)
+}
+
+/// The member that a recovery starts from, and its revision. Of equal members, it is the first in the file.
+fn freshest(remains: &Remains) -> Option<(String, u64)> {
+    let halted = remains.halted();
+    let usable = remains.members.iter().rev().filter(|(host, _)| !halted.contains(&host.as_str()));
+    let with_data = usable.filter_map(|(host, member)| Some((host, member.revision?, member.responds())));
+    with_data
+        .max_by_key(|(_, revision, responds)| (*responds, *revision))
+        .map(|(host, revision, _)| (host.clone(), revision))
+}
+
+/// Halted members may have the newest data, and cannot be asked for it.
+fn check_not_halted(remains: &Remains, wish: &RestoreWish) -> Result<(), FleetError> {
+    let halted = remains.halted();
+    if halted.is_empty() || remains.is_past_return() {
         return Ok(());
     }
-    let reason =
-        format!("these nodes have another CA than the copy, and could not return: {}", strangers.join(", "));
+    let reason = format!(
+        "an interrupted restore has halted the etcd members of {}, and has replaced no data yet",
+        halted.join(", ")
+    );
+    let abort = format!("kubewright cluster restore {} --abort", ShellWord::of(&wish.path));
     Err(refused(
-        Code("etcd.snapshot-foreign"),
+        UNFINISHED,
         reason,
-        "choose a copy from after the last rotation of CAs, or run `kubewright reset` on them first",
+        format!("to keep their data, start them again: {abort}. To discard it, run the command with --force"),
     ))
+}
+
+fn check_unlisted(remains: &Remains) -> Result<(), FleetError> {
+    let is_listed = |name: &&String| remains.members.iter().any(|(_, member)| member.name == **name);
+    let Some(name) =
+        remains.members.iter().flat_map(|(_, member)| &member.responding).find(|name| !is_listed(name))
+    else {
+        return Ok(());
+    };
+    let reason = format!(
+        "the etcd member {name:?} still responds, but its host is declared gone or is not in the file"
+    );
+    Err(refused(
+        HAS_QUORUM,
+        reason,
+        "switch that host off, or make it reachable: it could go on as a second cluster",
+    ))
+}
+
+fn check_elsewhere(seen: Observation<'_>, wish: &RestoreWish) -> Result<(), FleetError> {
+    if seen.elsewhere.is_empty() || wish.choice == Choice::Force {
+        return Ok(());
+    }
+    let reason = format!(
+        "something still listens where the backup's etcd members were: {}",
+        seen.elsewhere.join(", ")
+    );
+    let help = match wish.backups {
+        BackupWish::Practice => {
+            "practise on a network that cannot reach the original: the restored cluster has its credentials, and could act on \
+             its nodes. If those hosts are not of this cluster, add --force"
+        }
+        BackupWish::Open | BackupWish::TakeOver => {
+            "switch those hosts off, or put them into the file. If they are not of this cluster, add --force"
+        }
+    };
+    Err(refused(HAS_QUORUM, reason, help))
 }

@@ -1,27 +1,82 @@
 //! `cluster restore`: gives a cluster its data and one control-plane node back, whatever is left of its hosts. The rest is the
 //! work of an ordinary `cluster apply`.
+//!
+//! This file observes. `source`, `identity` and `course` decide, without side effects. `run` executes, and `clean_up` ends the run.
 
+mod clean_up;
 mod course;
+mod identity;
+mod remains;
 mod run;
+mod source;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::path::PathBuf;
 
+use host::Code;
+use jiff::Timestamp;
 use lifecycle::backup::Inventory;
 use lifecycle::etcd::survivor::Survivor;
-use lifecycle::node::facts::HostFacts;
 use lifecycle::node::reach::{Port, Protocol, Reach, Target};
 
 use crate::FleetError;
 use crate::agent::Question;
 use crate::connection::Connection;
-use crate::file::{ClusterFile, Role};
-use crate::hosts::{Dated, Fleet, PARALLEL_QUERIES, all};
+use crate::file::Role;
+use crate::hosts::{Fleet, PARALLEL_QUERIES, all};
 use crate::parallel::in_parallel;
 use crate::plan::{Action, FleetState, Plan, Step, plan};
-pub use course::{Choice, Course, Data, decide};
-pub use run::RestoreOrder;
+pub use course::{Course, Data, Observation, decide, decide_abort};
+pub use identity::check_practice;
+pub use remains::{Interrupted, Remains};
+pub use run::{RestoreOrder, RestoreSource};
+pub use source::{needs_backup, own_folder};
+
+/// What the user has said about data that is newer than the backup.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Choice {
+    /// Nothing yet.
+    #[default]
+    Open,
+    /// The cluster goes on from it.
+    Recover,
+    /// It is discarded, even if a majority of members works.
+    Force,
+}
+
+/// What the user has said about the target of backups.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum BackupWish {
+    /// Nothing: the cluster takes it over if the hosts are the original's.
+    #[default]
+    Open,
+    /// The original is gone for good.
+    TakeOver,
+    /// The original lives, and keeps it.
+    Practice,
+}
+
+/// What the command line asks for.
+#[derive(Clone, Debug, Default)]
+pub struct RestoreWish {
+    /// What happens to newer data.
+    pub choice: Choice,
+    /// What happens to the target.
+    pub backups: BackupWish,
+    /// The value of `--copy`.
+    pub copy: Option<String>,
+    /// The path of the cluster file.
+    pub path: PathBuf,
+    /// The command without `--copy`, `--abort` and `--yes`, for advice.
+    pub command: String,
+    /// When the command was given.
+    pub now: Timestamp,
+}
+
+fn refused(code: Code, reason: String, help: impl Into<String>) -> FleetError {
+    FleetError::Refused { code, reason, help: help.into() }
+}
 
 /// The hosts of a cluster file that are not gone, and those of its external etcd.
 pub struct Restore<'a> {
@@ -31,42 +86,22 @@ pub struct Restore<'a> {
     pub etcd: &'a Fleet<'a>,
 }
 
-/// What is left of a cluster.
-#[derive(Clone, Debug, Default)]
-pub struct Remains {
-    /// The facts of the hosts that were reached.
-    pub hosts: BTreeMap<String, Dated>,
-    /// The etcd members that still have their hosts, by host, in the order of the file.
-    pub members: Vec<(String, Survivor)>,
-}
-
-impl Remains {
-    /// The UID of the cluster, if a member still has its data.
-    pub fn cluster(&self) -> Option<&str> {
-        self.members.iter().find_map(|(_, member)| member.cluster.as_deref())
-    }
-
-    /// The hosts of this role that are nodes.
-    pub fn nodes<'a>(
-        &'a self,
-        file: &'a ClusterFile,
-        role: Role,
-    ) -> impl Iterator<Item = (&'a str, &'a HostFacts)> {
-        let found =
-            file.present(role).filter_map(|host| Some((host.name.as_str(), &self.hosts.get(&host.name)?.0)));
-        found.filter(|(_, facts)| facts.node.is_some() && facts.unfinished.is_none())
-    }
-}
-
 impl Restore<'_> {
     fn connection(&self, host: &str) -> Result<&Connection, FleetError> {
         let found = self.nodes.connections.get(host).or_else(|| self.etcd.connections.get(host));
         found.ok_or_else(|| FleetError::unfit(host, "it was not reached", None))
     }
 
-    /// Asks the hosts for their etcd members.
-    pub fn survey(&self, hosts: BTreeMap<String, Dated>) -> Result<Remains, FleetError> {
-        let mut remains = Remains { hosts, members: Vec::new() };
+    /// Asks the hosts for their state and their etcd members. `on_wait` reports a wait for a command of an interrupted run.
+    pub fn observe(&self, on_wait: impl Fn(&str, &str) + Sync) -> Result<Remains, FleetError> {
+        let (hosts, etcd_hosts) = (self.nodes.facts(&on_wait)?, self.etcd.facts(&on_wait)?);
+        let mut remains = Remains { hosts, etcd_hosts, members: Vec::new() };
+        if let Some((host, damage)) =
+            remains.notes().find_map(|(host, notes)| Some((host, notes.damage.as_ref()?)))
+        {
+            let help = "check whether an earlier restore has replaced data there; then move the file away, and run the command again";
+            return Err(FleetError::unfit(host, damage, Some(help.into())));
+        }
         let of_etcd = self.etcd.file.hosts.iter().map(|host| host.name.as_str());
         let asked: Vec<&str> =
             remains.nodes(self.nodes.file, Role::ControlPlane).map(|(name, _)| name).chain(of_etcd).collect();
@@ -80,12 +115,16 @@ impl Restore<'_> {
 
     /// The members of the copy that still accept connections, although no host of the file has one.
     pub fn living_elsewhere(&self, remains: &Remains, copy: &Inventory) -> Result<Vec<String>, FleetError> {
+        let is_of_copy = |member: &Survivor| {
+            member.cluster.is_none() || copy.cluster.is_none() || member.cluster == copy.cluster
+        };
+        let has_member = remains.members.iter().any(|(_, member)| is_of_copy(member));
         let first = self
             .nodes
             .file
             .present(Role::ControlPlane)
             .next()
-            .filter(|_| remains.members.is_empty() && !copy.has_external_etcd);
+            .filter(|_| !has_member && !copy.has_external_etcd);
         let Some(first) = first else { return Ok(Vec::new()) };
         let is_of_file = |address| remains.hosts.values().any(|(facts, _)| facts.address == Some(address));
         let others: Vec<_> = copy.members.iter().filter(|member| !is_of_file(member.ip())).collect();
@@ -106,7 +145,8 @@ impl Restore<'_> {
 
     /// The steps up to a cluster with one working control-plane node.
     pub fn plan(&self, remains: &Remains, course: &Course) -> Result<(Plan, FleetState), FleetError> {
-        let file = self.nodes.file;
+        let (file, clearing) = (self.nodes.file, course.clearing(remains));
+        let remains = &remains.without(&course.displaced);
         let (mut founding, mut seen) = (Plan::default(), FleetState::default());
         if course.control_plane.is_none() {
             // As for a new cluster, to which the surviving workers do not belong yet.
@@ -129,7 +169,8 @@ impl Restore<'_> {
             .steps
             .pop_if(|step| step.action == Action::Init)
             .map(|step| Step::new(&step.host, Action::Refound));
-        let steps = [founding.steps.clone(), course.steps(remains), founder.into_iter().collect()].concat();
+        let steps =
+            [clearing, founding.steps.clone(), course.steps(remains), founder.into_iter().collect()].concat();
         Ok((Plan { steps, api_servers: founding.api_servers, ..Plan::default() }, seen))
     }
 }

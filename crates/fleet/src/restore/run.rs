@@ -1,12 +1,13 @@
 //! Carries out the steps of a restore. The first failure ends it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use lifecycle::backup::{Inventory, Ownership};
+use lifecycle::backup::Inventory;
+use lifecycle::etcd::restore_notes::{RestoreRecord, RestoredInit};
 use lifecycle::etcd::survivor::MemberOrder;
 use serde_json::{Value, json};
 
-use super::{Course, Data, Remains, Restore};
+use super::{BackupWish, Choice, Course, Data, Remains, Restore, RestoreWish};
 use crate::FleetError;
 use crate::agent::Question;
 use crate::apply::{Site, Supply, UNUSED_TOKEN, documents};
@@ -17,6 +18,16 @@ use crate::parallel::in_parallel;
 use crate::plan::{Action, Plan, Step};
 use crate::run::{HostEvent, PARALLEL_STEPS};
 
+/// A backup on this machine.
+pub struct RestoreSource {
+    /// Its path at the target, or the file that the user has named.
+    pub name: String,
+    /// Its file, and its key.
+    pub files: [Upload; 2],
+    /// What it holds.
+    pub inventory: Inventory,
+}
+
 /// What a restore works with.
 #[derive(Clone, Copy)]
 pub struct RestoreOrder<'a> {
@@ -26,25 +37,64 @@ pub struct RestoreOrder<'a> {
     pub remains: &'a Remains,
     /// What was decided.
     pub course: &'a Course,
-    /// The copy, and its key.
-    pub files: [&'a Upload; 2],
-    /// What the copy holds.
-    pub copy: &'a Inventory,
+    /// What the user has asked for.
+    pub wish: &'a RestoreWish,
+    /// The backup, if the course needs one.
+    pub source: Option<&'a RestoreSource>,
     /// The hosts that are declared gone.
     pub gone: &'a [String],
-    /// Whether `etcd restore` may replace a cluster that works.
-    pub is_forced: bool,
     /// The bundles that hosts need, by their processor.
     pub bundles: &'a BTreeMap<&'static str, Supply>,
     /// Receives the events, each with the name of its host.
     pub on_event: &'a (dyn Fn(&str, HostEvent<'_>) + Sync),
 }
 
+impl<'a> RestoreOrder<'a> {
+    /// The record of this run, or of the one that it resumes.
+    pub fn record(&self) -> RestoreRecord {
+        let (course, twin_of) = (self.course, self.course.twin_of.clone());
+        if let Some(record) = &course.resumed {
+            return RestoreRecord { twin_of, ..record.clone() };
+        }
+        let source =
+            self.source.filter(|_| matches!(course.data, Data::Copy(_)) || course.control_plane.is_none());
+        let survivor = || self.remains.member(course.first(self.remains)?)?.cluster.clone();
+        RestoreRecord {
+            began: self.wish.now,
+            backup: source.map(|source| source.name.clone()),
+            cluster: source.map_or_else(survivor, |source| source.inventory.cluster.clone()),
+            is_practice: self.wish.backups == BackupWish::Practice,
+            twin_of,
+            is_founding: course.control_plane.is_none(),
+            is_past_return: self.remains.is_past_return() && !self.remains.halted().is_empty(),
+            ..RestoreRecord::default()
+        }
+    }
+
+    fn source(&self, host: &str) -> Result<&'a RestoreSource, FleetError> {
+        self.source.ok_or_else(|| FleetError::unfit(host, "it needs a backup, and none was fetched", None))
+    }
+}
+
 impl Restore<'_> {
     /// Returns the directories in which hosts keep the data that was replaced.
     pub fn carry_out(&self, order: RestoreOrder<'_>) -> Result<BTreeMap<String, String>, FleetError> {
+        let (mut former, record) = (BTreeMap::new(), order.record());
+        let mut run = |order: RestoreOrder<'_>, step: &Step| -> Result<(), FleetError> {
+            let report = self.step(order, step)?;
+            former.extend(
+                report["oldData"].as_str().map(|directory| (step.host.clone(), directory.to_owned())),
+            );
+            Ok(())
+        };
+        let (clearing, rest): (Vec<&Step>, Vec<&Step>) =
+            order.plan.steps.iter().partition(|step| matches!(step.action, Action::SetAside | Action::Reset));
+        clearing.into_iter().try_for_each(|step| run(order, step))?;
+        let remains = order.remains.without(&order.course.displaced);
+        let order = RestoreOrder { remains: &remains, ..order };
+
         let (preparing, restoring): (Vec<&Step>, Vec<&Step>) =
-            order.plan.steps.iter().partition(|step| step.action < Action::Init);
+            rest.into_iter().partition(|step| step.action < Action::Init);
         let hosts: Vec<&str> = self.nodes.file.hosts.iter().map(|host| host.name.as_str()).collect();
         let prepare = |host: &&str| {
             preparing
@@ -54,27 +104,56 @@ impl Restore<'_> {
         };
         all(in_parallel(&hosts, PARALLEL_STEPS, prepare))?;
 
-        let (mut former, mut halted) = (BTreeMap::new(), Vec::new());
+        let first = order.course.first(&remains).filter(|_| order.course.data != Data::Living);
+        first.map_or(Ok(()), |host| self.save(host, &record))?;
         for step in &restoring {
-            halted.extend((step.action == Action::Halt).then_some(&step.host));
-            let report = self.step(order, step).inspect_err(|_| {
-                // If the data is as it was, the former cluster goes on.
-                let is_unchanged = matches!(step.action, Action::Halt | Action::Restore);
-                for host in halted.iter().filter(|_| is_unchanged) {
+            run(order, step).inspect_err(|_| {
+                if matches!(step.action, Action::Halt | Action::Restore | Action::Recover) {
+                    // If that fails too, the members stay halted, and `status` names both ways out.
                     let _ = self
-                        .connection(host)
-                        .and_then(|host| host.query::<()>(&Question::Member(MemberOrder::Start)));
+                        .observe(|_, _| {})
+                        .and_then(|now| self.abort(RestoreOrder { remains: &now, ..order }));
                 }
             })?;
-            former.extend(
-                report["oldData"].as_str().map(|directory| (step.host.clone(), directory.to_owned())),
-            );
         }
-        let founder = restoring.iter().find(|step| step.action == Action::Refound).map(|step| &step.host);
-        if let Some(first) = founder.or(order.course.control_plane.as_ref()) {
-            self.step(order, &Step::new(first, Action::ForgetLost))?;
+        let founder =
+            restoring.iter().find(|step| step.action == Action::Refound).map(|step| step.host.as_str());
+        if let Some(host) = founder.or(order.course.control_plane.as_deref()) {
+            self.step(order, &Step::new(host, Action::ForgetLost))?;
         }
+        // The founder of an interrupted run has the record too, if etcd is external.
+        let holders = remains
+            .notes()
+            .filter(|(_, notes)| notes.record.as_ref().is_some_and(|own| own.began == record.began));
+        let holders: BTreeSet<&str> = holders.map(|(host, _)| host).chain(first).chain(founder).collect();
+        let cleaned = RestoreRecord { is_cleaned: true, ..record };
+        holders.into_iter().try_for_each(|host| self.save(host, &cleaned))?;
         Ok(former)
+    }
+
+    /// Lets the former cluster go on, if the hosts show that no data was replaced.
+    fn abort(&self, order: RestoreOrder<'_>) -> Result<(), FleetError> {
+        self.give_up(order.remains, &super::decide_abort(order.remains, order.wish)?, order.on_event)
+    }
+
+    /// Carries out the steps of [`super::decide_abort`], and removes the records.
+    pub fn give_up(
+        &self,
+        remains: &Remains,
+        steps: &[Step],
+        on_event: &dyn Fn(&str, HostEvent<'_>),
+    ) -> Result<(), FleetError> {
+        for Step { host, action, .. } in steps {
+            on_event(host, HostEvent::Begun(*action));
+            let started = self.connection(host)?.query::<()>(&Question::Member(MemberOrder::Start));
+            on_event(host, started.as_ref().map_or_else(HostEvent::Failed, |()| HostEvent::Done(*action)));
+            started?;
+        }
+        self.forget_records(remains)
+    }
+
+    fn save(&self, host: &str, record: &RestoreRecord) -> Result<(), FleetError> {
+        self.connection(host)?.query(&Question::RecordRestore(record.clone()))
     }
 
     fn step(&self, order: RestoreOrder<'_>, step: &Step) -> Result<Value, FleetError> {
@@ -100,9 +179,16 @@ impl Restore<'_> {
             (Action::Prepare, Some(bundle)) => fleet.prepare(site, bundle),
             (Action::AddImages, Some(bundle)) => fleet.add_images(site, bundle, false),
             (Action::StartProxy, _) => fleet.start_proxy(site, &order.plan.api_servers),
+            (Action::SetAside, _) => {
+                self.save(&site.host.name, &RestoreRecord { is_past_return: true, ..order.record() })?;
+                let former: Value = node.query(&Question::Member(MemberOrder::SetAside))?;
+                return Ok(json!({ "oldData": former }));
+            }
+            (Action::Reset, _) => fleet.reset(site),
             (Action::Halt, _) => node.query(&Question::Member(MemberOrder::Halt)),
+            (Action::Start, _) => node.query(&Question::Member(MemberOrder::StartAndWait)),
             (Action::Restore, _) => {
-                let force = order.is_forced.then_some("--force");
+                let force = (order.wish.choice == Choice::Force).then_some("--force");
                 return with_copy(order, node, |copy, key| {
                     operate(
                         &[&["etcd", "restore", copy, "--key-file", key, "--yes"], force.as_slice()].concat(),
@@ -111,8 +197,17 @@ impl Restore<'_> {
             }
             (Action::Recover, _) => return operate(&["etcd", "recover", "--yes"]),
             (Action::Rejoin, _) => {
-                return operate(&["etcd", "rejoin", first_member(order), "--force", "--yes"]);
+                let first = order.course.first(order.remains).and_then(|host| order.remains.member(host));
+                return operate(&[
+                    "etcd",
+                    "rejoin",
+                    first.map_or("", |it| &it.client_url),
+                    "--force",
+                    "--yes",
+                ]);
             }
+            // `etcd restore` has given its own node the keys of the backup.
+            (Action::Reconcile, _) if order.source.is_none() => return operate(&["etcd", "reconcile"]),
             (Action::Reconcile, _) => {
                 return with_copy(order, node, |copy, key| {
                     operate(&["etcd", "reconcile", "--pki", copy, "--key-file", key])
@@ -125,14 +220,25 @@ impl Restore<'_> {
         done.map(|()| Value::Null)
     }
 
-    /// Restores the copy on an empty host, and builds a control plane on it.
-    fn refound(&self, order: RestoreOrder<'_>, site: Site<'_>) -> Result<Value, FleetError> {
-        let (fleet, node, host) = (self.nodes, site.connection, site.host);
-        // An interrupted `init` must not go on with data of an earlier attempt, or of no copy at all.
-        if order.remains.hosts.get(&host.name).is_some_and(|(facts, _)| facts.unfinished.is_some()) {
+    /// Restores the backup on an empty host. Returns the report, and the options for `init`.
+    fn restore_on_empty_host(
+        &self,
+        order: RestoreOrder<'_>,
+        site: Site<'_>,
+    ) -> Result<(Value, RestoredInit), FleetError> {
+        let (node, host, record) = (site.connection, site.host, order.record());
+        if let Some((facts, _)) =
+            order.remains.hosts.get(&host.name).filter(|(facts, _)| facts.unfinished.is_some())
+        {
+            let own = facts.restore.record.as_ref().filter(|own| own.began == record.began);
+            if let Some(init) = own.and_then(|own| own.init.clone()) {
+                return Ok((Value::Null, init));
+            }
+            // An interrupted `init` must not go on with the data of another backup, or of none at all.
             site.operate(&["reset", "--yes", "--allow-quorum-loss"], &[])?;
-            fleet.set_feature(site, Action::PlaceFiles)?;
+            self.nodes.set_feature(site, Action::PlaceFiles)?;
         }
+        self.save(&host.name, &record)?;
         let address = host.internal_address.map(|address| format!("--apiserver-advertise-address={address}"));
         let report = with_copy(order, node, |copy, key| {
             let words = ["etcd", "restore", copy, "--key-file", key, "--yes", "--node-name", &host.name];
@@ -148,16 +254,32 @@ impl Restore<'_> {
                 Some("put them on the control-plane hosts, and run the command again".into()),
             ));
         }
+        let init = RestoredInit {
+            is_hardened: report["hardened"] == true,
+            ignored_check: report["ignore"].as_str().map(String::from),
+        };
+        self.save(&host.name, &RestoreRecord { init: Some(init.clone()), ..record })?;
+        Ok((report, init))
+    }
+
+    /// Builds the first control plane on an empty host, from the backup.
+    fn refound(&self, order: RestoreOrder<'_>, site: Site<'_>) -> Result<Value, FleetError> {
+        let (fleet, host) = (self.nodes, site.host);
+        let (report, init) = self.restore_on_empty_host(order, site)?;
         let mut first = fleet.complete(host.creating(), site)?;
         first["bootstrapTokens"] = json!([{ "ttl": UNUSED_TOKEN }]);
-        let ignored =
-            fleet.file.ignore_preflight_errors.iter().map(String::as_str).chain(report["ignore"].as_str());
+        let ignored = fleet
+            .file
+            .ignore_preflight_errors
+            .iter()
+            .map(String::as_str)
+            .chain(init.ignored_check.as_deref());
         first["nodeRegistration"]["ignorePreflightErrors"] = ignored.collect();
-        let mut stored = order.copy.documents.clone();
+        let mut stored = order.source(&host.name)?.inventory.documents.clone();
         if let (Some(cluster), Some(endpoint)) = (stored.first_mut(), fleet.file.endpoint_address()) {
             cluster["controlPlaneEndpoint"] = endpoint.into();
         }
-        let hardened = (report["hardened"] == true).then_some("--hardened");
+        let hardened = init.is_hardened.then_some("--hardened");
         let words =
             ["init", "--config", "/dev/stdin"].into_iter().chain(hardened).chain(fleet.without_timers());
         site.operate(&words.collect::<Vec<_>>(), documents(&[first], &stored).as_bytes())?;
@@ -168,7 +290,7 @@ impl Restore<'_> {
         Ok(report)
     }
 
-    /// The Nodes of empty hosts would keep them from joining. The cluster is also the owner of its backups from now on.
+    /// The Nodes of empty hosts would keep them from joining.
     fn forget_lost(&self, order: RestoreOrder<'_>, site: Site<'_>) -> Result<(), FleetError> {
         let file = self.nodes.file;
         let nodes =
@@ -178,33 +300,13 @@ impl Restore<'_> {
         // A control-plane node that the file does not list may still work.
         living.extend(order.remains.members.iter().flat_map(|(_, member)| member.responding.clone()));
         let lost = file.hosts.iter().map(|host| &host.name).chain(order.gone).cloned().collect();
-        site.connection.query::<()>(&Question::ForgetLost {
+        let is_cleaned = order.course.resumed.as_ref().is_some_and(|record| record.is_cleaned);
+        site.connection.query(&Question::ForgetLost {
             lost,
             living,
-            is_rewound: order.course.data != Data::Living,
-        })?;
-        self.nodes.schedule_backups(site, Ownership::TakeOver)
+            is_rewound: order.course.data != Data::Living && !is_cleaned,
+        })
     }
-
-    /// Lets the surviving workers register again, if they joined after the copy was made.
-    pub fn recall_workers(&self, remains: &Remains) -> Result<(), FleetError> {
-        let workers: Vec<&str> = remains.nodes(self.nodes.file, Role::Worker).map(|(name, _)| name).collect();
-        all(in_parallel(&workers, PARALLEL_STEPS, |host| {
-            self.connection(host)?.operate(&["etcd", "reconcile"], &[], |_| {})
-        }))
-        .map(drop)
-    }
-}
-
-/// The client URL of the member that the others join.
-fn first_member<'a>(order: RestoreOrder<'a>) -> &'a str {
-    let first = order.plan.steps.iter().find(|step| matches!(step.action, Action::Restore | Action::Recover));
-    order
-        .remains
-        .members
-        .iter()
-        .find(|(host, _)| first.is_some_and(|step| step.host == *host))
-        .map_or("", |(_, member)| &member.client_url)
 }
 
 /// Calls `work` with the paths of the copy and its key on a host, which keeps neither.
@@ -213,7 +315,7 @@ fn with_copy(
     node: &Connection,
     work: impl FnOnce(&str, &str) -> Result<Value, FleetError>,
 ) -> Result<Value, FleetError> {
-    let [copy, key] = order.files;
+    let [copy, key] = &order.source(&node.name)?.files;
     let (copy, key) = (node.bring_file("copy.tar.age", copy)?, node.bring_file("copy.key", key)?);
     let done = work(&copy, &key);
     let forgotten = node.forget_file(&key).and(node.forget_file(&copy));

@@ -47,6 +47,7 @@ names! {
     CREDENTIALS: str = "credentials",
     DRILL_EVERY: GoDuration = "drill-every",
     GONE: [String] = "gone",
+    PRACTICE: bool = "practice",
     RECOVER: bool = "recover",
     NEW_CLUSTER: bool = "new-cluster",
     TAKE_OVER: bool = "take-over",

@@ -94,4 +94,5 @@ kubeadm: []
 # Written by Kubewright:
 # caCertHash: sha256:...                            # by `cluster apply`: the cluster to which this file belongs
 # clusterUID: 6f1c...                               # by `cluster apply`: the folder with its backups
+# newClusterUIDs: [9a2e...]                         # by `cluster apply`: clusters that have taken its place since
 # provider: {program: local, cluster: dev-x7k2pa}   # by `cluster up`: who makes the machines

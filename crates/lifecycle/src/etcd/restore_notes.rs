@@ -29,8 +29,10 @@ pub struct RestoreRecord {
     pub is_practice: bool,
     /// The target of backups that the run leaves to the original cluster.
     pub twin_of: Option<String>,
-    /// Whether an earlier run has replaced data while the same members were halted.
-    pub follows_replacement: bool,
+    /// Whether the control plane is built on an empty host.
+    pub is_founding: bool,
+    /// Whether the former cluster can no longer go on, even if this run has replaced nothing yet.
+    pub is_past_return: bool,
     /// Set once an empty host has the backup, and `init` may begin.
     pub init: Option<RestoredInit>,
     /// Whether lost nodes and stale Leases were removed.
@@ -161,7 +163,7 @@ mod tests {
         let begun = observe(&[file(names::CLUSTER_RESTORE)]);
         assert!(begun.record.is_some_and(|record| record.backup.is_some() && record.cluster.is_some()));
         assert!(!begun.is_replaced && observe(&[file(names::HALTED)]).is_halted);
-        assert_eq!(observe(&[file(names::TWIN)]).twin_of.as_deref(), Some("exec:/usr/local/bin/copies"));
+        assert_eq!(observe(&[file(names::TWIN)]).twin_of.as_deref(), Some("sftp://keeper@ops/srv/sftp/prod"));
     }
 
     #[test]

@@ -32,6 +32,21 @@ pub struct Survivor {
     pub responding: Vec<String>,
     /// Whether data that is moved aside stays in the data directory, which a reset empties. That is so for a mount point.
     pub keeps_data_inside: bool,
+    /// The UID of the cluster whose backups this node was told to send.
+    pub scheduled_cluster: Option<String>,
+}
+
+impl Survivor {
+    /// Whether the member itself responds.
+    pub fn responds(&self) -> bool {
+        self.responding.contains(&self.name)
+    }
+
+    /// Whether the member has lost the data of this cluster and started empty, and no user has accepted the loss.
+    pub fn has_lost(&self, cluster: &str) -> bool {
+        self.scheduled_cluster.as_deref() == Some(cluster)
+            && self.cluster.as_ref().is_some_and(|own| own != cluster)
+    }
 }
 
 /// `None` if this host has no member.
@@ -46,10 +61,11 @@ pub async fn observe(context: Context<'_>) -> Result<Option<Survivor>, RestoreEr
     let live = answers()
         .find(|(member, _)| member.name == site.name)
         .and_then(|(_, answer)| answer.status.header?.revision.try_into().ok());
-    let contents = site.contents(context.host).filter(|contents| contents.has_cluster());
+    let contents = site.contents(context.host);
     Ok(Some(Survivor {
         cluster: contents.as_ref().and_then(|it| it.cluster_uid()).map(String::from),
-        revision: live.or(contents.map(|it| it.revision)),
+        revision: live.or(contents.filter(|it| it.has_cluster()).map(|it| it.revision)),
+        scheduled_cluster: None,
         working_voters: working,
         responding: answers().map(|(member, _)| member.name.clone()).collect(),
         keeps_data_inside: site.beside(context.host, STAGE)?.parent()

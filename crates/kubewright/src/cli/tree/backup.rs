@@ -111,6 +111,9 @@ pub const CLUSTER_RESTORE: Command = Command::run(
             Flag::list("gone", &[], "Hosts that cannot be reached, and are switched off or destroyed."),
             Flag::switch("recover", "Keep the newer data of the surviving etcd members, and only replace what is lost."),
             Flag::switch("force", "Discard newer data, even if a majority of the etcd members works."),
+            TAKE_OVER,
+            Flag::switch("practice", "Restore on empty hosts beside the original, and never write to the target of backups."),
+            Flag::switch("abort", "Give up an interrupted restore that has replaced no data yet, and start the halted members again."),
             YES,
         ],
         EVENT_OUTPUT,
@@ -122,13 +125,21 @@ pub const CLUSTER_RESTORE: Command = Command::run(
 majority, or be empty, also at new addresses. Data that is replaced stays on its host. In the end the file is applied: empty hosts
 join, and surviving workers return as they are.
 
-If a host has newer data than the copy, you are asked whether the cluster should go on from it instead. --yes does not answer that."#,
+If a host has newer data than the copy, you are asked whether the cluster should go on from it instead. --yes does not answer that.
+If a run is interrupted, run it again: data that it has restored is not replaced a second time.
+
+The cluster takes over the backups if the hosts are the original's: one of its nodes has survived, or they have the addresses of its
+etcd members. On other hosts it sends no backups, unless you add --take-over. With --recover, or a file for --copy, the target need
+not work."#,
 )
 .example(
     r#"  {program} cluster restore cluster.yaml
 
   # Two of three control-plane hosts are destroyed, and the third has the newest data
-  {program} cluster restore cluster.yaml --gone cp2,cp3 --recover"#,
+  {program} cluster restore cluster.yaml --gone cp2,cp3 --recover
+
+  # A practice run, with a copy of the file that has the addresses of spare hosts
+  {program} cluster restore practice.yaml --practice"#,
 );
 
 pub const CLUSTER_ROTATE_KEY: Command = Command::run(Task::Cluster(Cluster::RotateKey), "rotate-key file", "Replace the key that encrypts Secrets", &[&[YES], EVENT_OUTPUT])

@@ -3,7 +3,7 @@
 use cluster::api::schema::GoDuration;
 
 use super::OURS;
-use super::backup::{CLUSTER_RESTORE, CLUSTER_ROTATE_KEY};
+use super::backup::{CLUSTER_RESTORE, CLUSTER_ROTATE_KEY, TAKE_OVER};
 use super::rotate_ca::CLUSTER_ROTATE_CA;
 use super::shared::{EVENT_OUTPUT, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
@@ -85,7 +85,7 @@ const PLAN: Command = Command::run(Task::Cluster(Cluster::Plan), "plan file", "S
   {program} cluster apply cluster.yaml --plan plan.json"#,
     );
 
-const APPLY: Command = Command::run(Task::Cluster(Cluster::Apply), "apply file", "Create or change the cluster, so that it matches the file", &[&[YES, AGREED], BATCHES, EVENT_OUTPUT])
+const APPLY: Command = Command::run(Task::Cluster(Cluster::Apply), "apply file", "Create or change the cluster, so that it matches the file", &[&[YES, AGREED, TAKE_OVER], BATCHES, EVENT_OUTPUT])
     .takes(Positionals::AtMost(1))
     .long(
         r#"Shows what is to be done, asks, and does it: control-plane nodes one after the other, workers at once. Only differences from the

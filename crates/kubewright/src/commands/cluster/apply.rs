@@ -8,20 +8,21 @@ use fleet::FleetError;
 use fleet::apply::Supply;
 use fleet::batches::Batches;
 use fleet::connection::Upload;
-use fleet::file::{CA, ClusterFile, UID};
+use fleet::file::{CA, ClusterFile};
 use fleet::hosts::Fleet;
 use fleet::plan::{Action, FleetState, Plan, Step, plan};
 use fleet::run::{HostEvent, Order, RunSummary};
 use host::{Code, ShellWord};
 use kubeadm::actions::bundled::{Pin, verify};
+use kubeadm::situation::{Condition, Remark};
 use lifecycle::sandbox::Verdict;
 use serde_json::Value;
 
 use super::plan::{KIND, all_is_well};
-use super::record::{forget_identity, keep_identity};
+use super::record::{forget_identity, keep_identity, keep_uid};
 use super::stages::stages;
 use super::story::Story;
-use super::{Command, Failure, batches, compare, confirm, file, holder, waits};
+use super::{Command, Failure, batches, compare, confirm, file, holder, usage, waits};
 use crate::cli::names;
 use crate::commands::verdict;
 
@@ -29,12 +30,21 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let batches = batches(command)?;
     let (path, file) = file(command)?;
     let mut agreed = agreed(command)?;
+    let takes_over = command.invocation.flags.bool(names::TAKE_OVER);
+    if takes_over && file.backup.is_none() {
+        return Err(usage(format!("{} has no field backup", path.display()), "leave out --take-over"));
+    }
     let stages = stages(command, &file)?;
     for (number, stage) in stages.iter().enumerate() {
         let then = stages.iter().skip(number + 1).map(|stage| stage.kubernetes_version.clone()).collect();
         // The first plan lists the later versions, so its confirmation covers them.
         let is_confirmed = number > 0;
-        let agreement = Agreement { plan: agreed.take(), is_confirmed, then, scope: Scope::File };
+        let agreement = Agreement {
+            plan: agreed.take(),
+            is_confirmed,
+            then,
+            scope: if takes_over { Scope::TakeOver } else { Scope::File },
+        };
         command.report("", carry_out(command, &path, stage, agreement, batches)?);
     }
     Ok(())
@@ -57,6 +67,10 @@ pub(super) struct Agreement {
 pub(super) enum Scope {
     /// All changes that the file requires.
     File,
+    /// The same, and the cluster takes the target of its backups from another instance.
+    TakeOver,
+    /// All changes that the file requires, as a part of `cluster restore`, which updates the file and ends its record itself.
+    Restore,
     /// Only the steps that turn hosts into nodes.
     Arriving,
     /// The removal of these hosts, and the steps that turn hosts into nodes.
@@ -82,6 +96,15 @@ pub(super) fn carry_out(
     let Agreement { plan: agreed, is_confirmed, then, scope } = agreement;
     refuse_others(path, &shown, &scope)?;
     shown.then = then;
+    match scope {
+        Scope::TakeOver => shown.take_over(file),
+        Scope::Restore => {
+            let is_other = |remark: &Remark| remark.help != Condition::ClusterRestore.advice();
+            shown.situations.values_mut().for_each(|summary| summary.unfinished.retain(is_other));
+        }
+        Scope::File | Scope::Arriving | Scope::Leaving(_) => {}
+    }
+    let is_restore = scope == Scope::Restore;
     let story = Story::begin(command, file);
     story.planned(file, &shown);
     let holder = holder(command, path);
@@ -108,7 +131,10 @@ pub(super) fn carry_out(
             fleet.remember(&seen, &shown).map_err(failed)?;
         }
         renew_units(&seen);
-        identify(command, path, file, &fleet, shown.member.as_ref());
+        if !is_restore {
+            identify(command, path, file, &fleet, shown.member.as_ref());
+            fleet.end_restore(&seen.hosts, false).map_err(failed)?;
+        }
         return story.end(file, &shown, RunSummary::default(), "");
     }
     // Verify the bundles now, so that a missing one does not stop the run halfway.
@@ -120,7 +146,10 @@ pub(super) fn carry_out(
     let _hold = fleet.hold(&seen, &holder).map_err(failed)?;
     // Plan again under the lock, because others may have changed the hosts since the user agreed.
     let seen = fleet.look(&seen, waits).map_err(failed)?;
-    let current = plan(file, &seen).map_err(failed)?;
+    let mut current = plan(file, &seen).map_err(failed)?;
+    if scope == Scope::TakeOver {
+        current.take_over(file);
+    }
     let hosts = current.changed_since(&agreed.unwrap_or(shown));
     if !hosts.is_empty() {
         return Err(failed(FleetError::Stale { hosts }));
@@ -134,9 +163,12 @@ pub(super) fn carry_out(
     let order = Order { plan: &current, bundles: &bundles, batches, holder: &holder, on_event: &on_event };
     let outcome = story.follow(|| fleet.apply(order));
     let founder = outcome.done.iter().find(is_init).map(|step| &step.host);
-    identify(command, path, file, &fleet, founder.or(current.member.as_ref()));
+    identify(command, path, file, &fleet, founder.or(current.member.as_ref()).filter(|_| !is_restore));
     if outcome.failed.is_empty() {
         fleet.remember(&seen, &current).map_err(failed)?;
+        if !is_restore {
+            fleet.end_restore(&seen.hosts, current.takes_over).map_err(failed)?;
+        }
     }
     story.end(file, &current, outcome, all_is_well(&current))
 }
@@ -170,8 +202,8 @@ fn try_files(command: &Command<'_>, fleet: &Fleet<'_>, plan: &Plan, is_agreed: b
     Ok(())
 }
 
-/// Writes the hash of the cluster's CA into the file, and the UID if it has backups, unless the file has them already.
-fn identify(
+/// Writes the hash of the cluster's CA into the file, and the UID if it has backups.
+pub(super) fn identify(
     command: &Command<'_>,
     path: &Path,
     file: &ClusterFile,
@@ -183,10 +215,8 @@ fn identify(
     {
         keep_identity(command, path, CA, &hash);
     }
-    if let Some(uid) = member.filter(|_| file.backup.is_some()).and_then(|member| fleet.cluster_uid(member))
-        && file.cluster_uid.as_ref() != Some(&uid)
-    {
-        keep_identity(command, path, UID, &uid);
+    if let Some(uid) = member.filter(|_| file.backup.is_some()).and_then(|member| fleet.cluster_uid(member)) {
+        keep_uid(command, path, file, &uid);
     }
 }
 
@@ -194,7 +224,7 @@ fn identify(
 fn refuse_others(path: &Path, plan: &Plan, scope: &Scope) -> Result<(), Failure> {
     use Action::{AddImages, Init, Join, JoinControlPlane, Prepare, SizeAddons, StartProxy, Uncordon};
     let is_agreed = |step: &&Step| match scope {
-        Scope::File => true,
+        Scope::File | Scope::TakeOver | Scope::Restore => true,
         _ if [Prepare, StartProxy, Init, JoinControlPlane, Join, Uncordon].contains(&step.action) => true,
         _ if ([AddImages, SizeAddons].contains(&step.action) || step.action.is_of_feature())
             && plan.creates_node(&step.host) =>

@@ -145,6 +145,11 @@ pub(super) fn text(file: &ClusterFile, plan: &Plan) -> String {
                 .map(|_| "  help: to bring the former one back instead: kubewright cluster restore FILE\n"),
         );
     }
+    if plan.takes_over {
+        text.push_str(
+            "\nnote: this cluster takes over the backups; another instance of it then no longer sends any\n",
+        );
+    }
     if !plan.then.is_empty() {
         text.push_str(&format!("then all nodes get {}\n", plan.then.join(", then ")));
     }

@@ -3,9 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use fleet::document;
-use fleet::file::{CA, Hosts};
-use host::{Code, FileKind};
-use kubeadm::config_file;
+use fleet::file::{CA, ClusterFile, Hosts, NEW_UIDS, UID};
+use fleet::plan::other_cluster;
+use host::{Code, FileKind, ShellWord};
+use kubeadm::{Event, config_file};
 
 use super::{Command, Failure, usage};
 use crate::render;
@@ -63,7 +64,7 @@ pub(super) fn by_hand(path: &Path, verb: &str, hosts: &[&str]) -> Failure {
     usage(message, &format!("{verb} these hosts yourself, then run: kubewright cluster apply: {hosts}"))
 }
 
-/// Writes [`CA`] or [`fleet::file::UID`] into the file, so that no other cluster is ever mistaken for this one.
+/// Writes [`CA`] or [`UID`] into the file, so that no other cluster is ever mistaken for this one.
 pub(super) fn keep_identity(command: &Command<'_>, path: &Path, field: &str, value: &str) {
     let shown = path.display();
     match identify(command, path, field, Some(value)) {
@@ -76,6 +77,36 @@ pub(super) fn keep_identity(command: &Command<'_>, path: &Path, field: &str, val
             "note: {shown} cannot be changed; add this line, so that other clusters are left alone: {field}: {value}\n"
         )),
     }
+}
+
+/// Records the UID of the running cluster. One that the file has already stays, because it may be the only pointer to backups.
+pub(super) fn keep_uid(command: &Command<'_>, path: &Path, file: &ClusterFile, running: &str) {
+    let Some(note) = other_cluster(file, Some(running)) else {
+        if file.cluster_uid.is_none() {
+            keep_identity(command, path, UID, running);
+        }
+        if !file.new_cluster_uids.is_empty() {
+            let (shown, others) = (path.display(), file.new_cluster_uids.join(", "));
+            let fate = match identify(command, path, NEW_UIDS, None) {
+                Some(_) => format!("{shown} no longer has {NEW_UIDS}: {others}"),
+                None => format!("{shown} cannot be changed; delete its field {NEW_UIDS}"),
+            };
+            render::print_error(&format!("note: {fate}. No backup was deleted\n"));
+        }
+        return;
+    };
+    if !file.new_cluster_uids.iter().any(|uid| uid == running) {
+        let all =
+            serde_json::json!([file.new_cluster_uids.as_slice(), &[running.into()]].concat()).to_string();
+        if identify(command, path, NEW_UIDS, Some(&all)).is_none() {
+            render::print_error(&format!(
+                "note: {} cannot be changed; add this line: {NEW_UIDS}: {all}\n",
+                path.display()
+            ));
+        }
+    }
+    let help = note.help.replace("FILE", &ShellWord::of(path).to_string());
+    command.context.tell(Event::warning(format!("{} {}; {help}", note.field, note.message)));
 }
 
 /// Removes the CA hash from the file, because the cluster no longer exists. The UID stays, because its backups may.

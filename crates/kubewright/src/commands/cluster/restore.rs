@@ -1,163 +1,257 @@
-//! `cluster restore`: brings a cluster back from a copy, on all hosts of its file.
+//! `cluster restore`: brings a cluster back from a backup, on all hosts of its file.
 
-use std::path::{Path, PathBuf};
+mod fetch;
+mod texts;
+
+use std::collections::BTreeMap;
 
 use fleet::FleetError;
-use fleet::connection::Upload;
-use fleet::file::{Backup, ClusterFile, Role, State};
-use fleet::hosts::Arrival;
-use fleet::restore::{Choice, Course, Data, Remains, Restore, RestoreOrder, decide};
+use fleet::file::{ClusterFile, Role, State};
+use fleet::hosts::{Arrival, Hold};
+use fleet::plan::{Action, FleetState, Plan};
+use fleet::restore::{
+    BackupWish, Choice, Course, Observation, Remains, Restore, RestoreOrder, RestoreWish, check_practice,
+    decide, decide_abort, needs_backup,
+};
 use fleet::run::HostEvent;
-use host::{Code, Diagnostic, ShellWord};
-use jiff::Timestamp;
+use host::{Code, ShellWord};
 use kubeadm::context::question::{self, Question};
-use lifecycle::backup::{self, BackupError, Folder, Inventory};
 use serde_json::json;
 
-use super::apply::{Agreement, Scope, carry_out, supplies};
+use self::fetch::fetch;
+use self::texts::Ending;
+use super::apply::{Agreement, Scope, carry_out, identify, supplies};
 use super::story::Story;
-use super::{Command, Failure, Output, connect, file, holder, usage, waits};
+use super::{Command, Failure, Output, connect, file, holder, refuse_empty, usage, waits};
 use crate::cli::names;
-use crate::commands::private_cache::private_cache;
-use crate::commands::wait;
-use crate::render::{self, human_duration, table};
+use crate::render;
 
-/// A copy on this machine.
-struct Fetched<'a> {
-    command: &'a Command<'a>,
-    file: PathBuf,
-    /// Its name at the target, and when it was made; `None` for a file of the user.
-    origin: Option<(String, Timestamp)>,
-}
-
-impl Drop for Fetched<'_> {
-    fn drop(&mut self) {
-        if self.origin.is_some() {
-            // It is encrypted, and the next run replaces it.
-            let _ = self.command.context.host.remove_file(&self.file);
-        }
-    }
-}
+const AGAIN: &str = "then run the same command again";
 
 pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let (path, mut file) = file(command)?;
     let failed = |e: FleetError| Failure::of(&e);
-    let backup = file.backup.clone().ok_or_else(|| {
-        usage(format!("{} has no field backup", path.display()), "see: kubewright cluster restore --help")
-    })?;
-    let choice = choice(command)?;
     let gone = leave_out_gone(command, &mut file)?;
+    let mut wish = wish(command, path, &gone)?;
     let etcd_file = file.of_etcd_hosts();
-    let (nodes, etcd) = (reach(command, &file)?, reach(command, &etcd_file)?);
-    let restore = Restore { nodes: &nodes.fleet, etcd: &etcd.fleet };
-    let remains = restore.survey(nodes.fleet.facts(waits).map_err(failed)?).map_err(failed)?;
-
-    let fetched = fetch(command, &backup, file.cluster_uid.as_deref().or(remains.cluster()))?;
-    let key = backup.settings().key;
-    let copy = wait(Inventory::read(command.context, &fetched.file, &key))?.map_err(|e| Failure::of(&e))?;
-    let elsewhere = restore.living_elsewhere(&remains, &copy).map_err(failed)?;
-    let decided = |choice| decide(&file, &remains, &copy, &elsewhere, choice).map_err(failed);
-    let course = match decided(choice)? {
-        Course { offer: Some((host, revision)), .. }
-            if prefers_survivor(command, &host, (revision, copy.revision))? =>
-        {
-            decided(Choice::Recover)?
-        }
-        course => course,
-    };
-    let (plan, seen) = restore.plan(&remains, &course).map_err(failed)?;
-    // Verify the bundles now, so that a missing one does not stop the run halfway.
-    let bundles = supplies(command, &file, &seen, &plan)?;
     let everyone = ClusterFile {
         hosts: [file.hosts.clone(), etcd_file.hosts.clone()].concat(),
         ..ClusterFile::default()
     };
+    let (nodes, etcd) = (reach(command, &file)?, reach(command, &etcd_file)?);
+    let restore = Restore { nodes: &nodes.fleet, etcd: &etcd.fleet };
+    if command.invocation.flags.bool(names::ABORT) {
+        return abort(command, &restore, &everyone, &wish);
+    }
+    let remains = restore.observe(waits).map_err(failed)?;
+    check_practice(&remains, &wish).map_err(failed)?;
+    let fetched =
+        needs_backup(&file, &remains, &wish).then(|| fetch(command, &file, &remains, &wish)).transpose()?;
+    let source = fetched.as_ref().map(|fetched| &fetched.source);
+    let backup = source.map(|source| &source.inventory);
+    let elsewhere =
+        backup.map_or(Ok(Vec::new()), |backup| restore.living_elsewhere(&remains, backup)).map_err(failed)?;
+    let seen = Observation { remains: &remains, backup, elsewhere: &elsewhere };
+
+    let mut course = decide(&file, seen, &wish).map_err(failed)?;
+    if let (Some((host, revision)), Some(backup)) = (&course.offer, backup)
+        && prefers_survivor(command, host, (*revision, backup.revision))?
+    {
+        wish.choice = Choice::Recover;
+        course = decide(&file, seen, &wish).map_err(failed)?;
+    }
+    let (plan, state) = restore.plan(&remains, &course).map_err(failed)?;
+    // Verify the bundles now, so that a missing one does not stop the run halfway.
+    let bundles = supplies(command, &file, &state, &plan)?;
     let story = Story::begin(command, &everyone);
     if !plan.steps.is_empty() {
         story.planned(&everyone, &plan);
     }
-    confirm(command, &consequences(&fetched, &copy, &course, (&gone, &file), command.context.clock.now()))?;
+    confirm(command, &texts::consequences(&file, fetched.as_ref(), &course, (&gone, &wish)))?;
 
-    let holder = holder(command, &path);
-    let holds = [&nodes, &etcd].map(|it| {
-        it.fleet.hold(&fleet::plan::FleetState { hosts: it.hosts.clone(), ..Default::default() }, &holder)
-    });
-    let _holds = holds.into_iter().collect::<Result<Vec<_>, _>>().map_err(failed)?;
-    let files = [Upload::new(&fetched.file).map_err(failed)?, Upload::new(&key).map_err(failed)?];
+    let holds = hold(command, &restore, &remains, &wish)?;
+    // The question may have been open for long.
+    if !command.invocation.flags.bool(names::YES) {
+        let now = restore.observe(waits).map_err(failed)?;
+        let current = decide(&file, Observation { remains: &now, ..seen }, &wish).map_err(failed)?;
+        if (Course { offer: course.offer.clone(), ..current }) != course {
+            return Err(failed(FleetError::Stale {
+                hosts: now.members.into_iter().map(|(host, _)| host).collect(),
+            }));
+        }
+    }
+    let on_event = |host: &str, event: HostEvent<'_>| story.report_event(host, event);
     let order = RestoreOrder {
         plan: &plan,
         remains: &remains,
         course: &course,
-        files: files.each_ref(),
-        copy: &copy,
+        wish: &wish,
+        source,
         gone: &gone,
-        is_forced: choice == Choice::Force,
         bundles: &bundles,
-        on_event: &|host: &str, event: HostEvent<'_>| story.report_event(host, event),
+        on_event: &on_event,
     };
-    let former = story
-        .follow(|| restore.carry_out(order))
-        .map_err(|e| again(failed(e), "then run the same command again"))?;
+    let former = story.follow(|| restore.carry_out(order)).map_err(|e| again(failed(e), AGAIN))?;
+    let record = order.record();
+    // The file of a practice run may be the original's, whose CA can be newer than the backup's.
+    if !record.is_practice {
+        let founder = plan.steps.iter().find(|step| step.action == Action::Refound).map(|step| &step.host);
+        identify(command, &wish.path, &file, &nodes.fleet, founder.or(course.control_plane.as_ref()));
+    }
     // The rest has connections and locks of its own.
-    drop((_holds, nodes, etcd));
+    drop((holds, nodes, etcd));
 
-    if course.control_plane.is_none() {
+    if record.is_founding {
         file.ca_cert_hash = None;
     }
-    let go_on =
-        format!("The data is back; then go on with: kubewright cluster apply {}", ShellWord::of(&path));
-    let mut report = finish(command, &path, &file, &remains).map_err(|failure| again(failure, &go_on))?;
-    let lines = former.iter().map(|(host, directory)| {
-        format!("The former etcd data of {host} is in {}.\n", table::cell(directory))
-    });
-    let advice = (!gone.is_empty()).then(|| {
-        format!("If {} comes back, run `kubewright reset --allow-quorum-loss` there; `cluster apply` then joins it anew.\n", gone.join(" or "))
-    });
+    let advice = format!("The data is back, and is not replaced a second time; {AGAIN}");
+    let (mut report, unscheduled) =
+        finish(command, &file, &remains.without(&course.displaced), &course, &wish)
+            .map_err(|failure| again(failure, &advice))?;
+    let ending = Ending {
+        file: &file,
+        path: &wish.path,
+        course: &course,
+        former: &former,
+        gone: &gone,
+        unscheduled: &unscheduled,
+    };
     report["result"] = "done".into();
     report["changed"] = true.into();
-    report["copy"] =
-        json!(fetched.origin.as_ref().map(|(name, _)| name).filter(|_| matches!(course.data, Data::Copy(_))));
+    report["resumed"] = course.resumed.is_some().into();
+    let is_of_file =
+        wish.copy.is_some() && wish.copy == record.backup && fetch::is_file(command, wish.copy.as_deref());
+    report["copy"] = json!(record.backup.filter(|_| !is_of_file));
     report["oldData"] = json!(former);
-    command.report(
-        &["The cluster is back.\n".into()].into_iter().chain(lines).chain(advice).collect::<String>(),
-        report,
-    );
+    report["backups"] = ending.backups();
+    super::warn(command, ending.warning().into_iter().collect());
+    command.report(&ending.text(), report);
     Ok(())
 }
 
+/// Lets the empty hosts join, and cleans up. Returns the report, and why hosts send no backups.
 fn finish(
     command: &Command<'_>,
-    path: &Path,
     file: &ClusterFile,
     remains: &Remains,
-) -> Result<serde_json::Value, Failure> {
+    course: &Course,
+    wish: &RestoreWish,
+) -> Result<(serde_json::Value, BTreeMap<String, String>), Failure> {
+    let failed = |e: FleetError| Failure::of(&e);
     if command.output == Output::Text {
         render::print("\n");
     }
-    let report = carry_out(command, path, file, Agreement::given(Scope::File), None)?;
-    let workers =
-        ClusterFile { hosts: file.present(Role::Worker).cloned().collect(), ..ClusterFile::default() };
-    let fleet = &reach(command, &workers)?.fleet;
-    Restore { nodes: fleet, etcd: fleet }.recall_workers(remains).map_err(|e| Failure::of(&e))?;
-    Ok(report)
+    // No host's return may depend on the target.
+    let without_backups = ClusterFile { backup: None, ..file.clone() };
+    let report = carry_out(command, &wish.path, &without_backups, Agreement::given(Scope::Restore), None)?;
+    let etcd_file = file.of_etcd_hosts();
+    let (nodes, etcd) = (reach(command, file)?, reach(command, &etcd_file)?);
+    let restore = Restore { nodes: &nodes.fleet, etcd: &etcd.fleet };
+    restore.recall_workers(remains).map_err(failed)?;
+    let mut unscheduled = Vec::new();
+    if file.backup.is_some() && course.twin_of.is_none() {
+        let story = Story::begin(command, file);
+        unscheduled =
+            story.follow(|| restore.take_over_backups(&|host, event| story.report_event(host, event)));
+    }
+    restore.end(course.twin_of.as_deref()).map_err(failed)?;
+    Ok((
+        report,
+        unscheduled
+            .into_iter()
+            .map(|(host, error)| (host, host::Diagnostic::of(&error).one_line()))
+            .collect(),
+    ))
+}
+
+/// `--abort`: lets the former cluster go on.
+fn abort(
+    command: &Command<'_>,
+    restore: &Restore<'_>,
+    everyone: &ClusterFile,
+    wish: &RestoreWish,
+) -> Result<(), Failure> {
+    let failed = |e: FleetError| Failure::of(&e);
+    let remains = restore.observe(waits).map_err(failed)?;
+    let plan = Plan { steps: decide_abort(&remains, wish).map_err(failed)?, ..Plan::default() };
+    let story = Story::begin(command, everyone);
+    if !plan.steps.is_empty() {
+        story.planned(everyone, &plan);
+        super::confirm(command)?;
+    }
+    let _holds = hold(command, restore, &remains, wish)?;
+    // Another run may have replaced the data before the hosts were locked.
+    let remains = restore.observe(waits).map_err(failed)?;
+    let steps = decide_abort(&remains, wish).map_err(failed)?;
+    let on_event = |host: &str, event: HostEvent<'_>| story.report_event(host, event);
+    story.follow(|| restore.give_up(&remains, &steps, &on_event)).map_err(|e| again(failed(e), AGAIN))?;
+    let (text, result) = match steps.as_slice() {
+        [] => ("No etcd member is halted.\n", "already-done"),
+        _ => ("The restore was given up. The etcd members are starting with their former data.\n", "done"),
+    };
+    command.report(text, json!({ "result": result, "changed": !steps.is_empty(), "done": steps }));
+    Ok(())
+}
+
+/// Locks all hosts. The cluster's Lease is left out, because no API server may be running.
+fn hold(
+    command: &Command<'_>,
+    restore: &Restore<'_>,
+    remains: &Remains,
+    wish: &RestoreWish,
+) -> Result<Vec<Hold>, Failure> {
+    let holder = holder(command, &wish.path);
+    let groups = [(restore.nodes, &remains.hosts), (restore.etcd, &remains.etcd_hosts)].into_iter();
+    let holds = groups.map(|(fleet, hosts)| {
+        fleet.hold(&FleetState { hosts: hosts.clone(), ..FleetState::default() }, &holder)
+    });
+    holds.collect::<Result<_, _>>().map_err(|e| Failure::of(&e))
 }
 
 fn again(mut failure: Failure, advice: &str) -> Failure {
-    let help = failure.diagnostic.help.take().unwrap_or_else(|| "mend the cause".into());
+    let help = failure.diagnostic.help.take().unwrap_or_else(|| "fix the cause".into());
     failure.diagnostic.help = Some(format!("{help}\n{advice}"));
     failure
 }
 
-fn choice(command: &Command<'_>) -> Result<Choice, Failure> {
+/// Reads the flags.
+fn wish(command: &Command<'_>, path: std::path::PathBuf, gone: &[String]) -> Result<RestoreWish, Failure> {
+    use names::{ABORT, COPY, FORCE, PRACTICE, RECOVER, TAKE_OVER};
     let flags = &command.invocation.flags;
-    match (flags.bool(names::RECOVER), flags.bool(names::FORCE)) {
-        (true, true) => {
-            Err(usage("--recover keeps newer data, and --force discards it", "leave out one of them"))
-        }
-        (true, false) => Ok(Choice::Recover),
-        (false, true) => Ok(Choice::Force),
-        (false, false) => Ok(Choice::Open),
+    let conflicts = [
+        (RECOVER, FORCE, "--recover keeps newer data, and --force discards it"),
+        (PRACTICE, TAKE_OVER, "--practice leaves the backups to the original, and --take-over takes them"),
+        (PRACTICE, RECOVER, "--practice needs empty hosts, and --recover the data of surviving ones"),
+        (ABORT, RECOVER, "--abort only gives up a restore, and --recover begins one"),
+    ];
+    if let Some((.., reason)) =
+        conflicts.iter().find(|(one, other, _)| flags.bool(*one) && flags.bool(*other))
+    {
+        return Err(usage(*reason, "leave out one of them"));
     }
+    refuse_empty(command, COPY, flags.string(COPY).is_empty())?;
+    let mut words = format!("kubewright cluster restore {}", ShellWord::of(&path));
+    words.extend((!gone.is_empty()).then(|| format!(" --gone {}", gone.join(","))));
+    let repeated = [RECOVER, FORCE, PRACTICE, TAKE_OVER]
+        .into_iter()
+        .filter(|name| flags.bool(*name) && !flags.bool(ABORT));
+    words.extend(repeated.map(|name| format!(" --{name}")));
+    Ok(RestoreWish {
+        choice: match (flags.bool(RECOVER), flags.bool(FORCE)) {
+            (true, _) => Choice::Recover,
+            (_, true) => Choice::Force,
+            _ => Choice::Open,
+        },
+        backups: match (flags.bool(PRACTICE), flags.bool(TAKE_OVER)) {
+            (true, _) => BackupWish::Practice,
+            (_, true) => BackupWish::TakeOver,
+            _ => BackupWish::Open,
+        },
+        copy: flags.changed(COPY).then(|| flags.string(COPY).into()),
+        path,
+        command: words,
+        now: command.context.clock.now(),
+    })
 }
 
 /// Takes the hosts that are declared gone, or are to leave anyway, out of the file. Returns the former.
@@ -195,46 +289,6 @@ fn reach<'f>(command: &Command<'_>, file: &'f ClusterFile) -> Result<Arrival<'f>
     }
 }
 
-/// Fetches the copy that `--copy` names, or the cluster's newest.
-fn fetch<'a>(
-    command: &'a Command<'a>,
-    backup: &Backup,
-    cluster: Option<&str>,
-) -> Result<Fetched<'a>, Failure> {
-    let (context, place) = (command.context, backup.settings().place);
-    let name = Some(command.invocation.flags.string(names::COPY))
-        .filter(|_| command.invocation.flags.changed(names::COPY));
-    if let Some(path) =
-        name.map(Path::new).filter(|path| context.host.info(path).is_ok_and(|info| info.is_some()))
-    {
-        return Ok(Fetched { command, file: path.into(), origin: None });
-    }
-    let directory = private_cache(context)?;
-    let file = directory.join(format!("restore-{}.tar.age", std::process::id()));
-    let origin = wait(async {
-        let target = place.open(context)?;
-        let folders = Folder::all(target.list(cluster).await?);
-        let copy = Folder::choose(&folders, name, &place.to, context.clock.now())?;
-        if folders.iter().any(|folder| folder.has_passed(copy) == Some(false)) {
-            context.tell(kubeadm::Event::warning(format!(
-                "{} has failed a drill; to take another copy, add --copy NAME",
-                copy.object.name
-            )));
-        }
-        context.host.create_directories(&directory, 0o700)?;
-        backup::fetch(context, &target, copy, &file).await?;
-        Ok::<_, BackupError>((copy.object.path(), copy.time))
-    })?;
-    let failed = |error: BackupError| match Diagnostic::of(&error).code {
-        Code("backup.no-copy") => again(
-            Failure::of(&error),
-            "and name it with --copy; or write its folder into the file, as clusterUID",
-        ),
-        _ => Failure::of(&error),
-    };
-    Ok(Fetched { command, file, origin: Some(origin.map_err(failed)?) })
-}
-
 /// Asks whether the cluster goes on from a survivor's newer data. `--yes` does not answer this.
 fn prefers_survivor(
     command: &Command<'_>,
@@ -251,47 +305,6 @@ fn prefers_survivor(
     }
     let text = format!("{found}.\nRecover the cluster from {host}, and keep that data?");
     Ok(question::confirm(command.context, &Question::new(&text), false, &mut command.answers()).is_ok())
-}
-
-fn consequences(
-    fetched: &Fetched<'_>,
-    copy: &Inventory,
-    course: &Course,
-    (gone, file): (&[String], &ClusterFile),
-    now: Timestamp,
-) -> String {
-    let mut lines = vec![match (&course.data, &fetched.origin) {
-        (Data::Copy(_), Some((name, time))) => {
-            format!(
-                "The cluster goes back to {name}. All changes since {time} are lost, those of {}.",
-                human_duration::short(now.duration_since(*time))
-            )
-        }
-        (Data::Copy(_), None) => format!(
-            "The cluster goes back to {}. All changes after revision {} are lost.",
-            fetched.file.display(),
-            copy.revision
-        ),
-        (Data::Survivor(host), _) => format!(
-            "The cluster goes on from the data of {host}. Writes that only the lost members had are gone."
-        ),
-        (Data::Living, _) => "etcd keeps its data.".into(),
-    }];
-    if matches!(course.data, Data::Copy(_)) {
-        lines.push(format!(
-            "The copy has Kubernetes {}. Nodes: {}.",
-            table::cell(&copy.version),
-            copy.nodes.len()
-        ));
-    }
-    lines.push(format!(
-        "The cluster takes over the backups in {}. Then the file is applied, and empty hosts join.",
-        file.backup.as_ref().map_or("", |it| &it.to)
-    ));
-    if !gone.is_empty() {
-        lines.push(format!("Gone, and removed from the cluster: {}. A majority of former etcd members must never come back together.", gone.join(", ")));
-    }
-    format!("\n{}", lines.join("\n"))
 }
 
 fn confirm(command: &Command<'_>, consequences: &str) -> Result<(), Failure> {

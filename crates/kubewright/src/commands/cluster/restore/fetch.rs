@@ -1,0 +1,100 @@
+//! Brings the backup for `cluster restore` to this machine.
+
+use std::path::{Path, PathBuf};
+
+use fleet::connection::Upload;
+use fleet::file::ClusterFile;
+use fleet::restore::{Remains, RestoreSource, RestoreWish, own_folder};
+use jiff::Timestamp;
+use lifecycle::backup::{self, BackupError, Folder, Inventory};
+
+use super::again;
+use crate::commands::cluster::usage;
+use crate::commands::private_cache::private_cache;
+use crate::commands::{Command, Failure, wait};
+
+/// A backup on this machine, which is intact.
+pub(super) struct Fetched<'a> {
+    pub(super) source: RestoreSource,
+    /// When it was made; `None` for a file of the user.
+    pub(super) time: Option<Timestamp>,
+    _download: Option<Download<'a>>,
+}
+
+/// A file that is removed at the end of the run.
+struct Download<'a> {
+    command: &'a Command<'a>,
+    file: PathBuf,
+}
+
+impl Drop for Download<'_> {
+    fn drop(&mut self) {
+        // The file is encrypted, so it does no harm if it stays.
+        let _ = self.command.context.host.remove_file(&self.file);
+    }
+}
+
+/// Whether the name of a backup is that of a file on this machine.
+pub(super) fn is_file(command: &Command<'_>, name: Option<&str>) -> bool {
+    name.is_some_and(|name| command.context.host.exists(Path::new(name)))
+}
+
+/// Fetches the backup that `--copy` or an interrupted run names, or else the cluster's newest. A file needs no target.
+pub(super) fn fetch<'a>(
+    command: &'a Command<'a>,
+    file: &ClusterFile,
+    remains: &Remains,
+    wish: &RestoreWish,
+) -> Result<Fetched<'a>, Failure> {
+    let context = command.context;
+    let no_backup = || {
+        usage(
+            format!("{} has no field backup", wish.path.display()),
+            "see: kubewright cluster restore --help",
+        )
+    };
+    let settings = file.backup.as_ref().ok_or_else(no_backup)?.settings();
+    let name = wish.copy.as_deref().or_else(|| remains.interrupted(wish)?.record.backup.as_deref());
+    let (name, time, download) = match name.filter(|name| is_file(command, Some(name))) {
+        Some(name) => (name.to_owned(), None, None),
+        None => {
+            let place = &settings.place;
+            let without_target = |error: BackupError| {
+                again(
+                    Failure::of(&error),
+                    "Without the target: add --copy FILE for a backup on this machine, or --recover for surviving data",
+                )
+            };
+            let all = wait(backup::list(context, place, true))?.map_err(without_target)?;
+            let folders = match name {
+                Some(_) => &all,
+                None => own_folder(file, remains, wish, &all).map_err(|e| Failure::of(&e))?,
+            };
+            let copy = Folder::choose(folders, name, &place.to, wish.now).map_err(|e| Failure::of(&e))?;
+            if folders
+                .iter()
+                .any(|folder| folder.cluster == copy.object.folder && folder.has_passed(copy) == Some(false))
+            {
+                let warning = format!(
+                    "{} has failed a drill; to take another backup, add --copy NAME",
+                    copy.object.name
+                );
+                context.tell(kubeadm::Event::warning(warning));
+            }
+            let directory = private_cache(context)?;
+            let download =
+                Download { command, file: directory.join(format!("restore-{}.tar.age", std::process::id())) };
+            let fetching = async {
+                context.host.create_directories(&directory, 0o700)?;
+                backup::fetch(context, &place.open(context)?, copy, &download.file).await
+            };
+            wait(fetching)?.map_err(without_target)?;
+            (copy.object.path(), Some(copy.time), Some(download))
+        }
+    };
+    let path = download.as_ref().map_or(Path::new(&name), |download| &download.file);
+    let inventory = wait(Inventory::read(context, path, &settings.key))?.map_err(|e| Failure::of(&e))?;
+    let upload = |path| Upload::new(path).map_err(|e| Failure::of(&e));
+    let files = [upload(path)?, upload(&settings.key)?];
+    Ok(Fetched { source: RestoreSource { name, files, inventory }, time, _download: download })
+}

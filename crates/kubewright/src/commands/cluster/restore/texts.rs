@@ -1,0 +1,153 @@
+//! What `cluster restore` says before its question, and at its end.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use fleet::file::ClusterFile;
+use fleet::plan::target;
+use fleet::restore::{BackupWish, Course, Data, RestoreWish};
+use host::ShellWord;
+use serde_json::{Value, json};
+
+use super::fetch::Fetched;
+use crate::render::{human_duration, table};
+
+/// What the user agrees to.
+pub(super) fn consequences(
+    file: &ClusterFile,
+    fetched: Option<&Fetched<'_>>,
+    course: &Course,
+    (gone, wish): (&[String], &RestoreWish),
+) -> String {
+    let mut lines = match (&course.resumed, &course.data, fetched) {
+        (Some(record), ..) => {
+            let origin = record
+                .backup
+                .as_deref()
+                .map_or_else(|| "a surviving member".into(), |name| table::cell(name).to_string());
+            vec![format!(
+                "This resumes the restore from {origin} that began at {}. The data is not replaced again, and all changes since then stay.",
+                record.began.strftime("%Y-%m-%dT%H:%M:%SZ")
+            )]
+        }
+        (_, Data::Copy(_), Some(fetched)) => of_backup(file, fetched, wish),
+        (_, Data::Survivor(host), _) => {
+            vec![format!(
+                "The cluster goes on from the data of {host}. Writes that only the lost members had are gone."
+            )]
+        }
+        _ => vec!["etcd keeps its data.".into()],
+    };
+    if !course.displaced.is_empty() {
+        lines.push(format!(
+            "These hosts are reset first: {}. Their Pods end, and what these keep on the hosts is deleted. Their etcd data is moved aside.",
+            course.displaced.join(", ")
+        ));
+    }
+    lines.push("Then the file is applied, and empty hosts join.".into());
+    lines.extend(target(file).map(|target| match (&course.twin_of, wish.backups) {
+        (None, _) => format!("At the end, the cluster takes over the backups in {target}."),
+        (Some(_), BackupWish::Practice) => format!("This is a practice run: the cluster sends no backups, and nothing is written to {target}."),
+        (Some(_), _) => format!(
+            "These hosts are not known as the original's, so the cluster sends no backups, and nothing is written to {target}. If \
+             the original is gone for good, add --take-over."
+        ),
+    }));
+    if !gone.is_empty() {
+        lines.push(format!(
+            "Gone, and removed from the cluster: {}. A majority of former etcd members must never come back together.",
+            gone.join(", ")
+        ));
+    }
+    format!("\n{}", lines.join("\n"))
+}
+
+fn of_backup(file: &ClusterFile, fetched: &Fetched<'_>, wish: &RestoreWish) -> Vec<String> {
+    let (name, backup) = (&fetched.source.name, &fetched.source.inventory);
+    let loss = match fetched.time {
+        Some(time) => format!(
+            "since {time} are lost, those of {}",
+            human_duration::short(wish.now.duration_since(time))
+        ),
+        None => format!("after revision {} are lost", backup.revision),
+    };
+    let mut lines = vec![
+        format!("The cluster goes back to {name}. All changes {loss}."),
+        format!("The copy has Kubernetes {}. Nodes: {}.", table::cell(&backup.version), backup.nodes.len()),
+    ];
+    if let (Some(uid), Some(named)) = (&backup.cluster, &file.cluster_uid)
+        && uid != named
+    {
+        lines.push(format!(
+            "It is of the cluster {}, and not of {named}, which the file has as clusterUID.",
+            table::cell(uid)
+        ));
+    }
+    lines
+}
+
+/// A restore that has succeeded.
+pub(super) struct Ending<'a> {
+    pub(super) file: &'a ClusterFile,
+    pub(super) path: &'a Path,
+    pub(super) course: &'a Course,
+    /// The directories with the replaced data, by host.
+    pub(super) former: &'a BTreeMap<String, String>,
+    pub(super) gone: &'a [String],
+    /// Why backups could not be scheduled, by host.
+    pub(super) unscheduled: &'a BTreeMap<String, String>,
+}
+
+impl Ending<'_> {
+    fn take_over(&self) -> String {
+        format!("kubewright cluster apply {} --take-over", ShellWord::of(self.path))
+    }
+
+    /// The field `backups` of the report.
+    pub(super) fn backups(&self) -> Value {
+        let (state, command) = match (&self.file.backup, &self.course.twin_of) {
+            (None, _) => ("none", None),
+            (_, Some(_)) => ("left-to-original", Some(self.take_over())),
+            _ if self.unscheduled.is_empty() => ("scheduled", None),
+            _ => ("failed", Some(self.take_over())),
+        };
+        json!({ "state": state, "command": command, "failed": self.unscheduled })
+    }
+
+    /// The warning that backups are missing, if they are.
+    pub(super) fn warning(&self) -> Option<String> {
+        let command = self.take_over();
+        if self.course.twin_of.is_some() {
+            return Some(format!(
+                "this cluster sends no backups. If the original is gone for good, start them: {command}"
+            ));
+        }
+        let reasons: Vec<String> =
+            self.unscheduled.values().map(|reason| table::cell(reason).to_string()).collect();
+        (!reasons.is_empty()).then(|| {
+            format!("backups are NOT scheduled: {}. Fix the cause, then run: {command}", reasons.join("; "))
+        })
+    }
+
+    pub(super) fn text(&self) -> String {
+        let mut text = "The cluster is back.\n".to_owned();
+        for (host, directory) in self.former {
+            text += &format!("The former etcd data of {host} is in {}.\n", table::cell(directory));
+        }
+        if !self.gone.is_empty() {
+            text += &format!(
+                "If {} comes back, run `kubewright reset --allow-quorum-loss` there; `cluster apply` then joins it anew.\n",
+                self.gone.join(" or ")
+            );
+        }
+        if !self.unscheduled.is_empty() {
+            let hosts: Vec<&str> = self.unscheduled.keys().map(String::as_str).collect();
+            text += &format!(
+                "Backups are not scheduled on {}. Once the target works, run: {}\n",
+                hosts.join(", "),
+                self.take_over()
+            );
+        }
+        text
+    }
+}
