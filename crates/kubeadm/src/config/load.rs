@@ -324,8 +324,21 @@ pub fn stored(
     stored: &StoredConfiguration,
     warnings: &mut Vec<Warning>,
 ) -> Result<InitConfiguration, LoadError> {
+    stored_at(context, stored, None, warnings)
+}
+
+/// Like [`stored`], for a node with this advertise address. Only the default address needs a default route.
+pub fn stored_at(
+    context: Context<'_>,
+    stored: &StoredConfiguration,
+    address: Option<IpAddr>,
+    warnings: &mut Vec<Warning>,
+) -> Result<InitConfiguration, LoadError> {
     let mut facts = resolve_facts(context.host, CriSockets::NotLookedFor)?;
-    let draft = stored_draft(context, stored, warnings)?;
+    let mut draft = stored_draft(context, stored, warnings)?;
+    if let Some(address) = address {
+        draft.init.local_api_endpoint.advertise_address = address.to_string();
+    }
     facts.new_tokens = new_tokens(&draft)?;
     let mut config = draft.resolve_stored(&facts, warnings)?.into_internal()?;
     fit_to_processor(context, &mut config.timeouts);

@@ -24,6 +24,16 @@ pub fn manifest(context: Context<'_>, component: Component) -> PathBuf {
     context.state_directory.join(MANIFESTS).join(format!("{}.yaml", component.name()))
 }
 
+/// Where a restore puts the policy by which the backup was sent.
+pub fn saved_backup_policy(context: Context<'_>) -> PathBuf {
+    context.state_directory.join(MANIFESTS).join("backups.json")
+}
+
+/// Where a restore puts the UID of the cluster, which a snapshot with encrypted namespaces does not show.
+pub fn saved_cluster_uid(context: Context<'_>) -> PathBuf {
+    context.state_directory.join(MANIFESTS).join("cluster-uid")
+}
+
 /// Where a restore puts the ClusterConfiguration that belongs to these manifests. Users may edit [`CONFIGURATION`].
 pub fn saved_configuration(context: Context<'_>) -> PathBuf {
     context.state_directory.join(MANIFESTS).join("cluster.yaml")

@@ -50,10 +50,15 @@ pub async fn name(context: Context<'_>) -> String {
     {
         return name;
     }
-    if let Some(name) = certificate_name(context.host) {
+    name_without_server(context.host)
+}
+
+/// This node's name: from the kubelet's certificate, else the host name.
+pub fn name_without_server(host: &dyn Observe) -> String {
+    if let Some(name) = certificate_name(host) {
         return name.strip_prefix(NODE_USER_PREFIX).unwrap_or(&name).to_owned();
     }
-    context.host.facts().map(|facts| facts.host_name.to_lowercase()).unwrap_or_default()
+    host.facts().map(|facts| facts.host_name.to_lowercase()).unwrap_or_default()
 }
 
 async fn name_by_server(kubeconfig: &str) -> Option<String> {

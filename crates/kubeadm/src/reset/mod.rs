@@ -4,6 +4,7 @@
 //! because deleting through them would lose data, and, as `kubewright`, if etcd would lose its quorum. Corresponds to
 //! upstream's `cmd/kubeadm/app/cmd/reset.go`.
 
+mod backups;
 pub mod cgroups;
 mod change;
 mod cleaner;
@@ -48,6 +49,7 @@ use crate::situation::records::{INIT, JOIN};
 use crate::situation::{Operation, Permit};
 use crate::{Context, Difference};
 
+use backups::LeavingSender;
 use change::ResetChange;
 use cleaner::Cleaner;
 use plan::plan_reset;
@@ -77,8 +79,10 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
     };
     let recorded = recorded.map(|(_, fold)| fold);
     let cluster = cluster_state::observe(context, &request.kubeconfig, &config.timeouts).await;
+    let mut sender = None;
     if selection.includes("cleanup-node") {
         features::announce(context, &certificates_dir(context.host));
+        sender = LeavingSender::announce(context).await;
     }
     if selection.includes("preflight") {
         ask(context, &config, request.answers)?;
@@ -126,6 +130,9 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
         RunError::Step { phase, source, .. } => ResetError::Change { phase, source },
         RunError::Record(e) => ResetError::Record(e),
     })?;
+    if let Some(sender) = sender {
+        sender.withdraw(context).await;
+    }
     // Remove the saved kubeconfigs now: without the CA, no later reset could tell which cluster they belong to.
     if selection.includes("cleanup-node") {
         put_aside::forget(context, authority.as_ref())?;

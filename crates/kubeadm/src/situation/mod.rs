@@ -3,6 +3,7 @@
 //! A [`Situation`] is observed and never stored: a restore rewinds etcd, and kubeadm would not update a note. Each
 //! [`Operation`] has a row that says what it does beside each [`Condition`]. A [`Permit`] proves that the row was asked.
 
+mod backups;
 mod condition;
 mod disagreement;
 mod feature;
@@ -15,6 +16,7 @@ mod tests;
 use std::path::Path;
 use std::time::Duration;
 
+pub use backups::{BackupPolicy, BackupSender, BackupSituation, ClusterBackups};
 use cluster::api::endpoint::local_url;
 use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
@@ -36,7 +38,7 @@ use crate::observed::kubelet_service::KubeletService;
 use crate::observed::this_node;
 
 /// How long a server may take before a command goes on without it. Repairs must not wait for a dead one.
-const SERVER_TIMEOUT: Duration = Duration::from_secs(5);
+pub const SERVER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The state of this node and its cluster, as far as operations depend on each other.
 #[derive(Clone, Debug, Default)]
@@ -55,6 +57,8 @@ pub struct Situation {
     pub services: Vec<Launch>,
     /// Why the cluster's KubeletConfiguration has no effect on this node, if it has none.
     pub own_kubelet: Option<Remark>,
+    /// Which backups the cluster wants, and which nodes send them.
+    pub backups: BackupSituation,
 }
 
 impl Situation {
@@ -69,11 +73,13 @@ impl Situation {
             own_kubelet,
             services: services::observe(context.host),
             unfinished: condition::on_host(context),
+            backups: BackupSituation::on_host(context),
             ..Self::default()
         };
         let of_cluster = async {
             let Some(client) = responding_server(context.host).await else { return };
             condition::add_of_cluster(&client, &mut situation.unfinished).await;
+            situation.backups.of_cluster = ClusterBackups::observe(&client, context.clock.now()).await.ok();
             if let Some(stored) = disagreement::stored_configuration(&client).await {
                 situation.stored_version =
                     stored["kubernetesVersion"].as_str().and_then(|version| version.parse().ok());

@@ -38,6 +38,12 @@ impl Variables {
         self.0.iter().map(|(name, _)| name.as_str())
     }
 
+    /// All variables but one.
+    pub fn without(mut self, left_out: &str) -> Vec<(String, String)> {
+        self.0.retain(|(name, _)| name != left_out);
+        self.0
+    }
+
     fn render(&self) -> String {
         let quoted = |value: &str| value.replace('\\', r"\\").replace('"', r#"\""#);
         self.0.iter().map(|(name, value)| format!("{name}=\"{}\"\n", quoted(value))).collect()
