@@ -18,6 +18,29 @@ groups:
       summary: The newest backup that {{ $labels.instance }} knows is older than two intervals.
       description: "Run there: kubewright etcd snapshot send"
 
+  - alert: KubewrightBackupNotSent
+    expr: kubewright_backup_senders == 0
+    for: 15m
+    labels: {severity: critical}
+    annotations:
+      summary: The cluster wants backups, and no node sends them.
+      description: "Run on {{ $labels.instance }}: kubewright doctor"
+
+  - alert: KubewrightBackupUnusable
+    expr: kubewright_backup_unusable == 1 or kubewright_backup_senders_with_other_key > 0
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: The cluster's key and its newest backup may not rebuild the cluster.
+      description: "Run on {{ $labels.instance }}: kubewright doctor"
+
+  - alert: KubewrightDataLost
+    expr: kubewright_backup_data_lost == 1
+    labels: {severity: critical}
+    annotations:
+      summary: etcd no longer holds the cluster that the backups are of.
+      description: "Run on {{ $labels.instance }}: kubewright doctor. It names the last good backup."
+
   - alert: KubewrightDrillFailed
     expr: kubewright_drill_failed == 1
     labels: {severity: critical}

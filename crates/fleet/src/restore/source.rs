@@ -56,7 +56,7 @@ pub fn own_folder<'a>(
     let is_explained = |folder: &Folder| {
         remains.clusters().any(|(_, running, member)| running == folder.cluster && member.has_lost(uid))
     };
-    let last = own.copies.last().map(|copy| copy.time);
+    let last = own.copies.last().or(own.deleted.last()).map(|copy| copy.time);
     match all
         .iter()
         .find(|folder| folder.copies.first().map(|copy| copy.time) > last && !is_explained(folder))
@@ -77,7 +77,7 @@ fn candidates(
     reason: String,
 ) -> FleetError {
     let candidate = |folder: &Folder| {
-        let newest = folder.newest(wish.now).or(folder.copies.last())?;
+        let newest = folder.latest(wish.now)?;
         let uid = folder.cluster.as_str();
         let is_named = file.cluster_uids().any(|named| named == uid);
         let remark = match uid {
@@ -87,12 +87,7 @@ fn candidates(
             }
             _ => String::new(),
         };
-        let summary = format!(
-            "{uid}: {} backups, the newest from {}, {} bytes",
-            folder.copies.len(),
-            newest.time,
-            newest.object.size
-        );
+        let summary = folder.summary(wish.now);
         Some(format!(
             "\n  {summary}{remark}\n    {} --copy {}",
             wish.command,

@@ -95,6 +95,7 @@ names! {
     IP_FAMILY: str = "ip-family",
     KEY: str = "key",
     KEY_FILE: str = "key-file",
+    KEY_FINGERPRINT: str = "key-fingerprint",
     KMS: str = "kms",
     KUBE_PROXY_IMAGE: str = "kube-proxy-image",
     KUBEADM: str = "kubeadm",

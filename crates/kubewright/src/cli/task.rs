@@ -191,6 +191,7 @@ pub enum Etcd {
     Sandbox,
     SnapshotDecrypt,
     SnapshotGet,
+    SnapshotDelete,
     SnapshotList,
     SnapshotSave,
     SnapshotSchedule,

@@ -50,6 +50,9 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     match wait(kubeadm::join::run(command.context, &request))?.map_err(|e| failure(&e))? {
         JoinReport::Joined => command.report(JOINED, json!({ "result": "done", "changed": true })),
         JoinReport::ControlPlaneJoined { stacked_etcd } => {
+            if command.context.does(Difference::NamesNextSteps) {
+                wait(lifecycle::backup::after_join(command.context))?;
+            }
             let etcd = if stacked_etcd { ETCD_JOINED } else { "" };
             let text = CONTROL_PLANE_JOINED.replace("{etcd}", etcd);
             command.report(&text, json!({ "result": "done", "changed": true }));

@@ -1,29 +1,24 @@
-//! `etcd drill`: shows that a copy can be restored, by starting etcd and an API server from it alone.
+//! `etcd drill`: shows that a backup can be restored, by the checks of a restore and by starting etcd and an API server from it.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Instant;
 
-use cluster::api::StoredConfiguration;
 use cluster::artifacts::images::etcd_image;
 use cluster::artifacts::static_pod::Component;
-use cluster::etcd::snapshot::{self, Contents, Protections};
 use host::Diagnostic;
 use jiff::Timestamp;
-use kubeadm::config::load;
 use kubeadm::observed::manifest::Manifest;
-use kubeadm::observed::restored;
-use kubeadm::situation::Operation;
+use kubeadm::situation::{BackupPolicy, Operation};
 use kubeadm::{Context, Event};
-use pki::{Certificate, PrivateKey};
 use serde::{Deserialize, Serialize};
 
-use super::folder::{Mark, is_young};
-use super::notes::{self, Note};
-use super::send::mark;
-use super::{BackupError, Folder, Occasion, Settings, fetch};
-use crate::encryption::restore::check_saved;
-use crate::etcd::restore::belongs;
-use crate::etcd::snapshot::{Kept, ReadError, encrypted, sealed};
+use super::folder::{Finding, Mark, is_young, put_mark};
+use super::notes::{Note, Seen};
+use super::proof::{Flaw, check_cluster};
+use super::settings::read_key;
+use super::{BackupError, Catalog, Copy, Destination, Folder, Occasion, fetch, unnamed_keys};
+use crate::etcd::restore::{BackupContents, EmptyHostPlan, RestoreError, require_readable};
+use crate::etcd::snapshot::Kept;
 use crate::sandbox::{Census, Data, Sandbox, Trial, Verdict};
 
 /// A drill that has ended.
@@ -38,139 +33,176 @@ pub struct Drill {
     pub seconds: u64,
 }
 
-/// What a drill tries.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Subject {
-    /// The copy with this name at the target, or the newest.
-    Copy(Option<String>),
-    /// A copy on this node, or a snapshot with its keys beside it.
-    File(PathBuf),
+impl Drill {
+    /// The drill that speaks for the backups, of this node's note and the marks at the target.
+    pub(super) fn standing(own: Option<Self>, folder: Option<&Folder>, now: Timestamp) -> Option<Self> {
+        let marked = folder.and_then(|folder| folder.standing_drill(now)).map(|mark| {
+            let verdict = match mark.finding {
+                Finding::Passed => Verdict::Passed(Census::default()),
+                Finding::Failed | Finding::Unusable => Verdict::Failed("another node has run it".into()),
+            };
+            Self { time: mark.time, copy: Some(mark.copy), verdict, seconds: 0 }
+        });
+        match (own, marked) {
+            (Some(own), Some(marked)) => Some(if own.supersedes(&marked) { own } else { marked }),
+            (own, marked) => own.or(marked),
+        }
+    }
+
+    /// A verdict belongs to its backup: that of an older backup says nothing about a newer one, and a drill that could not run
+    /// takes back no failure.
+    fn supersedes(&self, other: &Self) -> bool {
+        let is_later = self.time.as_second() >= other.time.as_second();
+        match (&self.verdict, &other.verdict) {
+            (Verdict::NotRun(_), Verdict::Failed(_)) => false,
+            (Verdict::Failed(_), Verdict::NotRun(_)) => true,
+            (Verdict::NotRun(_), _) | (_, Verdict::NotRun(_)) => is_later,
+            // A backup from a clock that was ahead must not outrank all later ones.
+            _ => match self.second_of_backup().cmp(&other.second_of_backup()) {
+                std::cmp::Ordering::Equal => is_later,
+                order => order.is_gt(),
+            },
+        }
+    }
+
+    fn second_of_backup(&self) -> Option<i64> {
+        self.copy.map(|copy| copy.min(self.time).as_second())
+    }
 }
 
-/// Runs a drill. Returns `None` if a timer finds that none is due.
-pub async fn drill(
+/// Runs a drill of a backup on this node, or of a snapshot with its keys beside it.
+pub async fn drill_file(context: Context<'_>, file: &Path, key_file: &Path) -> Result<Drill, BackupError> {
+    let (begin, time) = (Instant::now(), context.clock.now());
+    Operation::EtcdDrill.check(context).await?;
+    read_key(context, key_file)?;
+    let outcome = async { try_restore(context, &Sandbox::open(context)?, file, key_file, None).await };
+    let verdict = Verdict::of(outcome.await);
+    Ok(Drill { time, copy: None, verdict, seconds: begin.elapsed().as_secs() })
+}
+
+/// Runs a drill of the backup with this name, or of the newest. Without `key_file`, the schedule's key is used. Returns `None` if a
+/// timer finds that no drill is due.
+pub async fn drill_backup(
     context: Context<'_>,
-    settings: &Settings,
-    subject: &Subject,
+    destination: &Destination,
+    (name, key_file): (Option<&str>, Option<&Path>),
     occasion: Occasion,
 ) -> Result<Option<Drill>, BackupError> {
     let (begin, time) = (Instant::now(), context.clock.now());
-    if occasion != Occasion::Timer {
+    if occasion == Occasion::Now {
         Operation::EtcdDrill.check(context).await?;
     } else if !Operation::EtcdDrill.may_run_now(context).await {
         return Ok(None);
     }
-    sealed::read_key(context.host, &settings.key)?;
-    let ended = |copy, outcome| Drill {
-        time,
-        copy,
-        verdict: Verdict::of(outcome),
-        seconds: begin.elapsed().as_secs(),
-    };
-    let name = match subject {
-        Subject::Copy(name) => name.as_deref(),
-        Subject::File(file) => {
-            let outcome = async { judge(context, &Sandbox::open(context)?, file, &settings.key, None).await };
-            return Ok(Some(ended(None, outcome.await)));
-        }
-    };
-    let (target, place) = (settings.place.open(context)?, &settings.place.to);
-    let cluster = notes::cluster(context).await;
-    let folders = Folder::all(target.list(cluster.as_deref()).await?);
-    let earlier = folders
-        .iter()
-        .filter_map(|it| Some(it.last_drill(time)?.time))
-        .chain(Drill::load(context).map(|it| it.time));
-    if occasion == Occasion::Timer
-        && earlier.into_iter().any(|at| settings.drill_every().is_none_or(|every| is_young(at, every, time)))
-    {
+    let catalog = Catalog::observe(context, destination).await?;
+    let policy = destination.schedule().map(|schedule| &schedule.policy);
+    let folder =
+        catalog.folders.iter().find(|folder| Some(folder.cluster.as_str()) == catalog.scheduled_cluster());
+    let standing = Drill::standing(Drill::load(context), folder, time);
+    let newest = catalog.choose(name, catalog.scheduled_cluster()).await?;
+    // While nodes have different keys, each tries what it can open. `doctor` names the difference.
+    let has_own_key =
+        |copy: &&Copy| policy.is_some_and(|it| it.key_fingerprint == copy.key) && copy.time <= newest.time;
+    let own = folder.filter(|_| name.is_none() && key_file.is_none() && newest.key.is_some());
+    let copy = own.and_then(|folder| folder.copies.iter().rfind(has_own_key)).unwrap_or(newest);
+    if occasion == Occasion::Timer && !is_due(policy, standing.as_ref(), copy, time) {
         return Ok(None);
     }
-    let copy = Folder::choose(&folders, name, place, time)?;
+    let key_file =
+        key_file.map(Into::into).or_else(|| catalog.kept_key(copy)).ok_or(BackupError::NoSchedule)?;
+    let (key, _) = read_key(context, &key_file)?;
+    let mut has_key = true;
     let outcome = async {
+        catalog.require_key(copy, &key).inspect_err(|_| has_key = false).map_err(Verdict::failed)?;
         let sandbox = Sandbox::open(context)?;
         sandbox.memory_for(copy.object.size)?;
         let file = sandbox.file(&copy.object.name);
-        context.say(format!("Fetching {} from {place}.", copy.object.name));
-        fetch(context, &target, copy, &file).await.map_err(Verdict::not_run)?;
-        judge(context, &sandbox, &file, &settings.key, Some(&copy.object.folder)).await
+        context.say(format!("Fetching {} from {}.", copy.object.name, destination.address()));
+        fetch(context, &catalog.target, copy, &file).await.map_err(Verdict::not_run)?;
+        has_key = copy.key.is_some() || !unnamed_keys::needs_other_key(context, &file, &key);
+        try_restore(context, &sandbox, &file, &key_file, Some(copy)).await
     };
-    let drill = ended(Some(copy.time), outcome.await);
-    // Only a drill of this node's schedule says something about its backups.
-    if Settings::load(context).ok().flatten().as_ref() == Some(settings) {
-        drill.save(context);
-        // Another node may be able to run it.
-        if !matches!(drill.verdict, Verdict::NotRun(_)) {
-            let name = Mark::name(time, matches!(drill.verdict, Verdict::Passed(_)), copy.time);
-            if let Err(e) = mark(context, &target, &copy.object.folder, name).await {
-                context.tell(Event::warning(format!(
-                    "other nodes do not learn of this drill: {}",
-                    Diagnostic::of(&e).one_line()
-                )));
-            }
-        }
+    let verdict = Verdict::of(outcome.await);
+    let drill = Drill { time, copy: Some(copy.time), verdict, seconds: begin.elapsed().as_secs() };
+    // A drill with the wrong key says nothing about its backup, and one of another cluster nothing about this schedule.
+    if let Some(folder) = folder.filter(|folder| has_key && folder.cluster == copy.object.folder) {
+        record(context, &catalog, folder, &drill).await;
     }
     Ok(Some(drill))
 }
 
-/// Checks what a restore would, and then starts the copy.
-async fn judge(
+/// After a failure, the next backup is tried at once.
+fn is_due(policy: Option<&BackupPolicy>, standing: Option<&Drill>, newest: &Copy, now: Timestamp) -> bool {
+    let Some(every) = policy.and_then(BackupPolicy::drill_every) else { return false };
+    standing.is_none_or(|drill| {
+        !is_young(drill.time, every, now)
+            || matches!(drill.verdict, Verdict::Failed(_)) && drill.copy < Some(newest.time)
+    })
+}
+
+async fn record(context: Context<'_>, catalog: &Catalog<'_>, folder: &Folder, drill: &Drill) {
+    if Drill::load(context).is_none_or(|earlier| drill.supersedes(&earlier)) {
+        drill.save(context);
+    }
+    let finding = match drill.verdict {
+        Verdict::Passed(_) => Finding::Passed,
+        Verdict::Failed(_) => Finding::Failed,
+        // Another node may be able to run it.
+        Verdict::NotRun(_) => return,
+    };
+    // An instance of the cluster that does not own the folder writes nothing there.
+    let is_owner = |owner: &str| Seen::load(context).is_some_and(|seen| seen.etcd == owner);
+    let Some(copy) = drill.copy.filter(|_| folder.owner().is_none_or(is_owner)) else { return };
+    if let Err(e) =
+        put_mark(context, &catalog.target, &folder.cluster, Mark::name(drill.time, finding, copy)).await
+    {
+        context.tell(Event::warning(format!(
+            "other nodes do not learn of this drill: {}",
+            Diagnostic::of(&e).one_line()
+        )));
+    }
+}
+
+/// Plans a restore on an empty host, and then starts the backup in the sandbox.
+async fn try_restore(
     context: Context<'_>,
     sandbox: &Sandbox<'_>,
     file: &Path,
-    key: &Path,
-    cluster: Option<&str>,
+    key_file: &Path,
+    copy: Option<&Copy>,
 ) -> Result<Census, Verdict> {
-    let host = context.host;
-    let source = encrypted::source::<ReadError>(host, file, Some(key)).map_err(Verdict::failed)?;
-    let contents = snapshot::verify(&source).await.map_err(Verdict::failed)?.contents;
-    if !contents.has_cluster() {
-        return Err(Verdict::Failed("its database holds no cluster".into()));
-    }
-    if let Some(other) = contents.cluster_uid().filter(|uid| cluster.is_some_and(|own| own != *uid)) {
+    let refused = |e: RestoreError| if e.is_of_host() { Verdict::not_run(e) } else { Verdict::failed(e) };
+    let (key, key_text) = read_key(context, key_file).map_err(Verdict::not_run)?;
+    let (backup, source) = BackupContents::verify(context, file, &key).await.map_err(refused)?;
+    copy.map(|copy| check_cluster(&backup, copy))
+        .transpose()
+        .map_err(|flaw: Flaw| Verdict::Failed(flaw.reason().into()))?;
+    let plan = EmptyHostPlan::for_former_address(context, &backup, &source).await.map_err(refused)?;
+    if let lacking @ [_, ..] = plan.lacking().as_slice() {
+        let paths: Vec<String> = lacking.iter().map(|path| path.display().to_string()).collect();
         return Err(Verdict::Failed(format!(
-            "its database is of another cluster, with the UID {}",
-            other.escape_debug()
+            "the control plane mounts what the backup lacks: {}",
+            paths.join(", ")
         )));
     }
-    let text = sealed::read_key_text(host, key).map_err(Verdict::not_run)?;
-    let key = sealed::read_key(host, key).map_err(Verdict::not_run)?;
-    let kept = sealed::open(host, &sealed::keys_of(host, file), &key).map_err(Verdict::failed)?;
-    let content = |path: &Path| kept.iter().find(|file| file.path == path).map(Kept::content);
-    let manifest = |component| {
-        Manifest::parse(
-            &String::from_utf8_lossy(content(&restored::manifest(context, component))?.expose()),
-            component,
-        )
-    };
-    let api_server = manifest(Component::KubeApiServer)
+    let api_server = backup
+        .manifest(Component::KubeApiServer)
         .ok_or_else(|| Verdict::NotRun("it has no manifest of the API server".into()))?;
-    check_authority(&contents, &api_server, &kept)?;
-
-    let protections = Protections::read(&source).map_err(Verdict::failed)?;
-    if protections.values().all(|(_, it)| !it.key.to_string().starts_with("kms")) {
-        check_saved(context, &protections, &kept.iter().map(Kept::content).collect::<Vec<_>>())
-            .await
-            .map_err(Verdict::failed)?;
-    }
     let prefix = format!("{}/secrets/", api_server.etcd_prefix());
-    let stored = protections.values().filter(|(key, _)| key.starts_with(&prefix)).count() as u64;
-    drop(protections);
-
-    // The copy's arguments belong to the copy's version.
-    let etcd = manifest(Component::Etcd);
-    let etcd_image =
-        etcd.as_ref().and_then(Manifest::image).map(String::from).or_else(|| usual_etcd(context, &contents));
-    let etcd_image =
-        etcd_image.ok_or_else(|| Verdict::NotRun("it does not say which etcd can read it".into()))?;
-    belongs::readable(contents.storage_version.as_deref(), &etcd_image).map_err(Verdict::not_run)?;
+    let stored = plan.protections.values().filter(|(key, _)| key.starts_with(&prefix)).count() as u64;
+    // The backup's arguments belong to the backup's version. For an external etcd, the version's own image has to do.
+    let saved_image = backup.manifest(Component::Etcd).as_ref().and_then(Manifest::image).map(String::from);
+    let etcd_image = saved_image.unwrap_or_else(|| etcd_image(&plan.cluster));
+    require_readable(backup.database.storage_version.as_deref(), &etcd_image).map_err(Verdict::not_run)?;
+    // The sandbox needs the memory.
+    drop(plan);
     let trial = Trial {
         api_server: &api_server,
         etcd: None,
         api_server_image: api_server.image().unwrap_or_default(),
         etcd_image: &etcd_image,
-        files: &kept.iter().map(Kept::saved).collect::<Vec<_>>(),
-        data: Some(Data { file, key: &text, size: source.size() }),
+        files: &backup.files.iter().map(Kept::saved).collect::<Vec<_>>(),
+        data: Some(Data { file, key: &key_text, size: source.size() }),
     };
     match sandbox.run(&trial).await? {
         census if census.secrets == stored => Ok(census),
@@ -180,32 +212,39 @@ async fn judge(
     }
 }
 
-/// With another CA, the restored control plane would turn all nodes away.
-fn check_authority(contents: &Contents, api_server: &Manifest, kept: &[Kept]) -> Result<(), Verdict> {
-    let path = api_server.file("client-ca-file").unwrap_or_default();
-    let content = |path: &Path| kept.iter().find(|file| file.path == path).map(Kept::content);
-    let authority = content(&path).ok_or_else(|| Verdict::Failed(format!("it lacks {}", path.display())))?;
-    if belongs::same_cluster(contents, &path, authority.expose()).is_err() {
-        return Err(Verdict::Failed(format!(
-            "its {} is the CA of another cluster than the one in its database",
-            path.display()
-        )));
-    }
-    // The key of an external CA is elsewhere.
-    let (key_path, certificates) =
-        (path.with_file_name("ca.key"), Certificate::parse_all_pem(authority.expose()).unwrap_or_default());
-    match content(&key_path).map(|key| PrivateKey::from_pem(key.expose())) {
-        Some(Ok(key)) if certificates.iter().any(|it| it.matches_key(&key)) => Ok(()),
-        Some(_) => Err(Verdict::Failed(format!("its {} is not the key of its CA", key_path.display()))),
-        None => Ok(()),
-    }
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::folder::tests::{at, copy, folder, mark};
 
-/// For an external etcd, the image that belongs to the cluster's version.
-fn usual_etcd(context: Context<'_>, contents: &Contents) -> Option<String> {
-    let stored = StoredConfiguration {
-        cluster: contents.cluster_configuration()?.into(),
-        ..StoredConfiguration::default()
-    };
-    Some(etcd_image(&load::stored(context, &stored, &mut Vec::new()).ok()?.cluster))
+    fn drill(hour: i64, verdict: Verdict, copy: i64) -> Option<Drill> {
+        Some(Drill { time: at(hour), copy: Some(at(copy)), verdict, seconds: 0 })
+    }
+
+    #[test]
+    fn a_failure_stands_until_the_same_or_a_newer_backup_passes() {
+        let failed = folder(vec![copy(1), copy(2), mark(3, false, 2)]);
+        let word = |own, folder| Drill::standing(own, Some(folder), at(9)).unwrap().verdict.word();
+        let passed = || Verdict::Passed(Census::default());
+        assert_eq!(word(drill(4, passed(), 1), &failed), "failed");
+        assert_eq!(word(drill(4, Verdict::NotRun(String::new()), 2), &failed), "failed");
+        assert_eq!(
+            [word(drill(4, passed(), 2), &failed), word(drill(4, passed(), 3), &failed)],
+            ["passed"; 2]
+        );
+        let with_older_pass = folder(vec![mark(3, false, 2), mark(4, true, 1)]);
+        assert_eq!(word(None, &with_older_pass), "failed");
+        let with_pass = folder(vec![mark(3, true, 2)]);
+        assert_eq!(word(drill(4, Verdict::NotRun(String::new()), 2), &with_pass), "not-run");
+    }
+
+    #[test]
+    fn the_backup_after_a_failure_is_tried_at_once() {
+        let policy = BackupPolicy { drill_every_seconds: Some(24 * 3600), ..BackupPolicy::default() };
+        let due = |verdict, newest| {
+            is_due(Some(&policy), drill(2, verdict, 1).as_ref(), &Copy::of(&copy(newest)).unwrap(), at(9))
+        };
+        assert!(due(Verdict::Failed(String::new()), 7));
+        assert!(!due(Verdict::Failed(String::new()), 1) && !due(Verdict::Passed(Census::default()), 7));
+    }
 }

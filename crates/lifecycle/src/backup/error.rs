@@ -5,10 +5,13 @@ use std::path::PathBuf;
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain, HostError};
 use kubeadm::actions::etcd::space::SpaceError;
+use kubeadm::context::question::Unconfirmed;
 use storage::StorageError;
 use thiserror::Error;
 
-use crate::etcd::snapshot::{ReadError, SaveError, SealError};
+use super::{Doubt, Flaw};
+use crate::etcd::restore::RestoreError;
+use crate::etcd::snapshot::{SaveError, SealError};
 
 #[derive(Debug, Error)]
 pub enum BackupError {
@@ -19,11 +22,35 @@ pub enum BackupError {
     #[error(transparent)]
     Save(#[from] SaveError),
     #[error(transparent)]
-    Read(#[from] ReadError),
-    #[error(transparent)]
     Key(#[from] SealError),
     #[error(transparent)]
     Space(#[from] SpaceError),
+    #[error(transparent)]
+    Restore(#[from] Box<RestoreError>),
+    #[error(transparent)]
+    NotConfirmed(Unconfirmed),
+    #[error(transparent)]
+    Doubt(Doubt),
+    #[error("the cluster's backups have {former}, and the given key is another one, {fingerprint}")]
+    KeyNotConfirmed { former: String, fingerprint: String, source: Unconfirmed },
+    #[error(
+        "the backups are those of the cluster {scheduled}, but etcd now holds {found}, so it may have lost its data"
+    )]
+    OtherCluster { scheduled: String, found: String },
+    #[error("{name} needs the key with the fingerprint {needed}, and the given key has {given}")]
+    OtherKey {
+        name: String,
+        needed: String,
+        given: String,
+        /// The newest backup of that cluster that the given key may open.
+        opened: Option<String>,
+    },
+    #[error("{name} is not known to rebuild the cluster on empty hosts: {}", flaw.reason())]
+    Flawed { name: String, flaw: Flaw },
+    #[error("no backup with the key of the schedule would be left")]
+    LastBackup,
+    #[error("the schedule has changed meanwhile")]
+    Rescheduled,
     #[error("{path} is damaged: {reason}")]
     Settings { path: PathBuf, reason: String },
     #[error("this node sends no backups")]
@@ -43,14 +70,19 @@ pub enum BackupError {
     /// The copy stays on the node.
     #[error("the copy could not be sent, and waits in {file}")]
     Unsent { file: PathBuf, source: StorageError },
-    #[error("{place} has accepted {name}, but does not list it with its size")]
+    #[error("{place} has accepted {name}, but does not have it as it was sent")]
     Unlisted { place: String, name: String },
     #[error(
         "the copies in {place} are sent by another instance of this cluster: one of the two was restored from a backup"
     )]
     OtherOwner { place: String },
     #[error("{place} has no copy {}", name.as_deref().unwrap_or("of this cluster"))]
-    NoCopy { place: String, name: Option<String> },
+    NoCopy {
+        place: String,
+        name: Option<String>,
+        /// Addresses near the target that do have backups.
+        elsewhere: Vec<String>,
+    },
     #[error("{place} has copies of several clusters; the newest are: {}", newest.join(", "))]
     SeveralClusters { place: String, newest: Vec<String> },
 }
@@ -61,9 +93,9 @@ impl Explain for BackupError {
             Self::Host(e) => e,
             Self::Storage(e) | Self::Unsent { source: e, .. } => e,
             Self::Save(e) => e,
-            Self::Read(e) => e,
             Self::Key(e) => e,
             Self::Space(e) => e,
+            Self::Restore(e) => e.as_ref(),
             _ => return None,
         })
     }
@@ -71,16 +103,21 @@ impl Explain for BackupError {
     fn code(&self) -> Code {
         Code(match self {
             Self::Settings { .. } | Self::NoSchedule | Self::Program { .. } => "backup.settings",
-            Self::NoCluster | Self::NoMember | Self::Changed => "backup.not-taken",
+            Self::NoCluster | Self::NoMember | Self::Changed | Self::Rescheduled => "backup.not-taken",
+            Self::KeyNotConfirmed { .. } | Self::OtherKey { .. } => "backup.other-key",
+            Self::OtherCluster { .. } => "backup.other-cluster",
+            Self::Flawed { .. } => "backup.unusable",
+            Self::Doubt(_) | Self::LastBackup => "backup.not-deleted",
+            Self::NotConfirmed(_) => "etcd.not-confirmed",
             Self::Unlisted { .. } => "backup.refused",
             Self::OtherOwner { .. } => "backup.other-owner",
             Self::NoCopy { .. } | Self::SeveralClusters { .. } => "backup.no-copy",
             Self::Host(_)
             | Self::Storage(_)
             | Self::Save(_)
-            | Self::Read(_)
             | Self::Key(_)
             | Self::Space(_)
+            | Self::Restore(_)
             | Self::Unsent { .. } => {
                 return self.inner_code();
             }
@@ -93,11 +130,25 @@ impl Explain for BackupError {
             Self::Program { .. } => "put it into a directory of root, such as /usr/local/bin".into(),
             Self::NoMember => "reset this node, and join it again".into(),
             Self::NoCluster => "see: kubewright etcd status".into(),
-            Self::Changed => "run the command again; a timer does so by itself".into(),
-            Self::Unlisted { .. } => "no older copy was deleted; check whether the target is full".into(),
+            Self::Changed | Self::Rescheduled => "run the command again; a timer does so by itself".into(),
+            Self::Unlisted { .. } => "no older copy was deleted; check whether the target is full or broken".into(),
             Self::OtherOwner { .. } => "if the other instance is gone for good, run `kubewright etcd snapshot send --take-over` here, or \
                  add that flag to `schedule`. If both are to live, give this one another folder"
                 .into(),
+            Self::NotConfirmed(e) => e.help.clone(),
+            Self::KeyNotConfirmed { source, .. } => format!(
+                "use the same key on all nodes. To change it on purpose, {}; existing backups then stay, and still need the former key",
+                source.help
+            ),
+            Self::OtherCluster { .. } => "`kubewright doctor` says how to restore the data. To keep the new cluster, add --new-cluster; \
+                 the former backups stay"
+                .into(),
+            Self::OtherKey { opened: Some(name), .. } => format!("use that key, or name the newest backup that yours may open: {name}"),
+            Self::OtherKey { .. } => "use that key. A node that has sent the backup has it in /var/lib/kubewright/backup".into(),
+            Self::Flawed { .. } => "no backup was deleted. Remove the cause, and then: kubewright etcd snapshot send".into(),
+            Self::LastBackup => "send one first: kubewright etcd snapshot send".into(),
+            Self::Doubt(_) => "see: kubewright doctor".into(),
+            Self::NoCopy { elsewhere, .. } if !elsewhere.is_empty() => format!("there are backups in: {}", elsewhere.join(", ")),
             Self::NoCopy { .. } => "see what is there: kubewright etcd snapshot list".into(),
             Self::SeveralClusters { .. } => "name the copy, with the folder of its cluster".into(),
             _ => return self.inner()?.help(),
@@ -106,11 +157,16 @@ impl Explain for BackupError {
 
     fn exit_status(&self) -> ExitStatus {
         match self {
-            Self::OtherOwner { .. } => ExitStatus::Unsafe,
+            Self::OtherOwner { .. }
+            | Self::OtherCluster { .. }
+            | Self::KeyNotConfirmed { .. }
+            | Self::Doubt(_)
+            | Self::LastBackup => ExitStatus::Unsafe,
             Self::Settings { .. }
             | Self::NoSchedule
             | Self::Program { .. }
             | Self::NoCopy { .. }
+            | Self::OtherKey { .. }
             | Self::SeveralClusters { .. } => ExitStatus::Validation,
             _ => self.inner().map_or(ExitStatus::General, Explain::exit_status),
         }

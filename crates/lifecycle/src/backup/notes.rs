@@ -5,15 +5,15 @@ use kubeadm::Context;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::settings::{Settings, write};
-use super::{Drill, cluster_uid};
+use super::Drill;
+use super::settings::{Schedule, write};
 
 /// A note in a file of its own, because each has its own timer. A damaged one counts as none.
 pub(super) trait Note: Serialize + DeserializeOwned + PartialEq {
     const FILE: &str;
 
     fn load(context: Context<'_>) -> Option<Self> {
-        serde_json::from_slice(&context.host.read(&Settings::directory(context).join(Self::FILE)).ok()??).ok()
+        serde_json::from_slice(&context.host.read(&Schedule::directory(context).join(Self::FILE)).ok()??).ok()
     }
 
     /// A full disk must not stop a backup, so a failure does not count.
@@ -41,12 +41,4 @@ impl Note for Seen {
 
 impl Note for Drill {
     const FILE: &str = "drill.json";
-}
-
-/// The UID of this node's cluster, also while its etcd is down.
-pub(super) async fn cluster(context: Context<'_>) -> Option<String> {
-    match Seen::load(context) {
-        Some(seen) => Some(seen.cluster),
-        None => cluster_uid(context).await,
-    }
 }

@@ -1,63 +1,85 @@
-//! What `status` and `doctor` know of the copies. They ask the target, because only it knows what has arrived.
+//! What `status` and `doctor` know of the backups. They ask the target, because only it knows what has arrived.
 
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Duration;
 
-use host::Diagnostic;
+use host::service::is_active;
+use host::{Diagnostic, ShellWord};
 use jiff::Timestamp;
 use kubeadm::Context;
 use kubeadm::observed::etcd::access;
+use kubeadm::situation::names::BACKUP_TIMER;
 use tokio::time::timeout;
 
-use super::folder::is_young;
+use super::folder::{Finding, is_young};
 use super::notes::{Note, Seen};
-use super::{BackupError, Drill, Folder, Settings};
-use crate::sandbox::{Census, Verdict};
+use super::outbox::Outbox;
+use super::{BackupError, Copy, Destination, Drill, Folder, Schedule, cluster_uid, unnamed_keys};
+use crate::etcd::snapshot::sealed::read_key;
 
-/// The copies of this node's cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The backups of the cluster of this node's schedule.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Copies {
-    pub settings: Settings,
-    /// The times of the copies, the oldest first; or why the target does not say.
-    pub listed: Result<Vec<Timestamp>, String>,
-    /// If the target does not answer, the newest that it has shown.
+    pub schedule: Schedule,
+    /// The times of the backups, the oldest first.
+    pub listed: Vec<Timestamp>,
+    /// Why the target does not say which backups it has.
+    pub unreachable: Option<String>,
+    /// If the target does not answer or has another owner, the newest that it has shown before.
     pub newest: Option<Timestamp>,
+    /// Whether a restore would refuse the newest backup.
+    pub is_newest_unusable: bool,
     /// Whether another instance of the cluster has taken over the folder.
     pub is_taken_over: bool,
-    /// The last drill on any node.
+    /// Whether the timer that sends is known not to run.
+    pub is_timer_stopped: bool,
+    /// Set if etcd holds another cluster than that of the schedule.
+    pub data_loss: Option<DataLoss>,
+    /// The number of backups that need another key than the schedule's, by its fingerprint if that is known.
+    pub other_keys: BTreeMap<Option<String>, usize>,
+    /// The fingerprint of the key in the administrator's file, if that is no longer the key of the schedule.
+    pub changed_key: Option<String>,
+    /// The drill that speaks for the backups, on any node.
     pub drill: Option<Drill>,
 }
 
+/// A cluster that is not the one whose backups the node has sent, as after etcd has started without its data.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DataLoss {
+    /// The UID that the cluster has now.
+    pub found: String,
+    /// The name of the last backup from before the loss, with its folder; `None` if the target does not say.
+    pub last_backup: Option<String>,
+    /// The commands that restore it.
+    pub restore_command: String,
+}
+
 impl Copies {
-    /// Whether two copies in a row have not come.
+    /// Whether two backups in a row have not come.
     pub fn are_old(&self, now: Timestamp) -> bool {
-        !self.newest.is_some_and(|newest| is_young(newest, self.settings.every().saturating_mul(2), now))
+        !self
+            .newest
+            .is_some_and(|newest| is_young(newest, self.schedule.policy.every().saturating_mul(2), now))
     }
 }
 
-/// `None` if this node sends no copies.
+/// `None` if this node has no schedule that can be read. The `Situation` says which of the two.
 pub async fn observe(context: Context<'_>, patience: Duration) -> Option<Copies> {
-    let (settings, now) = (Settings::load(context).ok()??, context.clock.now());
-    let seen = Seen::load(context).unwrap_or_default();
+    let (schedule, now) = (Schedule::load(context).ok()??, context.clock.now());
+    let running = timeout(patience, cluster_uid(context)).await.ok().flatten();
+    let cluster = schedule.policy.cluster.clone().or(running.clone()).unwrap_or_default();
+    let seen = Seen::load(context).filter(|seen| seen.cluster == cluster).unwrap_or_default();
     let listed = async {
-        let target = settings.place.open(context)?.within(patience);
-        Ok::<_, BackupError>(Folder::of(&seen.cluster, &target.list(Some(&seen.cluster)).await?))
+        let target = Destination::Scheduled(schedule.clone()).open(context)?.within(patience);
+        Ok::<_, BackupError>(Folder::of(&cluster, &target.list(Some(&cluster)).await?))
     };
-    let folder = listed.await.map_err(|e| Diagnostic::of(&e).one_line());
-    let own = Drill::load(context);
-    let is_later = |time: Timestamp| own.as_ref().is_none_or(|own| own.time.as_second() < time.as_second());
-    let of_another =
-        folder.as_ref().ok().and_then(|it| it.last_drill(now)).filter(|mark| is_later(mark.time)).map(
-            |mark| {
-                let verdict = if mark.has_passed {
-                    Verdict::Passed(Census::default())
-                } else {
-                    Verdict::Failed("another node has run it".into())
-                };
-                Drill { time: mark.time, copy: Some(mark.copy), verdict, seconds: 0 }
-            },
-        );
+    let (folder, unreachable) = match listed.await {
+        Ok(folder) => (Some(folder), None),
+        Err(e) => (None, Some(Diagnostic::of(&e).one_line())),
+    };
     let mut is_taken_over = false;
-    if let Some(owner) = folder.as_ref().ok().and_then(Folder::owner).filter(|owner| *owner != seen.etcd) {
+    if let Some(owner) = folder.as_ref().and_then(Folder::owner).filter(|owner| *owner != seen.etcd) {
         // After a restore in place, another node may have claimed the folder for the new etcd cluster.
         let own = async { access::client(context.host).ok()?.status().await.ok()?.header };
         is_taken_over = timeout(patience, own)
@@ -66,11 +88,79 @@ pub async fn observe(context: Context<'_>, patience: Duration) -> Option<Copies>
             .flatten()
             .is_some_and(|it| format!("{:x}", it.cluster_id) != owner);
     }
+    let own_folder = folder.as_ref().filter(|_| !is_taken_over);
+    let newest = own_folder.map(|folder| (folder, folder.newest(now)));
+    let fingerprint = schedule.policy.key_fingerprint.as_ref();
+    let given = read_key(context.host, &schedule.given_key).map(|key| key.fingerprint());
     Some(Copies {
-        newest: folder.as_ref().map_or(seen.newest, |it| it.newest(now).map(|copy| copy.time)),
+        listed: folder.iter().flat_map(|folder| &folder.copies).map(|copy| copy.time).collect(),
+        unreachable,
+        newest: newest.map_or(seen.newest, |(_, copy)| copy.map(|copy| copy.time)),
+        is_newest_unusable: newest.is_some_and(|(folder, copy)| {
+            copy.is_some_and(|copy| folder.finding(copy) == Some(Finding::Unusable))
+        }),
         is_taken_over,
-        listed: folder.map(|it| it.copies.iter().map(|copy| copy.time).collect()),
-        drill: of_another.or(own),
-        settings,
+        is_timer_stopped: matches!(is_active(context.host, &format!("{BACKUP_TIMER}.timer")), Ok(false)),
+        data_loss: running
+            .filter(|uid| *uid != cluster)
+            .map(|found| data_loss(context, &schedule, &cluster, folder.as_ref(), found)),
+        other_keys: own_folder
+            .zip(fingerprint)
+            .map(|(folder, own)| other_keys(context, folder, own))
+            .unwrap_or_default(),
+        // The administrator may well have moved the file away.
+        changed_key: given.ok().filter(|given| fingerprint.is_some_and(|own| own != given)),
+        drill: Drill::standing(Drill::load(context), own_folder, now),
+        schedule,
     })
+}
+
+fn other_keys(context: Context<'_>, folder: &Folder, own: &str) -> BTreeMap<Option<String>, usize> {
+    let is_known_as_other = unnamed_keys::is_known_as_other(context, own);
+    let mut counts = BTreeMap::new();
+    for copy in &folder.copies {
+        if copy.key.as_ref().map_or_else(|| is_known_as_other(copy), |key| key != own) {
+            *counts.entry(copy.key.clone()).or_default() += 1;
+        }
+    }
+    counts
+}
+
+fn data_loss(
+    context: Context<'_>,
+    schedule: &Schedule,
+    cluster: &str,
+    folder: Option<&Folder>,
+    found: String,
+) -> DataLoss {
+    const FILE: &str = "/root/last-backup.tar.age";
+    let outbox = Outbox::of(context, cluster);
+    let stored = folder.and_then(|folder| folder.newest_good(context.clock.now()));
+    // The file of a waiting backup moves to the target as soon as that responds.
+    let waiting =
+        outbox.waiting().unwrap_or_default().filter(|it| stored.is_none_or(|stored| stored.time < it.time));
+    let restore = |file: PathBuf, copy: Option<&Copy>| {
+        let key =
+            copy.map_or_else(|| schedule.key_file(context), |copy| schedule.key_file_for(context, copy));
+        format!("kubewright etcd restore {} --key-file {}", ShellWord::of(&file), ShellWord::of(&key))
+    };
+    let restore_command = match &waiting {
+        Some(copy) if folder.is_none() => restore(outbox.file(&copy.object.name), Some(copy)),
+        _ => {
+            let (first, copy) =
+                (waiting.as_ref().map(|_| "kubewright etcd snapshot send && "), waiting.as_ref().or(stored));
+            let name = copy.map_or_else(|| "newest".into(), |copy| copy.object.path());
+            format!(
+                "{}kubewright etcd snapshot get {} {FILE} && {}",
+                first.unwrap_or_default(),
+                ShellWord::new(&name),
+                restore(FILE.into(), copy)
+            )
+        }
+    };
+    DataLoss {
+        found,
+        last_backup: waiting.as_ref().or(stored).map(|copy| copy.object.path()),
+        restore_command,
+    }
 }

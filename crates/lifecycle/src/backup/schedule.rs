@@ -1,50 +1,143 @@
-//! The timers that send copies and run drills.
+//! `etcd snapshot schedule --to` and `unschedule`.
 
+use std::ffi::OsString;
+use std::io::BufRead;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use cluster::artifacts::layout::API_SERVER_MANIFEST;
-use host::service::{ServiceAction, ServiceManager};
+use host::service::ServiceManager;
 use host::{HostError, KeepTop, Observe, ShellWord};
+use jiff::{SignedDuration, Timestamp};
 use kubeadm::actions::unit::exposed;
-use kubeadm::actions::unit::timer::{self, Timer};
-use kubeadm::observed::private_place;
-use kubeadm::situation::names::{BACKUP_TIMER, DRILL_TIMER};
+use kubeadm::context::question::{Question, confirm};
+use kubeadm::observed::{private_place, this_node};
+use kubeadm::situation::{BackupPolicy, BackupSituation};
 use kubeadm::{Context, Event};
 use storage::Address;
 
-use super::settings::write;
-use super::{BackupError, Copy, Occasion, Settings, fetch, send};
-use crate::etcd::snapshot::{sealed, verify};
+use super::notes::Note;
+use super::proof::Flaw;
+use super::sender::Sender;
+use super::settings::{keep_key, read_key, write};
+use super::{
+    BackupError, Copy, Drill, Folder, Ownership, Place, Schedule, Settings, membership, timers, unnamed_keys,
+};
 
-/// The longest time between two looks at the target.
-const LOOK_INTERVAL: Duration = Duration::from_secs(600);
 const IDENTITY: &str = "age-identity.txt";
 
-/// What to do if another instance of the cluster sends copies to the same folder.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ownership {
-    Respect,
-    /// The user says that the other instance is gone.
-    TakeOver,
+/// What the administrator agrees to, besides the settings.
+pub struct Consent<'a> {
+    /// What to do if another instance of the cluster sends backups to the same folder.
+    pub ownership: Ownership,
+    /// Whether the cluster may be another one than that of the earlier schedule.
+    pub accepts_new_cluster: bool,
+    /// Whether `--yes` has answered the question about another key.
+    pub is_confirmed: bool,
+    /// Where the answer comes from otherwise.
+    pub answers: &'a mut dyn BufRead,
 }
 
 /// A schedule that is known to work.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scheduled {
-    /// The copy that was fetched and decrypted.
+    /// The backup that was read back and opened.
     pub proven: Copy,
+    /// Why that backup could not rebuild the cluster on empty hosts. It may still serve on an existing node.
+    pub flaw: Option<Flaw>,
+    /// The fingerprint of the key.
+    pub key_fingerprint: String,
     /// The file with the age identity, if it was derived from a certificate key.
     pub identity: Option<PathBuf>,
 }
 
-/// Sends a copy if one is due, reads it back, and only then installs the timers. After a failure, an earlier schedule goes on.
+/// Sends a backup if one is due, reads it back, and only then installs the timers. After a failure, an earlier schedule goes on.
 pub async fn begin(
     context: Context<'_>,
     settings: &Settings,
-    ownership: Ownership,
+    consent: Consent<'_>,
 ) -> Result<Scheduled, BackupError> {
-    let (host, directory) = (context.host, Settings::directory(context));
+    check_files(context, settings)?;
+    let (key, key_text) = read_key(context, &settings.key)?;
+    let Settings { place, every_seconds, keep, drill_every_seconds, .. } = settings.clone();
+    let mut policy = BackupPolicy {
+        to: place.to.clone(),
+        every_seconds,
+        keep,
+        drill_every_seconds,
+        ..BackupPolicy::default()
+    };
+    let timer = timers::sending(&policy);
+    let sender =
+        Sender::prepare(context, &place.to, place.open(context, &timer.proxies(context)?, true)?, &key)
+            .await?;
+    (policy.cluster, policy.key_fingerprint) = (Some(sender.cluster().into()), Some(key.fingerprint()));
+
+    let (situation, folder) = (membership::observe(context).await, sender.list().await?);
+    let earlier = situation.policy().cloned();
+    refuse_other_cluster(context, &situation, sender.cluster(), consent.accepts_new_cluster)?;
+    sender.check_owner(&folder, consent.ownership)?;
+    if let Some(former) = other_key(&sender, earlier.as_ref(), &folder).await? {
+        ask_about_key(
+            context,
+            &former,
+            (&settings.key, &key.fingerprint()),
+            consent.is_confirmed,
+            consent.answers,
+        )?;
+    }
+    policy.decided = time_of_decision(&policy, earlier.as_ref(), context.clock.now());
+    timer.prove(context, &listing_command(&place))?;
+    let (proven, flaw) = sender.send_first(&policy, folder).await?;
+
+    // The last drill says nothing about the backups in another folder. Damaged settings are simply replaced.
+    let former_folder =
+        Schedule::load(context).unwrap_or_default().map(|former| (former.policy.to, former.policy.cluster));
+    keep_key(context, &key, &key_text)?;
+    let identity = key.is_derived().then(|| Schedule::directory(context).join(IDENTITY));
+    match identity {
+        Some(_) => write(context, IDENTITY, format!("{}\n", *key.identity().expose()).as_bytes())?,
+        None => drop(context.host.remove_file(&Schedule::directory(context).join(IDENTITY))?),
+    }
+    let Place { credentials, trust, .. } = place;
+    Schedule { policy: policy.clone(), credentials, trust, given_key: settings.key.clone() }.save(context)?;
+    sender.note_folder(Some(proven.time));
+    if former_folder.is_some_and(|former| former != (policy.to.clone(), policy.cluster.clone())) {
+        context.host.remove_file(&Schedule::directory(context).join(Drill::FILE))?;
+    }
+    timers::begin(context, &policy)?;
+    if membership::register(context, &policy).await.is_none() {
+        context.tell(Event::warning(
+            "no API server has taken note of this schedule yet; no backup is deleted until one has",
+        ));
+    }
+    Ok(Scheduled { proven, flaw, key_fingerprint: key.fingerprint(), identity })
+}
+
+/// Removes the timers, the settings and the node's copies of keys, and returns whether there was a schedule. The backups stay.
+pub async fn end(context: Context<'_>) -> Result<bool, HostError> {
+    let own = BackupSituation::on_host(context).own;
+    let were_there = timers::end(context)?;
+    context.host.remove_tree(&Schedule::directory(context), KeepTop::Remove)?;
+    if let Some(BackupPolicy { to, key_fingerprint: Some(fingerprint), .. }) = &own {
+        context.say(format!(
+            "The backups in {to} stay. Keep the key with the fingerprint {fingerprint} for them."
+        ));
+    }
+    if this_node::has_control_plane(context.host) {
+        match membership::resign(context).await {
+            Some(left) if !left.senders.is_empty() => {
+                context.say(format!("These nodes still send backups: {}.", Vec::from_iter(left.senders.into_keys()).join(", ")));
+            }
+            None if own.is_some() => context.tell(Event::warning(
+                "no API server has taken note, so the cluster still wants backups; run this command again later",
+            )),
+            _ => {}
+        }
+    }
+    Ok(were_there)
+}
+
+fn check_files(context: Context<'_>, settings: &Settings) -> Result<(), BackupError> {
+    let host = context.host;
     if host.service_manager() != Some(ServiceManager::Systemd) {
         return Err(HostError::NoServiceManager.into());
     }
@@ -52,11 +145,8 @@ pub async fn begin(
         require_trusted(host, &program)?;
     }
     for path in settings.place.credentials.iter().chain([&settings.key]) {
-        if host
-            .canonical(path)?
-            .and_then(|it| host.info(&it).ok()?)
-            .is_some_and(|info| info.mode & 0o044 != 0)
-        {
+        let info = host.canonical(path)?.map(|real| host.info(&real)).transpose()?.flatten();
+        if info.is_some_and(|info| info.mode & 0o044 != 0) {
             context.tell(Event::warning(format!(
                 "other users may read {}; to stop that: chmod 600 {}",
                 path.display(),
@@ -64,89 +154,7 @@ pub async fn begin(
             )));
         }
     }
-    let proven =
-        send(context, settings, Occasion::Beginning, ownership).await?.current.ok_or(BackupError::Changed)?;
-    let file = directory.join("proof.tar.age");
-    host.create_directories(&directory, 0o700)?;
-    fetch(context, &settings.place.open(context)?, &proven, &file).await?;
-    let verified = verify(context, &file, Some(&settings.key)).await;
-    host.remove_file(&file)?;
-    verified?;
-
-    let key = sealed::read_key(host, &settings.key)?;
-    let identity = key.is_derived().then(|| directory.join(IDENTITY));
-    match identity {
-        Some(_) => write(context, IDENTITY, format!("{}\n", *key.identity().expose()).as_bytes())?,
-        None => drop(host.remove_file(&directory.join(IDENTITY))?),
-    }
-    settings.save(context)?;
-    sending(settings).begin(context)?;
-    match drilling(settings) {
-        Some(drilling) => drilling.begin(context)?,
-        None => drop(timer::end(host, DRILL_TIMER)?),
-    }
-    Ok(Scheduled { proven, identity })
-}
-
-/// Removes the timers and the settings, and returns whether there were any. The copies stay.
-pub fn end(context: Context<'_>) -> Result<bool, HostError> {
-    let were_there = timer::end(context.host, BACKUP_TIMER)? | timer::end(context.host, DRILL_TIMER)?;
-    context.host.remove_tree(&Settings::directory(context), KeepTop::Remove)?;
-    Ok(were_there)
-}
-
-/// Whether the timers of these settings run.
-pub fn is_running(host: &dyn Observe, settings: &Settings) -> Result<bool, HostError> {
-    Ok(sending(settings).is_running(host)?
-        && drilling(settings).map_or(Ok(true), |it| it.is_running(host))?)
-}
-
-/// Lets the timer look within a minute whether a copy is due, as after an upgrade. If this fails, it looks later.
-pub fn hasten(context: Context<'_>) {
-    if timer::is_there(context.host, BACKUP_TIMER).unwrap_or_default() {
-        let _ = context.host.service(ServiceAction::Restart, &format!("{BACKUP_TIMER}.timer"));
-    }
-}
-
-fn sending(settings: &Settings) -> Timer {
-    let words = ["etcd", "snapshot", "send", "--if-due"];
-    looking(
-        BACKUP_TIMER,
-        "Sends a copy of the cluster away from this node",
-        &words,
-        settings.every(),
-        Duration::from_secs(30),
-    )
-}
-
-fn drilling(settings: &Settings) -> Option<Timer> {
-    let (words, every) = (["etcd", "drill", "--if-due"], settings.drill_every()?);
-    Some(looking(
-        DRILL_TIMER,
-        "Tries the newest copy of the cluster in a sandbox",
-        &words,
-        every,
-        every.min(LOOK_INTERVAL),
-    ))
-}
-
-fn looking(
-    name: &'static str,
-    description: &'static str,
-    words: &[&str],
-    every: Duration,
-    first: Duration,
-) -> Timer {
-    let every = (every / 4).clamp(Duration::from_secs(1), LOOK_INTERVAL);
-    Timer {
-        name,
-        description,
-        words: words.iter().map(Into::into).collect(),
-        first,
-        every,
-        directory: None,
-        needs: Some(API_SERVER_MANIFEST),
-    }
+    Ok(())
 }
 
 fn require_trusted(host: &dyn Observe, program: &Path) -> Result<(), BackupError> {
@@ -155,5 +163,100 @@ fn require_trusted(host: &dyn Observe, program: &Path) -> Result<(), BackupError
     match exposed(host, &real)?.or(private_place::exposed(host, program.parent().unwrap_or(program))?) {
         Some(place) => Err(refused(format!("users other than root can change {}", place.display()))),
         None => Ok(()),
+    }
+}
+
+/// A schedule may be the only pointer to the backups of a cluster that has lost its data. A node may follow the others, though,
+/// once the administrator has accepted the loss there.
+fn refuse_other_cluster(
+    context: Context<'_>,
+    situation: &BackupSituation,
+    cluster: &str,
+    is_accepted: bool,
+) -> Result<(), BackupError> {
+    let of_version_1 = || Schedule::load(context).ok()??.policy.cluster;
+    match situation.policy().and_then(|policy| policy.cluster.clone()).or_else(of_version_1) {
+        Some(scheduled) if scheduled != cluster && !is_accepted => {
+            Err(BackupError::OtherCluster { scheduled, found: cluster.into() })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Names the key of the cluster's backups, if it is not the sender's. Without a policy, the newest backup at the target shows it.
+async fn other_key(
+    sender: &Sender<'_>,
+    earlier: Option<&BackupPolicy>,
+    folder: &Folder,
+) -> Result<Option<String>, BackupError> {
+    let newest = folder.newest(sender.now());
+    let known = earlier.and_then(|it| it.key_fingerprint.as_ref()).or(newest.and_then(|it| it.key.as_ref()));
+    Ok(match (known, newest) {
+        (Some(known), _) => (*known != sender.key.fingerprint()).then(|| format!("the key {known}")),
+        (None, Some(newest)) => (!unnamed_keys::opens(sender, newest).await?).then(|| "another key".into()),
+        (None, None) => None,
+    })
+}
+
+fn ask_about_key(
+    context: Context<'_>,
+    former: &str,
+    (file, fingerprint): (&Path, &str),
+    is_confirmed: bool,
+    answers: &mut dyn BufRead,
+) -> Result<(), BackupError> {
+    let consequences = format!(
+        "The backups of this cluster have {former}, and {} has the key {fingerprint}.\n\
+         If you change the key, new backups open only with the new one: store it away from the cluster, and give it to every \
+         control-plane node. The existing backups still need the former key, and stay until you delete them.",
+        file.display()
+    );
+    if is_confirmed {
+        context.tell(Event::warning(consequences.replace('\n', " ")));
+    }
+    let question = format!("{consequences}\nChange the key?");
+    confirm(context, &Question::new(&question), is_confirmed, answers).map_err(|source| {
+        BackupError::KeyNotConfirmed { former: former.into(), fingerprint: fingerprint.into(), source }
+    })
+}
+
+/// A node that only follows the others decides nothing. A new decision is later than the earlier one, whatever the clocks say.
+fn time_of_decision(
+    policy: &BackupPolicy,
+    earlier: Option<&BackupPolicy>,
+    now: Timestamp,
+) -> Option<Timestamp> {
+    match earlier.and_then(|earlier| Some((earlier.agrees_with(policy), earlier.decided?))) {
+        Some((true, decided)) => Some(decided),
+        Some((false, decided)) => {
+            Some(now.max(decided.checked_add(SignedDuration::from_secs(1)).unwrap_or(now)))
+        }
+        None => Some(now),
+    }
+}
+
+/// The command that shows that the timer's service reaches the target.
+fn listing_command(place: &Place) -> Vec<OsString> {
+    let mut words: Vec<OsString> = ["etcd", "snapshot", "list", "--to", &place.to].map(Into::into).into();
+    for (flag, file) in [("--credentials", &place.credentials), ("--trust", &place.trust)] {
+        words.extend(file.iter().flat_map(|file| [flag.into(), file.into()]));
+    }
+    words
+}
+
+#[cfg(test)]
+mod tests {
+    use kubeadm::testbed::now;
+
+    use super::*;
+
+    #[test]
+    fn a_change_is_later_than_a_decision_from_a_clock_that_was_ahead() {
+        let ahead = now() + SignedDuration::from_hours(9000);
+        let earlier = BackupPolicy { keep: 2, decided: Some(ahead), ..BackupPolicy::default() };
+        let decided =
+            |keep| time_of_decision(&BackupPolicy { keep, ..BackupPolicy::default() }, Some(&earlier), now());
+        assert_eq!(decided(2), Some(ahead));
+        assert!(decided(3) > Some(ahead));
     }
 }

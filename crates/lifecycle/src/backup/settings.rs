@@ -1,18 +1,21 @@
-//! Where a node sends its copies, and how often. The settings name secrets only by their paths.
+//! Where a node sends its backups, how often, and with which key.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use host::HostError;
 use host::files::FileSpec;
+use host::{HostError, Secret};
 use kubeadm::Context;
-use kubeadm::situation::names::BACKUPS;
+use kubeadm::actions::unit::timer;
+use kubeadm::situation::names::{BACKUP_TIMER, BACKUPS};
+use kubeadm::situation::{BackupPolicy, BackupSituation};
+use pki::BackupKey;
 use serde::{Deserialize, Serialize};
 use storage::{Access, Target};
 
-use super::BackupError;
-
-const FILE: &str = "settings.json";
+use super::notes::{Note, Seen};
+use super::{BackupError, Copy};
+use crate::etcd::snapshot::sealed;
 
 /// A target, and what opens it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,7 +27,7 @@ pub struct Place {
     pub trust: Option<PathBuf>,
 }
 
-/// The schedule of a node.
+/// The schedule that an administrator asks for. It names secrets only by their paths.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Settings {
@@ -39,51 +42,189 @@ pub struct Settings {
     pub drill_every_seconds: Option<u64>,
 }
 
+/// The schedule that a node has stored: the policy that it shares with the cluster, and its own files.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Schedule {
+    #[serde(flatten)]
+    pub policy: BackupPolicy,
+    /// The file with the credentials of the target.
+    pub credentials: Option<PathBuf>,
+    /// The file with the CA or the host key of the target.
+    pub trust: Option<PathBuf>,
+    /// The file that the administrator has named. The schedule uses its own copy: see [`Self::key_file`].
+    #[serde(rename = "key")]
+    pub given_key: PathBuf,
+}
+
+/// The target that a command works with.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Destination {
+    /// That of this node's schedule. It is reached as the timer reaches it, whoever runs the command.
+    Scheduled(Schedule),
+    /// One that the user has named. It is reached with the user's environment.
+    Named(Place),
+}
+
 impl Place {
     /// Reads the credentials anew, because temporary ones are replaced.
-    pub fn open<'a>(&self, context: Context<'a>) -> Result<Target<'a>, BackupError> {
-        let access = Access {
-            credentials: self.credentials.as_deref(),
-            trust: self.trust.as_deref(),
-            proxies: &context.environment.proxies,
-            is_unattended: false,
-        };
-        Ok(Target::open(context.host, &self.to.parse()?, access)?)
+    pub(super) fn open<'a>(
+        &self,
+        context: Context<'a>,
+        proxies: &[(String, String)],
+        is_unattended: bool,
+    ) -> Result<Target<'a>, BackupError> {
+        let (credentials, trust) = (self.credentials.as_deref(), self.trust.as_deref());
+        Ok(Target::open(
+            context.host,
+            &self.to.parse()?,
+            Access { credentials, trust, proxies, is_unattended },
+        )?)
     }
 }
 
 impl Settings {
-    /// `None` if this node sends no copies.
-    pub fn load(context: Context<'_>) -> Result<Option<Self>, BackupError> {
-        let path = directory(context).join(FILE);
-        let Some(text) = context.host.read(&path)? else { return Ok(None) };
-        serde_json::from_slice(&text).map_err(|e| BackupError::Settings { path, reason: e.to_string() })
-    }
-
-    pub(super) fn save(&self, context: Context<'_>) -> Result<(), HostError> {
-        write(context, FILE, &serde_json::to_vec_pretty(self).unwrap_or_default())
-    }
-
+    /// The time between two backups.
     pub fn every(&self) -> Duration {
         Duration::from_secs(self.every_seconds)
     }
 
+    /// The time between two drills.
     pub fn drill_every(&self) -> Option<Duration> {
         self.drill_every_seconds.map(Duration::from_secs)
     }
+}
 
-    /// The directory with the settings and notes, which only root can read.
+impl Schedule {
+    /// `None` if this node sends no backups.
+    pub fn load(context: Context<'_>) -> Result<Option<Self>, BackupError> {
+        let path = BackupSituation::settings_file(context);
+        let Some(text) = context.host.read(&path)? else { return Ok(None) };
+        let mut schedule: Self = serde_json::from_slice(&text)
+            .map_err(|e| BackupError::Settings { path, reason: e.to_string() })?;
+        // Version 1 has the cluster only in this note.
+        schedule.policy.cluster = schedule.policy.cluster.or_else(|| Some(Seen::load(context)?.cluster));
+        Ok(Some(schedule))
+    }
+
+    pub(super) fn save(&self, context: Context<'_>) -> Result<(), HostError> {
+        write(
+            context,
+            BackupSituation::settings_file(context),
+            &serde_json::to_vec_pretty(self).unwrap_or_default(),
+        )
+    }
+
+    /// The target, and what opens it.
+    pub fn place(&self) -> Place {
+        Place { to: self.policy.to.clone(), credentials: self.credentials.clone(), trust: self.trust.clone() }
+    }
+
+    /// The settings that give another node this schedule.
+    pub fn settings(&self, context: Context<'_>) -> Settings {
+        let BackupPolicy { every_seconds, keep, drill_every_seconds, .. } = self.policy;
+        Settings {
+            place: self.place(),
+            key: self.key_file(context),
+            every_seconds,
+            keep,
+            drill_every_seconds,
+        }
+    }
+
+    /// The file with the key of this schedule. Settings of version 1 have no copy of it until their timer has run.
+    pub fn key_file(&self, context: Context<'_>) -> PathBuf {
+        self.policy
+            .key_fingerprint
+            .as_ref()
+            .map_or_else(|| self.given_key.clone(), |it| kept_key_file(context, it))
+    }
+
+    /// The file with the key for a backup: a former key that this node has kept, or else that of the schedule.
+    pub(super) fn key_file_for(&self, context: Context<'_>, copy: &Copy) -> PathBuf {
+        let kept =
+            copy.key.as_ref().map(|key| kept_key_file(context, key)).filter(|file| context.host.exists(file));
+        kept.unwrap_or_else(|| self.key_file(context))
+    }
+
+    /// Completes settings of version 1 with their key and, if no note names it, their cluster. The time of their decision stays
+    /// unknown, so they give way to every other.
+    pub(super) fn migrate(&mut self, context: Context<'_>, cluster: &str) -> Result<(), BackupError> {
+        if self.policy.key_fingerprint.is_none() {
+            let (key, text) = read_key(context, &self.given_key)?;
+            keep_key(context, &key, &text)?;
+            let mut completed = self.clone();
+            completed.policy.key_fingerprint = Some(key.fingerprint());
+            completed.policy.cluster.get_or_insert_with(|| cluster.into());
+            completed.save(context)?;
+            *self = completed;
+        }
+        Ok(())
+    }
+
+    /// The directory with the settings, keys and notes, which only root can read.
     pub fn directory(context: Context<'_>) -> PathBuf {
-        directory(context)
+        context.state_directory.join(BACKUPS)
     }
 }
 
-fn directory(context: Context<'_>) -> PathBuf {
-    context.state_directory.join(BACKUPS)
+impl Destination {
+    /// The address of the target.
+    pub fn address(&self) -> &str {
+        match self {
+            Self::Scheduled(schedule) => &schedule.policy.to,
+            Self::Named(place) => &place.to,
+        }
+    }
+
+    /// The schedule, unless the user has named the target.
+    pub fn schedule(&self) -> Option<&Schedule> {
+        match self {
+            Self::Scheduled(schedule) => Some(schedule),
+            Self::Named(_) => None,
+        }
+    }
+
+    /// Reads the credentials. Opens no connection.
+    pub fn open<'a>(&self, context: Context<'a>) -> Result<Target<'a>, BackupError> {
+        let own_proxies = &context.environment.proxies;
+        match self {
+            Self::Named(place) => place.open(context, own_proxies, false),
+            Self::Scheduled(schedule) => {
+                let stored = timer::stored_proxies(context.host, BACKUP_TIMER)?;
+                schedule.place().open(context, stored.as_ref().unwrap_or(own_proxies), true)
+            }
+        }
+    }
+}
+
+/// Where a node keeps a key that a schedule was given. Former keys stay there, for the backups that need them.
+fn kept_key_file(context: Context<'_>, fingerprint: &str) -> PathBuf {
+    Schedule::directory(context).join(format!("key-{fingerprint}"))
+}
+
+/// Reads a key together with its text, so that both are of one moment.
+pub(super) fn read_key(
+    context: Context<'_>,
+    path: &Path,
+) -> Result<(BackupKey, Secret<String>), BackupError> {
+    let text = sealed::read_key_text(context.host, path)?;
+    let key = BackupKey::parse(text.expose())
+        .map_err(|source| sealed::SealError::Key { path: path.into(), source })?;
+    Ok((key, text))
+}
+
+/// Saves the node's copy of a key.
+pub(super) fn keep_key(
+    context: Context<'_>,
+    key: &BackupKey,
+    text: &Secret<String>,
+) -> Result<(), HostError> {
+    write(context, kept_key_file(context, &key.fingerprint()), text.expose().as_bytes())
 }
 
 /// Writes a file into the directory of the settings.
 pub(super) fn write(context: Context<'_>, name: impl AsRef<Path>, content: &[u8]) -> Result<(), HostError> {
-    context.host.create_directories(&directory(context), 0o700)?;
-    context.host.write_file(&FileSpec::new(&directory(context).join(name), 0o600, content))
+    let directory = Schedule::directory(context);
+    context.host.create_directories(&directory, 0o700)?;
+    context.host.write_file(&FileSpec::new(&directory.join(name), 0o600, content))
 }

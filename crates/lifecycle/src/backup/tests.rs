@@ -3,10 +3,12 @@
 use host::Host;
 use host::files::FileSpec;
 use host::local::LocalHost;
+use kubeadm::situation::BackupPolicy;
 use kubeadm::testbed::fake_host::FakeHost;
 use kubeadm::testbed::{Testbed, stored};
 use storage::Object;
 
+use super::folder::Finding;
 use super::notes::{Note, Seen};
 use super::*;
 use crate::sandbox::Verdict;
@@ -35,9 +37,11 @@ fn settings_and_notes_of_version_1_open() {
         machine.file(&format!("/var/lib/kubewright/backup/{name}"), stored(&format!("backup/{name}")));
     }
     let load =
-        async |context: Context<'_>| (Settings::load(context), Seen::load(context), Drill::load(context));
+        async |context: Context<'_>| (Schedule::load(context), Seen::load(context), Drill::load(context));
     let (settings, seen, drill) = Testbed::new(machine).run(load).0;
-    let Settings { place, every_seconds, keep, .. } = settings.unwrap().unwrap();
+    let schedule = settings.unwrap().unwrap();
+    let (place, BackupPolicy { every_seconds, keep, cluster, .. }) = (schedule.place(), schedule.policy);
+    assert_eq!(cluster.as_deref(), Some(CLUSTER));
     assert_eq!((place.to.as_str(), every_seconds, keep), ("s3://backups/prod", 3600, 2));
     assert_eq!(place.trust, Some("/root/s3-ca.crt".into()));
     assert_eq!(seen.unwrap().cluster, CLUSTER);
@@ -55,5 +59,6 @@ fn the_names_of_version_1_say_what_a_folder_holds() {
     let now = "2027-01-01T00:00:00Z".parse().unwrap();
     assert_eq!(folder.newest(now).unwrap().time.to_string(), "2026-12-29T03:37:38Z");
     assert_eq!((folder.copies.len(), folder.owner()), (2, Some("69c50034321078af")));
-    assert!(!folder.last_drill(now).unwrap().has_passed);
+    assert_eq!(folder.standing_drill(now).unwrap().finding, Finding::Failed);
+    assert!(folder.copies.iter().all(|copy| copy.key.is_none()));
 }

@@ -115,6 +115,8 @@ fn unseen(look: &Look<'_>) -> Vec<String> {
         unseen.push(format!("the container runtime at {}: {reason}", look.endpoint));
     }
     unseen.extend(look.status.etcd_unseen.iter().map(|reason| format!("etcd: {reason}")));
+    let unreadable = look.status.situation.backups.unreadable.iter();
+    unseen.extend(unreadable.map(|reason| format!("the backups of this node: {reason}")));
     unseen.extend(look.objects.iter().flat_map(|objects| objects.load.unseen()));
     let has_windows =
         look.status.cluster.as_ref().is_ok_and(|view| view.nodes.iter().any(|node| node.is_windows));

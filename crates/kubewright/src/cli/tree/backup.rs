@@ -48,14 +48,40 @@ pub const SEND: Command = Command::run(
     r#"Makes one file with a snapshot of etcd, and this node's certificates, keys, manifests and mounted files, and stores it at the target.
 It is a tar archive in the age format, which 'age' and 'tar' open too.
 
-Without --to, it goes to the target of the schedule, which keeps its newest copies. With --to, nothing is deleted. If the target is
-away, the copy waits on this node for the next run."#,
+The backup is read back, and opened as a restore would open it. Only then does a schedule delete older ones, and only those of the same
+cluster and key. With --to, nothing is deleted. If the target is unreachable, the backup waits on this node for the next run."#,
 )
 .example("  {program} etcd snapshot send");
 
-pub const LIST: Command = Command::run(Task::Etcd(Etcd::SnapshotList), "list", "List the copies at the target", &[TARGET, PRINT])
-    .long("Lists this cluster's copies at the target of the schedule. With --to, lists those of all clusters there, from any machine.")
-    .example("  {program} etcd snapshot list --to s3://backups/prod --credentials s3.env");
+pub const LIST: Command = Command::run(
+    Task::Etcd(Etcd::SnapshotList),
+    "list",
+    "List the backups at the target",
+    &[
+        TARGET,
+        &[
+            Flag::text("key-file", "", "Also show the fingerprint of the key in this file."),
+            Flag::switch("all", "Also list deleted backups that a bucket with versions still has."),
+        ],
+        PRINT,
+    ],
+)
+.long("Lists the backups of all clusters at the target of the schedule, each with the fingerprint of its key. With --to, it works on any machine.")
+.example("  {program} etcd snapshot list --to s3://backups/prod --credentials s3.env");
+
+pub const DELETE: Command = Command::run(
+    Task::Etcd(Etcd::SnapshotDelete),
+    "delete [name...]",
+    "Delete backups that retention leaves alone",
+    &[&[Flag::text("key-fingerprint", "", "Delete this cluster's backups that need this key."), YES], EVENT_OUTPUT],
+)
+.takes(Positionals::Any)
+.long(
+    r#"Deletes backups at the target of the schedule. A name is that of a backup, or the UID of another cluster for all of its backups.
+
+Before it asks, the command fetches and opens the newest backup that has the key of the schedule. That one always stays."#,
+)
+.example("  {program} etcd snapshot delete --key-fingerprint 3f5c87fd01ab");
 
 pub const GET: Command = Command::run(Task::Etcd(Etcd::SnapshotGet), "get name [file]", "Fetch a copy from the target, and check it", &[TARGET, &[KEY_FILE], EVENT_OUTPUT])
     .takes(Positionals::AtMost(2))
@@ -73,8 +99,9 @@ pub const DRILL: Command = Command::run(
 )
 .takes(Positionals::AtMost(1))
 .long(
-    r#"Fetches the newest copy, and starts a real etcd and API server from it alone, in a sandbox without a network. Every resource is listed,
-and every Secret read. The cluster notices nothing. The argument names another copy at the target, or a file.
+    r#"Fetches the newest backup, and makes the checks of a restore on an empty host. Then it starts a real etcd and API server from the backup
+alone, in a sandbox without a network. Every resource is listed, and every Secret read. The cluster notices nothing. The argument names
+another backup at the target, or a file.
 
 The exit status is 0 if the drill has passed, 1 if it has failed, and 2 if it could not run: for example with a KMS, or if the node
 cannot spare 600 MiB and twice the size of the database."#,

@@ -3,7 +3,7 @@
 use cluster::api::schema::GoDuration;
 
 use super::OURS;
-use super::backup::{DRILL, DRILL_EVERY, GET, LIST, SANDBOX, SEND, TAKE_OVER, TARGET};
+use super::backup::{DELETE, DRILL, DRILL_EVERY, GET, LIST, SANDBOX, SEND, TAKE_OVER, TARGET};
 use super::shared::{EVENT_OUTPUT, PRINT, YES};
 use crate::cli::command::{Command, Positionals};
 use crate::cli::flag::Flag;
@@ -80,7 +80,7 @@ alarm, or if members disagree on the member list."#,
 const SNAPSHOT: Command = Command::group(
     "snapshot",
     "Save, send and check snapshots",
-    &[SAVE, SEND, LIST, GET, VERIFY, DECRYPT, SCHEDULE, UNSCHEDULE],
+    &[SAVE, SEND, LIST, GET, DELETE, VERIFY, DECRYPT, SCHEDULE, UNSCHEDULE],
 );
 
 const ENCRYPT: Flag = Flag::switch(

@@ -1,31 +1,30 @@
-//! `etcd snapshot send`, `list` and `get`, `etcd drill`, and the part of `etcd snapshot schedule` that has a target.
+//! `etcd snapshot send`, `get` and `delete`, `etcd drill`, and the part of `etcd snapshot schedule` that has a target.
 
 use std::path::{Path, PathBuf};
 
 use cluster::api::schema::GoDuration;
-use jiff::Timestamp;
+use kubeadm::Event;
 use lifecycle::backup::{
-    self, BackupError, Copy, Folder, Occasion, Ownership, Place, Scheduled, Sent, Settings, Subject,
+    self, BackupError, Catalog, Consent, Destination, Occasion, Ownership, Place, Schedule, Scheduled, Sent,
+    Settings, Unwanted,
 };
-use lifecycle::etcd::snapshot::verify;
+use lifecycle::etcd::snapshot::{read_key, verify};
 use serde_json::{Value, json};
 use storage::{Address, Object};
 
 use super::snapshot::{full, keep, usage};
 use crate::cli::names::{self, Name};
-use crate::commands::format::format;
 use crate::commands::{Command, Failure, verdict, wait};
-use crate::render::document::Document;
-use crate::render::{self, human_duration, size, table};
+use crate::render::{human_duration, size, table};
 
 /// The name that stands for the newest copy.
 const NEWEST: &str = "newest";
 
-fn failed(error: BackupError) -> Failure {
+pub(super) fn failed(error: BackupError) -> Failure {
     Failure::of(&error)
 }
 
-fn file(command: &Command<'_>, name: Name<str>) -> Result<Option<PathBuf>, Failure> {
+pub(super) fn file(command: &Command<'_>, name: Name<str>) -> Result<Option<PathBuf>, Failure> {
     let flags = &command.invocation.flags;
     flags.defines(name).then(|| flags.string(name)).filter(|path| !path.is_empty()).map(full).transpose()
 }
@@ -45,24 +44,24 @@ fn named_place(command: &Command<'_>) -> Result<Option<Place>, Failure> {
     }
 }
 
-/// The schedule of this node, as far as the flags do not replace it.
-fn settings(command: &Command<'_>) -> Result<Settings, Failure> {
-    let key = file(command, names::KEY_FILE)?;
+fn own_schedule(command: &Command<'_>) -> Result<Schedule, Failure> {
+    Schedule::load(command.context).and_then(|found| found.ok_or(BackupError::NoSchedule)).map_err(failed)
+}
+
+/// The target that the flags name, or else that of this node's schedule.
+pub(super) fn destination(command: &Command<'_>) -> Result<Destination, Failure> {
     match named_place(command)? {
-        Some(place) => {
-            Ok(Settings { place, key: key.unwrap_or_default(), keep: usize::MAX, ..Settings::default() })
-        }
-        None => {
-            let scheduled = Settings::load(command.context)
-                .map_err(failed)?
-                .ok_or_else(|| failed(BackupError::NoSchedule))?;
-            Ok(Settings { key: key.unwrap_or(scheduled.key), ..scheduled })
-        }
+        Some(place) => Ok(Destination::Named(place)),
+        None => own_schedule(command).map(Destination::Scheduled),
     }
 }
 
-fn settings_with_key(command: &Command<'_>) -> Result<Settings, Failure> {
-    Some(settings(command)?).filter(|it| !it.key.as_os_str().is_empty()).ok_or_else(no_key)
+/// The value of `--key-file`, which only a schedule makes optional.
+fn named_key(command: &Command<'_>, destination: &Destination) -> Result<Option<PathBuf>, Failure> {
+    match file(command, names::KEY_FILE)? {
+        None if destination.schedule().is_none() => Err(no_key()),
+        key => Ok(key),
+    }
 }
 
 fn no_key() -> Failure {
@@ -99,128 +98,139 @@ pub(super) fn schedule(command: &Command<'_>) -> Result<Option<(String, Value)>,
         keep: keep(command)?,
         drill_every_seconds: Some(seconds(names::DRILL_EVERY)).filter(|seconds| *seconds > 0),
     };
-    let Scheduled { proven, identity } =
-        wait(backup::begin(command.context, &settings, ownership(command)))?.map_err(failed)?;
+    let consent = Consent {
+        ownership: ownership(command),
+        accepts_new_cluster: flags.bool(names::NEW_CLUSTER),
+        is_confirmed: flags.bool(names::YES),
+        answers: &mut command.answers(),
+    };
+    let Scheduled { proven, flaw, key_fingerprint, identity } =
+        wait(backup::begin(command.context, &settings, consent))?.map_err(failed)?;
+    let name = proven.object.path();
+    if let Some(flaw) = flaw {
+        command
+            .context
+            .tell(Event::warning("the schedule is installed, but deletes nothing until a backup is usable"));
+        return Err(failed(BackupError::Flawed { name, flaw }));
+    }
     let mut text = format!(
-        "{} was read back from {} and is intact. Copies follow every {}; run the same command on the other control-plane nodes.\n",
-        proven.object.path(),
+        "{name} was read back from {} and is intact. Copies follow every {}; run the same command, with the same key, on the other \
+         control-plane nodes.\n",
         settings.place.to,
         human_duration::short(settings.every().try_into().unwrap_or_default()),
     );
-    text += &match &identity {
-        Some(path) => format!(
-            "Keep a copy of {} away from the cluster. It is derived from your key, and lets `age` open the copies.\n",
+    text += &format!(
+        "Keep the key away from the cluster too: without it, no copy can be opened. Its fingerprint is {key_fingerprint}.\n"
+    );
+    if let Some(path) = &identity {
+        text += &format!(
+            "Also keep {}. It is derived from your key, and lets `age` open the copies.\n",
             path.display()
-        ),
-        None => "Keep the key away from the cluster too: without it, no copy can be opened.\n".into(),
-    };
+        );
+    }
+    let identity = identity.map(|it| it.display().to_string());
     Ok(Some((
         text,
-        json!({ "result": "done", "copy": proven.object.path(), "identity": identity.map(|it| it.display().to_string()) }),
+        json!({ "result": "done", "copy": name, "keyFingerprint": key_fingerprint, "identity": identity }),
     )))
 }
 
 pub(super) fn run_send(command: &Command<'_>) -> Result<(), Failure> {
-    let (occasion, settings) = (occasion(command)?, settings_with_key(command)?);
-    let sent = wait(backup::send(command.context, &settings, occasion, ownership(command)))?;
-    let Sent { stored, removed, .. } = sent.map_err(failed)?;
-    let lines = stored.iter().map(|it| format!("{}/{} ({})\n", settings.place.to, it.path(), size_of(it)));
-    let text: String = lines.chain(removed.iter().map(|it| format!("{} removed\n", it.name))).collect();
-    let paths = |all: &[Object]| all.iter().map(Object::path).collect::<Vec<_>>();
-    let result = if stored.is_empty() { "already-done" } else { "done" };
-    command.report(&text, json!({ "result": result, "sent": paths(&stored), "removed": paths(&removed) }));
+    let (context, occasion, destination) = (command.context, occasion(command)?, destination(command)?);
+    let own_key = || destination.schedule().map(|schedule| schedule.key_file(context));
+    let key = named_key(command, &destination)?.or_else(own_key).ok_or_else(no_key)?;
+    let sent = wait(backup::send(context, &destination, &key, occasion, ownership(command)))?;
+    let Sent { stored, removed, flaw } = sent.map_err(failed)?;
+    let lines =
+        stored.iter().map(|it| format!("{}/{} ({})\n", destination.address(), it.path(), size_of(it)));
+    let text: String = lines.chain(text_of_removed(&removed)).collect();
+    let mut report = json!({ "sent": paths(&stored), "removed": paths(&removed) });
+    if let Some((flaw, last)) = flaw.zip(stored.last()) {
+        return Err(command.report_failed(
+            &text,
+            report,
+            failed(BackupError::Flawed { name: last.path(), flaw }),
+        ));
+    }
+    report["result"] = if stored.is_empty() { "already-done" } else { "done" }.into();
+    command.report(&text, report);
     Ok(())
 }
 
-/// With `--to`, the folders of all clusters.
-fn folders(command: &Command<'_>, place: &Place) -> Result<Vec<Folder>, Failure> {
-    wait(backup::list(command.context, place, command.invocation.flags.changed(names::TO)))?.map_err(failed)
-}
-
-pub(super) fn run_list(command: &Command<'_>) -> Result<(), Failure> {
-    let (format, place, now) = (format(command)?, settings(command)?.place, command.context.clock.now());
-    let folders = folders(command, &place)?;
-    let all = || {
-        folders.iter().flat_map(|folder| {
-            folder.copies.iter().map(|copy| (copy, folder.has_passed(copy).map(drill_word)))
-        })
-    };
-    let item = |(copy, drill): (&Copy, Option<&str>)| {
-        Document::Object(vec![
-            ("name", Document::text(copy.object.path())),
-            ("cluster", Document::text(&copy.object.folder)),
-            ("time", Document::text(copy.time.to_string())),
-            ("size", Document::Number(copy.object.size.try_into().unwrap_or(i64::MAX))),
-            ("drill", drill.map_or(Document::Null, Document::text)),
-        ])
-    };
-    let document = Document::own_kind(
-        "BackupList",
-        [("target", Document::text(&place.to)), ("copies", Document::List(all().map(item).collect()))],
+pub(super) fn run_delete(command: &Command<'_>) -> Result<(), Failure> {
+    let flags = &command.invocation.flags;
+    let key_fingerprint =
+        flags.changed(names::KEY_FINGERPRINT).then(|| flags.string(names::KEY_FINGERPRINT).to_lowercase());
+    let unwanted = Unwanted { names: command.invocation.positionals.clone(), key_fingerprint };
+    if unwanted.names.is_empty() && unwanted.key_fingerprint.is_none() {
+        return Err(usage("name the backups, or their key with --key-fingerprint"));
+    }
+    let (schedule, mut answers) = (own_schedule(command)?, command.answers());
+    let deleted =
+        backup::delete(command.context, &schedule, &unwanted, (flags.bool(names::YES), &mut answers));
+    let removed = wait(deleted)?.map_err(failed)?;
+    command.report(
+        &text_of_removed(&removed).collect::<String>(),
+        json!({ "result": "done", "removed": paths(&removed) }),
     );
-    let row = |(copy, drill): (&Copy, Option<&str>)| {
-        format!(
-            "{}\t{}\t{}\t{}\n",
-            table::cell(&copy.object.path()),
-            age(copy.time, now),
-            size_of(&copy.object),
-            drill.unwrap_or("-")
-        )
-    };
-    let text = match all().map(row).collect::<String>() {
-        rows if rows.is_empty() => format!("{} has no copies.\n", place.to),
-        rows => table::align(&format!("NAME\tAGE\tSIZE\tDRILL\n{rows}")),
-    };
-    render::print(&format.render(&[document]).map_err(|e| Failure::of(&e))?.unwrap_or(text));
     Ok(())
+}
+
+fn text_of_removed(removed: &[Object]) -> impl Iterator<Item = String> {
+    removed.iter().map(|it| format!("{} removed\n", table::cell(&it.name)))
+}
+
+fn paths(objects: &[Object]) -> Vec<String> {
+    objects.iter().map(Object::path).collect()
 }
 
 pub(super) fn run_get(command: &Command<'_>) -> Result<(), Failure> {
     let (context, positionals) = (command.context, &command.invocation.positionals);
     let name = positionals.first().ok_or_else(|| usage("name a copy, or write: newest"))?;
-    let Settings { place, key, .. } = settings_with_key(command)?;
-    let folders = folders(command, &place)?;
-    let copy = Folder::choose(
-        &folders,
-        Some(name.as_str()).filter(|name| *name != NEWEST),
-        &place.to,
-        context.clock.now(),
-    )
-    .map_err(failed)?;
-    let file = full(positionals.get(1).unwrap_or(&copy.object.name))?;
-    wait(async { backup::fetch(context, &place.open(context)?, copy, &file).await })?.map_err(failed)?;
-    let revision =
-        wait(verify(context, &file, Some(&key)))?.map_err(|e| Failure::of(&e))?.snapshot.contents.revision;
-    let text = format!(
-        "{} ({}, encrypted and intact, revision {revision})\n",
-        file.display(),
-        size_of(&copy.object)
-    );
-    command.report(&text, json!({ "result": "done", "name": copy.object.path(), "file": file.display().to_string(), "revision": revision }));
+    let destination = destination(command)?;
+    let named_key = named_key(command, &destination)?;
+    let (object, file, revision) = wait(async {
+        let catalog = Catalog::observe(context, &destination).await.map_err(failed)?;
+        let name = Some(name.as_str()).filter(|name| *name != NEWEST);
+        let copy = catalog.choose(name, catalog.scheduled_cluster()).await.map_err(failed)?;
+        let key_file = named_key.or_else(|| catalog.kept_key(copy)).ok_or_else(no_key)?;
+        let key = read_key(context.host, &key_file).map_err(|e| Failure::of(&e))?;
+        catalog.require_key(copy, &key).map_err(failed)?;
+        let file = full(positionals.get(1).unwrap_or(&copy.object.name))?;
+        backup::fetch(context, &catalog.target, copy, &file).await.map_err(failed)?;
+        let verified = verify(context, &file, Some(&key_file)).await.map_err(|e| Failure::of(&e))?;
+        Ok::<_, Failure>((copy.object.clone(), file, verified.snapshot.contents.revision))
+    })??;
+    let text =
+        format!("{} ({}, encrypted and intact, revision {revision})\n", file.display(), size_of(&object));
+    command.report(&text, json!({ "result": "done", "name": object.path(), "file": file.display().to_string(), "revision": revision }));
     Ok(())
 }
 
 pub(super) fn run_drill(command: &Command<'_>) -> Result<(), Failure> {
     let (context, name) =
         (command.context, command.invocation.positionals.first().filter(|name| *name != NEWEST));
-    let (subject, settings) = match name
-        .filter(|name| context.host.info(Path::new(name)).is_ok_and(|info| info.is_some()))
+    let drill = match name.filter(|name| context.host.info(Path::new(name)).is_ok_and(|info| info.is_some()))
     {
-        None => (Subject::Copy(name.cloned()), settings_with_key(command)?),
         Some(path) => {
-            let key = file(command, names::KEY_FILE)?.or_else(|| Some(Settings::load(context).ok()??.key));
-            (
-                Subject::File(full(path)?),
-                Settings {
-                    key: key.ok_or_else(|| usage("a file requires --key-file"))?,
-                    ..Settings::default()
-                },
-            )
+            let own_key = || Some(Schedule::load(context).ok()??.key_file(context));
+            let key = file(command, names::KEY_FILE)?
+                .or_else(own_key)
+                .ok_or_else(|| usage("a file requires --key-file"))?;
+            wait(backup::drill_file(context, &full(path)?, &key))?.map(Some)
+        }
+        None => {
+            let destination = destination(command)?;
+            let key = named_key(command, &destination)?;
+            wait(backup::drill_backup(
+                context,
+                &destination,
+                (name.map(String::as_str), key.as_deref()),
+                occasion(command)?,
+            ))?
         }
     };
-    let Some(drill) =
-        wait(backup::drill(context, &settings, &subject, occasion(command)?))?.map_err(failed)?
-    else {
+    let Some(drill) = drill.map_err(failed)? else {
         command.report("", json!({ "result": "already-done" }));
         return Ok(());
     };
@@ -235,18 +245,6 @@ pub(super) fn run_drill(command: &Command<'_>) -> Result<(), Failure> {
     )
 }
 
-fn drill_word(has_passed: bool) -> &'static str {
-    if has_passed { "passed" } else { "failed" }
-}
-
-fn size_of(object: &Object) -> String {
+pub(super) fn size_of(object: &Object) -> String {
     size::text(object.size.try_into().unwrap_or(i64::MAX))
-}
-
-fn age(time: Timestamp, now: Timestamp) -> String {
-    if time.duration_since(now).as_mins() > 0 {
-        "in the future".into()
-    } else {
-        human_duration::short(now.duration_since(time.min(now)))
-    }
 }

@@ -2,6 +2,7 @@
 
 mod alarm;
 mod backup;
+mod backup_list;
 mod create;
 mod restore;
 mod snapshot;
@@ -24,12 +25,13 @@ pub fn run(command: &Command<'_>, task: Etcd) -> Result<(), Failure> {
         Etcd::Status => status::run(command),
         Etcd::SnapshotSave => snapshot::run_save(command),
         Etcd::SnapshotSend => backup::run_send(command),
-        Etcd::SnapshotList => backup::run_list(command),
+        Etcd::SnapshotList => backup_list::run(command),
         Etcd::SnapshotGet => backup::run_get(command),
         Etcd::SnapshotVerify => snapshot::run_verify(command),
         Etcd::SnapshotDecrypt => snapshot::run_decrypt(command),
         Etcd::SnapshotSchedule => snapshot::run_schedule(command),
         Etcd::SnapshotUnschedule => snapshot::run_unschedule(command),
+        Etcd::SnapshotDelete => backup::run_delete(command),
         Etcd::Drill => backup::run_drill(command),
         #[cfg(target_os = "linux")]
         Etcd::Sandbox => wait(lifecycle::sandbox::run_inside(command.context, std::io::stdin()))

@@ -223,9 +223,12 @@ fn prove_schedule<'a>(command: &Command<'a>, local: &'a Schedule) -> Result<Prov
 }
 
 pub(super) fn run_unschedule(command: &Command<'_>) -> Result<(), Failure> {
-    let ended = schedule::end(command.context)
-        .and_then(|saved| Ok(lifecycle::backup::end(command.context)? || saved));
-    let was_there = ended.map_err(|e| Failure::of(&e))?;
+    let ended = async {
+        Ok::<_, host::HostError>(
+            schedule::end(command.context)? | lifecycle::backup::end(command.context).await?,
+        )
+    };
+    let was_there = wait(ended)?.map_err(|e| Failure::of(&e))?;
     let text = if was_there {
         "The timer for snapshots was removed. Existing snapshots are kept.\n"
     } else {

@@ -72,6 +72,9 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
 /// Installs the Pod network and writes the join file, if requested. Prints the join commands even if that fails.
 fn finish(command: &Command<'_>, request: InitRequest, mut joinable: Joinable) -> Result<(), Failure> {
     let called_as = command.context.called_as;
+    if called_as.does(Difference::NamesNextSteps) {
+        wait(lifecycle::backup::after_restore(command.context, true))?;
+    }
     let network = request.network.map(|source| network::after_init(command, source, &joinable.kubeconfig));
     joinable.has_network |= network.is_some();
     let mut text = report::joinable(called_as, &joinable);

@@ -1,19 +1,45 @@
 //! The copies and drills in `status`.
 
 use jiff::Timestamp;
+use kubeadm::situation::{BackupPolicy, BackupSituation};
 use lifecycle::backup::{Copies, Drill};
 use lifecycle::sandbox::Verdict;
 
 use crate::render::document::Document;
 use crate::render::{human_duration, table};
 
-pub(super) fn lines(copies: &Copies, now: Timestamp) -> [(&'static str, String); 2] {
+/// The lines for a node with a schedule, or else what the cluster says.
+pub(super) fn lines(
+    copies: Option<&Copies>,
+    situation: &BackupSituation,
+    now: Timestamp,
+) -> Vec<(&'static str, String)> {
+    if let Some(copies) = copies {
+        return lines_of_schedule(copies, now).into();
+    }
+    let line = |policy: &BackupPolicy| match situation.senders().as_slice() {
+        [] => format!("wanted in {}, but no node sends them", policy.to),
+        senders => format!("sent to {} by {}; not checked from here", policy.to, senders.join(", ")),
+    };
+    situation.policy().map(|policy| ("Backups", table::cell(&line(policy)).to_string())).into_iter().collect()
+}
+
+fn lines_of_schedule(copies: &Copies, now: Timestamp) -> [(&'static str, String); 2] {
     let age = |time: Timestamp| human_duration::short(now.duration_since(time.min(now)));
-    let place = table::cell(&copies.settings.place.to);
-    let sent = match (&copies.listed, copies.newest) {
-        (Ok(all), Some(newest)) => format!("{} in {place}; the newest is {} old", all.len(), age(newest)),
-        (Ok(_), None) => format!("none in {place}"),
-        (Err(_), _) => format!("unknown: {place} does not answer"),
+    let place = table::cell(&copies.schedule.policy.to);
+    let sent = match (&copies.data_loss, copies.newest) {
+        (Some(loss), _) => {
+            let last = table::cell(loss.last_backup.as_deref().unwrap_or("unknown"));
+            format!("the cluster has lost its data; the last good backup in {place} is {last}")
+        }
+        _ if copies.unreachable.is_some() => format!("unknown: {place} does not answer"),
+        _ if copies.is_taken_over => {
+            format!("not sent: another instance of this cluster has taken over {place}")
+        }
+        (None, Some(newest)) => {
+            format!("{} in {place}; the newest is {} old", copies.listed.len(), age(newest))
+        }
+        (None, None) => format!("none in {place}"),
     };
     let drill = copies.drill.as_ref().map_or_else(
         || "none yet; see kubewright etcd drill --help".into(),
@@ -27,19 +53,29 @@ pub(super) fn lines(copies: &Copies, now: Timestamp) -> [(&'static str, String);
 }
 
 /// The name, the help and the value of each metric.
-pub(super) fn metrics(copies: &Copies) -> [(&'static str, &'static str, Option<i64>); 6] {
-    let (drill, every) = (copies.drill.as_ref(), copies.settings.every_seconds.try_into().ok());
+pub(super) fn metrics(copies: &Copies) -> [(&'static str, &'static str, Option<i64>); 8] {
+    let (drill, every) = (copies.drill.as_ref(), copies.schedule.policy.every_seconds.try_into().ok());
     let has = |wanted: fn(&Verdict) -> bool| drill.map(|drill| wanted(&drill.verdict).into());
     [
         (
             "backup_target_up",
             "Whether the target of the backups lists its copies.",
-            Some(copies.listed.is_ok().into()),
+            Some(copies.unreachable.is_none().into()),
         ),
         (
             "backup_seconds",
             "When the newest known copy was made, in Unix time; 0 if there is none.",
             Some(copies.newest.map_or(0, Timestamp::as_second)),
+        ),
+        (
+            "backup_data_lost",
+            "Whether etcd holds another cluster than the one that the backups are of.",
+            Some(copies.data_loss.is_some().into()),
+        ),
+        (
+            "backup_unusable",
+            "Whether a restore on empty hosts would refuse the newest backup.",
+            Some(copies.is_newest_unusable.into()),
         ),
         ("backup_interval_seconds", "The time between two copies.", every),
         (
@@ -72,17 +108,61 @@ pub(super) fn document(copies: &Copies) -> Document {
         ])
     };
     Document::Object(vec![
-        ("target", Document::text(&copies.settings.place.to)),
-        ("intervalSeconds", Document::Number(copies.settings.every_seconds.try_into().unwrap_or(i64::MAX))),
-        ("unreachable", copies.listed.as_ref().err().map_or(Document::Null, Document::text)),
+        ("target", Document::text(&copies.schedule.policy.to)),
+        (
+            "intervalSeconds",
+            Document::Number(copies.schedule.policy.every_seconds.try_into().unwrap_or(i64::MAX)),
+        ),
+        ("unreachable", copies.unreachable.as_ref().map_or(Document::Null, Document::text)),
         (
             "copies",
-            copies
-                .listed
-                .as_ref()
-                .map_or(Document::Null, |all| Document::List(all.iter().copied().map(time).collect())),
+            copies.unreachable.as_ref().map_or_else(
+                || Document::List(copies.listed.iter().copied().map(time).collect()),
+                |_| Document::Null,
+            ),
         ),
         ("newest", copies.newest.map_or(Document::Null, time)),
         ("drill", copies.drill.as_ref().map_or(Document::Null, drill)),
+        ("takenOver", Document::Bool(copies.is_taken_over)),
+        ("dataLost", Document::Bool(copies.data_loss.is_some())),
+        ("lastGoodBackup", optional(copies.data_loss.as_ref().and_then(|loss| loss.last_backup.as_ref()))),
     ])
+}
+
+fn optional(text: Option<&String>) -> Document {
+    text.map_or(Document::Null, Document::text)
+}
+
+/// What the cluster wants, and which nodes send. It is null if no backups are known to be wanted.
+pub(super) fn document_of_policy(situation: &BackupSituation) -> Document {
+    let Some(policy) = situation.policy() else { return Document::Null };
+    Document::Object(vec![
+        ("target", Document::text(&policy.to)),
+        ("intervalSeconds", Document::Number(policy.every_seconds.try_into().unwrap_or(i64::MAX))),
+        ("keep", Document::Number(policy.keep.try_into().unwrap_or(i64::MAX))),
+        ("cluster", optional(policy.cluster.as_ref())),
+        ("keyFingerprint", optional(policy.key_fingerprint.as_ref())),
+        ("senders", Document::texts(situation.senders())),
+    ])
+}
+
+/// The metrics that every control-plane node has if the cluster wants backups.
+pub(super) fn metrics_of_policy(
+    situation: &BackupSituation,
+) -> [(&'static str, &'static str, Option<i64>); 2] {
+    let if_wanted = |count: usize| {
+        situation.policy().filter(|_| situation.unreadable.is_none()).and(count.try_into().ok())
+    };
+    [
+        (
+            "backup_senders",
+            "The nodes that send the backups that the cluster wants.",
+            if_wanted(situation.senders().len()),
+        ),
+        (
+            "backup_senders_with_other_key",
+            "The nodes that send backups with another key than the cluster's.",
+            if_wanted(situation.other_keys().len()),
+        ),
+    ]
 }

@@ -81,6 +81,7 @@ pub(super) fn document(diagnosis: &Diagnosis, history: &History, now: Timestamp)
         ("firstCertificateExpires", time(first.map(|(_, end)| end))),
         ("newestSnapshot", time(found.backups.as_ref().and_then(|backups| backups.newest))),
         ("backups", found.copies.as_ref().map_or(Document::Null, backups::document)),
+        ("backupPolicy", backups::document_of_policy(&found.situation.backups)),
         ("situation", Document::Object(situation(&(&found.situation).into()))),
         ("attention", Document::List(diagnosis.causes.iter().map(attention).collect())),
         ("unseen", Document::texts(diagnosis.unseen.iter().map(String::as_str))),

@@ -60,7 +60,8 @@ pub(super) fn metrics(diagnosis: &Diagnosis, has_unfinished_patch: bool, now: Ti
             one(newest.as_second()),
         );
     }
-    for (name, help, value) in found.copies.iter().flat_map(backups::metrics) {
+    let of_policy = backups::metrics_of_policy(&found.situation.backups);
+    for (name, help, value) in found.copies.iter().flat_map(backups::metrics).chain(of_policy) {
         metric(name, help, value.map(one).unwrap_or_default());
     }
     metric("status_seconds", "When all this was observed, in Unix time.", one(now.as_second()));

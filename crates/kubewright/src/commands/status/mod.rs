@@ -127,7 +127,7 @@ fn text(diagnosis: &Diagnosis, now: Timestamp, detail: Detail) -> String {
     if found.has_control_plane && (found.backups.is_some() || found.copies.is_none()) {
         lines.push(("Snapshots", snapshots(found, now)));
     }
-    lines.extend(found.copies.iter().flat_map(|copies| backups::lines(copies, now)));
+    lines.extend(backups::lines(found.copies.as_ref(), &found.situation.backups, now));
     let Summary { features, under_way, .. } = (&found.situation).into();
     for (name, list) in [("Features", features), ("Under way", under_way)] {
         lines.extend((!list.is_empty()).then(|| (name, table::cell(&list.join(", ")))));

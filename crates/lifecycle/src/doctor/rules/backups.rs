@@ -1,44 +1,148 @@
-//! Rules for the copies that this node sends away, and for their drills.
+//! Rules for the backups that the cluster wants, for those that this node sends away, and for their drills.
 
 use host::Code;
 use jiff::{SignedDuration, Timestamp};
+use kubeadm::situation::BackupPolicy;
 
 use super::Rule;
-use crate::backup::Drill;
+use crate::backup::{DataLoss, Drill};
 use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
 use crate::sandbox::Verdict;
 
-pub(super) const RULES: &[Rule] = &[copies, drill];
+pub(super) const RULES: &[Rule] = &[data_loss, senders, agreement, copies, keys, drill];
 
-const SEND: &str = "see why: kubewright etcd snapshot send";
+const BACKUPS: Code = Code("doctor.backups");
+const BACKUP_KEY: Code = Code("doctor.backup-key");
+const SEND: &str =
+    "see why: kubewright etcd snapshot send. The timer's own messages: journalctl -u kubewright-etcd-backup";
 /// A drill's timer fires up to ten minutes late, and the drill takes time.
 const DRILL_DELAY: SignedDuration = SignedDuration::from_hours(1);
 
-fn copies(look: &Look<'_>) -> Vec<Fault> {
+/// Almost everything else fails in an empty cluster, so this is a fault of etcd, on which the other parts depend.
+fn data_loss(look: &Look<'_>) -> Vec<Fault> {
     let Some(copies) = &look.status.copies else { return Vec::new() };
-    let (place, code) = (&copies.settings.place.to, Code("doctor.backups"));
-    let silence = copies.listed.as_ref().err().cloned();
-    let fault = if copies.is_taken_over {
+    let Some(DataLoss { found, last_backup, restore_command }) = &copies.data_loss else { return Vec::new() };
+    let (policy, backup) = (&copies.schedule.policy, last_backup.as_deref().unwrap_or("unknown"));
+    let message =
+        format!("the cluster has lost its data, or was created anew; the last good backup is {backup}");
+    let help = format!(
+        "to restore it: {restore_command}\nTo keep the new cluster instead: {} --new-cluster",
+        policy.schedule_command()
+    );
+    let seen = format!(
+        "the schedule is for the cluster {}, and etcd holds {found}",
+        policy.cluster.as_deref().unwrap_or_default()
+    );
+    vec![
+        Fault::cause(Part::Etcd, Code("doctor.data-lost"), message)
+            .seen(seen)
+            .seen_if(copies.unreachable.clone())
+            .fixed_by(help),
+    ]
+}
+
+fn senders(look: &Look<'_>) -> Vec<Fault> {
+    let situation = &look.status.situation.backups;
+    let fault = if situation.is_damaged {
+        let help = situation
+            .policy()
+            .map_or("kubewright etcd snapshot schedule --help".into(), BackupPolicy::schedule_command);
         Fault::cause(
             Part::Administration,
-            code,
-            format!("another instance of this cluster has taken over {place}, so this one sends no copies"),
+            BACKUPS,
+            "the settings of this node's backups are damaged, so it sends none",
         )
-    } else if copies.are_old(look.now) {
-        let known = if silence.is_some() { "known " } else { "" };
-        let message = match copies.newest {
-            Some(newest) => format!("the newest {known}copy in {place} is {} old", age(newest, look.now)),
-            None => format!("{place} has no {known}copy of this cluster"),
-        };
-        Fault::cause(Part::Administration, code, message)
-    } else if silence.is_some() {
-        Fault::note(Part::Administration, code, format!("{place} does not say which copies it has"))
+        .fixed_by(help)
+    } else if let Some(policy) = situation.unsent() {
+        Fault::cause(
+            Part::Administration,
+            BACKUPS,
+            format!("the cluster wants backups in {}, and no node sends them", policy.to),
+        )
+        .seen_if(policy.key_fingerprint.as_ref().map(|key| format!("their key has the fingerprint {key}")))
+        .fixed_by(format!("on each control-plane node: {}", policy.schedule_command()))
     } else {
         return Vec::new();
     };
-    vec![fault.seen_if(silence).fixed_by(SEND)]
+    vec![fault]
+}
+
+/// Compares the nodes with the latest decision.
+fn agreement(look: &Look<'_>) -> Vec<Fault> {
+    let situation = &look.status.situation.backups;
+    let Some(policy) = situation.policy() else { return Vec::new() };
+    let differing: Vec<String> =
+        situation.other_keys().iter().map(|(node, key)| format!("{node} has {key}")).collect();
+    let is_behind = |own: &BackupPolicy| own.key_fingerprint.is_some() && !own.agrees_with(policy);
+    let fault = if let (Some(key), false) = (&policy.key_fingerprint, differing.is_empty()) {
+        let message =
+            format!("not all nodes encrypt backups with the cluster's key {key}: {}", differing.join(", "));
+        Fault::cause(Part::Administration, BACKUP_KEY, message)
+            .seen("one key does not open all new backups, and these nodes delete none")
+            .fixed_by(format!(
+                "keep the other keys too. Then, on these nodes, with the cluster's key: {}",
+                policy.schedule_command()
+            ))
+    } else if situation.own.as_ref().is_some_and(is_behind) {
+        Fault::note(
+            Part::Administration,
+            BACKUPS,
+            "another node has got a different schedule for backups after this one",
+        )
+        .fixed_by(format!("to follow it: {}", policy.schedule_command()))
+    } else {
+        return Vec::new();
+    };
+    vec![fault]
+}
+
+fn copies(look: &Look<'_>) -> Vec<Fault> {
+    let Some(copies) = look.status.copies.as_ref().filter(|it| it.data_loss.is_none()) else {
+        return Vec::new();
+    };
+    let (place, silence) = (&copies.schedule.policy.to, copies.unreachable.clone());
+    let cause = |message: String| Fault::cause(Part::Administration, BACKUPS, message);
+    let fault = if copies.is_taken_over {
+        cause(format!("another instance of this cluster has taken over {place}, so this one sends no copies"))
+    } else if copies.are_old(look.now) {
+        let known = if silence.is_some() { "known " } else { "" };
+        cause(match copies.newest {
+            Some(newest) => format!("the newest {known}copy in {place} is {} old", age(newest, look.now)),
+            None => format!("{place} has no {known}copy of this cluster"),
+        })
+    } else if copies.is_newest_unusable {
+        cause(format!("the newest backup in {place} cannot rebuild the cluster on empty hosts"))
+    } else if copies.is_timer_stopped {
+        Fault::note(Part::Administration, BACKUPS, "the timer that sends this node's backups does not run")
+    } else if silence.is_some() {
+        Fault::note(Part::Administration, BACKUPS, format!("{place} does not say which copies it has"))
+    } else {
+        return Vec::new();
+    };
+    let help =
+        if copies.is_timer_stopped { "systemctl enable --now kubewright-etcd-backup.timer" } else { SEND };
+    vec![fault.seen_if(silence).fixed_by(help)]
+}
+
+fn keys(look: &Look<'_>) -> Vec<Fault> {
+    let Some(copies) = &look.status.copies else { return Vec::new() };
+    let own = copies.schedule.policy.key_fingerprint.as_deref().unwrap_or_default();
+    let note = |message: String| Fault::note(Part::Administration, BACKUP_KEY, message);
+    let changed = copies.changed_key.iter().map(|given| {
+        note(format!("{} now has the key {given}, but backups still get the key {own}", copies.schedule.given_key.display()))
+            .fixed_by(format!("make sure that you have the right one away from the cluster; the node has it in /var/lib/kubewright/backup/key-{own}"))
+    });
+    // A node that is behind sees the cluster's key as another one.
+    let in_force = look.status.situation.backups.policy().map(|policy| &policy.key_fingerprint);
+    let former = copies.other_keys.iter().filter(|(key, _)| Some(*key) != in_force).map(|(key, count)| match key {
+        Some(key) => note(format!("backups that need the former key {key} stay at the target: {count}"))
+            .fixed_by(format!("keep that key, or give them up: kubewright etcd snapshot delete --key-fingerprint {key}")),
+        None => note(format!("backups that need another key than {own} stay at the target: {count}"))
+            .fixed_by("keep that key, or give them up by the names in `kubewright etcd snapshot list`: kubewright etcd snapshot delete NAME"),
+    });
+    changed.chain(former).collect()
 }
 
 fn drill(look: &Look<'_>) -> Vec<Fault> {
@@ -56,7 +160,7 @@ fn drill(look: &Look<'_>) -> Vec<Fault> {
         Verdict::NotRun(reason) => {
             Fault::note(Part::Administration, code, format!("the last drill could not run: {reason}"))
         }
-        Verdict::Passed(_) if copies.settings.drill_every().is_some_and(is_overdue) => Fault::note(
+        Verdict::Passed(_) if copies.schedule.policy.drill_every().is_some_and(is_overdue) => Fault::note(
             Part::Administration,
             code,
             format!("the last drill was {ago} ago, although a timer should run them"),

@@ -140,7 +140,7 @@ fn even(look: &Look<'_>) -> Vec<Fault> {
 fn alone(look: &Look<'_>) -> Vec<Fault> {
     if etcd(look).map(ClusterStatus::voters) != Some(1)
         || look.status.backups.is_some()
-        || look.status.copies.is_some()
+        || look.status.situation.backups.policy().is_some()
     {
         return Vec::new();
     }

@@ -15,6 +15,7 @@ use kubeadm::observed::etcd::members::GateError;
 use kubeadm::observed::self_hosted::SelfHosted;
 use kubeadm::observed::stacked_etcd::EtcdAccessError;
 use kubeadm::plan::RecordError;
+use pki::StreamError;
 use thiserror::Error;
 
 use crate::encryption::EncryptionError;
@@ -83,6 +84,12 @@ pub enum RestoreError {
         /// The path of this node's CA certificate.
         authority: PathBuf,
     },
+    #[error("the saved {key} is not the key of the saved CA")]
+    OtherAuthorityKey { key: PathBuf },
+    #[error("the saved {authority} is the CA of another cluster than the one in the snapshot")]
+    OtherSavedAuthority { authority: PathBuf },
+    #[error("the saved files lack the CA certificate {authority}")]
+    NoAuthority { authority: PathBuf },
     #[error("the snapshot is from etcd {snapshot}, but this node has the older {image}")]
     Newer {
         snapshot: String,
@@ -124,6 +131,24 @@ pub enum RestoreError {
     NotConfirmed(#[from] Unconfirmed),
 }
 
+impl RestoreError {
+    /// Whether this host has failed to read something, which says nothing about the backup.
+    pub(crate) fn is_of_host(&self) -> bool {
+        matches!(
+            self,
+            Self::Host(_)
+                | Self::Snapshot(SnapshotError::Host(_))
+                | Self::Keys(SealError::Host(_))
+                | Self::Configuration(LoadError::Host(_))
+        )
+    }
+
+    /// Whether the backup was encrypted for another key.
+    pub(crate) fn is_other_key(&self) -> bool {
+        matches!(self, Self::Snapshot(SnapshotError::Sealed { source: StreamError::OtherKey, .. }))
+    }
+}
+
 impl Explain for RestoreError {
     fn inner(&self) -> Option<&dyn Explain> {
         Some(match self {
@@ -150,7 +175,10 @@ impl Explain for RestoreError {
             Self::NoMember => "etcd.no-member",
             Self::NoData { .. } => "etcd.no-data",
             Self::Silent => "etcd.member-down",
-            Self::NoKeys | Self::NoArchive { .. } | Self::NoConfiguration => "etcd.keys-missing",
+            Self::NoKeys | Self::NoArchive { .. } | Self::NoConfiguration | Self::NoAuthority { .. } => {
+                "etcd.keys-missing"
+            }
+            Self::OtherAuthorityKey { .. } | Self::OtherSavedAuthority { .. } => "etcd.snapshot-foreign",
             Self::OtherFile { .. } | Self::NoCluster | Self::OtherCluster { .. } | Self::Newer { .. } => {
                 "etcd.snapshot-foreign"
             }
@@ -194,6 +222,9 @@ impl Explain for RestoreError {
             Self::NoArchive { .. } => "restore it on a control-plane host: kubewright etcd restore --help".into(),
             Self::NoConfiguration => "it may be encrypted, or the cluster was not made by kubeadm; restore the \
                                       snapshot on an existing control-plane node instead".into(),
+            Self::NoAuthority { .. } | Self::OtherAuthorityKey { .. } | Self::OtherSavedAuthority { .. } => {
+                "use another backup, or the .pki file that was saved with this snapshot".into()
+            }
             Self::OtherFile { .. } => "if nothing on this machine is needed any more, clean it up first: \
                  kubewright reset. If that keeps the file, move it away".into(),
             Self::NoCluster => "choose a snapshot that was saved without --events; to restore events, add --force on a host of their etcd".into(),
@@ -238,12 +269,15 @@ impl Explain for RestoreError {
             | Self::OtherFile { .. }
             | Self::NoCluster
             | Self::OtherCluster { .. }
+            | Self::OtherSavedAuthority { .. }
+            | Self::OtherAuthorityKey { .. }
             | Self::OthersRun { .. } => ExitStatus::Unsafe,
             Self::NoMember
             | Self::NoData { .. }
             | Self::NoKeys
             | Self::NoArchive { .. }
             | Self::NoConfiguration
+            | Self::NoAuthority { .. }
             | Self::Newer { .. }
             | Self::NoImage { .. }
             | Self::NoUtility { .. }

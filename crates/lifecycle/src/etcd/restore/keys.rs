@@ -12,25 +12,6 @@ use super::{KeptKeys, RestoreError};
 use crate::encryption::restore::{self, Loan};
 use crate::etcd::snapshot::{Kept, SealError, sealed};
 
-/// Checks the saved keys, which are the only ones on a machine without a control plane.
-pub(super) async fn check_saved(
-    context: Context<'_>,
-    source: &Source<'_>,
-    kept: &[Kept],
-) -> Result<(), RestoreError> {
-    let checked = match Protections::read(source) {
-        Ok(needed) => {
-            restore::check_saved(context, &needed, &contents(kept)).await.map_err(RestoreError::from)
-        }
-        Err(e) => Err(e.into()),
-    };
-    if checked.is_err() {
-        // The hash has not been verified yet, and a damaged snapshot can appear to need any key.
-        cluster::etcd::snapshot::verify(source).await?;
-    }
-    checked
-}
-
 /// Checks the keys of a control-plane node. The saved files matter only if the node lacks a key.
 pub(super) async fn check_node(
     context: Context<'_>,

@@ -3,7 +3,9 @@
 //! All checks run before anything is stopped, and the previous data is moved aside, never deleted. etcd's own `etcdutl`
 //! does the work: see [`super::utility`].
 
-pub(crate) mod belongs;
+mod backup_contents;
+mod belongs;
+mod empty_host;
 pub(crate) mod error;
 mod fresh;
 mod fresh_keys;
@@ -27,6 +29,9 @@ use kubeadm::{Context, Event};
 
 use crate::etcd::snapshot::encrypted;
 
+pub(crate) use backup_contents::BackupContents;
+pub(crate) use belongs::readable as require_readable;
+pub(crate) use empty_host::EmptyHostPlan;
 pub use error::RestoreError;
 pub use fresh::{KeptKeys, Next};
 pub(crate) use keys::open_saved;

@@ -78,6 +78,11 @@ impl Kept {
         }
     }
 
+    /// A file that Kubewright adds to a backup.
+    pub fn generated(path: PathBuf, content: &str) -> Self {
+        Self { path, mode: 0o600, content: STANDARD.encode(content) }
+    }
+
     /// The file for an archive.
     pub fn saved(&self) -> SavedFile {
         SavedFile { path: self.path.clone(), mode: self.mode(), content: self.content() }
@@ -142,7 +147,8 @@ pub(super) fn volumes(
     Ok((kept, large))
 }
 
-fn is_of_machines(path: &Path, file: &Path) -> bool {
+/// Whether a path, or the `file` that it leads to, is one that no backup has.
+pub(crate) fn is_of_machines(path: &Path, file: &Path) -> bool {
     let mut known = OF_MACHINES.iter().chain(&EXTRA_CA_DIRECTORIES);
     known.any(|known| path.starts_with(known) || file.starts_with(known))
 }

@@ -31,7 +31,7 @@ use self::directory::Directory;
 use crate::etcd::utility;
 pub use encrypted::{Decrypted, ReadError, decrypt};
 pub use error::SaveError;
-pub(crate) use kept::Kept;
+pub(crate) use kept::{Kept, is_of_machines};
 pub(crate) use owners::own_cluster;
 pub use sealed::{SealError, keys_of, read_key};
 use sealed::{Sealed, sealed_path};
@@ -161,7 +161,7 @@ impl<'a> Saving<'a> {
             KeySource::File(path) => sealed::read_key(context.host, path)?,
         };
         if encrypted.has_pki() {
-            saving.sealed = Some(sealed::seal(context, key.certificate_key())?);
+            saving.sealed = Some(sealed::seal(context, key.certificate_key()).await?);
         }
         for path in saving.sealed.iter().flat_map(|sealed| &sealed.left) {
             context.tell(Notice::from(EtcdNotice::NotKept(path.clone())).into());

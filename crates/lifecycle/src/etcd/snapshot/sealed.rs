@@ -12,8 +12,10 @@ use cluster::etcd::snapshot::{SnapshotError, Source};
 use host::diagnostic::ExitStatus;
 use host::{Code, Explain, HostError, Observe, Secret};
 use kubeadm::Context;
+use kubeadm::config::stored_config::StoredMaps;
 use kubeadm::observed::manifest::Manifest;
 use kubeadm::observed::restored;
+use kubeadm::situation::{SERVER_TIMEOUT, responding_server};
 use pki::{BackupKey, BackupKeyError, CertificateKey, StreamOpener};
 use thiserror::Error;
 
@@ -107,14 +109,14 @@ pub(crate) struct Sealed {
 }
 
 /// Encrypts the files of [`of_node`].
-pub(crate) fn seal(context: Context<'_>, key: &CertificateKey) -> Result<Sealed, SealError> {
-    let (kept, left) = of_node(context)?;
+pub(crate) async fn seal(context: Context<'_>, key: &CertificateKey) -> Result<Sealed, SealError> {
+    let (kept, left) = of_node(context).await?;
     let plain = Secret::new(serde_json::to_vec(&kept).unwrap_or_default());
     Ok(Sealed { content: key.seal(plain.expose())?, left })
 }
 
-/// This node's manifests and the files that its components read, and the volumes that are too large.
-pub(crate) fn of_node(context: Context<'_>) -> Result<(Vec<Kept>, Vec<PathBuf>), SealError> {
+/// This node's manifests, the files that its components read, and the stored configuration; and the volumes that are too large.
+pub(crate) async fn of_node(context: Context<'_>) -> Result<(Vec<Kept>, Vec<PathBuf>), SealError> {
     let host = context.host;
     let manifests =
         Component::CONTROL_PLANE.into_iter().filter_map(|it| Manifest::read(host, it).transpose());
@@ -126,7 +128,19 @@ pub(crate) fn of_node(context: Context<'_>) -> Result<(Vec<Kept>, Vec<PathBuf>),
             kept.push(manifest);
         }
     }
+    kept.extend(stored_configuration(context).await);
     Ok((kept, left))
+}
+
+/// The stored configuration. A restore needs it if ConfigMaps are encrypted, and so does a reader without Kubewright.
+async fn stored_configuration(context: Context<'_>) -> Option<Kept> {
+    let client = responding_server(context.host).await?;
+    let maps = StoredMaps::read(&client, SERVER_TIMEOUT, &context.reporter, &mut Vec::new()).await.ok()?;
+    let stored = maps.configuration().ok()?;
+    // Without the others, `kubeadm init` would give kubelets and kube-proxy their defaults.
+    let others = [&stored.kubelet, &stored.kube_proxy].into_iter().flatten().map(|it| &it.text);
+    let documents: Vec<&str> = [&stored.cluster].into_iter().chain(others).map(|it| it.trim_end()).collect();
+    Some(Kept::generated(restored::saved_configuration(context), &(documents.join("\n---\n") + "\n")))
 }
 
 /// The certificates and keys, the encryption configuration, and the other files that these components read; and the volumes that
@@ -180,7 +194,7 @@ mod tests {
     fn reopened(machine: &mut FakeHost) -> (Vec<(String, Vec<u8>)>, Vec<PathBuf>) {
         let key = CertificateKey::generate().unwrap();
         let sealed = kubeadm::testbed::Testbed::new(machine.clone())
-            .run(async |context| seal(context, &key))
+            .run(async |context| seal(context, &key).await)
             .0
             .unwrap();
         machine.file(FILE, &sealed.content);

@@ -7,10 +7,12 @@ use host::files::FileSpec;
 use host::{KeepTop, Secret};
 use kubeadm::Context;
 use kubeadm::observed::encryption::hash;
+use pki::BackupKey;
 use serde::{Deserialize, Serialize};
 
 use super::file_change;
-use crate::backup::{self, Place, Settings};
+use crate::backup::{self, BackupError, Place, Schedule, Settings};
+use crate::etcd::snapshot::read_key;
 use crate::node::error::NodeError;
 use crate::node::own_settings::Altered;
 
@@ -28,10 +30,15 @@ pub struct BackupOrder {
 }
 
 impl BackupOrder {
-    /// Files are compared by content, so a schedule that was made by hand with the same values stays.
+    /// Files are compared by content and keys by fingerprint, so a schedule that was made by hand with the same values stays.
     pub(super) fn compare(&self, context: Context<'_>) -> Result<Vec<Altered>, NodeError> {
-        let (host, present) = (context.host, Settings::load(context).ok().flatten());
-        let present = present.filter(|present| backup::is_running(host, present).unwrap_or_default());
+        // Damaged settings are replaced, as missing ones are.
+        let schedule = match Schedule::load(context) {
+            Ok(Some(schedule)) if backup::are_running(context.host, &schedule.policy)? => Some(schedule),
+            Err(BackupError::Host(e)) => return Err(e.into()),
+            _ => None,
+        };
+        let (host, present) = (context.host, schedule.map(|schedule| schedule.settings(context)));
         let duration = |duration| GoDuration::from(duration).to_string();
         let values = |it: &Settings| {
             [
@@ -51,8 +58,13 @@ impl BackupOrder {
             .filter(|(wanted, found)| wanted != found);
         let mut changes: Vec<Altered> = differing.map(|(wanted, (_, from))| altered(wanted, from)).collect();
         let Place { credentials, trust, .. } = &present.place;
+        let [from, to] = [read_key(host, &present.key).ok(), BackupKey::parse(&self.key).ok()]
+            .map(|key| key.map(|key| key.fingerprint()));
+        if from != to {
+            changes.push(altered(("key", to), from));
+        }
         for ((name, wanted), path) in
-            self.files().into_iter().zip([Some(&present.key), credentials.as_ref(), trust.as_ref()])
+            self.files().into_iter().skip(1).zip([credentials.as_ref(), trust.as_ref()])
         {
             let found = path.map(|path| host.read_text(path)).transpose()?.flatten().map(Secret::new);
             if found.as_ref().map(|it| it.expose().as_slice()) != wanted.map(String::as_bytes) {
@@ -69,10 +81,10 @@ impl BackupOrder {
 
 /// Stores the files beside those in use, which stay until the new ones are known to work. Returns the settings with their paths.
 pub fn receive_backup_files(context: Context<'_>, order: &BackupOrder) -> Result<Settings, NodeError> {
-    let (host, parent) = (context.host, Settings::directory(context));
+    let (host, parent) = (context.host, Schedule::directory(context));
     let digest = hash(Secret::new(serde_json::to_vec(&order.files()).unwrap_or_default()).expose());
     let directory = parent.join(format!("{RECEIVED}{}", digest.get(digest.len() - 8..).unwrap_or_default()));
-    let used = Settings::load(context).ok().flatten().map(|it| it.key).unwrap_or_default();
+    let used = Schedule::load(context).ok().flatten().map(|it| it.given_key).unwrap_or_default();
     let received = host
         .list(&parent)?
         .unwrap_or_default()

@@ -17,7 +17,7 @@ use super::error::NodeError;
 use super::own_settings::Altered;
 use super::prepare::registries_only;
 pub use super::prepare::registries_only::{RegistryFiles, set as set_registries};
-use crate::backup::Settings;
+use crate::backup::{Schedule, Settings};
 use crate::encryption::{self, ProviderChoice};
 pub use backups::{BackupOrder, receive_backup_files};
 pub use files::{ApiServerFiles, link_files, place_files, try_files};
@@ -92,7 +92,7 @@ pub fn find_features(context: Context<'_>) -> FoundFeatures {
         is_hardened: Feature::Hardened.is_on(context)
             && api_server.as_ref().is_some_and(|it| it.argument("kubelet-certificate-authority").is_some()),
         encryption: encryption::managed(context),
-        backups: Settings::load(context).ok().flatten(),
+        backups: Schedule::load(context).ok().flatten().map(|schedule| schedule.settings(context)),
         files: names_in(
             api_server
                 .and_then(|it| it.on_host(names::FILES))

@@ -6,7 +6,8 @@ use fleet::connection::Upload;
 use fleet::file::ClusterFile;
 use fleet::restore::{Remains, RestoreSource, RestoreWish, own_folder};
 use jiff::Timestamp;
-use lifecycle::backup::{self, BackupError, Folder, Inventory};
+use lifecycle::backup::{self, BackupError, Catalog, Destination, Inventory};
+use lifecycle::etcd::snapshot::read_key;
 
 use super::again;
 use crate::commands::cluster::usage;
@@ -58,20 +59,27 @@ pub(super) fn fetch<'a>(
     let (name, time, download) = match name.filter(|name| is_file(command, Some(name))) {
         Some(name) => (name.to_owned(), None, None),
         None => {
-            let place = &settings.place;
+            let destination = Destination::Named(settings.place);
             let without_target = |error: BackupError| {
                 again(
                     Failure::of(&error),
                     "Without the target: add --copy FILE for a backup on this machine, or --recover for surviving data",
                 )
             };
-            let all = wait(backup::list(context, place, true))?.map_err(without_target)?;
-            let folders = match name {
-                Some(_) => &all,
-                None => own_folder(file, remains, wish, &all).map_err(|e| Failure::of(&e))?,
+            let catalog = wait(Catalog::observe(context, &destination))?.map_err(without_target)?;
+            let cluster = match name {
+                Some(_) => file.cluster_uid.as_deref(),
+                None => {
+                    let own =
+                        own_folder(file, remains, wish, &catalog.folders).map_err(|e| Failure::of(&e))?;
+                    own.first().map(|folder| folder.cluster.as_str())
+                }
             };
-            let copy = Folder::choose(folders, name, &place.to, wish.now).map_err(|e| Failure::of(&e))?;
-            if folders
+            let copy = wait(catalog.choose(name, cluster))?.map_err(|e| Failure::of(&e))?;
+            let key = read_key(context.host, &settings.key).map_err(|e| Failure::of(&e))?;
+            catalog.require_key(copy, &key).map_err(|e| Failure::of(&e))?;
+            if catalog
+                .folders
                 .iter()
                 .any(|folder| folder.cluster == copy.object.folder && folder.has_passed(copy) == Some(false))
             {
@@ -86,7 +94,7 @@ pub(super) fn fetch<'a>(
                 Download { command, file: directory.join(format!("restore-{}.tar.age", std::process::id())) };
             let fetching = async {
                 context.host.create_directories(&directory, 0o700)?;
-                backup::fetch(context, &place.open(context)?, copy, &download.file).await
+                backup::fetch(context, &catalog.target, copy, &download.file).await
             };
             wait(fetching)?.map_err(without_target)?;
             (copy.object.path(), Some(copy.time), Some(download))

@@ -1,0 +1,88 @@
+//! Keeps the cluster's list of sending nodes true, and says when that list is empty.
+//!
+//! None of this may fail a backup, a join or a restore, so errors become warnings or leave the cluster's part unknown.
+
+use kubeadm::observed::restored;
+use kubeadm::situation::{
+    BackupPolicy, BackupSituation, ClusterBackups, Feature, SERVER_TIMEOUT, responding_server,
+};
+use kubeadm::{Context, Event};
+use tokio::time::timeout;
+
+use super::hasten;
+
+/// Changes the cluster's ConfigMap. `change` gets the name of this node. Returns `None` if the cluster cannot be asked.
+async fn update(context: Context<'_>, change: impl Fn(&mut ClusterBackups, &str)) -> Option<ClusterBackups> {
+    let (client, node) = (responding_server(context.host).await?, BackupSituation::on_host(context).node);
+    let updated = ClusterBackups::update(&client, context.clock.now(), |backups| change(backups, &node));
+    timeout(SERVER_TIMEOUT, updated).await.ok()?.ok()
+}
+
+/// Tells the cluster that this node sends by a policy. Returns the policy that the cluster has afterwards.
+pub(super) async fn register(context: Context<'_>, policy: &BackupPolicy) -> Option<BackupPolicy> {
+    update(context, |backups, node| backups.add_sender(node, policy, context.clock.now())).await?.policy
+}
+
+/// Tells the cluster that this node sends no more. With its last sender, the cluster wants no backups any more.
+pub(super) async fn resign(context: Context<'_>) -> Option<ClusterBackups> {
+    let others: Vec<String> = observe(context).await.other_senders().map(|(name, _)| name.clone()).collect();
+    update(context, |backups, _| {
+        backups.senders.retain(|name, _| others.contains(name));
+        if backups.senders.is_empty() {
+            backups.policy = None;
+        }
+    })
+    .await
+}
+
+pub(super) async fn observe(context: Context<'_>) -> BackupSituation {
+    BackupSituation::observe(context, responding_server(context.host).await.as_ref()).await
+}
+
+/// After a control-plane node has joined: says so if the cluster wants backups, which this node does not send.
+pub async fn after_join(context: Context<'_>) {
+    let situation = observe(context).await;
+    let Some(policy) = situation.policy().filter(|_| situation.own.is_none()) else { return };
+    // An earlier node of this name may have sent backups.
+    update(context, |backups, node| drop(backups.senders.remove(node))).await;
+    if !warn_if_unsent(context, &situation) {
+        context.say(format!(
+            "This node sends no backups yet; {} do. To add it: {}",
+            situation.senders().join(", "),
+            policy.schedule_command()
+        ));
+    }
+}
+
+/// After a restore, whose ConfigMap is that of the past: gives the cluster the policy of this node, or else of the backup. A
+/// cluster that `is_rebuilt` on an empty host has none of its former senders.
+pub async fn after_restore(context: Context<'_>, is_rebuilt: bool) {
+    if is_rebuilt && !Feature::Restored.is_on(context) {
+        return;
+    }
+    let own = BackupSituation::on_host(context).own;
+    // The first backup of a schedule is older than the ConfigMap.
+    let saved = context.host.read(&restored::saved_backup_policy(context)).unwrap_or_default();
+    let saved = saved.filter(|_| is_rebuilt).and_then(|text| BackupPolicy::parse(&text));
+    update(context, |backups, node| {
+        backups.senders.retain(|name, _| !is_rebuilt && name != node);
+        saved.iter().for_each(|policy| backups.consider(policy));
+        // The timer completes settings of version 1, and registers them.
+        if let Some(policy) = own.as_ref().filter(|policy| policy.key_fingerprint.is_some()) {
+            backups.add_sender(node, policy, context.clock.now());
+        }
+    })
+    .await;
+    hasten(context);
+    warn_if_unsent(context, &observe(context).await);
+}
+
+fn warn_if_unsent(context: Context<'_>, situation: &BackupSituation) -> bool {
+    let Some(policy) = situation.unsent() else { return false };
+    context.tell(Event::warning(format!(
+        "the cluster wants backups in {}, and no node sends them. Run this on each control-plane node: {}",
+        policy.to,
+        policy.schedule_command()
+    )));
+    true
+}

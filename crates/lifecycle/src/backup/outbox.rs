@@ -1,0 +1,56 @@
+//! The one backup of a cluster that has not reached the target. A reset leaves it on the node.
+
+use std::path::PathBuf;
+
+use host::{HostError, KeepTop};
+use kubeadm::Context;
+use storage::Object;
+
+use super::Copy;
+
+/// The directory, in the state directory, with a folder for each cluster.
+const UNSENT: &str = "unsent";
+
+/// The folder of one cluster on this node.
+pub(super) struct Outbox<'a> {
+    context: Context<'a>,
+    cluster: &'a str,
+}
+
+impl<'a> Outbox<'a> {
+    pub fn of(context: Context<'a>, cluster: &'a str) -> Self {
+        Self { context, cluster }
+    }
+
+    fn directory(&self) -> PathBuf {
+        self.context.state_directory.join(UNSENT).join(self.cluster)
+    }
+
+    pub fn file(&self, name: &str) -> PathBuf {
+        self.directory().join(name)
+    }
+
+    /// The backup that waits.
+    pub fn waiting(&self) -> Result<Option<Copy>, HostError> {
+        let names = self.context.host.list(&self.directory())?.unwrap_or_default();
+        let Some(name) = names.iter().filter_map(|name| name.to_str()).rfind(|name| Copy::is_name(name))
+        else {
+            return Ok(None);
+        };
+        let object = |size| Object { folder: self.cluster.into(), name: name.into(), size, version: None };
+        Ok(self.context.host.info(&self.file(name))?.and_then(|info| Copy::of(&object(info.size))))
+    }
+
+    /// Creates the folder, and removes all but one file from it. A killed run leaves a file as large as a snapshot.
+    pub fn keep_only(&self, kept: Option<&str>) -> Result<(), HostError> {
+        let (host, directory) = (self.context.host, self.directory());
+        host.create_directories(&directory, 0o700)?;
+        let mut others =
+            host.list(&directory)?.unwrap_or_default().into_iter().filter(|name| name.to_str() != kept);
+        others.try_for_each(|name| host.remove_file(&directory.join(name)).map(drop))
+    }
+
+    pub fn clear(&self) -> Result<(), HostError> {
+        self.context.host.remove_tree(&self.directory(), KeepTop::Remove)
+    }
+}

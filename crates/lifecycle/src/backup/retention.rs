@@ -1,0 +1,113 @@
+//! Decides whether backups may be deleted, and which. Only [`DeletionPermit::delete`] has side effects.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use kubeadm::situation::BackupPolicy;
+use storage::{Deletion, Object, StorageError, Target};
+use thiserror::Error;
+
+use super::folder::{Finding, is_ahead};
+use super::proof::ProvenBackup;
+use super::{Copy, Folder};
+
+/// Why no backup may be deleted.
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+pub enum Doubt {
+    #[error("the new backup is of another cluster than the schedule, so the cluster may have lost its data")]
+    OtherCluster,
+    #[error("the new backup has another key than the schedule")]
+    OtherKey,
+    #[error("no API server says which key the cluster's backups should have")]
+    PolicyUnknown,
+    #[error("this node's schedule has another key or another cluster than a later one on another node")]
+    Superseded,
+    #[error("another instance of this cluster sends backups to the same folder")]
+    OtherOwner,
+    #[error("a backup has failed its drill, and none has passed one")]
+    FailedDrill,
+}
+
+/// The right to delete backups. It proves that one backup is left that restores the cluster of the schedule with its key.
+#[derive(Debug)]
+pub(super) struct DeletionPermit<'a> {
+    proven: &'a ProvenBackup,
+    folder: &'a Folder,
+    keep: usize,
+}
+
+/// What a node knows when it wants to delete.
+#[derive(Clone, Copy)]
+pub(super) struct Evidence<'a> {
+    /// The policy of this node's schedule.
+    pub own: &'a BackupPolicy,
+    /// The policy of the cluster; `None` if it could not be read.
+    pub of_cluster: Option<&'a BackupPolicy>,
+    /// The ID of this node's etcd cluster.
+    pub etcd: &'a str,
+    /// The folder, as it was listed after the backup had arrived.
+    pub folder: &'a Folder,
+}
+
+impl<'a> DeletionPermit<'a> {
+    pub fn grant(proven: &'a ProvenBackup, evidence: Evidence<'a>) -> Result<Self, Doubt> {
+        let Evidence { own, of_cluster, etcd, folder } = evidence;
+        if own.cluster.as_ref() != Some(&proven.copy().object.folder)
+            || !folder.copies.contains(proven.copy())
+        {
+            return Err(Doubt::OtherCluster);
+        }
+        if own.key_fingerprint.as_deref() != Some(proven.key_fingerprint()) {
+            return Err(Doubt::OtherKey);
+        }
+        let of_cluster = of_cluster.ok_or(Doubt::PolicyUnknown)?;
+        if (&of_cluster.cluster, &of_cluster.key_fingerprint) != (&own.cluster, &own.key_fingerprint) {
+            return Err(Doubt::Superseded);
+        }
+        if folder.owner() != Some(etcd) {
+            return Err(Doubt::OtherOwner);
+        }
+        // While the nodes get a new number one by one, none deletes what another would keep.
+        let keep = if of_cluster.to == own.to { own.keep.max(of_cluster.keep) } else { own.keep };
+        Ok(Self { proven, folder, keep: keep.max(1) })
+    }
+
+    /// The backups that retention deletes, of those that have the key of the schedule: all but the newest, the proven one, and the
+    /// newest that has passed a drill. A backup from the future counts as the oldest. `opened_states` says which backups of
+    /// version 1 have this key.
+    pub fn outdated(&self, opened_states: &BTreeSet<String>, now: Timestamp) -> Result<Vec<&'a Copy>, Doubt> {
+        let Self { proven, folder, keep } = *self;
+        let has_key = |copy: &&Copy| match &copy.key {
+            Some(key) => key == proven.key_fingerprint(),
+            None => opened_states.contains(&copy.state),
+        };
+        let mut copies: Vec<&Copy> = folder.copies.iter().filter(has_key).collect();
+        copies.sort_by_key(|copy| !is_ahead(copy.time, now));
+        let passed = copies.iter().copied().rfind(|copy| folder.has_passed(copy) == Some(true));
+        let has_failed = copies.iter().any(|copy| folder.finding(copy) == Some(Finding::Failed));
+        copies.truncate(copies.len().saturating_sub(keep));
+        copies.retain(|copy| *copy != proven.copy() && Some(*copy) != passed);
+        // What fails a drill may be in all recent backups, so an older one may be the last that restores.
+        if has_failed && passed.is_none() && !copies.is_empty() {
+            Err(Doubt::FailedDrill)
+        } else {
+            Ok(copies)
+        }
+    }
+
+    /// Deletes backups, and the marks of this folder that say nothing any more. The proven backup always stays.
+    pub async fn delete(
+        &self,
+        target: &Target<'_>,
+        copies: &[&Copy],
+        now: Timestamp,
+    ) -> Result<Deletion, StorageError> {
+        let copies: Vec<&Copy> = copies.iter().copied().filter(|copy| *copy != self.proven.copy()).collect();
+        let objects: Vec<&Object> =
+            copies.iter().map(|copy| &copy.object).chain(self.folder.outdated_marks(&copies, now)).collect();
+        target.delete(&objects).await
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,295 @@
+//! The steps of which sending consists: making a backup, storing it, and proving that it has arrived.
+
+use std::path::Path;
+use std::time::Duration;
+
+use cluster::artifacts::static_pod::Component;
+use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
+use cluster::etcd::Client;
+use cluster::etcd::snapshot::archive::SavedFile;
+use cluster::kube::{Deadline, Poll};
+use host::{Diagnostic, Explain, Lock, Secret};
+use jiff::Timestamp;
+use kubeadm::actions::etcd::member_host::EtcdMemberHost;
+use kubeadm::actions::etcd::space;
+use kubeadm::actions::etcd::take::{Form, take};
+use kubeadm::context::event::Notice;
+use kubeadm::context::event::etcd::EtcdNotice;
+use kubeadm::observed::encryption::hash;
+use kubeadm::observed::etcd::access;
+use kubeadm::observed::manifest::{Manifest, certificates_dir};
+use kubeadm::observed::{restored, this_node};
+use kubeadm::situation::{BackupPolicy, Operation};
+use kubeadm::{Context, Event};
+use pki::BackupKey;
+use serde_json::json;
+use storage::{Deletion, Object, Target};
+
+use super::folder::{Finding, Mark, STATE_DIGITS, put_mark};
+use super::notes::{Note, Seen};
+use super::outbox::Outbox;
+use super::proof::{Flaw, Proof, ProvenBackup};
+use super::{BackupError, Copy, Folder, Schedule, cluster_uid};
+use crate::etcd::snapshot::{Kept, SaveError, SealError, sealed};
+
+const LOCK: &str = "/run/kubewright-backup.lock";
+/// How long a run waits for another on the same node, such as that of the timer.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long etcd may take to have a leader, as after a boot.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
+/// The files in the certificate directory that a rotation replaces.
+const ROOTS: [&str; 4] = ["ca.crt", "front-proxy-ca.crt", "etcd/ca.crt", "sa.pub"];
+
+/// What to do if another instance of the cluster sends backups to the same folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ownership {
+    Respect,
+    /// The user says that the other instance is gone.
+    TakeOver,
+}
+
+/// A node that may send: it holds the node's lock for backups, and reaches an etcd member that has a leader.
+pub(super) struct Sender<'a> {
+    pub context: Context<'a>,
+    /// The address of the target.
+    pub place: &'a str,
+    pub target: Target<'a>,
+    pub key: &'a BackupKey,
+    member: Client,
+    own: Seen,
+    _lock: Lock,
+}
+
+impl<'a> Sender<'a> {
+    /// Changes nothing.
+    pub async fn prepare(
+        context: Context<'a>,
+        place: &'a str,
+        target: Target<'a>,
+        key: &'a BackupKey,
+    ) -> Result<Self, BackupError> {
+        if !this_node::has_control_plane(context.host) {
+            return Err(SealError::NoControlPlane.into());
+        }
+        Operation::EtcdSend.check(context).await?;
+        let holder = format!("etcd snapshot send (process {})", std::process::id());
+        let lock = async || context.host.lock(Path::new(LOCK), &holder);
+        let _lock = Poll::shared().retry(Deadline::after(LOCK_TIMEOUT), lock).await?;
+        let (member, own) =
+            Poll::shared().retry(Deadline::after(LEADER_TIMEOUT), async || identify(context).await).await?;
+        Ok(Self { context, place, target, key, member, own, _lock })
+    }
+
+    /// Confirms, under the lock, that a schedule is still the node's, and completes one of version 1.
+    pub fn confirm_schedule(&self, schedule: &Schedule) -> Result<BackupPolicy, BackupError> {
+        let mut stored = Schedule::load(self.context)?.ok_or(BackupError::NoSchedule)?;
+        if (stored.place(), stored.policy.decided) != (schedule.place(), schedule.policy.decided) {
+            return Err(BackupError::Rescheduled);
+        }
+        // A full disk or a missing file must not stop a backup. Without a fingerprint, the policy permits no deletion.
+        if let Err(e) = stored.migrate(self.context, self.cluster()) {
+            self.warn("the schedule cannot keep its key", &e);
+        }
+        Ok(stored.policy)
+    }
+
+    pub fn now(&self) -> Timestamp {
+        self.context.clock.now()
+    }
+
+    /// The UID of the cluster that etcd holds now.
+    pub fn cluster(&self) -> &str {
+        &self.own.cluster
+    }
+
+    /// The ID of the etcd cluster.
+    pub fn etcd(&self) -> &str {
+        &self.own.etcd
+    }
+
+    pub fn outbox(&self) -> Outbox<'_> {
+        Outbox::of(self.context, self.cluster())
+    }
+
+    pub async fn list(&self) -> Result<Folder, BackupError> {
+        Ok(Folder::of(self.cluster(), &self.target.list(Some(self.cluster())).await?))
+    }
+
+    /// Two instances of one cluster must not share a folder: each would take the other's backups for its own. A node that was a part
+    /// of the owner knows that its cluster was restored in place.
+    pub fn check_owner(&self, folder: &Folder, ownership: Ownership) -> Result<(), BackupError> {
+        let former =
+            Seen::load(self.context).filter(|seen| seen.cluster == folder.cluster).map(|seen| seen.etcd);
+        let is_other = |owner: &str| owner != self.etcd() && former.as_deref() != Some(owner);
+        if ownership == Ownership::Respect && folder.owner().is_some_and(is_other) {
+            return Err(BackupError::OtherOwner { place: self.place.into() });
+        }
+        Ok(())
+    }
+
+    /// Makes this etcd cluster the owner of the folder.
+    pub async fn claim(&self, folder: &Folder) -> Result<(), BackupError> {
+        put_mark(self.context, &self.target, self.cluster(), folder.claim(self.etcd(), self.now())).await
+    }
+
+    /// Notes that this etcd cluster owns the folder of the schedule, and when the newest backup there was made.
+    pub fn note_folder(&self, newest: Option<Timestamp>) {
+        Seen { newest, ..self.own.clone() }.save(self.context);
+    }
+
+    /// A digest of what a backup must match to be of use: the version, the CAs, the keys of Secrets and of backups, and the etcd
+    /// cluster, which a restore replaces.
+    pub fn state(&self) -> Result<String, BackupError> {
+        let host = self.context.host;
+        let api_server = Manifest::read(host, Component::KubeApiServer)?.ok_or(SealError::NoControlPlane)?;
+        let mut digests = vec![
+            hash(api_server.image().unwrap_or_default().as_bytes()),
+            hash(self.key.identity().expose().as_bytes()),
+            self.own.etcd.clone(),
+        ];
+        for path in ROOTS
+            .iter()
+            .map(|name| certificates_dir(host).join(name))
+            .chain(api_server.file(ENCRYPTION_ARGUMENT))
+        {
+            digests.push(hash(Secret::new(host.read(&path)?.unwrap_or_default()).expose()));
+        }
+        let digest = hash(digests.concat().as_bytes());
+        Ok(digest.chars().skip(digest.len() - STATE_DIGITS).collect())
+    }
+
+    /// Makes a backup in the outbox, in place of an earlier one.
+    pub async fn take(&self, policy: Option<&BackupPolicy>) -> Result<Copy, BackupError> {
+        let (context, host, outbox) = (self.context, self.context.host, self.outbox());
+        outbox.keep_only(outbox.waiting()?.as_ref().map(|copy| copy.object.name.as_str()))?;
+        let state = self.state()?;
+        let (mut kept, left) = sealed::of_node(context).await?;
+        left.into_iter().for_each(|path| context.tell(Notice::from(EtcdNotice::NotKept(path)).into()));
+        kept.push(Kept::generated(restored::saved_cluster_uid(context), self.cluster()));
+        kept.extend(
+            policy.map(|it| Kept::generated(restored::saved_backup_policy(context), &json!(it).to_string())),
+        );
+        let files: Vec<SavedFile> = kept.iter().map(Kept::saved).collect();
+        let (time, site) = (self.now(), EtcdMemberHost::observe_any(host)?);
+        let name = Copy::name(time, &state, &self.key.fingerprint());
+        let (file, data) = (outbox.file(&name), site.as_ref().map(|it| it.directory.as_path()));
+        take(host, &self.member, &file, Form::Archive(self.key.identity(), &files, time), data)
+            .await
+            .map_err(SaveError::from)?;
+        if self.state()? != state {
+            host.remove_file(&file)?;
+            return Err(BackupError::Changed);
+        }
+        outbox.keep_only(Some(&name))?;
+        outbox.waiting()?.ok_or_else(|| SealError::Missing { path: file }.into())
+    }
+
+    /// Moves a backup from its outbox to the target, and proves it. Returns the folder with it.
+    pub async fn store(&self, copy: &Copy) -> Result<(Folder, Proof), BackupError> {
+        let (context, cluster) = (self.context, copy.object.folder.as_str());
+        let (outbox, name) = (Outbox::of(context, cluster), &copy.object.name);
+        let file = outbox.file(name);
+        context.say(format!("Sending {name} to {}.", self.place));
+        let unsent = |source| BackupError::Unsent { file: file.clone(), source };
+        self.target.put(&copy.object, &file).await.map_err(unsent)?;
+        let listed = self.target.list(Some(cluster)).await.map_err(unsent)?;
+        let proof = if listed.contains(&copy.object) { self.prove(copy, &outbox).await? } else { None };
+        let Some(proof) = proof else {
+            // Nobody must take a stump for a backup.
+            let stump: Vec<&Object> = listed.iter().filter(|it| it.name == *name).collect();
+            if self.target.delete(&stump).await.is_err() {
+                self.mark(cluster, Mark::name(self.now(), Finding::Unusable, copy.time)).await;
+            }
+            return Err(BackupError::Unlisted { place: self.place.into(), name: name.clone() });
+        };
+        outbox.clear()?;
+        let folder = Folder::of(cluster, &listed);
+        match &proof {
+            Ok(proven) if proven.nodes() > 0 && folder.nodes() != Some(proven.nodes()) => {
+                self.mark(cluster, Folder::count_of_nodes(proven.nodes(), copy.time)).await;
+            }
+            Err(Flaw::Unrestorable(_)) => {
+                self.mark(cluster, Mark::name(self.now(), Finding::Unusable, copy.time)).await
+            }
+            _ => {}
+        }
+        Ok((folder, proof))
+    }
+
+    /// `None` if the target hands out other bytes than it was given.
+    async fn prove(&self, copy: &Copy, outbox: &Outbox<'_>) -> Result<Option<Proof>, BackupError> {
+        let (context, file) = (self.context, outbox.file(&copy.object.name));
+        let member = EtcdMemberHost::observe_any(context.host)?;
+        let data = member.as_ref().map(|it| it.directory.as_path());
+        if space::require(context.host, file.parent().unwrap_or(&file), copy.object.size, data).is_ok() {
+            return Ok(ProvenBackup::of_sent(context, &self.target, copy, &file, self.key).await);
+        }
+        // Reading back may need room for a second file, so on a small disk the target's file takes the place of ours.
+        outbox.clear()?;
+        let proof = ProvenBackup::of_stored(context, &self.target, copy, self.key).await;
+        Ok(Some(proof.unwrap_or_else(|e| Err(Flaw::unchecked(&e)))))
+    }
+
+    /// For a schedule that begins: shows that this node can write to the target, and that a young backup there can be read.
+    pub async fn send_first(
+        &self,
+        policy: &BackupPolicy,
+        folder: Folder,
+    ) -> Result<(Copy, Option<Flaw>), BackupError> {
+        self.claim(&folder).await?;
+        let young =
+            folder.young(policy.every(), Some(&self.state()?), self.now()).filter(|copy| copy.key.is_some());
+        if let Some(copy) = young
+            && ProvenBackup::of_stored(self.context, &self.target, copy, self.key).await?.is_ok()
+        {
+            return Ok((copy.clone(), None));
+        }
+        let copy = self.take(Some(policy)).await?;
+        match self.store(&copy).await?.1 {
+            Err(flaw @ Flaw::Unchecked(_)) => Err(BackupError::Flawed { name: copy.object.path(), flaw }),
+            proof => Ok((copy, proof.err())),
+        }
+    }
+
+    async fn mark(&self, cluster: &str, name: String) {
+        if let Err(e) = put_mark(self.context, &self.target, cluster, name).await {
+            self.warn("other nodes do not learn what this backup holds", &e);
+        }
+    }
+
+    pub fn report_deletion(&self, deletion: Deletion) {
+        if deletion == Deletion::Hidden {
+            self.context.tell(Event::warning(format!(
+                "{} keeps versions, so deleted backups still take up space; a lifecycle rule of the bucket must expire old versions",
+                self.place
+            )));
+        }
+    }
+
+    pub fn warn(&self, what: &str, error: &dyn Explain) {
+        self.context.tell(Event::warning(format!("{what}: {}", Diagnostic::of(error).one_line())));
+    }
+}
+
+/// A member with a leader, and the IDs of its cluster. A member that is cut off would send old data as the newest.
+async fn identify(context: Context<'_>) -> Result<(Client, Seen), BackupError> {
+    let client = access::connect(context).await.map_err(SaveError::from)?;
+    // A node that was declared gone still reaches the others, but its keys may be old.
+    if let Some(own) = EtcdMemberHost::observe(context.host)? {
+        let members = client.members().await.map_err(|_| BackupError::NoCluster)?;
+        if !members.iter().any(|member| member.peer_urls.contains(&own.peer_url)) {
+            return Err(BackupError::NoMember);
+        }
+    }
+    for endpoint in client.endpoints() {
+        let member = client.at(std::slice::from_ref(endpoint));
+        if let Some(header) =
+            member.status().await.ok().filter(|status| status.leader != 0).and_then(|status| status.header)
+            && let Some(cluster) = cluster_uid(context).await
+            && cluster.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
+        {
+            return Ok((member, Seen { cluster, etcd: format!("{:x}", header.cluster_id), newest: None }));
+        }
+    }
+    Err(BackupError::NoCluster)
+}
