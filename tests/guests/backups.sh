@@ -83,3 +83,20 @@ ask_endpoint() {
     curl -fsS -m 10 -o /dev/null --cacert $PKI/ca.crt --cert /var/lib/kubelet/pki/kubelet-client-current.pem \
         "$(sed -n 's/ *server: //p' /etc/kubernetes/kubelet.conf)/api/v1/nodes/$HOSTNAME"
 }
+
+# The first step of the guide.
+new_key() { (umask 077; set -C; kubewright certs certificate-key >"$1"); }
+key_fingerprint() { kubewright etcd snapshot list --key-file "$1" -o 'jsonpath={.keyFingerprint}'; }
+# schedule_sftp KEY [FLAGS]: to the server of `storage sftp` on cp2.
+schedule_sftp() {
+    kubewright etcd snapshot schedule --to sftp://keeper@cp2/srv/sftp/prod --credentials sftp.key --trust known_hosts --every 1h --keep 2 --key-file "$@"
+}
+# A name has the time in seconds.
+send_times() { for _ in $(seq "$1"); do sleep 1; kubewright etcd snapshot send; done; }
+# Gives this node's schedule, and the backups of `storage program`, the form of version 1.
+as_version_1() {
+    local name
+    sed -i '/"\(cluster\|keyFingerprint\|decided\)"/d' /var/lib/kubewright/backup/settings.json; rm /var/lib/kubewright/backup/key-*
+    for name in /srv/copies/*/etcd-*; do mv "$name" "${name%????????????.tar.age}.tar.age"; done
+    k -n kube-system delete configmap kubewright-backups
+}
