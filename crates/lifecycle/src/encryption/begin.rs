@@ -91,7 +91,7 @@ pub async fn begin(
         return Ok(EncryptionOutcome::NothingToDo);
     }
     let restarts = check(&site, &first, &resources).await?;
-    warn(&site, (&target, &resources), used.as_ref()).await?;
+    warn(&site, &target, used.as_ref()).await?;
     let question = question(&plan.wanted, (&first, &target), restarts, unfinished.is_some());
     confirm(context, &Question::new(&question), is_confirmed, answers)?;
     if !plan.store(&site).await? {
@@ -211,11 +211,7 @@ async fn check(site: &Site<'_>, first: &Keyring, named: &[String]) -> Result<boo
     }
 }
 
-async fn warn(
-    site: &Site<'_>,
-    (target, resources): (&Provider, &[String]),
-    used: Option<&UsedFile>,
-) -> Result<(), EncryptionError> {
+async fn warn(site: &Site<'_>, target: &Provider, used: Option<&UsedFile>) -> Result<(), EncryptionError> {
     let warn = |text: String| site.context.tell(Event::warning(text));
     let is_configured = wiring::is_configured(site).await?;
     if let Some(own) = used.filter(|used| !used.is_managed()) {
@@ -234,9 +230,6 @@ async fn warn(
     }
     if matches!(target, Provider::Static { cipher: Cipher::AesGcm, .. }) {
         warn("an aesgcm key must be rotated after 200,000 writes; secretbox has no such limit".into());
-    }
-    if resources.iter().any(|resource| resource == "configmaps") {
-        warn("with encrypted ConfigMaps, `etcd restore` needs an existing control-plane node: on a fresh machine it cannot read the cluster configuration".into());
     }
     Ok(())
 }

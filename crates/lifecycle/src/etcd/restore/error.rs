@@ -220,8 +220,8 @@ impl Explain for RestoreError {
                 .into(),
             Self::NoKeys => "add --key-file FILE, and --pki FILE if the encrypted certificates are not beside the snapshot".into(),
             Self::NoArchive { .. } => "restore it on a control-plane host: kubewright etcd restore --help".into(),
-            Self::NoConfiguration => "it may be encrypted, or the cluster was not made by kubeadm; restore the \
-                                      snapshot on an existing control-plane node instead".into(),
+            Self::NoConfiguration => "ConfigMaps are encrypted and the saved files lack it, or the cluster was not made by kubeadm; \
+                 use another backup, or restore this one on an existing control-plane node".into(),
             Self::NoAuthority { .. } | Self::OtherAuthorityKey { .. } | Self::OtherSavedAuthority { .. } => {
                 "use another backup, or the .pki file that was saved with this snapshot".into()
             }
