@@ -183,9 +183,11 @@ const SCHEDULE: Command = Command::run(
 .long(
     r#"Sets up a systemd timer on this host. Run the command again to change the schedule.
 
-With --to, copies with everything that a restore needs go to that target, always encrypted. The first is read back before the command
-ends. Run it on every control-plane node: only one of them sends each copy. With --directory, snapshots stay on this node, the first
-within a minute. A node can have both schedules."#,
+With --to, backups with everything that a restore needs go to that target, always encrypted. The first is read back before the command
+ends. Run it with the same key on every control-plane node: only one of them sends each backup. With --directory, snapshots stay on this
+node, the first within a minute. A node can have both schedules.
+
+A schedule keeps its own copy of the key, and the proxy variables of this command. If the key is another one than before, you are asked."#,
 )
 .example(
     r#"  {program} etcd snapshot schedule --to s3://backups/prod --credentials /root/s3.env --key-file /root/backup.key --drill-every 24h
