@@ -96,6 +96,17 @@ impl HostError {
         Self::File { action, path: path.into(), source: source.into() }
     }
 
+    /// A file has more than `limit` bytes.
+    pub(crate) fn too_large(path: impl Into<PathBuf>, limit: u64) -> Self {
+        let reason = format!("it is larger than {} MiB", limit >> 20);
+        Self::file("read", path, io::Error::new(io::ErrorKind::FileTooLarge, reason))
+    }
+
+    /// Whether a file was not read because it exceeds the size limit of its kind.
+    pub fn is_too_large(&self) -> bool {
+        matches!(self, Self::File { action: "read", source, .. } if source.kind() == io::ErrorKind::FileTooLarge)
+    }
+
     /// The underlying I/O error, if there is one.
     pub fn io(&self) -> Option<&io::Error> {
         match self {
@@ -146,6 +157,9 @@ impl Explain for HostError {
                 "a timer has another environment than a shell: it gets HOME and the proxy variables, but no SSH agent, no other variables, and systemd's PATH. The schedule was not changed; fix the cause, then run the command again".into(),
             ),
             Self::Locked { .. } => Some("wait for that run to finish, or stop its process, then run the command again".into()),
+            Self::File { .. } if self.is_too_large() => {
+                Some("a small text file is expected here; check that the path names the right file".into())
+            }
             Self::File { source, .. } => match source.kind() {
                 io::ErrorKind::StorageFull => {
                     Some("free space on that file system, then run the command again".into())
@@ -164,6 +178,7 @@ impl Explain for HostError {
         match self {
             Self::Locked { .. } => crate::diagnostic::ExitStatus::Locked,
             Self::Unfinished { status, .. } => *status,
+            Self::File { .. } if self.is_too_large() => crate::diagnostic::ExitStatus::Validation,
             Self::Foreign { .. } => crate::diagnostic::ExitStatus::Unsafe,
             _ => crate::diagnostic::ExitStatus::General,
         }

@@ -41,7 +41,9 @@ mod win32;
 pub use diagnostic::{Code, Diagnostic, Explain};
 pub use error::HostError;
 pub use nearest::nearest;
-pub use observe::{FileInfo, FileKind, Host, KeepTop, ListenError, Lock, Observe, UnmountFlags};
+pub use observe::{
+    FileInfo, FileKind, Host, KeepTop, ListenError, Lock, Observe, SMALL_FILE_LIMIT, UnmountFlags,
+};
 pub use secret::Secret;
 pub use shell_word::ShellWord;
 pub use temporary_names::is_temporary;

@@ -90,15 +90,25 @@ pub fn change_root(root: &Path) -> Result<(), HostError> {
 
 impl Observe for LocalHost {
     fn read(&self, path: &Path) -> Result<Option<Vec<u8>>, HostError> {
+        self.read_at_most(path, u64::MAX)
+    }
+
+    fn read_at_most(&self, path: &Path, limit: u64) -> Result<Option<Vec<u8>>, HostError> {
         if let Some(content) = self.streams.recall(path) {
             return Ok(Some(content));
         }
         match rustix::fs::open(path, OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty()) {
             Ok(descriptor) => {
-                let mut file = File::from(descriptor);
+                let file = File::from(descriptor);
+                let size = file.metadata().ok().filter(|found| found.is_file()).map(|found| found.len());
                 let mut bytes = Vec::new();
-                file.read_to_end(&mut bytes).map_err(|e| HostError::file("read", path, e))?;
-                if !file.metadata().is_ok_and(|found| found.is_file()) {
+                // Growing would leave parts of a key in freed memory. If there is no room, reading fails.
+                let _ = bytes.try_reserve_exact(usize::try_from(size.unwrap_or(0).min(limit)).unwrap_or(0));
+                let read = file.take(limit.saturating_add(1)).read_to_end(&mut bytes);
+                if read.map_err(|e| HostError::file("read", path, e))? as u64 > limit {
+                    return Err(HostError::too_large(path, limit));
+                }
+                if size.is_none() {
                     self.streams.remember(path, &bytes);
                 }
                 Ok(Some(bytes))

@@ -15,6 +15,11 @@ use crate::service::{Query, ServiceAction, ServiceManager};
 use crate::windows::{self, Windows};
 use crate::{HostError, encoding};
 
+/// The size limit of a key, of credentials and of similar files, in bytes.
+pub const SMALL_FILE_LIMIT: u64 = 2 << 20;
+/// The size limit of any other text that users write. It protects against a snapshot or a device that is named by mistake.
+const TEXT_LIMIT: u64 = 64 << 20;
+
 /// The type of a file. Links are not followed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileKind {
@@ -53,7 +58,20 @@ pub trait Observe: Send + Sync {
 
     /// Reads a file that a user wrote. If it has a UTF-16 byte-order mark, the content is converted to UTF-8.
     fn read_text(&self, path: &Path) -> Result<Option<Vec<u8>>, HostError> {
-        Ok(self.read(path)?.map(encoding::to_utf8))
+        Ok(self.read_at_most(path, TEXT_LIMIT)?.map(encoding::to_utf8))
+    }
+
+    /// Like [`Self::read_text`], for a file of at most [`SMALL_FILE_LIMIT`] bytes.
+    fn read_small_text(&self, path: &Path) -> Result<Option<Vec<u8>>, HostError> {
+        Ok(self.read_at_most(path, SMALL_FILE_LIMIT)?.map(encoding::to_utf8))
+    }
+
+    /// Like [`Self::read`], but fails if the file has more than `limit` bytes, which is a multiple of 1 MiB.
+    fn read_at_most(&self, path: &Path, limit: u64) -> Result<Option<Vec<u8>>, HostError> {
+        match self.read(path)? {
+            Some(content) if content.len() as u64 > limit => Err(HostError::too_large(path, limit)),
+            content => Ok(content),
+        }
     }
 
     /// Whether a path exists. This includes anonymous pipes and files that this user cannot read.

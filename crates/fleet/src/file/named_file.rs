@@ -3,14 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use host::diagnostic::Fault;
-use host::{Diagnostic, Observe, Secret};
+use host::{Diagnostic, HostError, Observe, Secret};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::described::Described;
 
 /// Backups leave out a larger volume.
-pub(super) const SIZE_LIMIT: u64 = 2 << 20;
+pub(super) const SIZE_LIMIT: u64 = host::SMALL_FILE_LIMIT;
 
 /// A file on this machine.
 #[derive(Clone, Debug, Deserialize)]
@@ -37,17 +37,11 @@ impl NamedFile {
     /// Reads the file, which lies beside another one. UTF-16 becomes UTF-8, which is all that its readers on the hosts know.
     pub(super) fn read(&mut self, host: &dyn Observe, beside: &Path) -> Result<(), Fault> {
         self.path = beside.parent().unwrap_or(Path::new("")).join(&self.path);
-        let failed = |e| self.fault(Diagnostic::of(&e).one_line());
-        let size = host
-            .canonical(&self.path)
-            .ok()
-            .flatten()
-            .and_then(|it| host.info(&it).ok()?)
-            .map_or(0, |info| info.size);
-        if size > SIZE_LIMIT {
-            return Err(self.fault(format!("it is larger than {} MiB", SIZE_LIMIT >> 20)));
-        }
-        let content = host.read_text(&self.path).map_err(failed)?.map(Secret::new);
+        let failed = |e: HostError| match e.io().filter(|_| e.is_too_large()) {
+            Some(reason) => self.fault(reason.to_string()),
+            None => self.fault(Diagnostic::of(&e).one_line()),
+        };
+        let content = host.read_small_text(&self.path).map_err(failed)?.map(Secret::new);
         let content = content.ok_or_else(|| self.fault("there is no such file".into()))?;
         self.content = Secret::new(
             content.expose().strip_prefix("\u{feff}".as_bytes()).unwrap_or(content.expose()).into(),
