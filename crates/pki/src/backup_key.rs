@@ -9,6 +9,20 @@ use crate::sealed::{CertificateKey, CertificateKeyError};
 /// The length of a fingerprint, in bytes. It only has to tell the few keys of one administrator apart.
 const FINGERPRINT_LENGTH: usize = 6;
 
+/// How the lines of other kinds of identities begin. A file may have them beside those that are supported.
+const OTHER_IDENTITIES: [(&str, &str); 2] = [
+    ("AGE-SECRET-KEY-PQ-", "a post-quantum identity of `age-keygen -pq`"),
+    ("AGE-PLUGIN-", "an identity that needs a plugin of age"),
+];
+/// How other files begin that users take for the key.
+const OTHER_FILES: [(&str, &str); 5] = [
+    ("-----BEGIN AGE", "encrypted with age, as an identity with a passphrase is"),
+    ("age-encryption.org/", "encrypted with age, as a backup or an identity with a passphrase is"),
+    ("-----BEGIN OPENSSH", "an SSH key"),
+    ("ssh-", "an SSH key"),
+    ("-----BEGIN", "a PEM file"),
+];
+
 /// The key of a cluster's backups, in both forms.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupKey {
@@ -25,11 +39,22 @@ pub enum BackupKeyError {
     /// The text is meant as a certificate key.
     #[error(transparent)]
     CertificateKey(#[from] CertificateKeyError),
+    /// The text has nothing but comments.
+    #[error("it is empty, or has only comments")]
+    Empty,
     /// The text is the public half of an identity.
     #[error("it is an age recipient, which cannot decrypt; the identity begins with AGE-SECRET-KEY-1")]
     Recipient,
-    /// A line is damaged, or of a kind that is not supported.
-    #[error("line {line} is not an X25519 identity of age without a passphrase, or has a typing error")]
+    /// The text has only keys of a kind that is not supported.
+    #[error(
+        "it is {kind}; only an identity that begins with AGE-SECRET-KEY-1, or a certificate key, is supported"
+    )]
+    Unsupported {
+        /// With its article.
+        kind: &'static str,
+    },
+    /// A line is damaged.
+    #[error("line {line} is not an identity of age, or has a typing error")]
     Identity {
         /// Counted from 1.
         line: usize,
@@ -40,21 +65,30 @@ pub enum BackupKeyError {
 }
 
 impl BackupKey {
-    /// Reads 64 hexadecimal digits, or a file of `age-keygen`. Its first identity encrypts, and all decrypt.
+    /// Reads 64 hexadecimal digits, or a file of `age-keygen`. Its first X25519 identity encrypts, and all of them decrypt.
     pub fn parse(text: &str) -> Result<Self, BackupKeyError> {
-        let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim).zip(1..);
-        let mut lines = lines.filter(|(text, _)| !text.is_empty() && !text.starts_with('#'));
-        let identity = |(text, line)| AgeIdentity::parse(text).ok_or(BackupKeyError::Identity { line });
-        let first = lines.next().unwrap_or_default();
-        let begins = |word: &str| first.0.get(..word.len()).is_some_and(|it| it.eq_ignore_ascii_case(word));
-        if begins("age1") {
-            return Err(BackupKeyError::Recipient);
+        let lines =
+            text.lines().flat_map(|line| line.trim_end_matches('\r').split('\r')).map(content).zip(1..);
+        let lines: Vec<(&str, usize)> = lines.filter(|(text, _)| !text.is_empty()).collect();
+        let (first, _) = *lines.first().ok_or(BackupKeyError::Empty)?;
+        if let Some(kind) = kind_of(first, &OTHER_FILES) {
+            return Err(BackupKeyError::Unsupported { kind });
         }
-        if !begins("age-") && !begins("-----") {
-            let digits = lines.next().map_or(first.0, |_| text.trim());
-            return Self::of(CertificateKey::from_hex(digits)?);
+        // `age-keygen` prints the recipient to its error output, which users save too.
+        let is_recipient = |text: &str| begins(text, "age1") || begins(text, "public key: age1");
+        if !lines.iter().any(|(text, _)| begins(text, "age-")) {
+            if is_recipient(first) {
+                return Err(BackupKeyError::Recipient);
+            }
+            return Self::of(CertificateKey::from_hex(if lines.len() > 1 { text.trim() } else { first })?);
         }
-        let (identity, former) = (identity(first)?, lines.map(identity).collect::<Result<_, _>>()?);
+        let other_kind = |text: &str| kind_of(text, &OTHER_IDENTITIES);
+        let supported = lines.iter().filter(|(text, _)| !is_recipient(text) && other_kind(text).is_none());
+        let mut identities = supported
+            .map(|(text, line)| AgeIdentity::parse(text).ok_or(BackupKeyError::Identity { line: *line }));
+        let kind = lines.iter().find_map(|(text, _)| other_kind(text)).unwrap_or_default();
+        let identity = identities.next().ok_or(BackupKeyError::Unsupported { kind })??;
+        let former = identities.collect::<Result<_, _>>()?;
         let derived = derive(identity.0.as_slice(), &[], "kubewright.dev/backup/certificate-key");
         let certificate_key = CertificateKey(derived.map_err(|_| BackupKeyError::Underivable)?);
         Ok(Self { certificate_key, identity, former, is_derived: false })
@@ -97,6 +131,20 @@ impl BackupKey {
     }
 }
 
+/// A line without its comment, and without the quotes that some password managers add.
+fn content(line: &str) -> &str {
+    let line = line.split('#').next().unwrap_or_default();
+    line.trim_matches(|c: char| c.is_whitespace() || "\u{feff}\"'".contains(c))
+}
+
+fn begins(text: &str, word: &str) -> bool {
+    text.get(..word.len()).is_some_and(|it| it.eq_ignore_ascii_case(word))
+}
+
+fn kind_of(line: &str, kinds: &[(&str, &'static str)]) -> Option<&'static str> {
+    kinds.iter().find(|(beginning, _)| begins(line, beginning)).map(|(_, kind)| *kind)
+}
+
 fn fingerprint_of(identity: &AgeIdentity) -> String {
     let mut digest = Digest::new(&SHA256);
     digest.update(b"kubewright.dev/backup/fingerprint");
@@ -111,13 +159,22 @@ mod tests {
     /// Made by `age-keygen` 1.1.1.
     const IDENTITY: &str = "AGE-SECRET-KEY-1TYX6YCXF05W5XSNLU43F8J52DG4T57J5ZV2YFM3MQT97LW5FQY6QDXZJEA";
     const RECIPIENT: &str = "age1da6ajqxqxkpae4jyppss6n3lj7sdrn94rauujxrlg7rdv4d69ujsvca322";
+    const POST_QUANTUM: &str = "AGE-SECRET-KEY-PQ-1XXXX";
 
     #[test]
     fn a_file_of_age_keygen_is_read_as_people_save_it() {
         let file = format!("# created: 2026-12-29\n# public key: {RECIPIENT}\n{IDENTITY}\n");
-        for text in
-            [file.clone(), format!("\u{feff}{}", file.replace('\n', " \r\n")), IDENTITY.to_lowercase()]
-        {
+        let texts = [
+            file.clone(),
+            format!("\u{feff}{}", file.replace('\n', " \r\n")),
+            file.replace('\n', "\r"),
+            IDENTITY.to_lowercase(),
+            format!("Public key: {RECIPIENT}\n{file}"),
+            format!("\"{IDENTITY}\" # in the safe"),
+            format!("{file}{POST_QUANTUM}\n"),
+            format!("{POST_QUANTUM}\n\u{feff}{file}"),
+        ];
+        for text in texts {
             let key = BackupKey::parse(&text).unwrap();
             assert_eq!(
                 (key.identity().expose().as_str(), key.identity().recipient().as_str()),
@@ -152,7 +209,14 @@ mod tests {
         let refused = |text: &str| BackupKey::parse(text).unwrap_err();
         assert_eq!(refused(RECIPIENT), BackupKeyError::Recipient);
         assert_eq!(refused(&format!("#\n{}", &IDENTITY[..70])), BackupKeyError::Identity { line: 2 });
-        assert_eq!(refused("-----BEGIN AGE ENCRYPTED FILE-----"), BackupKeyError::Identity { line: 1 });
-        assert_eq!(refused(""), CertificateKeyError::WrongLength { length: 0 }.into());
+        assert!(refused("-----BEGIN AGE ENCRYPTED FILE-----").to_string().contains("passphrase"));
+        assert!(
+            refused(&format!("# public key: age1pq1x\n{POST_QUANTUM}")).to_string().contains("post-quantum")
+        );
+        assert_eq!(
+            refused(&format!("{POST_QUANTUM}\n{}", &IDENTITY[..70])),
+            BackupKeyError::Identity { line: 2 }
+        );
+        assert_eq!(refused(""), BackupKeyError::Empty);
     }
 }

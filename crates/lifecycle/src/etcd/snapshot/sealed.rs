@@ -60,9 +60,11 @@ impl Explain for SealError {
 
     fn help(&self) -> Option<String> {
         match self {
-            Self::Key { .. } => {
-                Some("generate one with `age-keygen`, or: kubewright certs certificate-key > FILE".into())
-            }
+            Self::Key { .. } => Some(
+                "existing backups open only with the key that they were made with, so name that file. A key for new backups comes \
+                 from `age-keygen` without -pq, or from: kubewright certs certificate-key > FILE"
+                    .into(),
+            ),
             Self::Sealed { .. } => Some("use the key that was printed when the snapshot was saved".into()),
             Self::NoControlPlane => Some("run the command on a control-plane node".into()),
             _ => self.inner()?.help(),
@@ -97,7 +99,8 @@ pub fn read_key(host: &dyn Observe, path: &Path) -> Result<BackupKey, SealError>
 }
 
 pub(crate) fn read_key_text(host: &dyn Observe, path: &Path) -> Result<Secret<String>, SealError> {
-    let text = Secret::new(host.read_text(path)?.ok_or_else(|| SealError::Missing { path: path.into() })?);
+    let text =
+        Secret::new(host.read_small_text(path)?.ok_or_else(|| SealError::Missing { path: path.into() })?);
     Ok(Secret::new(String::from_utf8_lossy(text.expose()).into_owned()))
 }
 
