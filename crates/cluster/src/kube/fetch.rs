@@ -176,8 +176,9 @@ impl WebServer {
         let mut config = kube::Config::new(root);
         // The caller decides about retries.
         config.default_retry = false;
+        let needs_authorities = encrypts || proxy.as_ref().is_some_and(|it| it.scheme_str() == Some("https"));
         config.proxy_url = proxy;
-        config.root_cert = if encrypts { authorities } else { Some(Vec::new()) };
+        config.root_cert = if needs_authorities { authorities } else { Some(Vec::new()) };
         Ok(Self { config, client: OnceLock::new() })
     }
 

@@ -9,6 +9,7 @@ mod error;
 mod exchange;
 mod fetch;
 mod follow;
+mod forwarding;
 pub mod lease;
 mod object;
 mod pages;

@@ -5,7 +5,7 @@
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use http::{HeaderValue, Uri};
+use http::{HeaderValue, Uri, header};
 use hyper::rt::{Read, Write};
 use hyper_rustls::{FixedServerNameResolver, HttpsConnector, HttpsConnectorBuilder};
 use hyper_timeout::TimeoutConnector;
@@ -21,17 +21,25 @@ use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::ServerName;
 use tower::{BoxError, Service, ServiceBuilder};
 
+use super::forwarding;
 use crate::tls;
 
 /// Creates a client without opening a connection. If the configuration has no CAs, those of the host are used.
 pub(super) fn client(mut config: Config) -> Result<kube::Client, kube::Error> {
     let encrypts = config.cluster_url.scheme() == Some(&http::uri::Scheme::HTTPS);
-    if config.accept_invalid_certs || !encrypts {
+    let forwarder = config.proxy_url.clone().filter(|it| !encrypts && it.scheme_str() != Some("socks5"));
+    if (config.accept_invalid_certs || !encrypts) && forwarder.is_none() {
         return kube::Client::try_from(config);
     }
     let encryption = Encryption::of(&mut config)?;
     let mut direct = HttpConnector::new();
     direct.enforce_http(false);
+    if let Some(proxy) = forwarder {
+        config.headers.extend(proxy_authorization(&proxy).map(|it| (header::PROXY_AUTHORIZATION, it)));
+        // Some proxies close the connection after each response without announcing that.
+        config.headers.push((header::CONNECTION, HeaderValue::from_static("close")));
+        return client_over(forwarding::to_proxy(proxy, encryption.over(direct)), config);
+    }
     match config.proxy_url.clone() {
         None => client_over(encryption.over(direct), config),
         Some(proxy) if proxy.scheme_str() == Some("socks5") => {
@@ -73,12 +81,17 @@ impl Encryption {
     }
 }
 
-/// A tunnel through an HTTP proxy. Credentials in the proxy URL are sent as basic authentication.
-fn tunnel<C>(proxy: Uri, connector: C) -> Tunnel<C> {
+/// The credentials in a proxy's URL, as basic authentication.
+fn proxy_authorization(proxy: &Uri) -> Option<HeaderValue> {
     let authority = proxy.authority().map_or("", |authority| authority.as_str());
     let user = authority.rsplit_once('@').map(|(user, _)| percent_decode_str(user).collect::<Vec<u8>>());
     let proof = user.map(|user| format!("Basic {}", BASE64_STANDARD.encode(user)));
-    let proof = proof.and_then(|proof| HeaderValue::try_from(proof).ok());
+    proof.and_then(|proof| HeaderValue::try_from(proof).ok())
+}
+
+/// A tunnel through an HTTP proxy.
+fn tunnel<C>(proxy: Uri, connector: C) -> Tunnel<C> {
+    let proof = proxy_authorization(&proxy);
     let tunnel = Tunnel::new(proxy, connector);
     match proof {
         Some(proof) => tunnel.with_auth(proof),
