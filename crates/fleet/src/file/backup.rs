@@ -9,6 +9,7 @@ use host::{Diagnostic, Host};
 use lifecycle::backup::{Place, Settings};
 use lifecycle::node::features::BackupOrder;
 use pki::BackupKey;
+use serde::{Deserialize, Deserializer, de};
 use storage::{Access, Address, Target};
 
 use super::described::described;
@@ -36,7 +37,7 @@ described! {
         pub trust: Option<NamedFile>,
         /// The time between two copies. By default, 6h.
         #[changes(PerHost)]
-        #[serde(default)]
+        #[serde(default, deserialize_with = "interval")]
         pub every: Option<GoDuration>,
         /// How many copies stay. By default, 28.
         #[changes(PerHost)]
@@ -44,9 +45,16 @@ described! {
         pub keep: Option<u16>,
         /// The time between two drills, which start the newest copy in a sandbox. By default, there are none.
         #[changes(PerHost)]
-        #[serde(default)]
+        #[serde(default, deserialize_with = "interval")]
         pub drill_every: Option<GoDuration>,
     }
+}
+
+/// Reads a duration, with the help that the flags give for days.
+fn interval<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<GoDuration>, D::Error> {
+    let text = Option::<String>::deserialize(deserializer)?;
+    let refused = |e| de::Error::custom(format!("{e}; {}", GoDuration::HELP));
+    text.map(|text| text.parse().map_err(refused)).transpose()
 }
 
 impl Backup {

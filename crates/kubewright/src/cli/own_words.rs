@@ -36,7 +36,7 @@ impl Problem {
             }
             Self::MissingShorthandValue { letter, .. } => format!("write -{letter} VALUE"),
             Self::InvalidValue { source: ValueError::Duration(_), .. } => {
-                "use hours, minutes and seconds, such as 24h or 1h30m".to_owned()
+                cluster::api::schema::GoDuration::HELP.to_owned()
             }
             Self::TooManyArguments { surplus, .. } if surplus == "\\" => {
                 "remove the backslash; it was probably copied from the end of a line".to_owned()

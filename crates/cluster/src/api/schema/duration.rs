@@ -46,6 +46,9 @@ pub enum DurationError {
 }
 
 impl GoDuration {
+    /// What to do about a text that is no duration.
+    pub const HELP: &str = "use hours, minutes and seconds, such as 24h or 1h30m";
+
     pub const fn from_secs(seconds: i64) -> Self {
         Self(seconds.saturating_mul(SECOND as i64))
     }
