@@ -23,6 +23,7 @@ use environment::Environment;
 pub use error::StorageError;
 use program::Program;
 use s3::Bucket;
+pub use sftp::KeyFault;
 use sftp::Server;
 
 /// How long a program may take for anything but a transfer, unless the caller has less time.
@@ -73,7 +74,7 @@ pub struct Target<'a> {
 
 enum Kind {
     S3(Box<Bucket>),
-    Sftp(Server),
+    Sftp(Box<Server>),
     Program(Program),
 }
 
@@ -96,7 +97,7 @@ impl<'a> Target<'a> {
         let kind = match address {
             Address::S3 { bucket, prefix } => Kind::S3(Bucket::open(host, (bucket, prefix), access)?.into()),
             Address::Sftp { login, port, directory } => {
-                Kind::Sftp(Server::new(host, (login, *port), directory, access)?)
+                Kind::Sftp(Server::new(host, (login, *port), directory, access)?.into())
             }
             Address::Program(path) => {
                 Kind::Program(Program { path: path.clone(), environment: Environment::of(host, access)? })
@@ -233,5 +234,5 @@ fn transfer_limit(bytes: u64) -> Duration {
 /// Reads a text file that the user has named.
 fn read_named(host: &dyn Observe, path: &Path) -> Result<host::Secret<Vec<u8>>, StorageError> {
     let missing = || HostError::file("read", PathBuf::from(path), std::io::ErrorKind::NotFound);
-    Ok(host::Secret::new(host.read_text(path)?.ok_or_else(missing)?))
+    Ok(host::Secret::new(host.read_small_text(path)?.ok_or_else(missing)?))
 }

@@ -49,3 +49,52 @@ impl Program {
         Ok(self.environment.run(host, &self.path.to_string_lossy(), arguments, &[], limit)?)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::disallowed_methods, reason = "tests prepare and inspect real files")]
+
+    use std::fs;
+
+    use host::local::LocalHost;
+
+    use super::*;
+    use crate::{Access, Address, Target};
+
+    /// Runs `work` with a script as the target, and with a file that holds `1234`.
+    fn against<T>(script: &str, work: impl AsyncFnOnce(&Target<'_>, &Object, &Path) -> T) -> T {
+        let directory = tempfile::tempdir().unwrap();
+        let (program, file) = (directory.path().join("program"), directory.path().join("file"));
+        stand_in::write(&program, &format!("#!/bin/sh\n{script}\n")).unwrap();
+        fs::write(&file, "1234").unwrap();
+        let (host, proxies) =
+            (LocalHost::new(None), [("https_proxy".into(), "http://me:hunter2@proxy".into())]);
+        let access = Access { proxies: &proxies, is_unattended: true, ..Access::default() };
+        let target = Target::open(&host, &Address::Program(program), access).unwrap();
+        let object = Object::at("c/a", 4).unwrap();
+        let done = tokio::runtime::Builder::new_current_thread()
+            .build()
+            .unwrap()
+            .block_on(work(&target, &object, &file));
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 2);
+        done
+    }
+
+    #[test]
+    fn only_a_file_with_the_same_bytes_is_held() {
+        let check =
+            |script| against(script, async |target, object, file| target.holds(object, file).await.ok());
+        assert_eq!(check("printf 1234 >$3"), Some(true));
+        for script in ["printf 1235 >$3", "printf 123 >$3", "printf 12345 >$3"] {
+            assert_eq!(check(script), Some(false), "{script}");
+        }
+        assert_eq!((check("printf 12 >$3; exit 1"), check("true")), (None, None));
+    }
+
+    #[test]
+    fn an_unattended_program_gets_the_proxies_and_nothing_of_the_login() {
+        let script = "echo $PWD ${HOME:+home} ${SSH_AUTH_SOCK-none} $https_proxy >&2; exit 1";
+        let error = against(script, async |target, _, _| target.list(None).await.unwrap_err().to_string());
+        assert!(error.ends_with(": / home none http://me:xxxxx@proxy"), "{error}");
+    }
+}

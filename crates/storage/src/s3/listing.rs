@@ -106,12 +106,27 @@ impl Bucket {
         on_entry: impl FnMut(Node<'_, '_>),
     ) -> Result<(), StorageError> {
         let prefix = folder.map_or_else(|| self.prefix.clone(), |folder| format!("{}{folder}/", self.prefix));
-        if self.read_pages(listing, &prefix, MOST_PAGES, limit, on_entry).await? {
+        let is_complete = self.read_pages(listing, &prefix, MOST_PAGES, limit, on_entry).await;
+        if is_complete.map_err(|e| self.explained(e))? {
             return Ok(());
         }
         Err(self.client.odd(format!(
             "the folder has more than {MOST_PAGES} pages of objects; use one for backups alone"
         )))
+    }
+
+    /// If the address of the server has the bucket's name too, the server takes a list for the request of an object.
+    fn explained(&self, error: StorageError) -> StorageError {
+        let is_for_object = match &error {
+            StorageError::Refused { code, region: None, .. } => {
+                ["NoSuchKey", "InvalidRequest", "InvalidArgument", "BadRequest"].contains(&code.as_str())
+            }
+            _ => false,
+        };
+        if is_for_object && self.client.settings.repeats_bucket {
+            return StorageError::BucketTwice { bucket: self.name.clone() };
+        }
+        error
     }
 
     /// Returns whether the last page was reached.

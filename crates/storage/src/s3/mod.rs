@@ -10,7 +10,6 @@ use std::cell::Cell;
 use std::path::Path;
 
 use bytes::Bytes;
-use cluster::api::proxies::ProxyEnvironment;
 use cluster::kube::WebServer;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use host::{Host, HostError, Observe};
@@ -52,15 +51,14 @@ impl Bucket {
             Ok::<_, StorageError>(all.iter().map(|it| it.der().to_vec()).collect())
         });
         let server = settings.server.to_string();
-        let proxies = ProxyEnvironment::from_variables(&settings.proxy_variables(access.proxies));
-        let has_tls = settings.server.scheme_str() == Some("https");
-        let proxy_for = |host: &str, port| {
-            if has_tls { proxies.for_https(host, port) } else { proxies.for_http(host, port) }
-                .map(String::from)
-        };
-        let web = WebServer::new(settings.server.clone(), authorities.transpose()?, &server, &proxy_for);
-        let web = web.map_err(|e| StorageError::of_request(&server, e))?;
-        let client = Client { settings, web, place: format!("s3://{bucket}"), skew: Cell::default() };
+        let proxy = settings.proxy(access.proxies);
+        let web =
+            WebServer::new(settings.server.clone(), authorities.transpose()?, &server, &|_, _| proxy.clone());
+        // What precedes the last `@` may be a password.
+        let proxy = proxy.as_deref().and_then(|it| it.rsplit('@').next()?.rsplit("://").next());
+        let proxy = proxy.map(|it| it.trim_end_matches('/').to_owned());
+        let web = web.map_err(|e| StorageError::of_request(&server, proxy.as_deref(), e))?;
+        let client = Client { settings, web, proxy, place: format!("s3://{bucket}"), skew: Cell::default() };
         Ok(Self { client, name: bucket.into(), prefix: prefix.into() })
     }
 

@@ -66,6 +66,8 @@ impl<'a> Request<'a> {
 pub(super) struct Client {
     pub settings: Settings,
     pub web: WebServer,
+    /// The host and port of the proxy, for messages.
+    pub proxy: Option<String>,
     /// `s3://BUCKET`.
     pub place: String,
     /// How far the server's clock is ahead.
@@ -93,7 +95,7 @@ impl Client {
             let sent = self
                 .within(transfer_limit(request.body.len() as u64), self.web.send(signed, &server))
                 .await?;
-            let response = sent.map_err(|e| StorageError::of_request(&server, e))?;
+            let response = sent.map_err(|e| StorageError::of_request(&server, self.proxy.as_deref(), e))?;
             if response.status().is_success() {
                 return Ok(response);
             }
@@ -118,7 +120,11 @@ impl Client {
     }
 
     pub fn unreachable(&self, reason: impl ToString) -> StorageError {
-        StorageError::Unreachable { server: self.server(), reason: reason.to_string() }
+        StorageError::Unreachable {
+            server: self.server(),
+            proxy: self.proxy.clone(),
+            reason: reason.to_string(),
+        }
     }
 
     pub fn odd(&self, reason: impl ToString) -> StorageError {
@@ -200,11 +206,24 @@ impl Client {
         let field = |name| document.as_ref().and_then(|it| child(it.root_element(), name));
         let shown =
             |text: &str| text.chars().filter(|c| !c.is_control()).take(LONGEST_MESSAGE).collect::<String>();
+        let (server, status) = (self.server(), answer.status.as_u16());
+        if field("Code").is_none() {
+            if status == 400 && text.contains("HTTP request") && text.contains("HTTPS") {
+                return StorageError::Scheme { server, is_tls_wanted: true };
+            }
+            // A proxy for requests without TLS answers in place of the server.
+            if self.proxy.is_some()
+                && server.starts_with("http:")
+                && matches!(status, 401 | 403 | 407 | 500..)
+            {
+                return self.unreachable(format!("the response is {}", answer.status));
+            }
+        }
         let region = header(&answer.headers, "x-amz-bucket-region").or_else(|| field("Region"));
         StorageError::Refused {
             place: self.place.clone(),
             action: request.action,
-            status: answer.status.as_u16(),
+            status,
             code: shown(field("Code").unwrap_or_default()),
             message: shown(field("Message").or(answer.status.canonical_reason()).unwrap_or_default()),
             region: region.filter(|region| !region.is_empty() && *region != self.settings.region).map(shown),

@@ -140,3 +140,71 @@ fn a_download_goes_on_where_it_broke() {
     assert_eq!(content, b"1234");
     assert!(heads[1].contains("range: bytes=2-"), "{}", heads[1]);
 }
+
+#[test]
+fn only_an_object_with_the_same_bytes_is_held() {
+    let check = |answers: Vec<String>| {
+        let work = async |target: &Target<'_>, file: &Path| {
+            fs::write(file, "1234").unwrap();
+            target.holds(&object(4), file).await.ok()
+        };
+        against(answers, work).0
+    };
+    let whole = |content| vec![answer(200, "", content)];
+    assert_eq!(check(whole("1234")), Some(true));
+    for content in ["1235", "123", "12345", ""] {
+        assert_eq!(check(whole(content)), Some(false), "{content}");
+    }
+    assert_eq!(check(vec![answer(200, "", "1234").replace("1234", "12"), answer(206, "", "34")]), Some(true));
+    assert_eq!(check(vec![refusal(403, "", "AccessDenied")]), None);
+}
+
+#[test]
+fn a_deleted_object_is_found_by_its_newest_version() {
+    let entry = |kind: &str, name: &str, id: &str, is_latest: bool| {
+        let fields = format!("<VersionId>{id}</VersionId><IsLatest>{is_latest}</IsLatest><Size>4</Size>");
+        format!("<{kind}><Key>my prod/c/{name}</Key>{fields}</{kind}>")
+    };
+    let versions = |parts: &[String]| {
+        answer(200, "", &format!("<ListVersionsResult>{}</ListVersionsResult>", parts.concat()))
+    };
+    let next = "<IsTruncated>true</IsTruncated><NextKeyMarker>k</NextKeyMarker><NextVersionIdMarker>v</NextVersionIdMarker>";
+    let answers = vec![
+        answer(204, "x-amz-delete-marker: true\r\n", ""),
+        versions(&[entry("DeleteMarker", "a", "3", true), next.into()]),
+        versions(&[
+            entry("Version", "a", "2", false),
+            entry("Version", "a", "1", false),
+            entry("Version", "visible", "5", true),
+            entry("DeleteMarker", "visible", "4", false),
+            entry("DeleteMarker", "expired", "6", true),
+        ]),
+        answer(200, "", "1234"),
+    ];
+    let (hidden, heads) = against(answers, async |target, file| {
+        assert_eq!(target.delete(&[&object(4)]).await.unwrap(), Deletion::Hidden);
+        let hidden = target.list_hidden(Some("c")).await.unwrap();
+        target.get(&hidden[0], file).await.unwrap();
+        hidden
+    });
+    assert_eq!(hidden, [Object { version: Some("2".into()), ..object(4) }]);
+    assert!(heads[2].contains("&key-marker=k&version-id-marker=v "), "{}", heads[2]);
+    assert!(heads[3].starts_with("GET /b/my%20prod/c/a?versionId=2 "), "{}", heads[3]);
+}
+
+#[test]
+fn a_server_without_versions_hides_nothing() {
+    for answer in [refusal(501, "", "NotImplemented"), page("my prod/c/a", None)] {
+        assert_eq!(against(vec![answer], async |target, _| target.list_hidden(None).await.unwrap()).0, []);
+    }
+}
+
+#[test]
+fn backups_in_a_folder_nearby_are_found() {
+    let check = |answers, expected: &[&str]| {
+        assert_eq!(against(answers, async |target, _| target.other_places().await).0, expected);
+    };
+    check(vec![page("my prod/eu/c/etcd-1.tar.age", None)], &["s3://b/my prod/eu"]);
+    check(vec![page("my prod/etcd-1.tar.age", None)], &["s3://b"]);
+    check(vec![page("my prod/c/notes", None), refusal(403, "", "AccessDenied")], &[]);
+}

@@ -1,13 +1,17 @@
 //! A directory on an SFTP server, reached with OpenSSH's `sftp`.
 
+mod files;
+
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use host::{Host, HostError, Observe};
 
+pub use self::files::KeyFault;
+use self::files::SshFile;
 use crate::environment::{Environment, absolute};
-use crate::{Access, Address, Object, PATIENCE, StorageError, place_of_backup, read_named, transfer_limit};
+use crate::{Access, Address, Object, PATIENCE, StorageError, place_of_backup, transfer_limit};
 
 /// The ending of a file while it is written.
 const PARTIAL: &str = ".part";
@@ -16,7 +20,8 @@ const OPTIONS: [&str; 3] = ["ConnectTimeout=15", "ServerAliveInterval=15", "LogL
 pub(crate) struct Server {
     login: String,
     port: Option<u16>,
-    arguments: Vec<String>,
+    key: Option<SshFile>,
+    known_hosts: Option<SshFile>,
     directory: String,
     environment: Environment,
 }
@@ -36,22 +41,19 @@ impl Server {
         directory: &str,
         access: Access<'_>,
     ) -> Result<Self, StorageError> {
-        let mut options = Vec::from(OPTIONS.map(String::from));
-        options.extend(port.map(|port| format!("Port={port}")));
-        for (file, option, only) in [
-            (access.credentials, "IdentityFile", "IdentitiesOnly=yes"),
-            (access.trust, "UserKnownHostsFile", "StrictHostKeyChecking=yes"),
-        ] {
-            let Some(file) = file else { continue };
-            // `ssh` would only warn of a missing file.
-            read_named(host, file)?;
-            options
-                .extend([format!("{option}={}", quoted(&absolute(file)?.replace('%', "%%"))), only.into()]);
-        }
-        let options = options.into_iter().flat_map(|option| ["-o".into(), option]);
-        let arguments = options.chain(["-b", "-", "--", login].map(String::from)).collect();
-        let environment = Environment::of(host, access)?;
-        Ok(Self { login: login.into(), port, arguments, directory: directory.into(), environment })
+        let read = |path: Option<&Path>| path.map(|path| SshFile::read(host, path)).transpose();
+        Ok(Self {
+            login: login.into(),
+            port,
+            key: read(access.credentials)?,
+            known_hosts: read(access.trust)?,
+            directory: directory.into(),
+            environment: Environment::of(host, access)?,
+        })
+    }
+
+    fn address_of(&self, directory: String) -> Address {
+        Address::Sftp { login: self.login.clone(), port: self.port, directory }
     }
 
     pub fn list(
@@ -112,8 +114,7 @@ impl Server {
         };
         let lines = listed.lines().filter(|line| !line.starts_with("sftp>"));
         let places: BTreeSet<String> = lines.filter_map(|line| place(line.trim_end())).collect();
-        let address = |directory| Address::Sftp { login: self.login.clone(), port: self.port, directory };
-        places.into_iter().map(address).collect()
+        places.into_iter().map(|directory| self.address_of(directory)).collect()
     }
 
     pub fn put(&self, host: &dyn Host, object: &Object, file: &Path) -> Result<(), StorageError> {
@@ -162,30 +163,82 @@ impl Server {
         commands: &[String],
         limit: Duration,
     ) -> Result<String, StorageError> {
-        let script: String = [&format!("cd {}", quoted(&self.directory))]
+        self.run_in(host, &self.directory, commands, limit).map_err(|error| match error {
+            HostError::Failed { stderr, .. } => self.explained(host, action, &stderr, limit.min(PATIENCE)),
+            HostError::TimedOut { seconds, .. } => self.failure(action, format!("no end within {seconds} s")),
+            other => other.into(),
+        })
+    }
+
+    fn run_in(
+        &self,
+        host: &dyn Host,
+        directory: &str,
+        commands: &[String],
+        limit: Duration,
+    ) -> Result<String, HostError> {
+        let mut options = Vec::from(OPTIONS.map(String::from));
+        options.extend(self.port.map(|port| format!("Port={port}")));
+        let temporary =
+            if self.environment.is_unattended { PathBuf::from("/run") } else { std::env::temp_dir() };
+        let mut provided = Vec::new();
+        for (file, option, only) in [
+            (&self.key, "IdentityFile", "IdentitiesOnly=yes"),
+            (&self.known_hosts, "UserKnownHostsFile", "StrictHostKeyChecking=yes"),
+        ] {
+            let Some(file) = file else { continue };
+            let file = file.provide(host, &temporary)?;
+            let path = quoted(&file.path.to_string_lossy().replace('%', "%%"));
+            options.extend([format!("{option}={path}"), only.into()]);
+            provided.push(file);
+        }
+        let options = options.into_iter().flat_map(|option| ["-o".into(), option]);
+        let arguments: Vec<String> =
+            options.chain(["-b", "-", "--", &self.login].map(String::from)).collect();
+        let script: String = [&format!("cd {}", quoted(directory))]
             .into_iter()
             .chain(commands)
             .map(|it| format!("{it}\n"))
             .collect();
-        let failed = |said: String| StorageError::Sftp {
+        self.environment.run(host, "sftp", &arguments, script.as_bytes(), limit)
+    }
+
+    /// `sftp` names neither the directory that is missing nor what is wrong with a key.
+    fn explained(&self, host: &dyn Host, action: &'static str, said: &str, limit: Duration) -> StorageError {
+        let login = self.login.clone();
+        if let Some(key) = self.key.as_ref().filter(|_| said.contains("Permission denied ("))
+            && let Some(fault) = key.key_fault(host)
+        {
+            return StorageError::Key { login, path: key.path.clone(), fault };
+        }
+        let is_missing = |said: &str| said.contains("No such file");
+        let enter = |directory: &str| self.run_in(host, directory, &[], limit);
+        if is_missing(said)
+            && matches!(enter(&self.directory), Err(HostError::Failed { stderr, .. }) if is_missing(&stderr))
+        {
+            let relative = self.directory.strip_prefix("/.").filter(|rest| rest.starts_with('/'));
+            let in_home =
+                self.directory.starts_with('/').then(|| format!(".{}", relative.unwrap_or(&self.directory)));
+            let in_home = in_home.filter(|it| enter(it).is_ok()).map(|it| self.address_of(it).to_string());
+            let directory = self
+                .directory
+                .strip_prefix('.')
+                .map_or_else(|| self.directory.clone(), |it| format!("~{it}"));
+            return StorageError::NoDirectory { login, directory, in_home };
+        }
+        let said = said.replace('\r', "");
+        // The folder exists nearly always.
+        let causes: Vec<&str> = said.split("; ").filter(|it| !it.starts_with("remote mkdir")).collect();
+        self.failure(action, causes.join("; "))
+    }
+
+    fn failure(&self, action: &'static str, said: String) -> StorageError {
+        StorageError::Sftp {
             login: self.login.clone(),
             action,
+            said,
             is_unattended: self.environment.is_unattended,
-            // The folder exists nearly always.
-            said: said
-                .replace('\r', "")
-                .split("; ")
-                .filter(|it| !it.starts_with("remote mkdir"))
-                .collect::<Vec<_>>()
-                .join("; "),
-        };
-        self.environment.run(host, "sftp", &self.arguments, script.as_bytes(), limit).map_err(|error| {
-            match error {
-                HostError::Failed { stderr, .. } => failed(stderr),
-                HostError::TimedOut { seconds, .. } => failed(format!("no end within {seconds} s")),
-                other => other.into(),
-            }
-        })
+        }
     }
 }
 
