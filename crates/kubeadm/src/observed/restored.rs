@@ -24,6 +24,11 @@ pub fn manifest(context: Context<'_>, component: Component) -> PathBuf {
     context.state_directory.join(MANIFESTS).join(format!("{}.yaml", component.name()))
 }
 
+/// Where a restore puts the list of the volumes that were too large for the backup.
+pub fn skipped_volumes(context: Context<'_>) -> PathBuf {
+    context.state_directory.join(MANIFESTS).join("skipped-volumes")
+}
+
 /// Where a restore puts the policy by which the backup was sent.
 pub fn saved_backup_policy(context: Context<'_>) -> PathBuf {
     context.state_directory.join(MANIFESTS).join("backups.json")

@@ -26,9 +26,11 @@ impl LeavingSender {
             (Some(_), true) => "No other node sends them, so the cluster gets no more backups".into(),
             (Some(_), false) => format!("They go on from {}", others.join(", ")),
         };
-        let key = own.key_fingerprint.as_ref().map(|fingerprint| {
+        let kept = BackupSituation::kept_keys(context).unwrap_or_default();
+        let key = (!kept.is_empty()).then(|| {
             format!(
-                " The node's copy of their key is deleted, so make sure that you have the key {fingerprint}."
+                " The node's copies of their keys are deleted, so make sure that you have these: {}.",
+                kept.join(", ")
             )
         });
         let message = format!(

@@ -10,7 +10,7 @@ use std::time::Duration;
 use cluster::api::schema::GoDuration;
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::kube::{ApiError, Client, ObjectPath};
-use host::{Diagnostic, ShellWord};
+use host::{Diagnostic, HostError, ShellWord};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -20,6 +20,7 @@ use crate::Context;
 use crate::observed::this_node;
 
 const CONFIG_MAP: &str = "kubewright-backups";
+const KEPT_KEY_PREFIX: &str = "key-";
 const POLICY_ENTRY: &str = "policy";
 const SENDER_ENTRY_PREFIX: &str = "sender.";
 /// A node renews its entry after this time. Its timer fires at least every ten minutes.
@@ -218,6 +219,20 @@ impl BackupSituation {
     /// The file with the settings of this node's schedule.
     pub fn settings_file(context: Context<'_>) -> PathBuf {
         context.state_directory.join(names::BACKUPS).join("settings.json")
+    }
+
+    /// The name of the file, beside the settings, in which this node keeps the key with a fingerprint.
+    pub fn name_of_kept_key(fingerprint: &str) -> String {
+        format!("{KEPT_KEY_PREFIX}{fingerprint}")
+    }
+
+    /// The fingerprints of the keys that this node keeps: that of its schedule, and former ones.
+    pub fn kept_keys(context: Context<'_>) -> Result<Vec<String>, HostError> {
+        let files = context.host.list(&context.state_directory.join(names::BACKUPS))?.unwrap_or_default();
+        Ok(files
+            .iter()
+            .filter_map(|name| Some(name.to_str()?.strip_prefix(KEPT_KEY_PREFIX)?.to_owned()))
+            .collect())
     }
 
     /// Reads this node's part.

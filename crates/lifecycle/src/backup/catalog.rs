@@ -2,12 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
-use kubeadm::Context;
+use host::{Code, Diagnostic, Explain};
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 use kubeadm::actions::etcd::space;
+use kubeadm::{Context, Event};
 use pki::BackupKey;
 use storage::Target;
 
+use super::folder::Finding;
 use super::{BackupError, Copy, Destination, Folder};
 
 /// The backups at a target.
@@ -21,18 +23,46 @@ pub struct Catalog<'a> {
 }
 
 impl<'a> Catalog<'a> {
-    /// Lists the target, also what somebody has deleted in a bucket with versions.
-    pub async fn observe(context: Context<'a>, destination: &'a Destination) -> Result<Self, BackupError> {
+    /// Lists the folder of one cluster, or all folders; also what somebody has deleted in a bucket with versions.
+    pub async fn observe(
+        context: Context<'a>,
+        destination: &'a Destination,
+        cluster: Option<&str>,
+    ) -> Result<Self, BackupError> {
         let target = destination.open(context)?;
-        let mut objects = target.list(None).await?;
+        let mut objects = target.list(cluster).await?;
         // Credentials need not have the right to see versions.
-        objects.extend(target.list_hidden(None).await.unwrap_or_default());
+        objects.extend(target.list_hidden(cluster).await.unwrap_or_default());
         Ok(Self { context, destination, target, folders: Folder::all(objects) })
     }
 
-    /// The UID of the cluster that this node's schedule is for, even if the node has another one by now.
-    pub fn scheduled_cluster(&self) -> Option<&str> {
-        self.destination.schedule()?.policy.cluster.as_deref()
+    /// Lists all folders. Credentials may open only the folder of their own `cluster`, which then has to do.
+    pub async fn observe_all(
+        context: Context<'a>,
+        destination: &'a Destination,
+        cluster: Option<&str>,
+    ) -> Result<Self, BackupError> {
+        match Self::observe(context, destination, None).await {
+            Err(refusal) if cluster.is_some() && refusal.code() != Code("backup.unreachable") => {
+                let reason = Diagnostic::of(&refusal).one_line();
+                let own = Self::observe(context, destination, cluster).await.map_err(|_| refusal)?;
+                context.tell(Event::warning(format!(
+                    "the backups of other clusters cannot be listed: {reason}"
+                )));
+                Ok(own)
+            }
+            all => all,
+        }
+    }
+
+    /// Lists only the folder that has the backup with this name, or else the newest backup of `cluster`.
+    pub async fn observe_for(
+        context: Context<'a>,
+        destination: &'a Destination,
+        (name, cluster): (Option<&str>, Option<&str>),
+    ) -> Result<Self, BackupError> {
+        let named = name.and_then(|name| name.split_once('/')).map(|(folder, _)| folder);
+        Self::observe(context, destination, named.or(cluster)).await
     }
 
     /// The backup with this name, or else the newest: of `cluster` or, without one, of the only cluster at the target.
@@ -43,6 +73,23 @@ impl<'a> Catalog<'a> {
                 Err(BackupError::NoCopy { place, name, elsewhere: self.target.other_places().await })
             }
             chosen => chosen,
+        }
+    }
+
+    /// Refuses a newest backup that a restore on empty hosts is known to refuse, and names the one to take instead.
+    pub fn require_usable(&self, newest: &Copy) -> Result<(), BackupError> {
+        let folder = self
+            .folders
+            .iter()
+            .find(|it| it.cluster == newest.object.folder && it.finding(newest) == Some(Finding::Unusable));
+        match folder
+            .and_then(|folder| folder.newest_good(self.context.clock.now()))
+            .filter(|good| *good != newest)
+        {
+            Some(good) => {
+                Err(BackupError::NewestUnusable { name: newest.object.path(), good: good.object.path() })
+            }
+            None => Ok(()),
         }
     }
 

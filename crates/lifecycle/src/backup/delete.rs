@@ -33,8 +33,10 @@ pub async fn delete(
     let sender =
         Sender::prepare(context, &place, Destination::Scheduled(schedule.clone()).open(context)?, &key)
             .await?;
-    let policy = sender.confirm_schedule(schedule)?;
-    let objects = sender.target.list(None).await?;
+    let policy = sender.confirm_schedule(schedule)?.policy;
+    // Credentials may open only this cluster's folder.
+    let is_own_only = unwanted.names.iter().all(|name| Copy::is_name(name));
+    let objects = sender.target.list(is_own_only.then(|| sender.cluster())).await?;
     let (folder, all) = (Folder::of(sender.cluster(), &objects), Folder::all(objects));
     let copies = unwanted.select(&all, sender.cluster(), &place)?;
 

@@ -16,8 +16,8 @@ use super::folder::{Finding, Mark, is_young, put_mark};
 use super::notes::{Note, Seen};
 use super::proof::{Flaw, check_cluster};
 use super::settings::read_key;
-use super::{BackupError, Catalog, Copy, Destination, Folder, Occasion, fetch, unnamed_keys};
-use crate::etcd::restore::{BackupContents, EmptyHostPlan, RestoreError, require_readable};
+use super::{BackupError, Catalog, Copy, Destination, Folder, Occasion, cluster_uid, fetch, unnamed_keys};
+use crate::etcd::restore::{BackupContents, EmptyHostPlan, MountSource, RestoreError, require_readable};
 use crate::etcd::snapshot::Kept;
 use crate::sandbox::{Census, Data, Sandbox, Trial, Verdict};
 
@@ -39,7 +39,7 @@ impl Drill {
         let marked = folder.and_then(|folder| folder.standing_drill(now)).map(|mark| {
             let verdict = match mark.finding {
                 Finding::Passed => Verdict::Passed(Census::default()),
-                Finding::Failed | Finding::Unusable => Verdict::Failed("another node has run it".into()),
+                _ => Verdict::Failed("another node has run it".into()),
             };
             Self { time: mark.time, copy: Some(mark.copy), verdict, seconds: 0 }
         });
@@ -94,12 +94,18 @@ pub async fn drill_backup(
     } else if !Operation::EtcdDrill.may_run_now(context).await {
         return Ok(None);
     }
-    let catalog = Catalog::observe(context, destination).await?;
+    let cluster = match destination.scheduled_cluster() {
+        Some(scheduled) => Some(scheduled.into()),
+        None => cluster_uid(context).await,
+    };
+    let catalog = Catalog::observe_for(context, destination, (name, cluster.as_deref())).await?;
     let policy = destination.schedule().map(|schedule| &schedule.policy);
-    let folder =
-        catalog.folders.iter().find(|folder| Some(folder.cluster.as_str()) == catalog.scheduled_cluster());
+    let folder = catalog
+        .folders
+        .iter()
+        .find(|folder| Some(folder.cluster.as_str()) == destination.scheduled_cluster());
     let standing = Drill::standing(Drill::load(context), folder, time);
-    let newest = catalog.choose(name, catalog.scheduled_cluster()).await?;
+    let newest = catalog.choose(name, cluster.as_deref()).await?;
     // While nodes have different keys, each tries what it can open. `doctor` names the difference.
     let has_own_key =
         |copy: &&Copy| policy.is_some_and(|it| it.key_fingerprint == copy.key) && copy.time <= newest.time;
@@ -178,11 +184,12 @@ async fn try_restore(
         .transpose()
         .map_err(|flaw: Flaw| Verdict::Failed(flaw.reason().into()))?;
     let plan = EmptyHostPlan::for_former_address(context, &backup, &source).await.map_err(refused)?;
-    if let lacking @ [_, ..] = plan.lacking().as_slice() {
-        let paths: Vec<String> = lacking.iter().map(|path| path.display().to_string()).collect();
+    let lacking: Vec<String> =
+        plan.mounts.with_source(MountSource::Lacking).map(|path| path.display().to_string()).collect();
+    if !lacking.is_empty() {
         return Err(Verdict::Failed(format!(
             "the control plane mounts what the backup lacks: {}",
-            paths.join(", ")
+            lacking.join(", ")
         )));
     }
     let api_server = backup

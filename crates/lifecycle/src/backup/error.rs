@@ -47,6 +47,8 @@ pub enum BackupError {
     },
     #[error("{name} is not known to rebuild the cluster on empty hosts: {}", flaw.reason())]
     Flawed { name: String, flaw: Flaw },
+    #[error("the newest backup, {name}, cannot rebuild the cluster on empty hosts")]
+    NewestUnusable { name: String, good: String },
     #[error("no backup with the key of the schedule would be left")]
     LastBackup,
     #[error("the schedule has changed meanwhile")]
@@ -106,7 +108,7 @@ impl Explain for BackupError {
             Self::NoCluster | Self::NoMember | Self::Changed | Self::Rescheduled => "backup.not-taken",
             Self::KeyNotConfirmed { .. } | Self::OtherKey { .. } => "backup.other-key",
             Self::OtherCluster { .. } => "backup.other-cluster",
-            Self::Flawed { .. } => "backup.unusable",
+            Self::Flawed { .. } | Self::NewestUnusable { .. } => "backup.unusable",
             Self::Doubt(_) | Self::LastBackup => "backup.not-deleted",
             Self::NotConfirmed(_) => "etcd.not-confirmed",
             Self::Unlisted { .. } => "backup.refused",
@@ -146,6 +148,7 @@ impl Explain for BackupError {
             Self::OtherKey { opened: Some(name), .. } => format!("use that key, or name the newest backup that yours may open: {name}"),
             Self::OtherKey { .. } => "use that key. A node that has sent the backup has it in /var/lib/kubewright/backup".into(),
             Self::Flawed { .. } => "no backup was deleted. Remove the cause, and then: kubewright etcd snapshot send".into(),
+            Self::NewestUnusable { good, .. } => format!("name it to use it on an existing node, or name the newest good one: {good}"),
             Self::LastBackup => "send one first: kubewright etcd snapshot send".into(),
             Self::Doubt(_) => "see: kubewright doctor".into(),
             Self::NoCopy { elsewhere, .. } if !elsewhere.is_empty() => format!("there are backups in: {}", elsewhere.join(", ")),

@@ -5,6 +5,7 @@
 //! | `etcd-TIME-STATEKEY.tar.age` | a backup. STATE changes with the version, the CAs, the keys, and a restore. KEY is the fingerprint of its key, which version 1 lacks |
 //! | `drill-TIME-passed-COPY`, `drill-TIME-failed-COPY` | a drill of the copy from the time COPY |
 //! | `drill-TIME-unusable-COPY` | the node that has sent this backup found that a restore would refuse it |
+//! | `drill-TIME-unchecked-COPY` | that node could not read the backup back |
 //! | `nodes-TIME-NUMBER` | the number of Nodes in the backups since that time |
 //! | `owner-TIME-ETCD` | the etcd cluster that sends copies here. A restore gives it another ID |
 //!
@@ -47,10 +48,16 @@ pub(super) enum Finding {
     Failed,
     /// No drill was needed to find that a restore would refuse it.
     Unusable,
+    /// Its sender could not read it back.
+    Unchecked,
 }
 
-const FINDINGS: [(Finding, &str); 3] =
-    [(Finding::Passed, "passed"), (Finding::Failed, "failed"), (Finding::Unusable, "unusable")];
+const FINDINGS: [(Finding, &str); 4] = [
+    (Finding::Passed, "passed"),
+    (Finding::Failed, "failed"),
+    (Finding::Unusable, "unusable"),
+    (Finding::Unchecked, "unchecked"),
+];
 
 /// The trace of a drill.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -223,13 +230,14 @@ impl Folder {
 
     /// Whether the last drill or check of a backup has passed; `None` if none is known.
     pub fn has_passed(&self, copy: &Copy) -> Option<bool> {
-        self.finding(copy).map(|finding| finding == Finding::Passed)
+        self.finding(copy).filter(|it| *it != Finding::Unchecked).map(|finding| finding == Finding::Passed)
     }
 
     /// The last drill of the newest backup that has had one.
     pub(super) fn standing_drill(&self, now: Timestamp) -> Option<&Mark> {
-        let drills =
-            self.marks.iter().filter(|mark| mark.finding != Finding::Unusable && !is_ahead(mark.time, now));
+        let drills = self.marks.iter().filter(|mark| {
+            matches!(mark.finding, Finding::Passed | Finding::Failed) && !is_ahead(mark.time, now)
+        });
         drills.max_by_key(|mark| mark.copy.min(mark.time))
     }
 

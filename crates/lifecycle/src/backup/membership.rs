@@ -2,6 +2,8 @@
 //!
 //! None of this may fail a backup, a join or a restore, so errors become warnings or leave the cluster's part unknown.
 
+use host::Diagnostic;
+use jiff::{SignedDuration, Timestamp};
 use kubeadm::observed::restored;
 use kubeadm::situation::{
     BackupPolicy, BackupSituation, ClusterBackups, Feature, SERVER_TIMEOUT, responding_server,
@@ -9,7 +11,7 @@ use kubeadm::situation::{
 use kubeadm::{Context, Event};
 use tokio::time::timeout;
 
-use super::hasten;
+use super::{BackupError, Schedule, cluster_uid, hasten};
 
 /// Changes the cluster's ConfigMap. `change` gets the name of this node. Returns `None` if the cluster cannot be asked.
 async fn update(context: Context<'_>, change: impl Fn(&mut ClusterBackups, &str)) -> Option<ClusterBackups> {
@@ -23,12 +25,11 @@ pub(super) async fn register(context: Context<'_>, policy: &BackupPolicy) -> Opt
     update(context, |backups, node| backups.add_sender(node, policy, context.clock.now())).await?.policy
 }
 
-/// Tells the cluster that this node sends no more. With its last sender, the cluster wants no backups any more.
-pub(super) async fn resign(context: Context<'_>) -> Option<ClusterBackups> {
-    let others: Vec<String> = observe(context).await.other_senders().map(|(name, _)| name.clone()).collect();
+/// Tells the cluster that only these nodes still send. Without a sender, it wants no backups any more.
+pub(super) async fn resign(context: Context<'_>, others: &[&str]) -> Option<ClusterBackups> {
     update(context, |backups, _| {
-        backups.senders.retain(|name, _| others.contains(name));
-        if backups.senders.is_empty() {
+        backups.senders.retain(|name, _| others.contains(&name.as_str()));
+        if others.is_empty() {
             backups.policy = None;
         }
     })
@@ -54,11 +55,28 @@ pub async fn after_join(context: Context<'_>) {
     }
 }
 
-/// After a restore, whose ConfigMap is that of the past: gives the cluster the policy of this node, or else of the backup. A
-/// cluster that `is_rebuilt` on an empty host has none of its former senders.
-pub async fn after_restore(context: Context<'_>, is_rebuilt: bool) {
+/// How a cluster has got its data back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestoreKind {
+    /// `init` has built it on a host that was empty, so it has none of its former senders.
+    Rebuilt,
+    /// The administrator has chosen its data on this node, so it is the cluster that the schedule is for.
+    InPlace,
+    /// Its data was replaced elsewhere, or not at all.
+    Reconciled,
+}
+
+/// After a restore, whose ConfigMap is that of the past: gives the cluster the policy of this node, or else of the backup.
+pub async fn after_restore(context: Context<'_>, kind: RestoreKind) {
+    let is_rebuilt = kind == RestoreKind::Rebuilt;
     if is_rebuilt && !Feature::Restored.is_on(context) {
         return;
+    }
+    if kind == RestoreKind::InPlace
+        && let Err(e) = follow_restore(context).await
+    {
+        let reason = Diagnostic::of(&e).one_line();
+        context.tell(Event::warning(format!("the schedule of backups may be for another cluster: {reason}")));
     }
     let own = BackupSituation::on_host(context).own;
     // The first backup of a schedule is older than the ConfigMap.
@@ -75,6 +93,23 @@ pub async fn after_restore(context: Context<'_>, is_rebuilt: bool) {
     .await;
     hasten(context);
     warn_if_unsent(context, &observe(context).await);
+}
+
+async fn follow_restore(context: Context<'_>) -> Result<(), BackupError> {
+    let Some(mut schedule) = Schedule::load(context)? else { return Ok(()) };
+    let cluster = cluster_uid(context).await.ok_or(BackupError::NoCluster)?;
+    if schedule.policy.cluster.as_ref().is_some_and(|scheduled| *scheduled != cluster) {
+        schedule.policy.decided = Some(later_than(schedule.policy.decided, context.clock.now()));
+        schedule.move_to(context, &cluster)?;
+    }
+    Ok(())
+}
+
+/// The time of a new decision. It is later than the earlier one, whatever the clocks say.
+pub(super) fn later_than(earlier: Option<Timestamp>, now: Timestamp) -> Timestamp {
+    earlier
+        .and_then(|time| time.checked_add(SignedDuration::from_secs(1)).ok())
+        .map_or(now, |next| next.max(now))
 }
 
 fn warn_if_unsent(context: Context<'_>, situation: &BackupSituation) -> bool {

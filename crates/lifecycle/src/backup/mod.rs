@@ -23,6 +23,7 @@ mod settings;
 mod tests;
 mod timers;
 mod unnamed_keys;
+mod unschedule;
 
 use kubeadm::Context;
 use kubeadm::observed::etcd::access::EtcdPurpose;
@@ -35,16 +36,17 @@ pub use drill::{Drill, drill_backup, drill_file};
 pub use error::BackupError;
 pub use folder::{Copy, Folder};
 pub use inventory::Inventory;
-pub use membership::{after_join, after_restore};
+pub use membership::{RestoreKind, after_join, after_restore};
 pub use observe::{Copies, DataLoss, observe};
 pub use proof::Flaw;
 pub use retention::Doubt;
-pub use schedule::{Consent, Scheduled, begin, end};
+pub use schedule::{Consent, Scheduled, begin};
 pub(crate) use send::SENDING;
 pub use send::{Occasion, Sent, send};
 pub use sender::Ownership;
 pub use settings::{Destination, Place, Schedule, Settings};
 pub use timers::{are_running, hasten};
+pub use unschedule::end;
 
 /// The UID of this node's cluster.
 pub async fn cluster_uid(context: Context<'_>) -> Option<String> {

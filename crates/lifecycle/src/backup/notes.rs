@@ -1,5 +1,7 @@
 //! What a node remembers of its backups, for times when etcd or the target do not answer.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use kubeadm::Context;
 use serde::de::DeserializeOwned;
@@ -33,6 +35,15 @@ pub(super) struct Seen {
     /// The ID of its etcd cluster.
     pub etcd: String,
     pub newest: Option<Timestamp>,
+    /// The ID of the etcd cluster of each earlier cluster of this node, by its UID. A restore may bring one of them back.
+    pub earlier: BTreeMap<String, String>,
+}
+
+impl Seen {
+    /// The ID that the etcd cluster had when this node last sent backups of a cluster.
+    pub fn etcd_of(&self, cluster: &str) -> Option<&String> {
+        if self.cluster == cluster { Some(&self.etcd) } else { self.earlier.get(cluster) }
+    }
 }
 
 impl Note for Seen {

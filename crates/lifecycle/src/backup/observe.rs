@@ -8,6 +8,7 @@ use host::service::is_active;
 use host::{Diagnostic, ShellWord};
 use jiff::Timestamp;
 use kubeadm::Context;
+use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 use kubeadm::observed::etcd::access;
 use kubeadm::situation::names::BACKUP_TIMER;
 use tokio::time::timeout;
@@ -30,6 +31,10 @@ pub struct Copies {
     pub newest: Option<Timestamp>,
     /// Whether a restore would refuse the newest backup.
     pub is_newest_unusable: bool,
+    /// Whether the sender of the newest backup could not read it back.
+    pub is_newest_unchecked: bool,
+    /// Whether a node still sends with Kubewright 0.3, which deletes backups whatever their key.
+    pub has_outdated_sender: bool,
     /// Whether another instance of the cluster has taken over the folder.
     pub is_taken_over: bool,
     /// Whether the timer that sends is known not to run.
@@ -90,15 +95,17 @@ pub async fn observe(context: Context<'_>, patience: Duration) -> Option<Copies>
     }
     let own_folder = folder.as_ref().filter(|_| !is_taken_over);
     let newest = own_folder.map(|folder| (folder, folder.newest(now)));
+    let finding = newest.and_then(|(folder, copy)| folder.finding(copy?));
     let fingerprint = schedule.policy.key_fingerprint.as_ref();
     let given = read_key(context.host, &schedule.given_key).map(|key| key.fingerprint());
     Some(Copies {
         listed: folder.iter().flat_map(|folder| &folder.copies).map(|copy| copy.time).collect(),
         unreachable,
         newest: newest.map_or(seen.newest, |(_, copy)| copy.map(|copy| copy.time)),
-        is_newest_unusable: newest.is_some_and(|(folder, copy)| {
-            copy.is_some_and(|copy| folder.finding(copy) == Some(Finding::Unusable))
-        }),
+        is_newest_unusable: finding == Some(Finding::Unusable),
+        is_newest_unchecked: finding == Some(Finding::Unchecked),
+        has_outdated_sender: own_folder
+            .is_some_and(|folder| has_outdated_sender(folder, schedule.policy.every(), now)),
         is_taken_over,
         is_timer_stopped: matches!(is_active(context.host, &format!("{BACKUP_TIMER}.timer")), Ok(false)),
         data_loss: running
@@ -113,6 +120,12 @@ pub async fn observe(context: Context<'_>, patience: Duration) -> Option<Copies>
         drill: Drill::standing(Drill::load(context), own_folder, now),
         schedule,
     })
+}
+
+/// Such a node is in no list of senders, but its backups have names without a key.
+fn has_outdated_sender(folder: &Folder, every: Duration, now: Timestamp) -> bool {
+    let mut since_update = folder.copies.iter().skip_while(|copy| copy.key.is_none());
+    since_update.any(|copy| copy.key.is_none() && is_young(copy.time, every, now))
 }
 
 fn other_keys(context: Context<'_>, folder: &Folder, own: &str) -> BTreeMap<Option<String>, usize> {
@@ -142,7 +155,14 @@ fn data_loss(
     let restore = |file: PathBuf, copy: Option<&Copy>| {
         let key =
             copy.map_or_else(|| schedule.key_file(context), |copy| schedule.key_file_for(context, copy));
-        format!("kubewright etcd restore {} --key-file {}", ShellWord::of(&file), ShellWord::of(&key))
+        let command =
+            format!("kubewright etcd restore {} --key-file {}", ShellWord::of(&file), ShellWord::of(&key));
+        if matches!(EtcdMemberHost::observe_any(context.host), Ok(None)) {
+            return format!(
+                "echo Copy the file and the key to a host of the external etcd, and run there: {command}"
+            );
+        }
+        command
     };
     let restore_command = match &waiting {
         Some(copy) if folder.is_none() => restore(outbox.file(&copy.object.name), Some(copy)),

@@ -1,20 +1,20 @@
-//! `etcd snapshot schedule --to` and `unschedule`.
+//! `etcd snapshot schedule --to`.
 
 use std::ffi::OsString;
 use std::io::BufRead;
 use std::path::{Path, PathBuf};
 
 use host::service::ServiceManager;
-use host::{HostError, KeepTop, Observe, ShellWord};
-use jiff::{SignedDuration, Timestamp};
+use host::{HostError, Observe, ShellWord};
+use jiff::Timestamp;
 use kubeadm::actions::unit::exposed;
 use kubeadm::context::question::{Question, confirm};
-use kubeadm::observed::{private_place, this_node};
+use kubeadm::observed::private_place;
 use kubeadm::situation::{BackupPolicy, BackupSituation};
 use kubeadm::{Context, Event};
 use storage::Address;
 
-use super::notes::Note;
+use super::notes::{Note, Seen};
 use super::proof::Flaw;
 use super::sender::Sender;
 use super::settings::{keep_key, read_key, write};
@@ -85,7 +85,7 @@ pub async fn begin(
         )?;
     }
     policy.decided = time_of_decision(&policy, earlier.as_ref(), context.clock.now());
-    timer.prove(context, &listing_command(&place))?;
+    timer.prove(context, &listing_command(&place, sender.cluster()))?;
     let (proven, flaw) = sender.send_first(&policy, folder).await?;
 
     // The last drill says nothing about the backups in another folder. Damaged settings are simply replaced.
@@ -110,30 +110,6 @@ pub async fn begin(
         ));
     }
     Ok(Scheduled { proven, flaw, key_fingerprint: key.fingerprint(), identity })
-}
-
-/// Removes the timers, the settings and the node's copies of keys, and returns whether there was a schedule. The backups stay.
-pub async fn end(context: Context<'_>) -> Result<bool, HostError> {
-    let own = BackupSituation::on_host(context).own;
-    let were_there = timers::end(context)?;
-    context.host.remove_tree(&Schedule::directory(context), KeepTop::Remove)?;
-    if let Some(BackupPolicy { to, key_fingerprint: Some(fingerprint), .. }) = &own {
-        context.say(format!(
-            "The backups in {to} stay. Keep the key with the fingerprint {fingerprint} for them."
-        ));
-    }
-    if this_node::has_control_plane(context.host) {
-        match membership::resign(context).await {
-            Some(left) if !left.senders.is_empty() => {
-                context.say(format!("These nodes still send backups: {}.", Vec::from_iter(left.senders.into_keys()).join(", ")));
-            }
-            None if own.is_some() => context.tell(Event::warning(
-                "no API server has taken note, so the cluster still wants backups; run this command again later",
-            )),
-            _ => {}
-        }
-    }
-    Ok(were_there)
 }
 
 fn check_files(context: Context<'_>, settings: &Settings) -> Result<(), BackupError> {
@@ -174,8 +150,9 @@ fn refuse_other_cluster(
     cluster: &str,
     is_accepted: bool,
 ) -> Result<(), BackupError> {
-    let of_version_1 = || Schedule::load(context).ok()??.policy.cluster;
-    match situation.policy().and_then(|policy| policy.cluster.clone()).or_else(of_version_1) {
+    // The note stands in for settings of version 1, and for a schedule that was ended after the loss.
+    let noted = || Some(Seen::load(context)?.cluster);
+    match situation.policy().and_then(|policy| policy.cluster.clone()).or_else(noted) {
         Some(scheduled) if scheduled != cluster && !is_accepted => {
             Err(BackupError::OtherCluster { scheduled, found: cluster.into() })
         }
@@ -220,24 +197,21 @@ fn ask_about_key(
     })
 }
 
-/// A node that only follows the others decides nothing. A new decision is later than the earlier one, whatever the clocks say.
+/// A node that only follows the others decides nothing.
 fn time_of_decision(
     policy: &BackupPolicy,
     earlier: Option<&BackupPolicy>,
     now: Timestamp,
 ) -> Option<Timestamp> {
-    match earlier.and_then(|earlier| Some((earlier.agrees_with(policy), earlier.decided?))) {
-        Some((true, decided)) => Some(decided),
-        Some((false, decided)) => {
-            Some(now.max(decided.checked_add(SignedDuration::from_secs(1)).unwrap_or(now)))
-        }
-        None => Some(now),
-    }
+    let decided = earlier.and_then(|earlier| earlier.decided);
+    let followed = decided.filter(|_| earlier.is_some_and(|earlier| earlier.agrees_with(policy)));
+    Some(followed.unwrap_or_else(|| membership::later_than(decided, now)))
 }
 
 /// The command that shows that the timer's service reaches the target.
-fn listing_command(place: &Place) -> Vec<OsString> {
-    let mut words: Vec<OsString> = ["etcd", "snapshot", "list", "--to", &place.to].map(Into::into).into();
+fn listing_command(place: &Place, cluster: &str) -> Vec<OsString> {
+    let mut words: Vec<OsString> =
+        ["etcd", "snapshot", "list", "--cluster", cluster, "--to", &place.to].map(Into::into).into();
     for (flag, file) in [("--credentials", &place.credentials), ("--trust", &place.trust)] {
         words.extend(file.iter().flat_map(|file| [flag.into(), file.into()]));
     }
@@ -246,6 +220,7 @@ fn listing_command(place: &Place) -> Vec<OsString> {
 
 #[cfg(test)]
 mod tests {
+    use jiff::SignedDuration;
     use kubeadm::testbed::now;
 
     use super::*;

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use cluster::kube::lease::{Held, Lease, Tenure};
+use host::HostError;
 use kubeadm::context::lock;
 use kubeadm::observed::this_node;
 use kubeadm::situation::{BackupPolicy, Situation, responding_server};
@@ -10,7 +11,7 @@ use kubeadm::{Context, Event};
 use serde_json::Value;
 use storage::{Object, StorageError};
 
-use super::folder::is_young;
+use super::folder::{Finding, is_young};
 use super::notes::{Note, Seen};
 use super::outbox::Outbox;
 use super::proof::{Flaw, ProvenBackup};
@@ -45,6 +46,8 @@ struct Run<'a> {
     sender: Sender<'a>,
     /// The policy of this node's schedule; `None` if the user has named the target.
     policy: Option<BackupPolicy>,
+    /// Whether an API server has taken note of this run.
+    has_api_server: bool,
     occasion: Occasion,
 }
 
@@ -58,11 +61,24 @@ pub async fn send(
 ) -> Result<Sent, BackupError> {
     let key = sealed::read_key(context.host, key_file)?;
     let sender = Sender::prepare(context, destination.address(), destination.open(context)?, &key).await?;
-    let policy = destination.schedule().map(|schedule| sender.confirm_schedule(schedule)).transpose()?;
-    let run = Run { sender, policy, occasion };
-    if let Some(policy) = &run.policy {
-        membership::register(context, policy).await;
+    let mut schedule =
+        destination.schedule().map(|schedule| sender.confirm_schedule(schedule)).transpose()?;
+    let mut of_cluster = None;
+    if let Some(schedule) = &mut schedule {
+        of_cluster = membership::register(context, &schedule.policy).await;
+        let is_for_this = |policy: &BackupPolicy| policy.cluster.as_deref() == Some(sender.cluster());
+        // The administrator has restored or accepted this cluster on another node.
+        if !is_for_this(&schedule.policy) && of_cluster.as_ref().is_some_and(is_for_this) {
+            schedule.move_to(context, sender.cluster())?;
+        }
+        if let Some(own) = schedule.policy.key_fingerprint.as_ref().filter(|own| **own != key.fingerprint()) {
+            context.tell(Event::warning(format!(
+                "this backup will not open with the key of the schedule, {own}"
+            )));
+        }
     }
+    let run =
+        Run { sender, policy: schedule.map(|it| it.policy), has_api_server: of_cluster.is_some(), occasion };
     let folder = match run.sender.list().await {
         Err(BackupError::Storage(source)) => return Err(run.keep_back(source).await),
         listed => listed?,
@@ -84,7 +100,7 @@ pub async fn send(
     if occasion == Occasion::Now {
         return run.deliver(folder, sent).await;
     }
-    if run.sender.outbox().waiting()?.is_none() && !run.is_due(&folder).await? {
+    if run.waiting()?.is_none() && !run.is_due(&folder).await? {
         return Ok(sent);
     }
     let Ok(lease) = take_turn(context).await else { return Ok(sent) };
@@ -116,6 +132,12 @@ impl Run<'_> {
         self.policy.as_ref()?.cluster.as_deref().filter(|scheduled| *scheduled != self.sender.cluster())
     }
 
+    /// The backup that has not reached the target. One with another key was meant for another target, or is outdated.
+    fn waiting(&self) -> Result<Option<Copy>, HostError> {
+        let has_key = |copy: &Copy| copy.key.as_ref().is_none_or(|key| *key == self.sender.key.fingerprint());
+        Ok(self.sender.outbox().waiting()?.filter(has_key))
+    }
+
     /// The note is about the folder of the schedule, so neither another cluster nor another target overwrites it. A node without
     /// a schedule needs it to recognize its own folder after a restore.
     fn note(&self, folder: &Folder) {
@@ -144,6 +166,12 @@ impl Run<'_> {
         if self.occasion == Occasion::Now || folder.young(every, None, now).is_none() {
             return Ok(true);
         }
+        // With encrypted ConfigMaps, a backup is unusable if no API server has responded. So one gets a second try.
+        let mut are_unusable =
+            folder.copies.iter().rev().map(|copy| folder.finding(copy) == Some(Finding::Unusable));
+        if self.has_api_server && are_unusable.next() == Some(true) && are_unusable.next() != Some(true) {
+            return Ok(true);
+        }
         if folder.young(every, Some(&self.sender.state()?), now).is_some() {
             return Ok(false);
         }
@@ -156,7 +184,7 @@ impl Run<'_> {
         let (sender, outbox) = (&self.sender, self.sender.outbox());
         let kept = async {
             let (waiting, every) =
-                (outbox.waiting()?, self.policy.as_ref().map(BackupPolicy::every).unwrap_or_default());
+                (self.waiting()?, self.policy.as_ref().map(BackupPolicy::every).unwrap_or_default());
             let mut times = waiting
                 .iter()
                 .map(|copy| copy.time)
@@ -174,7 +202,7 @@ impl Run<'_> {
 
     async fn deliver(&self, mut folder: Folder, mut sent: Sent) -> Result<Sent, BackupError> {
         let (sender, mut last) = (&self.sender, None);
-        if let Some(copy) = sender.outbox().waiting()? {
+        if let Some(copy) = self.waiting()? {
             let (listed, proof) = match sender.store(&copy).await {
                 Err(BackupError::Unsent { source, .. }) => return Err(self.keep_back(source).await),
                 stored => stored?,

@@ -81,7 +81,7 @@ impl<'a> Sender<'a> {
     }
 
     /// Confirms, under the lock, that a schedule is still the node's, and completes one of version 1.
-    pub fn confirm_schedule(&self, schedule: &Schedule) -> Result<BackupPolicy, BackupError> {
+    pub fn confirm_schedule(&self, schedule: &Schedule) -> Result<Schedule, BackupError> {
         let mut stored = Schedule::load(self.context)?.ok_or(BackupError::NoSchedule)?;
         if (stored.place(), stored.policy.decided) != (schedule.place(), schedule.policy.decided) {
             return Err(BackupError::Rescheduled);
@@ -90,7 +90,7 @@ impl<'a> Sender<'a> {
         if let Err(e) = stored.migrate(self.context, self.cluster()) {
             self.warn("the schedule cannot keep its key", &e);
         }
-        Ok(stored.policy)
+        Ok(stored)
     }
 
     pub fn now(&self) -> Timestamp {
@@ -118,9 +118,10 @@ impl<'a> Sender<'a> {
     /// Two instances of one cluster must not share a folder: each would take the other's backups for its own. A node that was a part
     /// of the owner knows that its cluster was restored in place.
     pub fn check_owner(&self, folder: &Folder, ownership: Ownership) -> Result<(), BackupError> {
-        let former =
-            Seen::load(self.context).filter(|seen| seen.cluster == folder.cluster).map(|seen| seen.etcd);
-        let is_other = |owner: &str| owner != self.etcd() && former.as_deref() != Some(owner);
+        let seen = Seen::load(self.context).unwrap_or_default();
+        let is_other = |owner: &str| {
+            owner != self.etcd() && seen.etcd_of(&folder.cluster).is_none_or(|former| former != owner)
+        };
         if ownership == Ownership::Respect && folder.owner().is_some_and(is_other) {
             return Err(BackupError::OtherOwner { place: self.place.into() });
         }
@@ -134,7 +135,11 @@ impl<'a> Sender<'a> {
 
     /// Notes that this etcd cluster owns the folder of the schedule, and when the newest backup there was made.
     pub fn note_folder(&self, newest: Option<Timestamp>) {
-        Seen { newest, ..self.own.clone() }.save(self.context);
+        let Seen { cluster, etcd, mut earlier, .. } =
+            Seen::load(self.context).unwrap_or_else(|| self.own.clone());
+        earlier.insert(cluster, etcd);
+        earlier.remove(self.cluster());
+        Seen { newest, earlier, ..self.own.clone() }.save(self.context);
     }
 
     /// A digest of what a backup must match to be of use: the version, the CAs, the keys of Secrets and of backups, and the etcd
@@ -210,6 +215,10 @@ impl<'a> Sender<'a> {
             }
             Err(Flaw::Unrestorable(_)) => {
                 self.mark(cluster, Mark::name(self.now(), Finding::Unusable, copy.time)).await
+            }
+            // A backup with another key, which has waited on this node, is not suspect.
+            Err(Flaw::Unchecked(_)) if copy.key == Some(self.key.fingerprint()) => {
+                self.mark(cluster, Mark::name(self.now(), Finding::Unchecked, copy.time)).await;
             }
             _ => {}
         }
@@ -288,7 +297,10 @@ async fn identify(context: Context<'_>) -> Result<(Client, Seen), BackupError> {
             && let Some(cluster) = cluster_uid(context).await
             && cluster.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
         {
-            return Ok((member, Seen { cluster, etcd: format!("{:x}", header.cluster_id), newest: None }));
+            return Ok((
+                member,
+                Seen { cluster, etcd: format!("{:x}", header.cluster_id), ..Seen::default() },
+            ));
         }
     }
     Err(BackupError::NoCluster)

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use storage::{Access, Target};
 
 use super::notes::{Note, Seen};
-use super::{BackupError, Copy};
+use super::{BackupError, Copy, Drill};
 use crate::etcd::snapshot::sealed;
 
 /// A target, and what opens it.
@@ -161,6 +161,13 @@ impl Schedule {
         Ok(())
     }
 
+    /// Makes the schedule one for another cluster, which the administrator has restored or accepted.
+    pub(super) fn move_to(&mut self, context: Context<'_>, cluster: &str) -> Result<(), HostError> {
+        self.policy.cluster = Some(cluster.into());
+        self.save(context)?;
+        context.host.remove_file(&Self::directory(context).join(Drill::FILE)).map(drop)
+    }
+
     /// The directory with the settings, keys and notes, which only root can read.
     pub fn directory(context: Context<'_>) -> PathBuf {
         context.state_directory.join(BACKUPS)
@@ -184,6 +191,11 @@ impl Destination {
         }
     }
 
+    /// The UID of the cluster that the schedule is for, even if the node has another one by now.
+    pub fn scheduled_cluster(&self) -> Option<&str> {
+        self.schedule()?.policy.cluster.as_deref()
+    }
+
     /// Reads the credentials. Opens no connection.
     pub fn open<'a>(&self, context: Context<'a>) -> Result<Target<'a>, BackupError> {
         let own_proxies = &context.environment.proxies;
@@ -199,7 +211,7 @@ impl Destination {
 
 /// Where a node keeps a key that a schedule was given. Former keys stay there, for the backups that need them.
 fn kept_key_file(context: Context<'_>, fingerprint: &str) -> PathBuf {
-    Schedule::directory(context).join(format!("key-{fingerprint}"))
+    Schedule::directory(context).join(BackupSituation::name_of_kept_key(fingerprint))
 }
 
 /// Reads a key together with its text, so that both are of one moment.

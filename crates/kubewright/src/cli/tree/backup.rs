@@ -61,6 +61,7 @@ pub const LIST: Command = Command::run(
         TARGET,
         &[
             Flag::text("key-file", "", "Also show the fingerprint of the key in this file."),
+            Flag::text("cluster", "", "List only the cluster with this UID."),
             Flag::switch("all", "Also list deleted backups that a bucket with versions still has."),
         ],
         PRINT,

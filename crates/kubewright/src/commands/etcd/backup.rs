@@ -190,9 +190,13 @@ pub(super) fn run_get(command: &Command<'_>) -> Result<(), Failure> {
     let destination = destination(command)?;
     let named_key = named_key(command, &destination)?;
     let (object, file, revision) = wait(async {
-        let catalog = Catalog::observe(context, &destination).await.map_err(failed)?;
-        let name = Some(name.as_str()).filter(|name| *name != NEWEST);
-        let copy = catalog.choose(name, catalog.scheduled_cluster()).await.map_err(failed)?;
+        let (name, cluster) =
+            (Some(name.as_str()).filter(|name| *name != NEWEST), destination.scheduled_cluster());
+        let catalog = Catalog::observe_for(context, &destination, (name, cluster)).await.map_err(failed)?;
+        let copy = catalog.choose(name, cluster).await.map_err(failed)?;
+        if name.is_none() {
+            catalog.require_usable(copy).map_err(failed)?;
+        }
         let key_file = named_key.or_else(|| catalog.kept_key(copy)).ok_or_else(no_key)?;
         let key = read_key(context.host, &key_file).map_err(|e| Failure::of(&e))?;
         catalog.require_key(copy, &key).map_err(failed)?;

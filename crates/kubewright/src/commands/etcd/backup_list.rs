@@ -15,13 +15,16 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let (context, format, destination) = (command.context, format(command)?, destination(command)?);
     let key = file(command, names::KEY_FILE)?.map(|path| read_key(context.host, &path));
     let fingerprint = key.transpose().map_err(|e| Failure::of(&e))?.map(|key| key.fingerprint());
-    let mut catalog = wait(Catalog::observe(context, &destination))?.map_err(failed)?;
-    let scheduled = catalog.scheduled_cluster().map(String::from);
+    let (flags, scheduled) = (&command.invocation.flags, destination.scheduled_cluster());
+    let catalog = match flags.string(names::CLUSTER) {
+        "" => wait(Catalog::observe_all(context, &destination, scheduled))?,
+        cluster => wait(Catalog::observe(context, &destination, Some(cluster)))?,
+    };
+    let mut catalog = catalog.map_err(failed)?;
     // The last line is the newest backup of this node's cluster.
-    catalog.folders.sort_by_key(|folder| Some(&folder.cluster) == scheduled.as_ref());
+    catalog.folders.sort_by_key(|folder| Some(folder.cluster.as_str()) == scheduled);
     let (folders, place) = (&catalog.folders, destination.address());
-    let shows_deleted =
-        |folder: &Folder| command.invocation.flags.bool(names::ALL) || folder.copies.is_empty();
+    let shows_deleted = |folder: &Folder| flags.bool(names::ALL) || folder.copies.is_empty();
     let shown: Vec<(&Folder, &Copy)> = folders
         .iter()
         .flat_map(|folder| {
@@ -32,10 +35,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     let fields = [
         ("target", Document::text(place)),
         ("copies", Document::List(shown.iter().map(|(folder, copy)| of_backup(folder, copy)).collect())),
-        (
-            "clusters",
-            Document::List(folders.iter().map(|folder| of_cluster(folder, scheduled.as_deref())).collect()),
-        ),
+        ("clusters", Document::List(folders.iter().map(|folder| of_cluster(folder, scheduled)).collect())),
         ("keyFingerprint", fingerprint.as_ref().map_or(Document::Null, Document::text)),
     ];
     if let Some(text) =
@@ -52,11 +52,10 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         format!("{place} has no copies.\n{hints}")
     } else {
         let backups: String = shown.iter().map(|(folder, copy)| row_of_backup(folder, copy, now)).collect();
-        let clusters: String =
-            folders.iter().map(|folder| row_of_cluster(folder, scheduled.as_deref(), now)).collect();
+        let clusters: String = folders.iter().map(|folder| row_of_cluster(folder, scheduled, now)).collect();
         let tables = [
-            format!("NAME\tAGE\tSIZE\tDRILL\tKEY\n{backups}"),
             format!("CLUSTER\tBACKUPS\tNEWEST\tSIZE\tNODES\n{clusters}"),
+            format!("NAME\tAGE\tSIZE\tDRILL\tKEY\n{backups}"),
         ];
         tables.map(|rows| table::align(&rows)).join("\n")
     };

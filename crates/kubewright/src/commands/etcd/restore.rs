@@ -7,7 +7,7 @@ use cluster::artifacts::layout::ETCD_MANIFEST;
 use host::Diagnostic;
 use kubeadm::Event;
 use kubeadm::observed::this_node::{has_control_plane, name_on_disk};
-use lifecycle::backup;
+use lifecycle::backup::{self, RestoreKind};
 use lifecycle::etcd::recover::{RecoverRequest, recover};
 use lifecycle::etcd::rejoin::{RejoinRequest, rejoin};
 use lifecycle::etcd::restore::{KeptKeys, RestoreRequest, Restored, restore};
@@ -61,7 +61,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
             let node = name_on_disk(command.context.host).unwrap_or_default();
             vec![Task { node, reason: "the restore is not finished", command: RECONCILE.into() }]
         });
-        wait(backup::after_restore(command.context, false))?;
+        wait(backup::after_restore(command.context, RestoreKind::InPlace))?;
         text += &text_of_tasks(&tasks);
         report["tasks"] = report_of_tasks(&tasks);
     } else if restored.next.is_none() {
@@ -82,7 +82,7 @@ pub fn run_reconcile(command: &Command<'_>) -> Result<(), Failure> {
     };
     let tasks = wait(reconcile(command.context, keys.as_ref()))?.map_err(|e| Failure::of(&e))?;
     if has_control_plane(command.context.host) {
-        wait(backup::after_restore(command.context, false))?;
+        wait(backup::after_restore(command.context, RestoreKind::Reconciled))?;
     }
     let text = format!("The cluster and this node fit each other.\n{}", text_of_tasks(&tasks));
     command.report(&text, json!({ "result": "done", "tasks": report_of_tasks(&tasks) }));

@@ -223,12 +223,9 @@ fn prove_schedule<'a>(command: &Command<'a>, local: &'a Schedule) -> Result<Prov
 }
 
 pub(super) fn run_unschedule(command: &Command<'_>) -> Result<(), Failure> {
-    let ended = async {
-        Ok::<_, host::HostError>(
-            schedule::end(command.context)? | lifecycle::backup::end(command.context).await?,
-        )
-    };
-    let was_there = wait(ended)?.map_err(|e| Failure::of(&e))?;
+    let had_snapshots = schedule::end(command.context).map_err(|e| Failure::of(&e))?;
+    let ended = wait(lifecycle::backup::end(command.context, had_snapshots))?;
+    let was_there = ended.map_err(|e| Failure::of(&e))? || had_snapshots;
     let text = if was_there {
         "The timer for snapshots was removed. Existing snapshots are kept.\n"
     } else {

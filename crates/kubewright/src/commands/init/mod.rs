@@ -73,7 +73,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
 fn finish(command: &Command<'_>, request: InitRequest, mut joinable: Joinable) -> Result<(), Failure> {
     let called_as = command.context.called_as;
     if called_as.does(Difference::NamesNextSteps) {
-        wait(lifecycle::backup::after_restore(command.context, true))?;
+        wait(lifecycle::backup::after_restore(command.context, lifecycle::backup::RestoreKind::Rebuilt))?;
     }
     let network = request.network.map(|source| network::after_init(command, source, &joinable.kubeconfig));
     joinable.has_network |= network.is_some();

@@ -74,8 +74,8 @@ pub(super) fn metrics(copies: &Copies) -> [(&'static str, &'static str, Option<i
         ),
         (
             "backup_unusable",
-            "Whether a restore on empty hosts would refuse the newest backup.",
-            Some(copies.is_newest_unusable.into()),
+            "Whether the newest backup could not be read back, or a restore on empty hosts would refuse it.",
+            Some((copies.is_newest_unusable || copies.is_newest_unchecked).into()),
         ),
         ("backup_interval_seconds", "The time between two copies.", every),
         (

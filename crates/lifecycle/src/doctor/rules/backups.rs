@@ -1,5 +1,7 @@
 //! Rules for the backups that the cluster wants, for those that this node sends away, and for their drills.
 
+use std::time::Duration;
+
 use host::Code;
 use jiff::{SignedDuration, Timestamp};
 use kubeadm::situation::BackupPolicy;
@@ -114,6 +116,10 @@ fn copies(look: &Look<'_>) -> Vec<Fault> {
         })
     } else if copies.is_newest_unusable {
         cause(format!("the newest backup in {place} cannot rebuild the cluster on empty hosts"))
+    } else if copies.is_newest_unchecked {
+        cause(format!(
+            "the newest backup in {place} could not be read back, so it may be of no use, and none is deleted"
+        ))
     } else if copies.is_timer_stopped {
         Fault::note(Part::Administration, BACKUPS, "the timer that sends this node's backups does not run")
     } else if silence.is_some() {
@@ -142,16 +148,31 @@ fn keys(look: &Look<'_>) -> Vec<Fault> {
         None => note(format!("backups that need another key than {own} stay at the target: {count}"))
             .fixed_by("keep that key, or give them up by the names in `kubewright etcd snapshot list`: kubewright etcd snapshot delete NAME"),
     });
-    changed.chain(former).collect()
+    let outdated = copies.has_outdated_sender.then(|| {
+        note("a node sends backups with Kubewright 0.3, which deletes old ones whatever their key".into())
+            .fixed_by("update Kubewright on all control-plane nodes, at the latest before you change the key")
+    });
+    changed.chain(former).chain(outdated).collect()
 }
 
 fn drill(look: &Look<'_>) -> Vec<Fault> {
     let Some(copies) = &look.status.copies else { return Vec::new() };
-    let Some(Drill { time, verdict, .. }) = &copies.drill else { return Vec::new() };
-    let (code, ago) = (Code("doctor.drill"), age(*time, look.now));
-    let is_overdue = |every: std::time::Duration| {
-        (look.now.duration_since(*time) - DRILL_DELAY).as_secs_f64() > 2.0 * every.as_secs_f64()
+    let is_overdue = |since: &Timestamp| {
+        let is_longer = |every: Duration| {
+            (look.now.duration_since(*since) - DRILL_DELAY).as_secs_f64() > 2.0 * every.as_secs_f64()
+        };
+        copies.schedule.policy.drill_every().is_some_and(is_longer)
     };
+    let code = Code("doctor.drill");
+    let Some(Drill { time, verdict, .. }) = &copies.drill else {
+        let since = copies.schedule.policy.decided.or(copies.listed.first().copied());
+        let never =
+            Fault::note(Part::Administration, code, "no drill has run yet, although a timer should run them");
+        return Vec::from_iter(
+            since.filter(is_overdue).map(|_| never.fixed_by("see why: kubewright etcd drill")),
+        );
+    };
+    let ago = age(*time, look.now);
     let fault = match verdict {
         Verdict::Failed(reason) => {
             Fault::cause(Part::Administration, code, format!("a backup has failed its drill {ago} ago"))
@@ -160,7 +181,7 @@ fn drill(look: &Look<'_>) -> Vec<Fault> {
         Verdict::NotRun(reason) => {
             Fault::note(Part::Administration, code, format!("the last drill could not run: {reason}"))
         }
-        Verdict::Passed(_) if copies.schedule.policy.drill_every().is_some_and(is_overdue) => Fault::note(
+        Verdict::Passed(_) if is_overdue(time) => Fault::note(
             Part::Administration,
             code,
             format!("the last drill was {ago} ago, although a timer should run them"),

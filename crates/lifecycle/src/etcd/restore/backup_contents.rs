@@ -1,6 +1,6 @@
 //! What a backup holds: a database, and the files that were saved with it.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use cluster::artifacts::static_pod::Component;
 use cluster::etcd::snapshot::{self, Contents, Source};
@@ -62,6 +62,11 @@ impl<'a> BackupContents<'a> {
     pub fn cluster_uid(&self) -> Option<String> {
         let saved = || self.text(&restored::saved_cluster_uid(self.context));
         self.database.cluster_uid().map(String::from).or_else(saved)
+    }
+
+    /// The volumes that were too large to save; `None` if the backup does not say.
+    pub fn skipped_volumes(&self) -> Option<Vec<PathBuf>> {
+        Some(self.text(&restored::skipped_volumes(self.context))?.lines().map(PathBuf::from).collect())
     }
 
     /// The ClusterConfiguration, and all stored kubeadm documents as one file: from the database or, if ConfigMaps are

@@ -14,16 +14,12 @@ use host::Secret;
 use kubeadm::Context;
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 use kubeadm::config::load;
-use kubeadm::control_plane::hardened;
-use kubeadm::observed::manifest::Manifest;
 use pki::{Certificate, PrivateKey};
 
+use super::mounts::Mounts;
 use super::{BackupContents, RestoreError, belongs, fresh_keys};
 use crate::encryption::restore::check_saved;
-use crate::etcd::snapshot::{Kept, is_of_machines};
-
-/// Backups leave out what is below this directory.
-const LOGS: &str = "/var/log";
+use crate::etcd::snapshot::Kept;
 
 /// What a restore puts on an empty host.
 pub(crate) struct EmptyHostPlan<'a> {
@@ -37,10 +33,7 @@ pub(crate) struct EmptyHostPlan<'a> {
     /// The data directory that the configuration names. The saved manifest may name another.
     pub configured_data: Option<PathBuf>,
     pub files: Vec<&'a Kept>,
-    /// The directories for logs without which a component would not start.
-    pub log_directories: Vec<PathBuf>,
-    /// The other host paths without which a component would not start.
-    pub mounts: Vec<PathBuf>,
+    pub mounts: Mounts,
     /// How the values of the database are encrypted.
     pub protections: Protections,
 }
@@ -86,9 +79,7 @@ impl<'a> EmptyHostPlan<'a> {
             let rendered = render_cluster_configuration(&named);
             configuration = configuration.replacen(stored.cluster.trim_end(), rendered.trim_end(), 1);
         }
-        let manifests: Vec<Manifest> =
-            Component::CONTROL_PLANE.into_iter().filter_map(|it| backup.manifest(it)).collect();
-        let (log_directories, mounts) = required_mounts(&cluster, &manifests);
+        let mounts = Mounts::of(&cluster, backup);
         Ok(Self {
             files: backup.files.iter().filter(|file| !is_recreated(&file.path, &cluster)).collect(),
             stored_cluster: stored.cluster,
@@ -96,7 +87,6 @@ impl<'a> EmptyHostPlan<'a> {
             configuration,
             member,
             configured_data,
-            log_directories,
             mounts,
             protections,
         })
@@ -120,13 +110,6 @@ impl<'a> EmptyHostPlan<'a> {
             check_saved(context, &self.protections, &saved).await?;
         }
         Ok(())
-    }
-
-    /// The mounts that neither the backup nor an operating system brings.
-    pub fn lacking(&self) -> Vec<&Path> {
-        let is_there =
-            |path: &Path| is_of_machines(path, path) || self.files.iter().any(|it| it.path.starts_with(path));
-        self.mounts.iter().map(PathBuf::as_path).filter(|path| !is_there(path)).collect()
     }
 }
 
@@ -178,34 +161,8 @@ fn is_recreated(path: &Path, cluster: &ClusterConfiguration) -> bool {
         })
 }
 
-/// The host paths of volumes without which a Pod would not start: directories for logs, and all others. The saved manifests may
-/// have volumes that were added by hand.
-fn required_mounts(cluster: &ClusterConfiguration, manifests: &[Manifest]) -> (Vec<PathBuf>, Vec<PathBuf>) {
-    let components = [&cluster.api_server.component, &cluster.controller_manager, &cluster.scheduler];
-    let is_hardened = hardened::is_in(cluster);
-    let configured = components
-        .into_iter()
-        .flat_map(|component| &component.extra_volumes)
-        .map(|volume| (volume.host_path.as_str(), volume.path_type.as_str()))
-        .filter(|(path, _)| !(is_hardened && hardened::makes(Path::new(path))));
-    let volumes = manifests.iter().filter_map(|it| it.pod()["spec"]["volumes"].as_array()).flatten();
-    let saved = volumes
-        .filter_map(|it| Some((it["hostPath"]["path"].as_str()?, it["hostPath"]["type"].as_str()?)))
-        .filter(|(_, kind)| !kind.is_empty());
-    let (mut logs, mut others) = (Vec::new(), Vec::new());
-    for (path, kind) in configured.chain(saved).filter(|(_, kind)| !kind.ends_with("OrCreate")) {
-        let path = PathBuf::from(path);
-        let list = if kind == "Directory" && path.starts_with(LOGS) { &mut logs } else { &mut others };
-        if !list.contains(&path) {
-            list.push(path);
-        }
-    }
-    (logs, others)
-}
-
 #[cfg(test)]
 mod tests {
-    use cluster::api::internal::HostPathMount;
     use kubeadm::testbed::configuration::init;
 
     use super::*;
@@ -226,31 +183,5 @@ mod tests {
         check("/etc/kubernetes/pki/sa.pub", false);
         check("/etc/kubernetes/pki/encryption.yaml", false);
         check("/srv/apiserver.key", false);
-    }
-
-    #[test]
-    fn a_hardened_cluster_needs_no_file_that_init_makes() {
-        let mut config = init(CLUSTER);
-        assert!(!hardened::is_in(&config.cluster));
-        hardened::add_settings(&mut config);
-        assert!(hardened::is_in(&config.cluster));
-        assert_eq!(required_mounts(&config.cluster, &[]), (vec![], vec![]));
-    }
-
-    #[test]
-    fn files_that_were_not_kept_are_named() {
-        let mut cluster = init(CLUSTER).cluster;
-        let volume = |host_path: &str, path_type: &str| HostPathMount {
-            host_path: host_path.into(),
-            path_type: path_type.into(),
-            ..HostPathMount::default()
-        };
-        cluster.api_server.component.extra_volumes =
-            vec![volume("/srv/a", "File"), volume("/srv/b", "DirectoryOrCreate"), volume("/srv/c", "")];
-        cluster.scheduler.extra_volumes =
-            vec![volume("/srv/a", "File"), volume("/var/log/audit", "Directory")];
-        let (logs, others) = required_mounts(&cluster, &[]);
-        assert_eq!(logs, [Path::new("/var/log/audit")]);
-        assert_eq!(others, ["/srv/a", "/srv/c"].map(Path::new));
     }
 }

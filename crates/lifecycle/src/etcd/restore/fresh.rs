@@ -21,7 +21,8 @@ use kubeadm::preflight::Check;
 use kubeadm::situation::{Operation, Permit};
 
 use super::{
-    BackupContents, ControlPlane, EmptyHostPlan, Making, RestoreError, RestoreRequest, Restored, rebuild,
+    BackupContents, ControlPlane, EmptyHostPlan, Making, MountSource, RestoreError, RestoreRequest, Restored,
+    rebuild,
 };
 use crate::etcd::snapshot::sealed;
 
@@ -96,7 +97,7 @@ pub(super) async fn restore(
         configuration: CONFIGURATION.into(),
         hardened: hardened::is_in(&plan.cluster),
         ignored: plan.configured_data.as_deref().map(data_check),
-        missing: plan.mounts.iter().filter(|path| !host.exists(path)).cloned().collect(),
+        missing: plan.mounts.0.keys().filter(|path| !host.exists(path)).cloned().collect(),
     };
     let client_url = plan.member.map(|site| site.client_url).unwrap_or_default();
     Ok(Restored { revision, former, client_url, has_other_members: None, next: Some(next) })
@@ -129,8 +130,14 @@ fn install_files(
         former_copy::keep(host, context.reporter, &file.path, file.content().expose())?;
         host.write_file(&FileSpec::new(&file.path, file.mode(), file.content().expose()))?;
     }
-    for directory in plan.log_directories.iter().filter(|directory| !host.exists(directory)) {
+    for directory in
+        plan.mounts.with_source(MountSource::EmptyDirectory).filter(|directory| !host.exists(directory))
+    {
         host.create_directories(directory, 0o700)?;
+    }
+    for file in plan.mounts.with_source(MountSource::EmptyFile).filter(|file| !host.exists(file)) {
+        host.create_directories(file.parent().unwrap_or(file), 0o700)?;
+        host.write_file(&FileSpec::new(file, 0o600, &[]))?;
     }
     host.write_file(&FileSpec::new(Path::new(CONFIGURATION), 0o600, plan.configuration.as_bytes()))?;
     if backup.manifest(Component::KubeApiServer).is_some() {

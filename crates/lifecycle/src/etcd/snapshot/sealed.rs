@@ -131,6 +131,8 @@ pub(crate) async fn of_node(context: Context<'_>) -> Result<(Vec<Kept>, Vec<Path
             kept.push(manifest);
         }
     }
+    let skipped: String = left.iter().map(|path| format!("{}\n", path.display())).collect();
+    kept.push(Kept::generated(restored::skipped_volumes(context), &skipped));
     kept.extend(stored_configuration(context).await);
     Ok((kept, left))
 }
@@ -240,6 +242,10 @@ mod tests {
             machine.file(path, path);
         }
         let (mut kept, left) = reopened(&mut machine);
+        assert_eq!(
+            kept.pop(),
+            Some(("/var/lib/kubewright/restored-manifests/skipped-volumes".into(), Vec::new()))
+        );
         assert_eq!(
             kept.pop(),
             Some(("/var/lib/kubewright/restored-manifests/kube-apiserver.yaml".into(), API_SERVER.into()))

@@ -66,7 +66,8 @@ pub(super) fn fetch<'a>(
                     "Without the target: add --copy FILE for a backup on this machine, or --recover for surviving data",
                 )
             };
-            let catalog = wait(Catalog::observe(context, &destination))?.map_err(without_target)?;
+            let catalog = wait(Catalog::observe_all(context, &destination, file.cluster_uid.as_deref()))?
+                .map_err(without_target)?;
             let cluster = match name {
                 Some(_) => file.cluster_uid.as_deref(),
                 None => {
@@ -76,6 +77,9 @@ pub(super) fn fetch<'a>(
                 }
             };
             let copy = wait(catalog.choose(name, cluster))?.map_err(|e| Failure::of(&e))?;
+            if name.is_none() {
+                catalog.require_usable(copy).map_err(|e| again(Failure::of(&e), "with --copy NAME"))?;
+            }
             let key = read_key(context.host, &settings.key).map_err(|e| Failure::of(&e))?;
             catalog.require_key(copy, &key).map_err(|e| Failure::of(&e))?;
             if catalog
