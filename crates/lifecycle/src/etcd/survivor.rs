@@ -7,7 +7,7 @@ use kubeadm::Context;
 use kubeadm::actions::components::disruption::Disruption;
 use kubeadm::actions::etcd::member_host::{EtcdMemberHost, STAGE};
 use kubeadm::observed::etcd::status::{find_quorum, status};
-use kubeadm::situation::{Operation, Permit};
+use kubeadm::situation::{BackupSituation, Operation, Permit};
 use serde::{Deserialize, Serialize};
 
 use super::restore::RestoreError;
@@ -65,7 +65,7 @@ pub async fn observe(context: Context<'_>) -> Result<Option<Survivor>, RestoreEr
     Ok(Some(Survivor {
         cluster: contents.as_ref().and_then(|it| it.cluster_uid()).map(String::from),
         revision: live.or(contents.filter(|it| it.has_cluster()).map(|it| it.revision)),
-        scheduled_cluster: None,
+        scheduled_cluster: BackupSituation::on_host(context).own.and_then(|policy| policy.cluster),
         working_voters: working,
         responding: answers().map(|(member, _)| member.name.clone()).collect(),
         keeps_data_inside: site.beside(context.host, STAGE)?.parent()
