@@ -85,6 +85,12 @@ mod tests {
     }
 
     #[test]
+    fn a_file_of_version_1_opens_whole() {
+        let text = String::from_utf8(crate::testbed::stored("schedule/timer.env")).unwrap();
+        assert_eq!(Variables::parse(&text).render(), text);
+    }
+
+    #[test]
     fn a_variable_stays_until_it_is_replaced_or_emptied() {
         let stored = Variables(pairs(&[("NO_PROXY", "a"), ("https_proxy", "old")]));
         let check = |given: &[(&str, &str)], expected: &[(&str, &str)]| {
