@@ -1,12 +1,13 @@
 //! An HTTPS client for release labels, discovery files and downloads. It follows redirects.
 
-use std::sync::OnceLock;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use http::{HeaderMap, HeaderName, Request, Response, StatusCode, Uri, header};
 use http_body_util::{BodyExt, Limited};
 use kube::client::Body;
 use thiserror::Error;
+use tokio::task::JoinHandle;
 
 use super::error::{Innermost, innermost};
 use super::{config, transport};
@@ -156,8 +157,20 @@ async fn send(question: &Question<'_>, url: &str, proxies: &Proxies<'_>) -> Resu
 /// A client of one web server, which keeps its connections.
 pub struct WebServer {
     config: kube::Config,
-    /// Made by the first request, because that needs a runtime.
-    client: OnceLock<Result<kube::Client, String>>,
+    client: Mutex<Option<RunningClient>>,
+}
+
+/// A client works only as long as the runtime in which it was made, and a command may use several runtimes in turn.
+struct RunningClient {
+    client: kube::Client,
+    /// A task that ends only with that runtime.
+    witness: JoinHandle<()>,
+}
+
+impl Drop for RunningClient {
+    fn drop(&mut self) {
+        self.witness.abort();
+    }
 }
 
 impl WebServer {
@@ -179,16 +192,25 @@ impl WebServer {
         let needs_authorities = encrypts || proxy.as_ref().is_some_and(|it| it.scheme_str() == Some("https"));
         config.proxy_url = proxy;
         config.root_cert = if needs_authorities { authorities } else { Some(Vec::new()) };
-        Ok(Self { config, client: OnceLock::new() })
+        Ok(Self { config, client: Mutex::default() })
+    }
+
+    fn client(&self) -> Result<kube::Client, kube::Error> {
+        let mut known = self.client.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(running) = known.as_ref().filter(|running| !running.witness.is_finished()) {
+            return Ok(running.client.clone());
+        }
+        let client = transport::client(self.config.clone())?;
+        *known =
+            Some(RunningClient { client: client.clone(), witness: tokio::spawn(std::future::pending()) });
+        Ok(client)
     }
 
     /// Sends a request whose URI is only a path and a query. Errors name `url`.
     pub async fn send(&self, request: Request<Body>, url: &str) -> Result<Response<Body>, FetchError> {
-        let client =
-            self.client.get_or_init(|| transport::client(self.config.clone()).map_err(|e| e.to_string()));
-        let client = client
-            .as_ref()
-            .map_err(|reason| FetchError::Connection { url: url.to_owned(), reason: reason.clone() })?;
+        let client = self
+            .client()
+            .map_err(|e| FetchError::Connection { url: url.to_owned(), reason: e.to_string() })?;
         client.send(request).await.map_err(|e| match distrust(&e) {
             Some((why, reason)) => FetchError::Untrusted { url: url.to_owned(), why, reason },
             None => {
@@ -240,6 +262,20 @@ mod tests {
         assert_eq!(head[0], format!("CONNECT {host} HTTP/1.1"));
         assert!(head.iter().any(|line| line.to_lowercase().starts_with("proxy-authorization: basic ")));
         assert!(!error.contains("secret"), "{error}");
+    }
+
+    #[test]
+    fn a_server_without_tls_is_asked_through_the_proxy_also_by_a_later_runtime() {
+        let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let (address, asked) = proxy();
+        let root = Uri::from_static("http://store.example:9000");
+        let server = WebServer::new(root, None, "", &|_, _| Some(address.clone())).unwrap();
+        runtime().block_on(async { server.client().map(drop) }).unwrap();
+        let request = Request::get("/b").body(Body::empty()).unwrap();
+        assert_eq!(runtime().block_on(server.send(request, "")).unwrap().status(), 502);
+        let head = asked.join().unwrap();
+        assert_eq!(head[0], "GET http://store.example:9000/b HTTP/1.1");
+        assert!(head.iter().any(|line| line.starts_with("proxy-authorization: Basic ")));
     }
 
     #[test]
