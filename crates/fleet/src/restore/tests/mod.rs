@@ -142,6 +142,7 @@ impl Case {
             folder: folder.into(),
             name: format!("etcd-202601{day:02}T000000Z-ab.tar.age"),
             size: 1,
+            version: None,
         };
         let all = Folder::all(
             clusters.iter().flat_map(|(uid, days)| days.iter().map(|day| object(uid, day))).collect(),
