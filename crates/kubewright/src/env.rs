@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use cluster::artifacts::environment::proxy_variables;
+use cluster::artifacts::environment::is_proxy_variable;
 use kubeadm::{Clock, Environment};
 
 use crate::cli::kube_up;
@@ -36,7 +36,8 @@ impl Surroundings {
         Self {
             kube_up: kube_up.collect(),
             environment: Environment {
-                proxies: proxy_variables(all),
+                // An empty variable stays, because it removes a proxy that a timer has stored.
+                proxies: all.filter(|(name, _)| is_proxy_variable(name)).collect(),
                 init_dry_run_directory: path("KUBEADM_INIT_DRYRUN_DIR"),
                 join_dry_run_directory: path("KUBEADM_JOIN_DRYRUN_DIR"),
                 kubeconfig: variable("KUBECONFIG"),

@@ -6,10 +6,14 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
+/// Whether an environment variable is one of the `*_proxy` variables.
+pub fn is_proxy_variable(name: &str) -> bool {
+    name.to_lowercase().ends_with("_proxy")
+}
+
 /// The non-empty `*_proxy` variables of an environment, in their original order.
 pub fn proxy_variables(environment: impl IntoIterator<Item = (String, String)>) -> Vec<(String, String)> {
-    let is_proxy = |name: &str| name.to_lowercase().ends_with("_proxy");
-    environment.into_iter().filter(|(name, value)| is_proxy(name) && !value.is_empty()).collect()
+    environment.into_iter().filter(|(name, value)| is_proxy_variable(name) && !value.is_empty()).collect()
 }
 
 /// Merges proxy variables with `corev1.EnvVar` documents, which win; sorted by name.
