@@ -8,6 +8,7 @@ use host::{Code, Explain, HostError, ShellWord};
 use thiserror::Error;
 
 use crate::KeyFault;
+use crate::sftp::LOGIN_REFUSED;
 
 #[derive(Debug, Error)]
 pub enum StorageError {
@@ -189,7 +190,7 @@ impl Explain for StorageError {
             }
             Self::Refused { .. } => "check whether the target is full or broken, then run the command again".into(),
             Self::Answer { .. } => "check that the address is that of the right service".into(),
-            Self::Sftp { said, is_unattended: true, .. } if said.contains("Permission denied (") => {
+            Self::Sftp { said, is_unattended: true, .. } if said.contains(LOGIN_REFUSED) => {
                 "a timer has no SSH agent: name a private key without a passphrase that the server accepts, with --credentials FILE \
                  or backup.credentials"
                     .into()

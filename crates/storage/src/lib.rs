@@ -41,9 +41,10 @@ pub struct Access<'a> {
     pub credentials: Option<&'a Path>,
     /// For S3, the certificates of private CAs. For SFTP, lines of `known_hosts`.
     pub trust: Option<&'a Path>,
-    /// `HTTPS_PROXY` and its relatives, with their values. Those in the credentials of S3 take precedence.
-    pub proxies: &'a [(String, String)],
-    /// Whether programs run as under a timer, whoever calls: with root's home directory, the system's `PATH`, and no SSH agent.
+    /// `HTTPS_PROXY` and its relatives, and what else a program gets. A proxy in the credentials of S3 takes precedence.
+    pub variables: &'a [(String, String)],
+    /// Whether programs run as under a timer, whoever calls. Unless `variables` say otherwise, they then get root's home directory,
+    /// the system's `PATH`, and no SSH agent.
     pub is_unattended: bool,
 }
 
@@ -121,6 +122,12 @@ impl<'a> Target<'a> {
         objects.retain(|object| folder.is_none_or(|folder| object.folder == folder));
         objects.sort();
         Ok(objects)
+    }
+
+    /// The folders that the last list of all folders has left out, because this user may not read them.
+    pub fn closed_folders(&self) -> Vec<String> {
+        let Kind::Sftp(server) = &self.kind else { return Vec::new() };
+        server.closed_folders.borrow().clone()
     }
 
     /// The newest version of each object that somebody has deleted in a bucket with versions, sorted. Other targets have none.

@@ -69,7 +69,7 @@ mod tests {
         fs::write(&file, "1234").unwrap();
         let (host, proxies) =
             (LocalHost::new(None), [("https_proxy".into(), "http://me:hunter2@proxy".into())]);
-        let access = Access { proxies: &proxies, is_unattended: true, ..Access::default() };
+        let access = Access { variables: &proxies, is_unattended: true, ..Access::default() };
         let target = Target::open(&host, &Address::Program(program), access).unwrap();
         let object = Object::at("c/a", 4).unwrap();
         let done = tokio::runtime::Builder::new_current_thread()

@@ -1,7 +1,7 @@
 //! How a service is started, as systemd and its process tell. Installers differ in units, paths and files.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use host::Observe;
 use host::service::Query;
@@ -75,6 +75,18 @@ impl Service {
         let mut programs = self.planned.first().into_iter().chain(self.running.first()).map(Path::new);
         programs.find(|path| path.is_absolute() && path.ends_with(name))
     }
+}
+
+/// Whether this process belongs to a unit.
+pub(crate) fn is_self(host: &dyn Observe, unit: &str) -> bool {
+    let groups = host.read(Path::new("/proc/self/cgroup")).ok().flatten().unwrap_or_default();
+    is_of_unit(&String::from_utf8_lossy(&groups), unit)
+}
+
+/// Whether a process belongs to a unit, given its cgroups as lines of `number:controllers:path`.
+pub(crate) fn is_of_unit(cgroups: &str, unit: &str) -> bool {
+    let mut paths = cgroups.lines().filter_map(|line| line.splitn(3, ':').nth(2));
+    paths.any(|path| Path::new(path).components().any(|part| part == Component::Normal(unit.as_ref())))
 }
 
 /// The last value of a flag in a command line, under any of its names.

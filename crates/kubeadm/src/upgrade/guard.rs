@@ -3,7 +3,7 @@
 //! The guard waits for the upgrade's lock, which the kernel releases however the process ends. After a power loss, the
 //! guard starts at boot. It then rolls the upgrade back or finishes it: see [`super::interrupted`].
 
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use host::action::Action;
 use host::files::FileSpec;
@@ -13,6 +13,7 @@ use host::{HostError, Observe};
 use super::given;
 use crate::actions::unit::{self, Unit, Variables};
 use crate::context::lock::Holder;
+use crate::observed::service;
 use crate::situation::{Operation, Permit};
 use crate::{Context, Difference, Environment};
 
@@ -41,14 +42,7 @@ pub(super) async fn take_over(context: Context<'_>, operation: Operation) -> Res
 
 /// Whether this process is the guard.
 pub(super) fn is_self(host: &dyn Observe) -> bool {
-    let groups = host.read(Path::new("/proc/self/cgroup")).ok().flatten().unwrap_or_default();
-    is_of_unit(&String::from_utf8_lossy(&groups), UNIT)
-}
-
-/// Whether a process belongs to a unit, given its cgroups as lines of `number:controllers:path`.
-fn is_of_unit(cgroups: &str, unit: &str) -> bool {
-    let mut paths = cgroups.lines().filter_map(|line| line.splitn(3, ':').nth(2));
-    paths.any(|path| Path::new(path).components().any(|part| part == Component::Normal(unit.as_ref())))
+    service::is_self(host, UNIT)
 }
 
 /// Installs and starts the guard for this process, with copies of the configuration file and the patches. There is no guard
@@ -131,7 +125,8 @@ mod tests {
 
     #[test]
     fn a_process_belongs_to_the_unit_whose_cgroup_it_is_in() {
-        let check = |cgroups: &str, expected| assert_eq!(is_of_unit(cgroups, UNIT), expected, "{cgroups}");
+        let check =
+            |cgroups: &str, expected| assert_eq!(service::is_of_unit(cgroups, UNIT), expected, "{cgroups}");
         check("0::/system.slice/kubewright-upgrade.service\n", true);
         check("3:cpu,cpuacct:/system.slice/kubewright-upgrade.service\n0::/\n", true);
         check("0::/system.slice/my-kubewright-upgrade.service-test.scope\n", false);

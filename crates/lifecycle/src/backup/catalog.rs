@@ -31,6 +31,12 @@ impl<'a> Catalog<'a> {
     ) -> Result<Self, BackupError> {
         let target = destination.open(context)?;
         let mut objects = target.list(cluster).await?;
+        for folder in target.closed_folders() {
+            context.tell(Event::warning(format!(
+                "the folder {folder} of {} cannot be read, so any backups in it are left out",
+                destination.address()
+            )));
+        }
         // Credentials need not have the right to see versions.
         objects.extend(target.list_hidden(cluster).await.unwrap_or_default());
         Ok(Self { context, destination, target, folders: Folder::all(objects) })

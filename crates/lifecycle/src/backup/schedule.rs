@@ -67,7 +67,7 @@ pub async fn begin(
     };
     let timer = timers::sending(&policy);
     let sender =
-        Sender::prepare(context, &place.to, place.open(context, &timer.proxies(context)?, true)?, &key)
+        Sender::prepare(context, &place.to, place.open(context, &timer.passed_on(context)?, true)?, &key)
             .await?;
     (policy.cluster, policy.key_fingerprint) = (Some(sender.cluster().into()), Some(key.fingerprint()));
 

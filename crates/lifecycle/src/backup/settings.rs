@@ -6,8 +6,8 @@ use std::time::Duration;
 use host::files::FileSpec;
 use host::{HostError, Secret};
 use kubeadm::Context;
-use kubeadm::actions::unit::timer;
-use kubeadm::situation::names::{BACKUP_TIMER, BACKUPS};
+use kubeadm::actions::unit::passed_on;
+use kubeadm::situation::names::{BACKUP_TIMER, BACKUPS, DRILL_TIMER};
 use kubeadm::situation::{BackupPolicy, BackupSituation};
 use pki::BackupKey;
 use serde::{Deserialize, Serialize};
@@ -70,14 +70,14 @@ impl Place {
     pub(super) fn open<'a>(
         &self,
         context: Context<'a>,
-        proxies: &[(String, String)],
+        variables: &[(String, String)],
         is_unattended: bool,
     ) -> Result<Target<'a>, BackupError> {
         let (credentials, trust) = (self.credentials.as_deref(), self.trust.as_deref());
         Ok(Target::open(
             context.host,
             &self.to.parse()?,
-            Access { credentials, trust, proxies, is_unattended },
+            Access { credentials, trust, variables, is_unattended },
         )?)
     }
 }
@@ -198,12 +198,10 @@ impl Destination {
 
     /// Reads the credentials. Opens no connection.
     pub fn open<'a>(&self, context: Context<'a>) -> Result<Target<'a>, BackupError> {
-        let own_proxies = &context.environment.proxies;
         match self {
-            Self::Named(place) => place.open(context, own_proxies, false),
+            Self::Named(place) => place.open(context, &context.environment.proxies, false),
             Self::Scheduled(schedule) => {
-                let stored = timer::stored_proxies(context.host, BACKUP_TIMER)?;
-                schedule.place().open(context, stored.as_ref().unwrap_or(own_proxies), true)
+                schedule.place().open(context, &passed_on(context, BACKUP_TIMER, &[DRILL_TIMER])?, true)
             }
         }
     }

@@ -51,7 +51,7 @@ impl Bucket {
             Ok::<_, StorageError>(all.iter().map(|it| it.der().to_vec()).collect())
         });
         let server = settings.server.to_string();
-        let proxy = settings.proxy(access.proxies);
+        let proxy = settings.proxy(access.variables);
         let web =
             WebServer::new(settings.server.clone(), authorities.transpose()?, &server, &|_, _| proxy.clone());
         // What precedes the last `@` may be a password.

@@ -2,6 +2,7 @@
 
 mod files;
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,6 +16,8 @@ use crate::{Access, Address, Object, PATIENCE, StorageError, place_of_backup, tr
 
 /// The ending of a file while it is written.
 const PARTIAL: &str = ".part";
+/// What `ssh` prints before the methods that a server offers.
+pub(crate) const LOGIN_REFUSED: &str = "Permission denied (";
 const OPTIONS: [&str; 3] = ["ConnectTimeout=15", "ServerAliveInterval=15", "LogLevel=ERROR"];
 
 pub(crate) struct Server {
@@ -24,6 +27,7 @@ pub(crate) struct Server {
     known_hosts: Option<SshFile>,
     directory: String,
     environment: Environment,
+    pub closed_folders: RefCell<Vec<String>>,
 }
 
 /// A line of `ls -ln`, which the client formats.
@@ -49,6 +53,7 @@ impl Server {
             known_hosts: read(access.trust)?,
             directory: directory.into(),
             environment: Environment::of(host, access)?,
+            closed_folders: RefCell::default(),
         })
     }
 
@@ -79,14 +84,19 @@ impl Server {
         let is_wanted = |it: &Entry<'_>| {
             it.is_directory && folder.map_or_else(|| is_plain(it.name), |folder| folder == it.name)
         };
-        let mut objects = Vec::new();
+        let (mut objects, mut closed, lists_all) = (Vec::new(), Vec::new(), folder.is_none());
         for folder in entries(&top).filter(is_wanted) {
-            let listed = self.run(
-                host,
-                "list files",
-                &[format!("cd {}", quoted(&format!("./{}", folder.name))), "ls -ln".into()],
-                limit,
-            )?;
+            let commands = [format!("cd {}", quoted(&format!("./{}", folder.name))), "ls -ln".into()];
+            let listed = match self.run(host, "list files", &commands, limit) {
+                // The server may be shared with users whose folders are closed to this one.
+                Err(StorageError::Sftp { said, .. })
+                    if lists_all && said.contains("Permission denied") && !said.contains(LOGIN_REFUSED) =>
+                {
+                    closed.push(folder.name.to_owned());
+                    continue;
+                }
+                listed => listed?,
+            };
             let files = entries(&listed).filter(|it| !it.is_directory);
             objects.extend(files.map(|it| Object {
                 folder: folder.name.into(),
@@ -95,6 +105,7 @@ impl Server {
                 version: None,
             }));
         }
+        self.closed_folders.replace(closed);
         Ok(objects)
     }
 
@@ -206,7 +217,7 @@ impl Server {
     /// `sftp` names neither the directory that is missing nor what is wrong with a key.
     fn explained(&self, host: &dyn Host, action: &'static str, said: &str, limit: Duration) -> StorageError {
         let login = self.login.clone();
-        if let Some(key) = self.key.as_ref().filter(|_| said.contains("Permission denied ("))
+        if let Some(key) = self.key.as_ref().filter(|_| said.contains(LOGIN_REFUSED))
             && let Some(fault) = key.key_fault(host)
         {
             return StorageError::Key { login, path: key.path.clone(), fault };

@@ -1,5 +1,6 @@
 //! The systemd units that run Kubewright: their text, their timers, and the binary that they run.
 
+mod passed_on;
 mod program;
 mod proof;
 mod renew;
@@ -12,6 +13,7 @@ use std::path::Path;
 
 use host::portable::os_string;
 
+pub use passed_on::passed_on;
 pub(crate) use program::forget as forget_program;
 pub use program::{SHARED_DIRECTORY, exposed, install as install_program};
 pub use renew::renew;

@@ -101,7 +101,7 @@ fn printed(host: &dyn Host, tag: &str) -> Option<String> {
     Some(answer.stdout.trim().to_owned()).filter(|text| answer.success && !text.is_empty())
 }
 
-fn name_of(timer: &str) -> String {
+pub(super) fn name_of(timer: &str) -> String {
     format!("{timer}-proof")
 }
 

@@ -87,11 +87,6 @@ impl Timer {
         Ok(stored.clone().updated(&context.environment.proxies) == stored && self.is_running(context.host)?)
     }
 
-    /// The proxy variables that [`Self::begin`] would give the service.
-    pub fn proxies(&self, context: Context<'_>) -> Result<Vec<(String, String)>, HostError> {
-        Ok(self.variables(context)?.without(HOME))
-    }
-
     /// The variables that [`Self::begin`] stores.
     pub(super) fn variables(&self, context: Context<'_>) -> Result<Variables, HostError> {
         let mut given = context.environment.proxies.clone();
@@ -137,12 +132,6 @@ impl Timer {
 pub fn is_there(host: &dyn Observe, name: &str) -> Result<bool, HostError> {
     let [_, timer] = files(name);
     Ok(host.info(&timer)?.is_some())
-}
-
-/// The proxy variables of a timer's service. `None` if it has no stored variables, and so only those that systemd gives it.
-pub fn stored_proxies(host: &dyn Observe, name: &str) -> Result<Option<Vec<(String, String)>>, HostError> {
-    let path = environment_file(name);
-    host.info(&path)?.map(|_| Ok(Variables::load(host, &path)?.without(HOME))).transpose()
 }
 
 /// Removes a timer and its variables. Returns whether it existed.

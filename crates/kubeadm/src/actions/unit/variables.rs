@@ -38,9 +38,7 @@ impl Variables {
         self.0.iter().map(|(name, _)| name.as_str())
     }
 
-    /// All variables but one.
-    pub fn without(mut self, left_out: &str) -> Vec<(String, String)> {
-        self.0.retain(|(name, _)| name != left_out);
+    pub fn into_pairs(self) -> Vec<(String, String)> {
         self.0
     }
 
