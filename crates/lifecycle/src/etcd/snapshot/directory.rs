@@ -1,5 +1,6 @@
 //! Saves a snapshot in a directory, and deletes the older ones that it replaces.
 
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use cluster::etcd::snapshot::SnapshotError;
@@ -35,7 +36,7 @@ impl Directory<'_> {
         names::clean(host, self.path)?;
         let file = names::unused(host, self.path, context.clock.now())?;
         let (mut written, mut deleted) = (self.saving.write(&file).await, Vec::new());
-        if let Some(missing) = missing_space(&written) {
+        if let Some(missing) = self.missing_space(&written) {
             let made = self.with_survivor(&file, |survivor| survivor.make_room(host, self.keep, missing));
             deleted = made.await?.transpose()?.unwrap_or_default();
             if !deleted.is_empty() {
@@ -64,7 +65,7 @@ impl Directory<'_> {
         let checked = async {
             let written = self.saving.write(&file).await;
             let new = self.path.join(names::name(context.clock.now()));
-            if let Some(missing) = missing_space(&written)
+            if let Some(missing) = self.missing_space(&written)
                 && self.with_survivor(&new, |survivor| survivor.has_room(self.keep, missing)).await?
                     == Some(true)
             {
@@ -135,6 +136,22 @@ impl Directory<'_> {
         Ok(None)
     }
 
+    /// The number of bytes that the disk lacks, if that is why a snapshot has failed.
+    fn missing_space(&self, written: &Result<Attempted, SaveError>) -> Option<u64> {
+        let keys = self.saving.sealed.as_ref().map_or(0, |sealed| sealed.content.len() as u64);
+        match written.as_ref().err()? {
+            SaveError::Take(TakeError::Space(SpaceError::Full { free, needed, .. })) => {
+                Some(needed - free + keys)
+            }
+            // The database has fitted, but not its encryption, or the certificates and keys beside it.
+            SaveError::Host(e) | SaveError::Take(TakeError::Host(e)) => {
+                let is_full = matches!(e.io()?.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded);
+                is_full.then_some(keys.max(1))
+            }
+            _ => None,
+        }
+    }
+
     async fn list(&self, owners: &mut Owners) -> Result<Vec<Listed>, HostError> {
         let (host, key) = (self.saving.context.host, self.saving.key.as_ref());
         owners.update(host, self.path, key).await?;
@@ -154,14 +171,6 @@ impl Directory<'_> {
     fn warn(&self, sentence: String) {
         self.saving.context.tell(Event::warning(sentence));
     }
-}
-
-/// The number of bytes that the disk lacks, if that is why a snapshot has failed.
-fn missing_space(written: &Result<Attempted, SaveError>) -> Option<u64> {
-    let Err(SaveError::Take(TakeError::Space(SpaceError::Full { free, needed, .. }))) = written else {
-        return None;
-    };
-    Some(needed - free)
 }
 
 /// Whether the file has other bytes than were written. A database that this release cannot parse may still be good.
