@@ -1,9 +1,11 @@
 //! `etcd snapshot send`: decides whether a backup is due, sends it, and deletes old ones.
 
 use std::path::Path;
+use std::time::Duration;
 
-use cluster::kube::lease::{Held, Lease, Tenure};
+use cluster::kube::lease::{Held, Lease, holder_of};
 use host::HostError;
+use jiff::Timestamp;
 use kubeadm::context::lock;
 use kubeadm::observed::this_node;
 use kubeadm::situation::{BackupPolicy, Situation, responding_server};
@@ -20,8 +22,10 @@ use super::sender::Sender;
 use super::{BackupError, Copy, Destination, Folder, Ownership, Schedule, membership, unnamed_keys};
 use crate::etcd::snapshot::sealed;
 
-/// Keeps the timers of several nodes from sending at once. It lasts long, because it is not renewed while `sftp` runs.
-pub(crate) const SENDING: Lease = Lease::new("kubewright-backup", 600, 5);
+/// Keeps the timers of several nodes from sending at once.
+pub(crate) const SENDING: Lease = Lease::new("kubewright-backup", SENDING_TIMEOUT.as_secs(), 5);
+/// The Lease lasts long, because it is not renewed while `sftp` runs.
+const SENDING_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Why a run begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,7 +107,7 @@ pub async fn send(
     if run.waiting()?.is_none() && !run.is_due(&folder).await? {
         return Ok(sent);
     }
-    let Ok(lease) = take_turn(context).await else { return Ok(sent) };
+    let Ok(lease) = take_turn(context, run.every()).await else { return Ok(sent) };
     let sent = async { run.deliver(run.sender.list().await?, sent).await }.await;
     if let Some(lease) = lease {
         lease.release().await;
@@ -112,21 +116,31 @@ pub async fn send(
 }
 
 /// Fails if another node is sending. Without an API server, a second copy is better than none.
-async fn take_turn(context: Context<'_>) -> Result<Option<Held>, ()> {
+async fn take_turn(context: Context<'_>, every: Duration) -> Result<Option<Held>, ()> {
     let Some(client) = responding_server(context.host).await else { return Ok(None) };
-    let abandoned = match SENDING.tenure(&client, |_| {}).await {
-        Ok(Tenure::Renewed(_) | Tenure::Unclear(_)) => return Err(()),
-        Ok(Tenure::Abandoned(lease)) => Some(lease),
-        Ok(Tenure::Free) | Err(_) => None,
-    };
-    match SENDING.take((&client, &[]), &this_node::name(context).await, abandoned.as_ref(), Value::Null).await
-    {
+    let (found, node) = (SENDING.find(&client).await.unwrap_or_default(), this_node::name(context).await);
+    if found.as_ref().is_some_and(|lease| is_held_by_another(lease, &node, every, context.clock.now())) {
+        return Err(());
+    }
+    match SENDING.take((&client, &[]), &node, found.as_ref(), Value::Null).await {
         Err(e) if e.is_conflict() || e.is_already_exists() => Err(()),
         taken => Ok(taken.ok()),
     }
 }
 
+/// Each backup of a timer contains the Lease, so each restore brings back one whose holder is gone. Watching it until it expires
+/// would keep this node's lock for minutes. So its time counts: a wrong clock costs at most a second backup.
+fn is_held_by_another(lease: &Value, node: &str, every: Duration, now: Timestamp) -> bool {
+    let renewed = lease["spec"]["renewTime"].as_str().and_then(|time| time.parse().ok());
+    holder_of(lease) != node && renewed.is_some_and(|time| is_young(time, every.min(SENDING_TIMEOUT), now))
+}
+
 impl Run<'_> {
+    /// The time between two backups of the schedule.
+    fn every(&self) -> Duration {
+        self.policy.as_ref().map(BackupPolicy::every).unwrap_or_default()
+    }
+
     /// The UID of the schedule's cluster, if etcd holds another one.
     fn lost_cluster(&self) -> Option<&str> {
         self.policy.as_ref()?.cluster.as_deref().filter(|scheduled| *scheduled != self.sender.cluster())
@@ -162,7 +176,7 @@ impl Run<'_> {
 
     async fn is_due(&self, folder: &Folder) -> Result<bool, BackupError> {
         let (context, now) = (self.sender.context, self.sender.now());
-        let every = self.policy.as_ref().map(BackupPolicy::every).unwrap_or_default();
+        let every = self.every();
         if self.occasion == Occasion::Now || folder.young(every, None, now).is_none() {
             return Ok(true);
         }
@@ -183,8 +197,7 @@ impl Run<'_> {
     async fn keep_back(&self, source: StorageError) -> BackupError {
         let (sender, outbox) = (&self.sender, self.sender.outbox());
         let kept = async {
-            let (waiting, every) =
-                (self.waiting()?, self.policy.as_ref().map(BackupPolicy::every).unwrap_or_default());
+            let (waiting, every) = (self.waiting()?, self.every());
             let mut times = waiting
                 .iter()
                 .map(|copy| copy.time)
@@ -254,5 +267,25 @@ impl Run<'_> {
             Ok::<_, BackupError>(outdated.into_iter().map(|copy| copy.object.clone()).collect())
         };
         deleted.await.inspect_err(|e| sender.warn("older copies stay", e)).unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use jiff::SignedDuration;
+    use kubeadm::testbed::now;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_a_recent_lease_of_another_node_delays_a_backup() {
+        let is_held = |holder: &str, minutes_ago, every_minutes| {
+            let renewed = now() - SignedDuration::from_mins(minutes_ago);
+            let lease = json!({ "spec": { "holderIdentity": holder, "renewTime": renewed } });
+            is_held_by_another(&lease, "cp1", Duration::from_mins(every_minutes), now())
+        };
+        assert!(is_held("cp2", 9, 360) && !is_held("cp1", 0, 360));
+        assert!(!is_held("cp2", 11, 360) && !is_held("cp2", 2, 1) && !is_held("cp2", -60, 360));
     }
 }
