@@ -78,7 +78,7 @@ impl Server {
         folder: Option<&str>,
         limit: Duration,
     ) -> Result<Vec<Object>, StorageError> {
-        let top = self.run(host, "list files", &["ls -ln".into()], limit)?;
+        let top = self.read_directory(host, ".", limit)?;
         // A folder such as `lost+found` may be closed to this user.
         let is_plain = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
         let is_wanted = |it: &Entry<'_>| {
@@ -86,8 +86,7 @@ impl Server {
         };
         let (mut objects, mut closed, lists_all) = (Vec::new(), Vec::new(), folder.is_none());
         for folder in entries(&top).filter(is_wanted) {
-            let commands = [format!("cd {}", quoted(&format!("./{}", folder.name))), "ls -ln".into()];
-            let listed = match self.run(host, "list files", &commands, limit) {
+            let listed = match self.read_directory(host, &format!("./{}", folder.name), limit) {
                 // The server may be shared with users whose folders are closed to this one.
                 Err(StorageError::Sftp { said, .. })
                     if lists_all && said.contains("Permission denied") && !said.contains(LOGIN_REFUSED) =>
@@ -107,6 +106,22 @@ impl Server {
         }
         self.closed_folders.replace(closed);
         Ok(objects)
+    }
+
+    fn read_directory(&self, host: &dyn Host, path: &str, limit: Duration) -> Result<String, StorageError> {
+        let mut commands = vec![format!("cd {}", quoted(path)), "ls -ln".into()];
+        let listed = self.run(host, "list files", &commands, limit)?;
+        if entries(&listed).next().is_some() {
+            return Ok(listed);
+        }
+        // `ls` succeeds even if it cannot read the directory. An unknown command makes the run fail, which shows its error output.
+        commands.push("show-errors".into());
+        if let Err(HostError::Failed { stderr, .. }) = self.run_in(host, &self.directory, &commands, limit)
+            && let Some(said) = stderr.split("; ").find(|line| line.contains("readdir"))
+        {
+            return Err(self.failure("list files", said.trim().into()));
+        }
+        Ok(listed)
     }
 
     /// Searches this directory, which may be the folder of a cluster, and those below and beside it.
