@@ -100,3 +100,5 @@ as_version_1() {
     for name in /srv/copies/*/etcd-*; do mv "$name" "${name%????????????.tar.age}.tar.age"; done
     k -n kube-system delete configmap kubewright-backups
 }
+# Stops the timer, and lets a running service finish, which would otherwise keep its Lease.
+halt_timer() { systemctl stop kubewright-etcd-backup.timer; while [ "$(systemctl is-active kubewright-etcd-backup.service)" = activating ]; do sleep 1; done; }
