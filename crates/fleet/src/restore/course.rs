@@ -125,6 +125,7 @@ pub fn decide(file: &ClusterFile, seen: Observation<'_>, wish: &RestoreWish) -> 
     if let Some(backup) = seen.backup.filter(|_| interrupted.is_none()) {
         let remains = seen.remains.without(&displaced);
         identity::check_backup(file, &remains, backup, wish)?;
+        identity::check_practice_endpoint(file, &remains, backup, wish)?;
         displaced.extend(identity::displaced(file, &remains, backup, wish)?);
     }
     let remains = &seen.remains.without(&displaced);

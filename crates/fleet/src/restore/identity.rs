@@ -2,12 +2,14 @@
 
 use std::net::IpAddr;
 
+use cluster::api::endpoint::parse_host_port;
 use host::{Code, ShellWord};
 use lifecycle::backup::Inventory;
 use lifecycle::node::facts::HostFacts;
 
 use super::{BackupWish, Choice, Observation, Remains, RestoreWish, refused};
 use crate::FleetError;
+use crate::file::endpoint::is_same_address;
 use crate::file::{CA, ClusterFile, NEW_UIDS, Role, UID};
 use crate::plan::{is_of_cluster, target, twin_of};
 
@@ -177,6 +179,37 @@ pub fn check_practice(remains: &Remains, wish: &RestoreWish) -> Result<(), Fleet
     let reason = format!("--practice needs empty hosts, and these belong to a cluster: {}", used.join(", "));
     let help = "give a copy of the file the addresses of empty hosts. If these are from an earlier practice run, reset them first";
     Err(refused(Code("cluster.unfit"), reason, help))
+}
+
+/// The nodes of a practice run must not use the original's endpoint: their commands would reach the original.
+pub(super) fn check_practice_endpoint(
+    file: &ClusterFile,
+    remains: &Remains,
+    backup: &Inventory,
+    wish: &RestoreWish,
+) -> Result<(), FleetError> {
+    let stored = backup
+        .documents
+        .first()
+        .and_then(|it| it["controlPlaneEndpoint"].as_str())
+        .filter(|it| !it.is_empty());
+    let is_kept = |stored: &&str| file.endpoint_address().is_none_or(|own| is_same_address(&own, stored));
+    let is_guarded = wish.backups == BackupWish::Practice && wish.choice != Choice::Force;
+    let Some(endpoint) = stored.filter(|stored| is_guarded && is_kept(stored)) else { return Ok(()) };
+    let address = parse_host_port(endpoint).ok().and_then(|(host, _)| host.parse::<IpAddr>().ok());
+    if address.is_some_and(|address| {
+        address.is_loopback() || remains.hosts.values().any(|(facts, _)| facts.address == Some(address))
+    }) {
+        return Ok(());
+    }
+    let reason = format!(
+        "the practice cluster would have the original's endpoint {endpoint:?}, and its commands could reach the original"
+    );
+    Err(refused(
+        Code("cluster.unfit"),
+        reason,
+        "give this file `endpoint: proxy`. If its network cannot reach the original, add --force",
+    ))
 }
 
 /// The file's target, if the restored cluster must leave it alone because the original may still send its backups there.

@@ -83,7 +83,7 @@ fn candidates(
         let remark = match uid {
             _ if remains.has_cluster(uid) => "; it is on the hosts now".into(),
             _ if file.cluster_uid.is_some() && !is_named => {
-                format!("; first give the file this {UID}, or add --force")
+                format!("; first give the file this {UID}")
             }
             _ => String::new(),
         };

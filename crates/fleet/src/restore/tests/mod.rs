@@ -305,3 +305,18 @@ fn only_the_hosts_of_the_original_take_over_by_themselves() {
     assert_eq!(takes_over(&in_place, BackupWish::Practice), Ok(false));
     assert_eq!(takes_over(&living, BackupWish::Practice), Err("cluster.unfit"));
 }
+
+#[test]
+fn a_practice_run_does_not_use_the_endpoint_of_the_original() {
+    let mut case = Case::working(1).emptied();
+    case.wish.backups = BackupWish::Practice;
+    for (endpoint, is_safe) in [
+        ("api.example.com:6443", false),
+        ("10.0.0.100:6443", false),
+        ("10.0.0.0:6443", true),
+        ("127.0.0.1:7443", true),
+    ] {
+        case.backup.documents = vec![serde_json::json!({ "controlPlaneEndpoint": endpoint })];
+        assert_eq!(case.decide(Choice::Open).is_ok(), is_safe, "{endpoint}");
+    }
+}
