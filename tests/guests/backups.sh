@@ -62,6 +62,11 @@ place() {
         sed -i "/name: $1,/s/address: [0-9.]*/address: $2/" cluster.yaml; ssh-keygen -R "$2" &>/dev/null || true; ssh "$2" true
     done
 }
+# kill_restore_when MACHINE SCRIPT: starts a forced `cluster restore`, and kills it as soon as the script succeeds there.
+kill_restore_when() {
+    kubewright cluster restore cluster.yaml --yes --force &
+    at "$1" "timeout 600 sh -c 'until $2 2>/dev/null; do sleep 0.05; done'"; kill -KILL $!
+}
 api_server_files() {
     cat >oidc.yaml <<END
 apiVersion: apiserver.config.k8s.io/v1
