@@ -10,7 +10,7 @@ use kubeadm::actions::etcd::space::SpaceError;
 use kubeadm::actions::etcd::take::TakeError;
 
 use super::attempt::Attempted;
-use super::owners::Owners;
+use super::owners::{Owners, is_uid};
 use super::restorable::{Restorable, read_back};
 use super::retention::{Listed, Series};
 use super::sealed::sealed_path;
@@ -102,7 +102,7 @@ impl Directory<'_> {
         if let Err(e) = owners.save(*context, self.path) {
             self.warn_of("the cluster of this snapshot is not noted", &e);
         }
-        if owners.watched().is_some_and(|watched| watched.cluster != cluster) {
+        if is_uid(cluster) && owners.watched().is_some_and(|watched| watched.cluster != cluster) {
             self.warn("etcd has lost its data, and this snapshot is of the new cluster. The snapshots from before stay; see: kubewright doctor".into());
         }
         if matches!(request.encryption, Some((_, KeySource::New))) && listed.iter().any(|it| !it.is_opened) {

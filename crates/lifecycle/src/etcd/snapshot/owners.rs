@@ -59,14 +59,16 @@ impl Owners {
 
     /// The cluster that the directory is for; `None` if no cluster has used it yet.
     pub fn watched(&self) -> Option<Watched> {
-        self.watched.clone().or_else(|| (!self.own.is_empty()).then(|| Watched::of(&self.own)))
+        self.watched.clone().or_else(|| is_uid(&self.own).then(|| Watched::of(&self.own)))
     }
 
     /// Notes that the node has `cluster` now, and changes what is known of the cluster that the directory is for.
     pub fn watch(&mut self, cluster: &str, change: impl FnOnce(&mut Watched)) {
-        let mut watched = self.watched().unwrap_or_else(|| Watched::of(cluster));
-        change(&mut watched);
-        (self.own, self.watched) = (cluster.to_owned(), Some(watched));
+        self.watched = self.watched();
+        if is_uid(cluster) {
+            change(self.watched.get_or_insert_with(|| Watched::of(cluster)));
+        }
+        self.own = cluster.into();
     }
 
     /// Notes the cluster of a snapshot that was just taken.
@@ -122,6 +124,11 @@ impl Owners {
         };
         names::all(host, directory)?.into_iter().map(listed).collect()
     }
+}
+
+/// An etcd for events is described in words, and a loss of its data is no alarm.
+pub(super) fn is_uid(cluster: &str) -> bool {
+    !cluster.is_empty() && !cluster.contains(' ')
 }
 
 /// Damaged notes count as none, and the snapshots are read again.

@@ -201,15 +201,15 @@ fn forget_keys(context: Context<'_>, used: Option<&Path>, directories: &[&Path])
         // Without a schedule, nothing says where the snapshots are.
         let is_needed =
             || directories.is_empty() || directories.iter().any(|it| key.is_needed_in(context, it));
-        match key.replacement(context).filter(|_| is_needed()) {
-            Some(replaced) => context.tell(Event::warning(format!(
-                "existing snapshots need the key {}, which {} no longer has, so its copy stays. Move it to a safe place: {}",
-                replaced.fingerprint,
-                replaced.given.display(),
-                key.copy.display()
-            ))),
-            None => schedule_key::remove(context, &key.copy)?,
+        if key.is_in_given_file(context) || !is_needed() {
+            schedule_key::remove(context, &key.copy)?;
+            continue;
         }
+        context.tell(Event::warning(format!(
+            "existing snapshots need the key {}, which your file no longer has, so its copy stays. Move it to a safe place: {}",
+            key.fingerprint(),
+            key.copy.display()
+        )));
     }
     Ok(())
 }

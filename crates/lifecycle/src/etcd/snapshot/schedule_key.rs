@@ -79,12 +79,23 @@ impl ScheduleKey {
         self.key.fingerprint()
     }
 
+    /// The fingerprint of the key that the user's file has now; `None` if the file is gone or has none.
+    fn in_given_file(&self, context: Context<'_>) -> Option<String> {
+        let (host, given) = (context.host, self.given.as_ref()?);
+        // Reading a pipe would block.
+        host.info(&host.canonical(given).ok()??).ok()?.filter(|info| info.kind == FileKind::File)?;
+        Some(read_key(host, given).ok()?.fingerprint())
+    }
+
+    /// Whether the user's file is known to have this key still.
+    pub fn is_in_given_file(&self, context: Context<'_>) -> bool {
+        self.in_given_file(context) == Some(self.fingerprint())
+    }
+
     /// The key that the user's file has now, if that is another one. A file that is gone was probably moved to a safe place.
     pub fn replacement(&self, context: Context<'_>) -> Option<ReplacedKey> {
-        let (host, given) = (context.host, self.given.clone()?);
-        // Reading a pipe would block.
-        host.info(&host.canonical(&given).ok()??).ok()?.filter(|info| info.kind == FileKind::File)?;
-        let (fingerprint, replacement) = (self.fingerprint(), read_key(host, &given).ok()?.fingerprint());
+        let (fingerprint, replacement, given) =
+            (self.fingerprint(), self.in_given_file(context)?, self.given.clone()?);
         (replacement != fingerprint).then(|| ReplacedKey {
             fingerprint,
             copy: self.copy.clone(),
