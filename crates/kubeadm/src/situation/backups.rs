@@ -298,7 +298,7 @@ impl BackupSituation {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testbed::now;
+    use crate::testbed::{now, stored};
 
     fn policy(key: &str, minutes: Option<i64>) -> BackupPolicy {
         BackupPolicy {
@@ -339,6 +339,17 @@ mod tests {
             on("cp1").unsent().unwrap().schedule_command(),
             "kubewright etcd snapshot schedule --to 's3://backups/my prod' --every 6h0m0s --keep 28 --credentials FILE --key-file KEY"
         );
+    }
+
+    #[test]
+    fn the_config_map_of_version_1_opens_whole() {
+        let map: Value = serde_json::from_slice(&stored("../v2/backup/config-map.json")).unwrap();
+        let parsed = ClusterBackups::parse(
+            &map,
+            map["metadata"]["creationTimestamp"].as_str().unwrap().parse().unwrap(),
+        );
+        assert!(parsed.senders.contains_key("cp1"));
+        assert_eq!(parsed.render(&map)["data"], map["data"]);
     }
 
     #[test]
