@@ -37,8 +37,15 @@ impl<'a> Catalog<'a> {
                 destination.address()
             )));
         }
-        // Credentials need not have the right to see versions.
-        objects.extend(target.list_hidden(cluster).await.unwrap_or_default());
+        match target.list_hidden(cluster).await {
+            Ok(hidden) => objects.extend(hidden),
+            // Credentials need not have the right to see versions.
+            Err(_) if objects.iter().any(|object| Copy::is_name(&object.name)) => {}
+            Err(e) => context.tell(Event::warning(format!(
+                "it is unknown whether the bucket still has deleted backups: {}",
+                Diagnostic::of(&e).one_line()
+            ))),
+        }
         Ok(Self { context, destination, target, folders: Folder::all(objects) })
     }
 
