@@ -150,7 +150,7 @@ impl Assignment<'_> {
         words
             .iter()
             .copied()
-            .filter(|word| !OWNERS.contains(word) && !(PURPOSES.contains(word) && self.has(&OWNERS)))
+            .filter(|word| !(OWNERS.contains(word) || PURPOSES.contains(word) && self.has(&OWNERS)))
             .collect()
     }
 }
