@@ -212,8 +212,8 @@ fn check_resumption(
     run: Interrupted<'_>,
     wish: &RestoreWish,
 ) -> Result<(), FleetError> {
-    let RestoreRecord { began, is_cleaned, is_founding, .. } = run.record;
-    if wish.choice == Choice::Force && *is_cleaned && wish.now.duration_since(*began) > RESUME_TIMEOUT {
+    let RestoreRecord { began, is_founding, .. } = run.record;
+    if wish.choice == Choice::Force && wish.now.duration_since(*began) > RESUME_TIMEOUT {
         let reason = format!("the restore that began at {began} has replaced the data, and was not finished");
         let command = format!("kubewright cluster restore {} --recover", ShellWord::of(&wish.path));
         return Err(refused(
@@ -282,7 +282,16 @@ fn from_backup(
                 "the backup is of the cluster {}, and {host} has the data of {own:?}",
                 uid.unwrap_or_default()
             );
-            let help = "if etcd has lost its data and started empty, add --force. The present data is moved aside, not deleted";
+            let holders: Vec<&str> =
+                remains.clusters().filter(|(_, own, _)| Some(*own) == uid).map(|(host, ..)| host).collect();
+            let help = match holders.as_slice() {
+                [] => "if etcd has lost its data and started empty, add --force. The present data is moved aside, not deleted".into(),
+                _ => format!(
+                    "the backup's cluster still has its data, which may be newer, on {}. To keep it, run `kubewright reset \
+                     --allow-quorum-loss` on {host}, and add --recover. Only to lose all newer data, add --force",
+                    holders.join(", ")
+                ),
+            };
             Err(refused(Code("etcd.snapshot-foreign"), reason, help))
         }
         Some(RestoreObjection::Working { voters }) => {

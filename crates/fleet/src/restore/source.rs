@@ -3,11 +3,15 @@
 use std::slice;
 
 use host::{Code, ShellWord};
+use jiff::{SignedDuration, Timestamp};
 use lifecycle::backup::Folder;
 
 use super::{Choice, Remains, RestoreWish, refused};
 use crate::FleetError;
 use crate::file::{ClusterFile, Role, UID};
+
+/// After this time, a cluster that has taken the place of another is no longer taken for a mistake.
+const SUCCESSION_TIMEOUT: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 /// Whether the run takes anything from a backup.
 pub fn needs_backup(file: &ClusterFile, remains: &Remains, wish: &RestoreWish) -> bool {
@@ -46,7 +50,14 @@ pub fn own_folder<'a>(
         };
     };
     if remains.has_cluster(uid) {
-        return Ok(slice::from_ref(own));
+        // An `apply` on empty hosts has written the UID of its new cluster, if the file had none.
+        return match all.iter().find(|folder| has_given_way_to(folder, own, wish.now)) {
+            Some(earlier) => doubt(format!(
+                "the backups of the cluster {uid}, which runs on the hosts, begin after those of {} have ended",
+                earlier.cluster
+            )),
+            None => Ok(slice::from_ref(own)),
+        };
     }
     if !file.new_cluster_uids.is_empty() {
         let new = file.new_cluster_uids.join(", ");
@@ -66,6 +77,14 @@ pub fn own_folder<'a>(
         }
         None => Ok(slice::from_ref(own)),
     }
+}
+
+/// Whether the backups of a real cluster have ended lately, and before those of `successor` begin.
+fn has_given_way_to(folder: &Folder, successor: &Folder, now: Timestamp) -> bool {
+    let last = folder.latest(now).filter(|last| folder.has_passed(last) != Some(false));
+    last.zip(successor.copies.first()).is_some_and(|(last, first)| {
+        last.time < first.time && now.duration_since(last.time) < SUCCESSION_TIMEOUT
+    })
 }
 
 /// The refusal that shows each cluster at the target, with the command that restores it.

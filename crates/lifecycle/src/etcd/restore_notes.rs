@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use kubeadm::Context;
 use kubeadm::actions::etcd::halt;
 use kubeadm::actions::etcd::member_host::EtcdMemberHost;
-use kubeadm::situation::{Feature, names};
+use kubeadm::situation::{BackupSituation, names};
 use serde::{Deserialize, Serialize};
 
 /// A file in the member's data, with the start time of the run that has built this data. It arrives with the data in one
@@ -61,7 +61,7 @@ pub struct RestoreNotes {
     pub is_halted: bool,
     /// If the host's cluster was restored beside its original, the target that belongs to the original.
     pub twin_of: Option<String>,
-    /// Whether a user has scheduled backups on this host of a twin since.
+    /// Whether a user has scheduled backups to that very target on this host since.
     pub has_taken_over: bool,
     /// Why the notes cannot be read.
     pub damage: Option<String>,
@@ -78,7 +78,9 @@ impl RestoreNotes {
             let twin_of = record.as_ref().map_or(marked, |record| record.twin_of.clone());
             Ok(Self {
                 is_replaced: record.as_ref().map_or(Ok(false), |record| record.has_stamped(context.host))?,
-                has_taken_over: twin_of.is_some() && Feature::Backups.is_on(context),
+                has_taken_over: BackupSituation::on_host(context)
+                    .own
+                    .is_some_and(|own| Some(&own.to) == twin_of.as_ref()),
                 record,
                 is_halted,
                 twin_of,

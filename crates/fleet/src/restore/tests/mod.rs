@@ -237,6 +237,32 @@ fn a_cluster_that_was_created_by_mistake_makes_way_only_by_force() {
 }
 
 #[test]
+fn a_cluster_that_has_just_taken_the_place_of_another_is_not_chosen() {
+    let mut case = Case::working(1);
+    let clusters: [(&str, &[u8]); 2] = [("former", &[1, 2]), ("ours", &[3])];
+    case.wish.now = "2026-01-04T00:00:00Z".parse().unwrap();
+    assert!(case.chosen(&clusters).unwrap_err().contains("--copy former/etcd-20260102T"));
+    case.wish.now = "2026-03-04T00:00:00Z".parse().unwrap();
+    assert_eq!(case.chosen(&clusters).as_deref(), Ok("ours"));
+}
+
+#[test]
+fn one_empty_member_is_no_reason_to_rewind_the_others() {
+    let mut case = Case::working(3);
+    case.remains.members[0].1.cluster = Some("empty".into());
+    let seen = Observation { remains: &case.remains, backup: Some(&case.backup), elsewhere: &[] };
+    let help = decide(&case.file, seen, &case.wish).unwrap_err().help().unwrap();
+    assert!(help.contains("on cp2, cp3") && help.contains("--recover"), "{help}");
+}
+
+#[test]
+fn force_does_not_resume_a_restore_of_long_ago() {
+    let mut case = Case::working(1).interrupted(true);
+    case.wish.now += jiff::SignedDuration::from_hours(48);
+    assert_eq!(case.steps(Choice::Force), Err("host.unfinished-operation"));
+}
+
+#[test]
 fn no_cluster_is_guessed() {
     let mut case = Case::working(1).emptied();
     assert_eq!(case.chosen(&[("ours", &[2, 4]), ("staging", &[1, 5])]).as_deref(), Ok("ours"));
