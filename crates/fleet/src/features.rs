@@ -54,8 +54,13 @@ impl Fleet<'_> {
         )))
     }
 
-    /// The user has seen a changed key in the plan, so the node does not ask about it.
-    pub(crate) fn schedule_backups(&self, site: Site<'_>, ownership: Ownership) -> Result<(), FleetError> {
+    /// Only a command that has shown a changed key in its plan `may_change_key`; otherwise the node refuses another key.
+    pub(crate) fn schedule_backups(
+        &self,
+        site: Site<'_>,
+        ownership: Ownership,
+        may_change_key: bool,
+    ) -> Result<(), FleetError> {
         let Some(order) = self.file.features(site.host).backups else { return Ok(()) };
         let settings: Settings = site.connection.query(&Question::BackupFiles(order))?;
         let Settings { place, key, every_seconds, keep, drill_every_seconds } = settings;
@@ -66,8 +71,9 @@ impl Fleet<'_> {
             vec![format!("--to={}", place.to), format!("--every={every_seconds}s"), format!("--keep={keep}")];
         flags.extend(files.chain(drill_every_seconds.map(|seconds| format!("--drill-every={seconds}s"))));
         flags.extend((ownership == Ownership::TakeOver).then(|| "--take-over".into()));
+        flags.extend(may_change_key.then(|| "--yes".into()));
         site.operate(
-            &["etcd", "snapshot", "schedule", "--yes"]
+            &["etcd", "snapshot", "schedule"]
                 .into_iter()
                 .chain(flags.iter().map(String::as_str))
                 .collect::<Vec<_>>(),

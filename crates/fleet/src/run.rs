@@ -432,6 +432,7 @@ impl<'a> Run<'a> {
             (Action::ScheduleBackups, ..) => fleet.schedule_backups(
                 site,
                 if self.order.plan.takes_over { Ownership::TakeOver } else { Ownership::Respect },
+                true,
             ),
             (action, ..) => fleet.set_feature(site, action),
         }

@@ -32,7 +32,7 @@ impl Restore<'_> {
             tell(HostEvent::Begun(Action::ScheduleBackups));
             let done = self.connection(&host.name).and_then(|connection| {
                 let site = Site { connection, host, event: &|event| tell(HostEvent::Event(event)) };
-                self.nodes.schedule_backups(site, Ownership::TakeOver)
+                self.nodes.schedule_backups(site, Ownership::TakeOver, false)
             });
             tell(done.as_ref().map_or_else(HostEvent::Failed, |()| HostEvent::Done(Action::ScheduleBackups)));
             done.err().map(|error| (host.name.clone(), error))

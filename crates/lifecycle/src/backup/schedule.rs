@@ -75,7 +75,7 @@ pub async fn begin(
     let earlier = situation.policy().cloned();
     refuse_other_cluster(context, &situation, sender.cluster(), consent.accepts_new_cluster)?;
     sender.check_owner(&folder, consent.ownership)?;
-    if let Some(former) = other_key(&sender, earlier.as_ref(), &folder).await? {
+    if let Some(former) = other_key(&sender, &situation, &folder).await? {
         ask_about_key(
             context,
             &former,
@@ -160,14 +160,20 @@ fn refuse_other_cluster(
     }
 }
 
-/// Names the key of the cluster's backups, if it is not the sender's. Without a policy, the newest backup at the target shows it.
+/// Names the key of the cluster's backups, if it is not the sender's. If no node sends, the policy may be as old as a restored
+/// backup, and the newest backup at the target shows the key.
 async fn other_key(
     sender: &Sender<'_>,
-    earlier: Option<&BackupPolicy>,
+    situation: &BackupSituation,
     folder: &Folder,
 ) -> Result<Option<String>, BackupError> {
     let newest = folder.newest(sender.now());
-    let known = earlier.and_then(|it| it.key_fingerprint.as_ref()).or(newest.and_then(|it| it.key.as_ref()));
+    let (of_policy, of_newest) = (
+        situation.policy().and_then(|it| it.key_fingerprint.as_ref()),
+        newest.and_then(|it| it.key.as_ref()),
+    );
+    let known =
+        if situation.senders().is_empty() { of_newest.or(of_policy) } else { of_policy.or(of_newest) };
     Ok(match (known, newest) {
         (Some(known), _) => (*known != sender.key.fingerprint()).then(|| format!("the key {known}")),
         (None, Some(newest)) => (!unnamed_keys::opens(sender, newest).await?).then(|| "another key".into()),

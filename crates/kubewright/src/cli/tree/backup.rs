@@ -136,6 +136,7 @@ pub const CLUSTER_RESTORE: Command = Command::run(
     &[
         &[
             Flag::text("copy", "", "Name of a copy at the target, or a file. Default: the newest copy."),
+            Flag::text("key-file", "", "File with a former key, if the backup needs it. Default: the key of the cluster file."),
             Flag::list("gone", &[], "Hosts that cannot be reached, and are switched off or destroyed."),
             Flag::switch("recover", "Keep the newer data of the surviving etcd members, and only replace what is lost."),
             Flag::switch("force", "Discard newer data, even if a majority of the etcd members works."),

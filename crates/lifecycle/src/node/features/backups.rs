@@ -34,10 +34,11 @@ impl BackupOrder {
     pub(super) fn compare(&self, context: Context<'_>) -> Result<Vec<Altered>, NodeError> {
         // Damaged settings are replaced, as missing ones are.
         let schedule = match Schedule::load(context) {
-            Ok(Some(schedule)) if backup::are_running(context.host, &schedule.policy)? => Some(schedule),
             Err(BackupError::Host(e)) => return Err(e.into()),
-            _ => None,
+            loaded => loaded.unwrap_or_default(),
         };
+        let is_running =
+            schedule.as_ref().map_or(Ok(false), |it| backup::are_running(context.host, &it.policy))?;
         let (host, present) = (context.host, schedule.map(|schedule| schedule.settings(context)));
         let duration = |duration| GoDuration::from(duration).to_string();
         let values = |it: &Settings| {
@@ -57,6 +58,9 @@ impl BackupOrder {
             .zip(values(&present))
             .filter(|(wanted, found)| wanted != found);
         let mut changes: Vec<Altered> = differing.map(|(wanted, (_, from))| altered(wanted, from)).collect();
+        if !is_running && changes.is_empty() {
+            changes.extend(values(&self.settings).into_iter().take(1).map(|it| altered(it, None)));
+        }
         let Place { credentials, trust, .. } = &present.place;
         let [from, to] = [read_key(host, &present.key).ok(), BackupKey::parse(&self.key).ok()]
             .map(|key| key.map(|key| key.fingerprint()));

@@ -10,6 +10,7 @@ use lifecycle::backup::{self, BackupError, Catalog, Destination, Inventory};
 use lifecycle::etcd::snapshot::read_key;
 
 use super::again;
+use crate::cli::names;
 use crate::commands::cluster::usage;
 use crate::commands::private_cache::private_cache;
 use crate::commands::{Command, Failure, wait};
@@ -55,6 +56,10 @@ pub(super) fn fetch<'a>(
         )
     };
     let settings = file.backup.as_ref().ok_or_else(no_backup)?.settings();
+    let key_file = match command.invocation.flags.string(names::KEY_FILE) {
+        "" => settings.key,
+        path => path.into(),
+    };
     let name = wish.copy.as_deref().or_else(|| remains.interrupted(wish)?.record.backup.as_deref());
     let (name, time, download) = match name.filter(|name| is_file(command, Some(name))) {
         Some(name) => (name.to_owned(), None, None),
@@ -80,8 +85,10 @@ pub(super) fn fetch<'a>(
             if name.is_none() {
                 catalog.require_usable(copy).map_err(|e| again(Failure::of(&e), "with --copy NAME"))?;
             }
-            let key = read_key(context.host, &settings.key).map_err(|e| Failure::of(&e))?;
-            catalog.require_key(copy, &key).map_err(|e| Failure::of(&e))?;
+            let key = read_key(context.host, &key_file).map_err(|e| Failure::of(&e))?;
+            catalog
+                .require_key(copy, &key)
+                .map_err(|e| again(Failure::of(&e), "Name a key with --key-file, a backup with --copy"))?;
             if catalog
                 .folders
                 .iter()
@@ -105,8 +112,8 @@ pub(super) fn fetch<'a>(
         }
     };
     let path = download.as_ref().map_or(Path::new(&name), |download| &download.file);
-    let inventory = wait(Inventory::read(context, path, &settings.key))?.map_err(|e| Failure::of(&e))?;
+    let inventory = wait(Inventory::read(context, path, &key_file))?.map_err(|e| Failure::of(&e))?;
     let upload = |path| Upload::new(path).map_err(|e| Failure::of(&e));
-    let files = [upload(path)?, upload(&settings.key)?];
+    let files = [upload(path)?, upload(&key_file)?];
     Ok(Fetched { source: RestoreSource { name, files, inventory }, time, _download: download })
 }
