@@ -62,12 +62,13 @@ pub const LIST: Command = Command::run(
         &[
             Flag::text("key-file", "", "Also show the fingerprint of the key in this file."),
             Flag::text("cluster", "", "List only the cluster with this UID."),
-            Flag::switch("all", "Also list deleted backups that a bucket with versions still has."),
+            Flag::switch("all", "Also list the backups of other clusters, and deleted ones that a bucket with versions still has."),
         ],
         PRINT,
     ],
 )
-.long("Lists the backups of all clusters at the target of the schedule, each with the fingerprint of its key. With --to, it works on any machine.")
+.long(r#"Lists all clusters at the target, and the backups of this node's schedule, each with the fingerprint of its key. With --to, it lists
+the backups of all clusters, on any machine."#)
 .example("  {program} etcd snapshot list --to s3://backups/prod --credentials s3.env");
 
 pub const DELETE: Command = Command::run(

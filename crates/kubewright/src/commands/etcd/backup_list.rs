@@ -25,8 +25,10 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     catalog.folders.sort_by_key(|folder| Some(folder.cluster.as_str()) == scheduled);
     let (folders, place) = (&catalog.folders, destination.address());
     let shows_deleted = |folder: &Folder| flags.bool(names::ALL) || folder.copies.is_empty();
+    let shows_all = flags.bool(names::ALL) || flags.changed(names::CLUSTER);
     let shown: Vec<(&Folder, &Copy)> = folders
         .iter()
+        .filter(|folder| shows_all || scheduled.is_none_or(|own| own == folder.cluster))
         .flat_map(|folder| {
             let deleted = folder.deleted.iter().filter(|_| shows_deleted(folder));
             deleted.chain(&folder.copies).map(move |copy| (folder, copy))
