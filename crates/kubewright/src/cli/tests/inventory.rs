@@ -126,6 +126,7 @@ fn of_our_own_voice_contains_that_of_each_reference() {
                 "kubewright etcd snapshot send",
                 "kubewright etcd snapshot list",
                 "kubewright etcd snapshot get",
+                "kubewright etcd snapshot delete",
                 "kubewright etcd snapshot verify",
                 "kubewright etcd snapshot decrypt",
                 "kubewright etcd snapshot schedule",
