@@ -79,6 +79,15 @@ impl<'lab> Cluster<'lab> {
         Ok(Cluster { lab, claim, spec: spec.clone(), version, images, oddities, machines })
     }
 
+    /// Destroys a machine, and boots one at its addresses that is prepared for `init` or `join`.
+    pub fn replace(&self, set: &ComponentSet, name: &MachineName) -> Result<Machine, ClusterError> {
+        let template = template::ensure(self.lab, set, &self.images, &self.oddities, &mut |_: &str| {})?;
+        let known: Vec<_> = self.machines.iter().map(|machine| machine.identity().clone()).collect();
+        let identity = self.claim.announce(name)?;
+        let spec = plan_machine(set, &self.spec, &self.oddities, &template, &identity, &known)?;
+        Ok(self.claim.create_machine(&identity, &spec)?.0)
+    }
+
     /// The Kubernetes version of an existing cluster.
     pub fn version_of(lab: &Lab, name: &ClusterName) -> Option<String> {
         let common = std::fs::read(lab.cluster_directory(name).join(COMMON)).ok()?;

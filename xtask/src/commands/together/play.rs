@@ -56,7 +56,7 @@ fn perform(fixture: &Fixture<'_>, step: &Step, progress: &Progress) -> Result<St
         }
         Verb::IsOff => fixture.power_off(machine).map(|()| String::new())?,
         Verb::IsOn => fixture.power_on(machine).map(|()| String::new())?,
-        Verb::IsNew => fixture.replace(machine).map(|()| String::new())?,
+        Verb::IsNew => fixture.replace(&[machine]).map(|()| String::new())?,
     };
     let unwrapped = said.split_whitespace().collect::<Vec<_>>().join(" ");
     for text in &step.says {
