@@ -26,6 +26,8 @@ cut_sends() {
     done
     echo "$cut of 20 runs have failed"; [ $cut -gt 0 ]
 }
+# Leaves this host nothing of its cluster.
+lose_control_plane() { wipe; rm -rf $PKI /srv/etcd /var/lib/etcd /var/lib/kubewright; }
 # The commands in "Without Kubewright" of the guide on backups.
 by_the_guide() {
     local NODE=$HOSTNAME ADDRESS=$(address "$HOSTNAME")
