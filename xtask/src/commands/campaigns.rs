@@ -42,7 +42,7 @@ pub const CAMPAIGNS: &[Command] = &[
         .about("clusters live through random operations, edits and faults, and a model checks them after each step")
         .time("at most 40 min for each cluster")
         .results("Features together")
-        .takes("[external | old | single | three]...")
+        .takes("[external | old | single | two | three]...")
         .example("single --replay snapshot:a,encrypt,restore:a"),
     Command::campaign("joins", joins::FLAGS, joins::run)
         .about("four control-plane nodes join at once, 20 times, and one of them is killed")

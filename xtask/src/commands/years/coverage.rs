@@ -89,6 +89,9 @@ mod tests {
                 coverage.add(&model, &step, row);
                 model = model.after(&step, row);
             }
+            let endings = model.endings(&rules);
+            assert_eq!(endings.is_empty(), shape.facts.contains("guest") || shape.facts.contains("external"));
+            endings.concat().iter().for_each(|step| coverage.add(&model, step, &rules.operations[step]));
         }
         assert_eq!(Vec::from_iter(coverage.0.keys()), Vec::from_iter(rules.operations.keys()));
     }

@@ -42,11 +42,14 @@ const MINUTES: Flag = Flag {
 };
 const REPLAY: Flag =
     Flag { name: "--replay", value: Some("STEPS"), help: "begin with these steps, separated by commas" };
+const WITHOUT: Flag =
+    Flag { name: "--without", value: Some("OPERATIONS"), help: "never choose these, separated by commas" };
 const RESUME: Flag =
     Flag { name: "--resume", value: None, help: "go on with the kept cluster of the same kind and seed" };
 const NO_COVERAGE: Flag =
     Flag { name: "--no-coverage", value: None, help: "note no pairs, as for a program of other sources" };
-pub const FLAGS: &[Flag] = &[WRITE, SEED, STEPS, MINUTES, REPLAY, KEEP, RESUME, NO_COVERAGE, VERBOSE, BUILD];
+pub const FLAGS: &[Flag] =
+    &[WRITE, SEED, STEPS, MINUTES, REPLAY, WITHOUT, KEEP, RESUME, NO_COVERAGE, VERBOSE, BUILD];
 
 /// What all lives of a run share.
 struct Run<'a> {
@@ -66,7 +69,8 @@ struct Tally {
 }
 
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
-    let (rules, progress) = (Rules::read()?, Progress::begin());
+    let left_out = arguments.text(WITHOUT.name).unwrap_or_default().split_terminator(',');
+    let (rules, progress) = (Rules::read()?.without(left_out)?, Progress::begin());
     let find = |word: &String| {
         rules.clusters.get_key_value(word).ok_or_else(|| Error::UnexpectedWord { word: word.clone() })
     };
@@ -94,7 +98,8 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
         })
     });
     let (rows, passed): (String, Vec<bool>) = jobs::run(lives.collect()).into_iter().unzip();
-    let summary = Coverage::with(|coverage| coverage.summary(&rules))?;
+    let all_rules = Rules::read()?;
+    let summary = Coverage::with(|coverage| coverage.summary(&all_rules))?;
     let body = format!(
         "| cluster | seed | steps that succeeded | were refused | verdict |\n|---|---|---|---|---|\n{rows}\n{summary}"
     );
@@ -135,7 +140,7 @@ impl Run<'_> {
         Err(Error::Step { place, source: error.into() })
     }
 
-    /// Takes the replayed steps and then random ones, up to the first failure.
+    /// Takes the replayed steps, random ones, and an ending, up to the first failure.
     fn walk(
         &self,
         name: &str,
@@ -154,6 +159,10 @@ impl Run<'_> {
             if due.is_empty() && tried.len() < end && begin.elapsed() < self.time {
                 due = self.choose(&life.model, &mut random)?;
             }
+            if due.is_empty() {
+                let endings = life.model.endings(self.rules);
+                due = endings.get(random.below(endings.len())).cloned().unwrap_or_default().into();
+            }
             let Some(step) = due.pop_front() else { return Ok(()) };
             let (row, before) = (self.rules.operation(&step)?, life.model.clone());
             let is_refused = !before.obstacles(row).is_empty();
@@ -169,6 +178,9 @@ impl Run<'_> {
                 Coverage::with(|coverage| coverage.add(&before, &step, row))?;
             }
             *(if is_refused { &mut tally.refused } else { &mut tally.succeeded }) += 1;
+            if row.ending {
+                return Ok(());
+            }
         }
     }
 

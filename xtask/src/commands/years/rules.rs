@@ -55,6 +55,14 @@ pub struct Operation {
     pub saved_by: Option<String>,
     /// Whether it is to be tried some time after every other operation.
     pub milestone: bool,
+    /// Whether it is the last step of a life, and no other.
+    pub ending: bool,
+    /// Whether it runs the released program, which has to be compiled first.
+    pub former_program: bool,
+    /// A script that runs first, while all machines are still there.
+    pub before: String,
+    /// The machines that are destroyed before the script, as far as the cluster has them. Empty ones take their places.
+    pub replace: Vec<String>,
     /// The machines that lose power before the script.
     pub power_off: Vec<String>,
     /// The machines that start before the script.
@@ -75,6 +83,8 @@ pub enum Data {
     Restored,
     /// Data and facts become those of a snapshot.
     Rebuilt,
+    /// It becomes that of the newest backup, whose times the script leaves in the file `newest-backup`.
+    BackedUp,
     /// The machines get a new cluster.
     Lost,
 }
@@ -83,6 +93,16 @@ impl Rules {
     /// Reads the table of this tree.
     pub fn read() -> Result<Self, Error> {
         read_toml(&in_tree("tests/years/rules.toml"))
+    }
+
+    /// Leaves out some operations, and lets the clusters need the released program only if one of the others runs it.
+    pub fn without<'a>(mut self, operations: impl Iterator<Item = &'a str>) -> Result<Self, Error> {
+        for name in operations {
+            self.operations.remove(name).ok_or_else(|| Error::UnexpectedWord { word: name.to_owned() })?;
+        }
+        let is_needed = self.operations.values().any(|row| row.former_program);
+        self.clusters.values_mut().for_each(|shape| shape.needs.former_program = is_needed);
+        Ok(self)
     }
 
     /// The row of a step, which is the name of an operation, or `operation:snapshot`.
