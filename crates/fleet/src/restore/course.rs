@@ -195,6 +195,16 @@ pub fn decide_abort(remains: &Remains, wish: &RestoreWish) -> Result<Vec<Step>, 
         let help = format!("finish the restore: run the same command again, or: {} --recover", wish.command);
         return Err(refused(UNFINISHED, reason, help));
     }
+    if may_be_past_return(remains, wish) && wish.choice != Choice::Force {
+        let reason =
+            "the host that was to get the data is declared gone, and may have a restored cluster by now"
+                .into();
+        let help = format!(
+            "if it boots again, there are two clusters. Make sure that it is destroyed or reinstalled, and then: {} --abort --force",
+            wish.command
+        );
+        return Err(refused(UNFINISHED, reason, help));
+    }
     // The host with the record goes first: it refuses while an `etcd restore` is still running there.
     let holders = remains
         .notes()
@@ -204,6 +214,11 @@ pub fn decide_abort(remains: &Remains, wish: &RestoreWish) -> Result<Vec<Step>, 
         .chain(remains.halted())
         .map(|host| Step::new(host, Action::Release))
         .collect())
+}
+
+/// Only the host that gets the data knows how far the run has come.
+fn may_be_past_return(remains: &Remains, wish: &RestoreWish) -> bool {
+    wish.has_gone_hosts && remains.record().is_none() && !remains.halted().is_empty()
 }
 
 fn check_resumption(
@@ -352,8 +367,13 @@ fn check_not_halted(remains: &Remains, wish: &RestoreWish) -> Result<(), FleetEr
     if halted.is_empty() || remains.is_past_return() {
         return Ok(());
     }
+    let progress = if may_be_past_return(remains, wish) {
+        "may have restored the data on a host that is gone, which must not boot again"
+    } else {
+        "has replaced no data yet"
+    };
     let reason = format!(
-        "an interrupted restore has halted the etcd members of {}, and has replaced no data yet",
+        "an interrupted restore has halted the etcd members of {}, and {progress}",
         halted.join(", ")
     );
     let abort = format!("kubewright cluster restore {} --abort", ShellWord::of(&wish.path));

@@ -70,6 +70,8 @@ pub struct RestoreWish {
     pub path: PathBuf,
     /// The command without `--copy`, `--abort` and `--yes`, for advice.
     pub command: String,
+    /// Whether hosts are declared gone.
+    pub has_gone_hosts: bool,
     /// When the command was given.
     pub now: Timestamp,
 }

@@ -81,7 +81,9 @@ pub fn own_folder<'a>(
 
 /// Whether the backups of a real cluster have ended lately, and before those of `successor` begin.
 fn has_given_way_to(folder: &Folder, successor: &Folder, now: Timestamp) -> bool {
-    let last = folder.latest(now).filter(|last| folder.has_passed(last) != Some(false));
+    let last = folder.latest(now).filter(|_| {
+        folder.copies.iter().chain(&folder.deleted).any(|it| folder.has_passed(it) != Some(false))
+    });
     last.zip(successor.copies.first()).is_some_and(|(last, first)| {
         last.time < first.time && now.duration_since(last.time) < SUCCESSION_TIMEOUT
     })

@@ -256,6 +256,15 @@ fn one_empty_member_is_no_reason_to_rewind_the_others() {
 }
 
 #[test]
+fn halted_members_stay_halted_while_a_gone_host_may_have_the_restored_data() {
+    let mut case = Case::working(3).interrupted(true);
+    (case.remains, case.wish.has_gone_hosts) = (case.remains.without(&["cp1".into()]), true);
+    assert!(decide_abort(&case.remains, &case.wish).is_err());
+    case.wish.choice = Choice::Force;
+    assert_eq!(words(&decide_abort(&case.remains, &case.wish).unwrap()), "cp2 release, cp3 release");
+}
+
+#[test]
 fn force_does_not_resume_a_restore_of_long_ago() {
     let mut case = Case::working(1).interrupted(true);
     case.wish.now += jiff::SignedDuration::from_hours(48);

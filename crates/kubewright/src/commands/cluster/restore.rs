@@ -250,6 +250,7 @@ fn wish(command: &Command<'_>, path: std::path::PathBuf, gone: &[String]) -> Res
         copy: flags.changed(COPY).then(|| flags.string(COPY).into()),
         path,
         command: words,
+        has_gone_hosts: !gone.is_empty(),
         now: command.context.clock.now(),
     })
 }
