@@ -17,6 +17,15 @@ pub(super) struct LeavingSender {
 impl LeavingSender {
     /// Warns that the backups of this node end, before the user is asked. Returns `None` if it sends none.
     pub async fn announce(context: Context<'_>) -> Option<Self> {
+        // Keys may have outlived their schedule.
+        let kept = BackupSituation::kept_keys(context).unwrap_or_default();
+        if !kept.is_empty() {
+            let message = format!(
+                "Deleting this node's copies of the keys of backups; make sure that you have these: {}",
+                kept.join(", ")
+            );
+            context.tell(warning("kubewright:0", message).into());
+        }
         let own = BackupSituation::on_host(context).own?;
         let situation =
             BackupSituation::observe(context, responding_server(context.host).await.as_ref()).await;
@@ -26,17 +35,9 @@ impl LeavingSender {
             (Some(_), true) => "No other node sends them, so the cluster gets no more backups".into(),
             (Some(_), false) => format!("They go on from {}", others.join(", ")),
         };
-        let kept = BackupSituation::kept_keys(context).unwrap_or_default();
-        let key = (!kept.is_empty()).then(|| {
-            format!(
-                " The node's copies of their keys are deleted, so make sure that you have these: {}.",
-                kept.join(", ")
-            )
-        });
         let message = format!(
-            "This node stops sending backups to {}. {afterwards}.{} After a join, start them again: {}",
+            "This node stops sending backups to {}. {afterwards}. After a join, start them again: {}",
             own.to,
-            key.unwrap_or_default(),
             own.schedule_command()
         );
         context.tell(warning("kubewright:0", message).into());

@@ -246,6 +246,14 @@ impl<'a> Sender<'a> {
         folder: Folder,
     ) -> Result<(Copy, Option<Flaw>), BackupError> {
         self.claim(&folder).await?;
+        // After a restore, a backup that has waited on this node may be the only one with the last writes of the original.
+        if let Some(waiting) = self.outbox().waiting()? {
+            self.store(&waiting).await.map(drop)?;
+            self.context.tell(Event::warning(format!(
+                "{} had waited on this node, and is at the target now. If the cluster was restored from an older backup, this one has later writes",
+                waiting.object.path()
+            )));
+        }
         let young =
             folder.young(policy.every(), Some(&self.state()?), self.now()).filter(|copy| copy.key.is_some());
         if let Some(copy) = young
