@@ -17,7 +17,7 @@ use super::notes::{Note, Seen};
 use super::proof::{Flaw, check_cluster};
 use super::settings::read_key;
 use super::{BackupError, Catalog, Copy, Destination, Folder, Occasion, cluster_uid, fetch, unnamed_keys};
-use crate::etcd::restore::{BackupContents, EmptyHostPlan, MountSource, RestoreError, require_readable};
+use crate::etcd::restore::{BackupContents, EmptyHostPlan, RestoreError, require_readable};
 use crate::etcd::snapshot::Kept;
 use crate::sandbox::{Census, Data, Sandbox, Trial, Verdict};
 
@@ -184,14 +184,6 @@ async fn try_restore(
         .transpose()
         .map_err(|flaw: Flaw| Verdict::Failed(flaw.reason().into()))?;
     let plan = EmptyHostPlan::for_former_address(context, &backup, &source).await.map_err(refused)?;
-    let lacking: Vec<String> =
-        plan.mounts.with_source(MountSource::Lacking).map(|path| path.display().to_string()).collect();
-    if !lacking.is_empty() {
-        return Err(Verdict::Failed(format!(
-            "the control plane mounts what the backup lacks: {}",
-            lacking.join(", ")
-        )));
-    }
     let api_server = backup
         .manifest(Component::KubeApiServer)
         .ok_or_else(|| Verdict::NotRun("it has no manifest of the API server".into()))?;

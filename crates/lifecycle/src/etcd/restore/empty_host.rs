@@ -16,7 +16,7 @@ use kubeadm::actions::etcd::member_host::EtcdMemberHost;
 use kubeadm::config::load;
 use pki::{Certificate, PrivateKey};
 
-use super::mounts::Mounts;
+use super::mounts::{MountSource, Mounts};
 use super::{BackupContents, RestoreError, belongs, fresh_keys};
 use crate::encryption::restore::check_saved;
 use crate::etcd::snapshot::Kept;
@@ -92,7 +92,7 @@ impl<'a> EmptyHostPlan<'a> {
         })
     }
 
-    /// The plan for a host at the address of the node that has made the backup.
+    /// The plan for a host at the address of the node that has made the backup. Nobody is there to bring what the backup lacks.
     pub async fn for_former_address(
         context: Context<'_>,
         backup: &'a BackupContents<'_>,
@@ -100,7 +100,10 @@ impl<'a> EmptyHostPlan<'a> {
     ) -> Result<Self, RestoreError> {
         let api_server = backup.manifest(Component::KubeApiServer);
         let address = api_server.and_then(|it| it.argument("advertise-address")?.parse().ok());
-        Self::decide(context, backup, source, (None, address)).await
+        let plan = Self::decide(context, backup, source, (None, address)).await?;
+        let paths: Vec<String> =
+            plan.mounts.with_source(MountSource::Lacking).map(|path| path.display().to_string()).collect();
+        if paths.is_empty() { Ok(plan) } else { Err(RestoreError::LacksMounts { paths }) }
     }
 
     /// Checks the keys that only a KMS has. Its answer says nothing about the backup, so only a real restore asks.

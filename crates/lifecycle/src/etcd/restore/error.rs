@@ -88,6 +88,8 @@ pub enum RestoreError {
     OtherAuthorityKey { key: PathBuf },
     #[error("the saved {authority} is the CA of another cluster than the one in the snapshot")]
     OtherSavedAuthority { authority: PathBuf },
+    #[error("the control plane mounts what the backup lacks, as it does volumes over 4 MiB: {}", .paths.join(", "))]
+    LacksMounts { paths: Vec<String> },
     #[error("the saved files lack the CA certificate {authority}")]
     NoAuthority { authority: PathBuf },
     #[error("the snapshot is from etcd {snapshot}, but this node has the older {image}")]
@@ -175,9 +177,11 @@ impl Explain for RestoreError {
             Self::NoMember => "etcd.no-member",
             Self::NoData { .. } => "etcd.no-data",
             Self::Silent => "etcd.member-down",
-            Self::NoKeys | Self::NoArchive { .. } | Self::NoConfiguration | Self::NoAuthority { .. } => {
-                "etcd.keys-missing"
-            }
+            Self::NoKeys
+            | Self::NoArchive { .. }
+            | Self::NoConfiguration
+            | Self::NoAuthority { .. }
+            | Self::LacksMounts { .. } => "etcd.keys-missing",
             Self::OtherAuthorityKey { .. } | Self::OtherSavedAuthority { .. } => "etcd.snapshot-foreign",
             Self::OtherFile { .. } | Self::NoCluster | Self::OtherCluster { .. } | Self::Newer { .. } => {
                 "etcd.snapshot-foreign"

@@ -36,7 +36,7 @@ pub(crate) use empty_host::EmptyHostPlan;
 pub use error::RestoreError;
 pub use fresh::{KeptKeys, Next};
 pub(crate) use keys::open_saved;
-pub(crate) use mounts::MountSource;
+use mounts::MountSource;
 pub(crate) use rebuild::{ControlPlane, Making, rebuild};
 
 /// How long to look for a quorum before it counts as lost.
