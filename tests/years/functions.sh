@@ -128,7 +128,7 @@ schedule_all() { for node in $PLANES; do schedule "$node"; done; }
 # schedule_as_printed NODE [FLAG]: runs the command in the file `printed`, with the names of the files.
 schedule_as_printed() {
     local command; command=$(grep -om1 'kubewright etcd snapshot schedule .*' printed)
-    give_files "$1"; command=${command/ FILE/ sftp.key --trust known_hosts}
+    give_files "$1"; command=${command/ FILE --trust FILE/ sftp.key --trust known_hosts}
     on "$1" "${command/ KEY*/ backup.key}" "${@:2}"
 }
 has_no_drill() { [ "$(systemctl show --property ActiveState --value kubewright-etcd-drill.service)" != activating ]; }

@@ -68,7 +68,11 @@ impl BackupPolicy {
     /// The command that gives a node this policy. The administrator adds the files, and confirms the target by running it.
     pub fn schedule_command(&self) -> String {
         let drills = self.drill_every().map(|every| format!(" --drill-every {}", GoDuration::from(every)));
-        let credentials = if self.to.starts_with("exec:") { "" } else { " --credentials FILE" };
+        let credentials = match self.to.split_once(':') {
+            Some(("exec", _)) => "",
+            Some(("sftp", _)) => " --credentials FILE --trust FILE",
+            _ => " --credentials FILE",
+        };
         format!(
             "kubewright etcd snapshot schedule --to {} --every {} --keep {}{}{credentials} --key-file KEY",
             ShellWord::new(&self.to),
