@@ -41,6 +41,8 @@ pub struct Copies {
     pub is_timer_stopped: bool,
     /// Set if etcd holds another cluster than that of the schedule.
     pub data_loss: Option<DataLoss>,
+    /// Whether etcd does not say which cluster it holds, so that a loss of data would not show.
+    pub is_cluster_unseen: bool,
     /// The number of backups that need another key than the schedule's, by its fingerprint if that is known.
     pub other_keys: BTreeMap<Option<String>, usize>,
     /// The fingerprint of the key in the administrator's file, if that is no longer the key of the schedule.
@@ -61,6 +63,11 @@ pub struct DataLoss {
 }
 
 impl Copies {
+    /// Whether the cluster has lost its data; `None` if that could not be checked.
+    pub fn is_data_lost(&self) -> Option<bool> {
+        (!self.is_cluster_unseen).then_some(self.data_loss.is_some())
+    }
+
     /// Whether two backups in a row have not come.
     pub fn are_old(&self, now: Timestamp) -> bool {
         !self
@@ -108,6 +115,7 @@ pub async fn observe(context: Context<'_>, patience: Duration) -> Option<Copies>
             .is_some_and(|folder| has_outdated_sender(folder, schedule.policy.every(), now)),
         is_taken_over,
         is_timer_stopped: matches!(is_active(context.host, &format!("{BACKUP_TIMER}.timer")), Ok(false)),
+        is_cluster_unseen: running.is_none(),
         data_loss: running
             .filter(|uid| *uid != cluster)
             .map(|found| data_loss(context, &schedule, &cluster, folder.as_ref(), found)),

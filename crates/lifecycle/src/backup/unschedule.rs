@@ -27,14 +27,18 @@ pub async fn end(context: Context<'_>, has_ended_snapshots: bool) -> Result<bool
             file.display()
         )));
     }
-    if let Some(seen) = Seen::load(context)
-        && cluster_uid(context).await.is_some_and(|running| running != seen.cluster)
-    {
-        context.tell(Event::warning(format!(
-            "etcd has lost the data of the cluster {}, whose backups stay",
-            seen.cluster
-        )));
-        staying.push(directory.join(Seen::FILE));
+    if let Some(seen) = Seen::load(context) {
+        let running = cluster_uid(context).await;
+        if running.as_ref().is_some_and(|running| *running != seen.cluster) {
+            context.tell(Event::warning(format!(
+                "etcd has lost the data of the cluster {}, whose backups stay",
+                seen.cluster
+            )));
+        }
+        // An etcd that does not respond may be about to start empty.
+        if running != Some(seen.cluster) {
+            staying.push(directory.join(Seen::FILE));
+        }
     }
     let were_there = timers::end(context)?;
     for path in host.list(&directory)?.unwrap_or_default().iter().map(|name| directory.join(name)) {

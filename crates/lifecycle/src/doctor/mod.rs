@@ -117,6 +117,9 @@ fn unseen(look: &Look<'_>) -> Vec<String> {
     unseen.extend(look.status.etcd_unseen.iter().map(|reason| format!("etcd: {reason}")));
     let unreadable = look.status.situation.backups.unreadable.iter();
     unseen.extend(unreadable.map(|reason| format!("the backups of this node: {reason}")));
+    if look.status.copies.as_ref().is_some_and(|copies| copies.is_cluster_unseen) {
+        unseen.push("whether etcd still holds the cluster of the backups".to_owned());
+    }
     unseen.extend(look.objects.iter().flat_map(|objects| objects.load.unseen()));
     let has_windows =
         look.status.cluster.as_ref().is_ok_and(|view| view.nodes.iter().any(|node| node.is_windows));

@@ -37,7 +37,12 @@ fn lines_of_schedule(copies: &Copies, now: Timestamp) -> [(&'static str, String)
             format!("not sent: another instance of this cluster has taken over {place}")
         }
         (None, Some(newest)) => {
-            format!("{} in {place}; the newest is {} old", copies.listed.len(), age(newest))
+            let doubt = if copies.is_cluster_unseen {
+                "; etcd does not say whether it still has this data"
+            } else {
+                ""
+            };
+            format!("{} in {place}; the newest is {} old{doubt}", copies.listed.len(), age(newest))
         }
         (None, None) => format!("none in {place}"),
     };
@@ -70,7 +75,7 @@ pub(super) fn metrics(copies: &Copies) -> [(&'static str, &'static str, Option<i
         (
             "backup_data_lost",
             "Whether etcd holds another cluster than the one that the backups are of.",
-            Some(copies.data_loss.is_some().into()),
+            copies.is_data_lost().map(Into::into),
         ),
         (
             "backup_unusable",
@@ -124,7 +129,7 @@ pub(super) fn document(copies: &Copies) -> Document {
         ("newest", copies.newest.map_or(Document::Null, time)),
         ("drill", copies.drill.as_ref().map_or(Document::Null, drill)),
         ("takenOver", Document::Bool(copies.is_taken_over)),
-        ("dataLost", Document::Bool(copies.data_loss.is_some())),
+        ("dataLost", copies.is_data_lost().map_or(Document::Null, Document::Bool)),
         ("lastGoodBackup", optional(copies.data_loss.as_ref().and_then(|loss| loss.last_backup.as_ref()))),
     ])
 }
