@@ -240,6 +240,9 @@ async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Re
             serde_json::to_value(encryption::differs(context, &goal).await.map_err(|e| refuse(&e))?)
         }
         Question::ClusterUid => serde_json::to_value(backup::cluster_uid(context).await),
+        Question::WaitingBackups => {
+            serde_json::to_value(backup::WaitingBackup::observe(context).map_err(|e| refuse(&e))?)
+        }
         Question::Survivor => serde_json::to_value(survivor::observe(context).await.map_err(|e| refuse(&e))?),
         Question::Member(order) => {
             serde_json::to_value(survivor::carry_out(context, order).await.map_err(|e| refuse(&e))?)

@@ -167,6 +167,8 @@ pub enum Question {
     Encryption(EncryptionGoal),
     /// Reports the UID of the host's cluster.
     ClusterUid,
+    /// Reports the backups that wait on the host, as [`lifecycle::backup::WaitingBackup`]s.
+    WaitingBackups,
     /// Reports the host's etcd member, as a [`lifecycle::etcd::survivor::Survivor`].
     Survivor,
     /// Stops or starts the host's etcd member and its control plane. The answer is the directory to which data was moved.
@@ -265,6 +267,7 @@ impl fmt::Display for Question {
             Self::Arguments(_) | Self::Labels(_) => "changing the arguments of the kubelet",
             Self::Features(_) | Self::Encryption(_) => "comparing the node's features with the file",
             Self::FoundFeatures | Self::ClusterUid => "describing its cluster",
+            Self::WaitingBackups => "looking for backups that were not sent",
             Self::Registries(_) => "setting the registries",
             Self::Harden => "hardening the host",
             Self::TryFiles { .. } => "trying the files for the API server",

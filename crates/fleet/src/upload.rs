@@ -16,7 +16,7 @@ use crate::FleetError;
 pub struct Upload {
     path: PathBuf,
     /// The SHA-256 of the content, in hexadecimal.
-    pub(crate) digest: String,
+    pub digest: String,
     /// The size in bytes.
     pub(crate) length: u64,
     /// The gzip-compressed content, created when a host first needs it.

@@ -139,6 +139,12 @@ pub fn decide(file: &ClusterFile, seen: Observation<'_>, wish: &RestoreWish) -> 
     let (data, offer) = match (interrupted.and_then(|run| run.member), seen.backup) {
         (Some(host), _) => (Data::Restored(host.into()), None),
         (None, Some(backup)) if wish.choice != Choice::Recover => from_backup(file, seen, backup, wish)?,
+        // The only data that has survived is the backup's, on which `init` was interrupted.
+        (None, Some(backup))
+            if interrupted.is_some() && remains.members.is_empty() && !backup.has_external_etcd =>
+        {
+            (Data::Copy(None), None)
+        }
         (None, _) => (from_survivors(file, seen, wish)?, None),
     };
     let control_plane = match &data {

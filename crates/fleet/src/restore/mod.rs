@@ -16,7 +16,7 @@ use std::path::PathBuf;
 
 use host::Code;
 use jiff::Timestamp;
-use lifecycle::backup::Inventory;
+use lifecycle::backup::{Inventory, WaitingBackup};
 use lifecycle::etcd::survivor::Survivor;
 use lifecycle::node::reach::{Port, Protocol, Reach, Target};
 
@@ -31,7 +31,7 @@ pub use course::{Course, Data, Observation, decide, decide_abort};
 pub use identity::check_practice;
 pub use remains::{Interrupted, Remains};
 pub use run::{RestoreOrder, RestoreSource};
-pub use source::{needs_backup, own_folder};
+pub use source::{check_waiting, needs_backup, own_folder};
 
 /// What the user has said about data that is newer than the backup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -66,6 +66,8 @@ pub struct RestoreWish {
     pub backups: BackupWish,
     /// The value of `--copy`.
     pub copy: Option<String>,
+    /// The SHA-256 of the file that `--copy` names, if it names one.
+    pub copy_digest: Option<String>,
     /// The path of the cluster file.
     pub path: PathBuf,
     /// The command without `--copy`, `--abort` and `--yes`, for advice.
@@ -97,7 +99,7 @@ impl Restore<'_> {
     /// Asks the hosts for their state and their etcd members. `on_wait` reports a wait for a command of an interrupted run.
     pub fn observe(&self, on_wait: impl Fn(&str, &str) + Sync) -> Result<Remains, FleetError> {
         let (hosts, etcd_hosts) = (self.nodes.facts(&on_wait)?, self.etcd.facts(&on_wait)?);
-        let mut remains = Remains { hosts, etcd_hosts, members: Vec::new() };
+        let mut remains = Remains { hosts, etcd_hosts, ..Remains::default() };
         if let Some((host, damage)) =
             remains.notes().find_map(|(host, notes)| Some((host, notes.damage.as_ref()?)))
         {
@@ -112,6 +114,14 @@ impl Restore<'_> {
             Ok(member.map(|member| ((*host).to_owned(), member)))
         });
         remains.members = all(found)?.into_iter().flatten().collect();
+        // A reset leaves such a backup on its host.
+        let senders: Vec<&str> =
+            self.nodes.file.present(Role::ControlPlane).map(|host| host.name.as_str()).collect();
+        let waiting = in_parallel(&senders, PARALLEL_QUERIES, |host| {
+            let backups: Vec<WaitingBackup> = self.connection(host)?.query(&Question::WaitingBackups)?;
+            Ok(backups.into_iter().map(|backup| ((*host).to_owned(), backup)).collect::<Vec<_>>())
+        });
+        remains.waiting = all(waiting)?.concat();
         Ok(remains)
     }
 

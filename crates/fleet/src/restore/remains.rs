@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use lifecycle::backup::WaitingBackup;
 use lifecycle::etcd::restore_notes::{RestoreNotes, RestoreRecord};
 use lifecycle::etcd::survivor::Survivor;
 use lifecycle::node::facts::HostFacts;
@@ -19,6 +20,8 @@ pub struct Remains {
     pub etcd_hosts: BTreeMap<String, Dated>,
     /// The etcd members that still have their hosts, by host, in the order of the file.
     pub members: Vec<(String, Survivor)>,
+    /// The backups that have not reached the target, each with its host.
+    pub waiting: Vec<(String, WaitingBackup)>,
 }
 
 /// An interrupted run whose data stays.
@@ -121,6 +124,8 @@ impl Remains {
                 .is_some_and(|it| it.responds() && it.working_voters.is_none()),
             (choice, None, _) => choice == Choice::Open,
             (_, Some(_), None) => true,
+            // A file can be overwritten with another backup, or be renamed.
+            _ if wish.copy_digest.is_some() && record.digest.is_some() => wish.copy_digest == record.digest,
             (_, Some(restored), Some(named)) => restored == named || restored.ends_with(&format!("/{named}")),
         };
         (is_wanted && (member.is_some() || self.hosts.values().any(is_founding)))

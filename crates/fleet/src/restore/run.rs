@@ -62,6 +62,7 @@ impl<'a> RestoreOrder<'a> {
         RestoreRecord {
             began: self.wish.now,
             backup: source.map(|source| source.name.clone()),
+            digest: source.map(|source| source.files[0].digest.clone()),
             cluster: source.map_or_else(survivor, |source| source.inventory.cluster.clone()),
             is_practice: self.wish.backups == BackupWish::Practice,
             twin_of,

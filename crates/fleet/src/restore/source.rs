@@ -4,7 +4,7 @@ use std::slice;
 
 use host::{Code, ShellWord};
 use jiff::{SignedDuration, Timestamp};
-use lifecycle::backup::Folder;
+use lifecycle::backup::{Copy, Folder};
 
 use super::{Choice, Remains, RestoreWish, refused};
 use crate::FleetError;
@@ -77,6 +77,24 @@ pub fn own_folder<'a>(
         }
         None => Ok(slice::from_ref(own)),
     }
+}
+
+/// Refuses the newest backup at the target if a later one of its cluster has not got there.
+pub fn check_waiting(remains: &Remains, wish: &RestoreWish, newest: &Copy) -> Result<(), FleetError> {
+    let of_cluster = remains.waiting.iter().filter(|(_, backup)| backup.cluster == newest.object.folder);
+    let later = of_cluster.filter(|(_, backup)| backup.time > newest.time);
+    let Some((host, backup)) = later.max_by_key(|(_, backup)| backup.time) else { return Ok(()) };
+    let reason = format!(
+        "{host} has a backup of {} that has not reached the target, where the newest is of {}",
+        backup.time, newest.time
+    );
+    let help = format!(
+        "fetch {} from {host}, and name that file: {command} --copy FILE\nTo restore the older backup instead: {command} --copy {}",
+        ShellWord::of(&backup.file),
+        ShellWord::new(&newest.object.path()),
+        command = wish.command
+    );
+    Err(refused(Code("backup.no-copy"), reason, help))
 }
 
 /// Whether the backups of a real cluster have ended lately, and before those of `successor` begin.

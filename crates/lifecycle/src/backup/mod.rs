@@ -38,6 +38,7 @@ pub use folder::{Copy, Folder};
 pub use inventory::Inventory;
 pub use membership::{RestoreKind, after_join, after_restore};
 pub use observe::{Copies, DataLoss, observe};
+pub use outbox::WaitingBackup;
 pub use proof::Flaw;
 pub use retention::Doubt;
 pub use schedule::{Consent, Scheduled, begin};

@@ -3,13 +3,42 @@
 use std::path::PathBuf;
 
 use host::{HostError, KeepTop};
+use jiff::Timestamp;
 use kubeadm::Context;
+use serde::{Deserialize, Serialize};
 use storage::Object;
 
 use super::Copy;
 
 /// The directory, in the state directory, with a folder for each cluster.
 const UNSENT: &str = "unsent";
+
+/// A backup of this node's schedule that has not reached the target.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WaitingBackup {
+    /// The UID of its cluster.
+    pub cluster: String,
+    /// When it was made.
+    pub time: Timestamp,
+    /// Its file on the node.
+    pub file: PathBuf,
+}
+
+impl WaitingBackup {
+    /// Finds the backups that wait on this node, at most one for each cluster.
+    pub fn observe(context: Context<'_>) -> Result<Vec<Self>, HostError> {
+        let (folders, mut all) = (context.host.list(&context.state_directory.join(UNSENT))?, Vec::new());
+        for cluster in folders.iter().flatten().filter_map(|name| name.to_str()) {
+            let outbox = Outbox::of(context, cluster);
+            all.extend(outbox.waiting()?.map(|copy| Self {
+                cluster: cluster.into(),
+                time: copy.time,
+                file: outbox.file(&copy.object.name),
+            }));
+        }
+        Ok(all)
+    }
+}
 
 /// The folder of one cluster on this node.
 pub(super) struct Outbox<'a> {

@@ -23,6 +23,8 @@ pub struct RestoreRecord {
     pub began: Timestamp,
     /// The path of the backup at the target, or its file; `None` if the data of a survivor is used.
     pub backup: Option<String>,
+    /// The SHA-256 of the backup's file. Version 1 lacks this field.
+    pub digest: Option<String>,
     /// The UID of the cluster that comes back.
     pub cluster: Option<String>,
     /// Whether the run has `--practice`.

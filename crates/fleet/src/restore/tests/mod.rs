@@ -304,6 +304,45 @@ fn a_run_that_has_replaced_the_data_only_goes_forward() {
 }
 
 #[test]
+fn a_file_resumes_by_its_content_and_not_by_its_name() {
+    let mut case = Case::working(1).interrupted(true);
+    case.notes("cp1").record.as_mut().unwrap().digest = Some("first".into());
+    for (name, digest, resumes) in [("ours/newest", "second", false), ("renamed", "first", true)] {
+        (case.wish.copy, case.wish.copy_digest) = (Some(name.into()), Some(digest.into()));
+        assert_eq!(case.remains.interrupted(&case.wish).is_some(), resumes, "{name}");
+    }
+}
+
+#[test]
+fn an_interrupted_init_goes_on_whatever_the_choice() {
+    let mut case = Case::working(1).emptied();
+    let record = RestoreRecord {
+        backup: Some("ours/newest".into()),
+        init: Some(Default::default()),
+        ..Default::default()
+    };
+    case.notes("cp1").record = Some(record);
+    case.remains.hosts.get_mut("cp1").unwrap().0.unfinished = Some("init".into());
+    for choice in [Choice::Open, Choice::Recover, Choice::Force] {
+        assert_eq!(case.decide(choice).unwrap().data, Data::Copy(None));
+    }
+}
+
+#[test]
+fn a_later_backup_that_waits_on_a_host_is_named() {
+    let name = "etcd-20260102T000000Z-ab.tar.age".into();
+    let folders = Folder::all(vec![Object { folder: "ours".into(), name, size: 1, version: None }]);
+    let help = |cluster: &str, time: &str| {
+        let backup =
+            WaitingBackup { cluster: cluster.into(), time: time.parse().unwrap(), file: "/waits".into() };
+        let remains = Remains { waiting: vec![("cp1".into(), backup)], ..Remains::default() };
+        check_waiting(&remains, &RestoreWish::default(), &folders[0].copies[0]).err().and_then(|e| e.help())
+    };
+    assert!(help("ours", "2026-01-03T00:00:00Z").unwrap().contains("/waits from cp1"));
+    assert_eq!((help("ours", "2026-01-01T00:00:00Z"), help("empty", "2026-01-03T00:00:00Z")), (None, None));
+}
+
+#[test]
 fn a_run_that_has_only_halted_members_goes_either_way() {
     let case = Case::working(3).interrupted(false);
     assert_eq!(case.steps(Choice::Force).unwrap(), "cp2 halt, cp3 halt, cp1 restore, cp2 rejoin, cp3 rejoin");

@@ -6,6 +6,7 @@ mod texts;
 use std::collections::BTreeMap;
 
 use fleet::FleetError;
+use fleet::connection::Upload;
 use fleet::file::{ClusterFile, Role, State};
 use fleet::hosts::{Arrival, Hold};
 use fleet::plan::{Action, FleetState, Plan};
@@ -119,8 +120,7 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
     report["result"] = "done".into();
     report["changed"] = true.into();
     report["resumed"] = course.resumed.is_some().into();
-    let is_of_file =
-        wish.copy.is_some() && wish.copy == record.backup && fetch::is_file(command, wish.copy.as_deref());
+    let is_of_file = wish.copy_digest.is_some() && wish.copy == record.backup;
     report["copy"] = json!(record.backup.filter(|_| !is_of_file));
     report["oldData"] = json!(former);
     report["backups"] = ending.backups();
@@ -236,6 +236,10 @@ fn wish(command: &Command<'_>, path: std::path::PathBuf, gone: &[String]) -> Res
         .into_iter()
         .filter(|name| flags.bool(*name) && !flags.bool(ABORT));
     words.extend(repeated.map(|name| format!(" --{name}")));
+    let copy: Option<String> = flags.changed(COPY).then(|| flags.string(COPY).into());
+    let own_file = copy.as_deref().filter(|name| fetch::is_file(command, Some(name)));
+    let own_file =
+        own_file.map(|name| Upload::new(name.as_ref())).transpose().map_err(|e| Failure::of(&e))?;
     Ok(RestoreWish {
         choice: match (flags.bool(RECOVER), flags.bool(FORCE)) {
             (true, _) => Choice::Recover,
@@ -247,7 +251,8 @@ fn wish(command: &Command<'_>, path: std::path::PathBuf, gone: &[String]) -> Res
             (_, true) => BackupWish::TakeOver,
             _ => BackupWish::Open,
         },
-        copy: flags.changed(COPY).then(|| flags.string(COPY).into()),
+        copy,
+        copy_digest: own_file.map(|file| file.digest),
         path,
         command: words,
         has_gone_hosts: !gone.is_empty(),

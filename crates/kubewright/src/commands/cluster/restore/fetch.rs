@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use fleet::connection::Upload;
 use fleet::file::ClusterFile;
-use fleet::restore::{Remains, RestoreSource, RestoreWish, own_folder};
+use fleet::restore::{Remains, RestoreSource, RestoreWish, check_waiting, own_folder};
 use jiff::Timestamp;
 use lifecycle::backup::{self, BackupError, Catalog, Destination, Inventory};
 use lifecycle::etcd::snapshot::read_key;
@@ -83,6 +83,7 @@ pub(super) fn fetch<'a>(
             };
             let copy = wait(catalog.choose(name, cluster))?.map_err(|e| Failure::of(&e))?;
             if name.is_none() {
+                check_waiting(remains, wish, copy).map_err(|e| Failure::of(&e))?;
                 catalog.require_usable(copy).map_err(|e| again(Failure::of(&e), "with --copy NAME"))?;
             }
             let key = read_key(context.host, &key_file).map_err(|e| Failure::of(&e))?;
