@@ -64,9 +64,19 @@ place() {
         sed -i "/name: $1,/s/address: [0-9.]*/address: $2/" cluster.yaml; ssh-keygen -R "$2" &>/dev/null || true; ssh "$2" true
     done
 }
-# kill_restore_when MACHINE SCRIPT: starts a forced `cluster restore`, and kills it as soon as the script succeeds there.
+# Writes cluster.yaml for the host cp1, whose backups go to the server of `storage sftp` on ops.
+file_for_one_node() {
+    grep -E '^(apiVersion|kind|kubernetesVersion|endpoint|network):' example/cluster.yaml >cluster.yaml; for_test_machines >>cluster.yaml
+    cat >>cluster.yaml <<END
+bundle: bundle
+backup: {to: "sftp://keeper@ops/srv/sftp/prod", key: backup.key, credentials: sftp.key, trust: known_hosts}
+hosts:
+- {name: cp1, role: control-plane, ssh: {address: 10.0.0.1}}
+END
+}
+# kill_restore_when MACHINE SCRIPT [FLAGS]: starts a forced `cluster restore`, and kills it as soon as the script succeeds there.
 kill_restore_when() {
-    kubewright cluster restore cluster.yaml --yes --force &
+    kubewright cluster restore cluster.yaml --yes --force "${@:3}" &
     at "$1" "timeout 600 sh -c 'until $2 2>/dev/null; do sleep 0.05; done'"; kill -KILL $!
 }
 api_server_files() {
@@ -97,6 +107,17 @@ key_fingerprint() { kubewright etcd snapshot list --key-file "$1" -o 'jsonpath={
 # schedule_sftp KEY [FLAGS]: to the server of `storage sftp` on cp2.
 schedule_sftp() {
     kubewright etcd snapshot schedule --to sftp://keeper@cp2/srv/sftp/prod --credentials sftp.key --trust known_hosts --every 1h --keep 2 --key-file "$@"
+}
+# schedule_program KEY [FLAGS]: to the program of `storage program`.
+schedule_program() { kubewright etcd snapshot schedule --to exec:/usr/local/bin/copies --every 1h --keep 2 --key-file "$@"; }
+# mount_into_api_server PATH,TYPE[,IS-READ-ONLY]...: by the stored configuration.
+mount_into_api_server() {
+    local volume path type is_read_only volumes=
+    for volume; do
+        IFS=, read -r path type is_read_only <<<"$volume"
+        volumes+="{name: own-${path##*/}, hostPath: $path, mountPath: $path, pathType: '$type', readOnly: ${is_read_only:-false}},"
+    done
+    configure -e 's/^apiServer: {}/apiServer:/' -e "/^apiServer:/a\\  extraVolumes: [$volumes]"; kubewright upgrade node $IGNORE
 }
 # A name has the time in seconds.
 send_times() { for _ in $(seq "$1"); do sleep 1; kubewright etcd snapshot send; done; }
