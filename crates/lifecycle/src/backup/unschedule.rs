@@ -4,8 +4,9 @@ use std::path::PathBuf;
 
 use host::{FileKind, HostError, KeepTop};
 use kubeadm::observed::this_node;
-use kubeadm::situation::BackupSituation;
+use kubeadm::situation::{BackupSituation, SERVER_TIMEOUT};
 use kubeadm::{Context, Event};
+use tokio::time::timeout;
 
 use super::notes::{Note, Seen};
 use super::{Schedule, cluster_uid, membership, timers};
@@ -28,7 +29,7 @@ pub async fn end(context: Context<'_>, has_ended_snapshots: bool) -> Result<bool
         )));
     }
     if let Some(seen) = Seen::load(context) {
-        let running = cluster_uid(context).await;
+        let running = timeout(SERVER_TIMEOUT, cluster_uid(context)).await.ok().flatten();
         if running.as_ref().is_some_and(|running| *running != seen.cluster) {
             context.tell(Event::warning(format!(
                 "etcd has lost the data of the cluster {}, whose backups stay",
