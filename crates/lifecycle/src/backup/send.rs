@@ -15,7 +15,6 @@ use storage::{Object, StorageError};
 
 use super::folder::{Finding, is_young};
 use super::notes::{Note, Seen};
-use super::outbox::Outbox;
 use super::proof::{Flaw, ProvenBackup};
 use super::retention::{DeletionPermit, Evidence};
 use super::sender::Sender;
@@ -99,7 +98,7 @@ pub async fn send(
              backup is deleted. See: kubewright doctor",
             run.sender.cluster()
         )));
-        sent.stored.extend(run.rescue(former).await?);
+        sent.stored.extend(run.sender.rescue(former).await?);
     }
     if occasion == Occasion::Now {
         return run.deliver(folder, sent).await;
@@ -162,16 +161,6 @@ impl Run<'_> {
         if is_of_schedule {
             self.sender.note_folder(folder.newest(self.sender.now()).map(|copy| copy.time));
         }
-    }
-
-    /// Sends the backup of a lost cluster that still waits on this node. It is the newest that there is.
-    async fn rescue(&self, cluster: &str) -> Result<Option<Object>, BackupError> {
-        let Some(copy) = Outbox::of(self.sender.context, cluster).waiting()? else { return Ok(None) };
-        let folder = Folder::of(cluster, &self.sender.target.list(Some(cluster)).await?);
-        if self.sender.check_owner(&folder, Ownership::Respect).is_err() {
-            return Ok(None);
-        }
-        self.sender.store(&copy).await.map(|_| Some(copy.object))
     }
 
     async fn is_due(&self, folder: &Folder) -> Result<bool, BackupError> {

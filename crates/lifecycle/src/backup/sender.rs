@@ -246,6 +246,15 @@ impl<'a> Sender<'a> {
         folder: Folder,
     ) -> Result<(Copy, Option<Flaw>), BackupError> {
         self.claim(&folder).await?;
+        // Once the schedule has left a lost cluster, nothing would send its last backup any more.
+        if let Some(lost) = Seen::load(self.context).filter(|seen| seen.cluster != self.cluster())
+            && let Some(object) = self.rescue(&lost.cluster).await?
+        {
+            self.context.say(format!(
+                "{} of the former cluster had waited on this node, and is at the target now.",
+                object.path()
+            ));
+        }
         // After a restore, a backup that has waited on this node may be the only one with the last writes of the original.
         if let Some(waiting) = self.outbox().waiting()? {
             self.store(&waiting).await.map(drop)?;
@@ -266,6 +275,16 @@ impl<'a> Sender<'a> {
             Err(flaw @ Flaw::Unchecked(_)) => Err(BackupError::Flawed { name: copy.object.path(), flaw }),
             proof => Ok((copy, proof.err())),
         }
+    }
+
+    /// Sends the backup of a lost cluster that still waits on this node. It is the newest that there is.
+    pub async fn rescue(&self, cluster: &str) -> Result<Option<Object>, BackupError> {
+        let Some(copy) = Outbox::of(self.context, cluster).waiting()? else { return Ok(None) };
+        let folder = Folder::of(cluster, &self.target.list(Some(cluster)).await?);
+        if self.check_owner(&folder, Ownership::Respect).is_err() {
+            return Ok(None);
+        }
+        self.store(&copy).await.map(|_| Some(copy.object))
     }
 
     async fn mark(&self, cluster: &str, name: String) {
