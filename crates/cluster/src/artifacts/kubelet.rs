@@ -93,13 +93,19 @@ pub fn render_flags_env(
     render_environment(&defaults.combine(&registration.kubelet_extra_args))
 }
 
-pub(super) fn render_environment(arguments: &[String]) -> String {
+/// The environment file with these arguments.
+pub fn render_environment(arguments: &[String]) -> String {
     format!("{ENVIRONMENT_VARIABLE}={}\n", quote(&arguments.join(" ")))
 }
 
 /// Renders the instance configuration, which holds the node-specific settings. `None` if the cluster does not use one.
 pub fn render_instance_config(cluster: &ClusterConfiguration, cri_socket: &str) -> Option<String> {
-    has_instance_config(cluster).then(|| format!("containerRuntimeEndpoint: {}\n", quote(cri_socket)))
+    has_instance_config(cluster).then(|| render_instance_config_for(cri_socket))
+}
+
+/// The instance configuration of a node that has one.
+pub fn render_instance_config_for(cri_socket: &str) -> String {
+    format!("containerRuntimeEndpoint: {}\n", quote(cri_socket))
 }
 
 /// Whether nodes have an instance configuration. Releases in which it is optional have a feature gate for it.

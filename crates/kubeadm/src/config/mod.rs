@@ -1,5 +1,6 @@
 //! Configuration: reading files, completing them from the host and the cluster, and selecting phases and a kubeadm release.
 
+pub mod cluster_records;
 pub(crate) mod intent;
 pub(crate) mod limits;
 pub mod load;

@@ -317,6 +317,14 @@ pub enum Difference {
     /// - kubewright: refuses where the [table of operations](operations.md) says so
     /// - why: one operation would undo or break the other
     RefusesConflicts,
+    /// - kubeadm: a phase of `init` without `--config` uses defaults, also on a node of a cluster; under this name, Kubewright adds a warning
+    /// - kubewright: uses the settings of that cluster, and flags override single ones
+    /// - why: with defaults, etcd can start empty, and the controller manager loses its Pod range
+    PhasesUseClusterSettings,
+    /// - kubeadm: `init phase certs` replaces a lost CA or `sa.key` with a new one; under this name, Kubewright adds a warning
+    /// - kubewright: refuses on a node of a cluster, and if `sa.pub` has survived, unless you add `--allow-new-keys`
+    /// - why: all certificates or all tokens of the cluster would stop working
+    RefusesNewKeys,
     /// - kubeadm: `upload-config` replaces the stored configuration with the file; under this name, Kubewright adds a warning
     /// - kubewright: keeps the settings of `encryption` and `--hardened` in it
     /// - why: your file does not have them, and the next upgrade or join would lack them

@@ -4,4 +4,5 @@ pub(crate) mod artifacts;
 pub mod certificate_timers;
 pub mod edits;
 pub mod hardened;
+pub mod node_files;
 pub mod plan;

@@ -8,6 +8,7 @@ use cluster::api::{InitDraft, ignored_checks};
 use cluster::artifacts::static_pod::Component;
 use host::HostError;
 
+use super::own_cluster::OwnCluster;
 use super::request::InitRequest;
 use crate::config::intent::Intent;
 use crate::config::limits::fit_to_processor;
@@ -27,11 +28,20 @@ pub struct Loaded {
     pub generated_tokens: Vec<BootstrapTokenString>,
     /// The settings that the record keeps, to recognize a repeated run.
     pub intent: Intent,
+    /// The Pods that this node's manifests have described last, if its cluster was asked.
+    pub last_pods: Vec<Manifest>,
 }
 
 /// Loads, defaults and validates the configuration.
-pub async fn load(context: Context<'_>, request: &InitRequest) -> Result<Loaded, LoadError> {
-    let of_flags = InitDraft::new(context.release, request.init.clone(), request.cluster.clone());
+pub(super) async fn load(
+    context: Context<'_>,
+    request: &InitRequest,
+    own_cluster: Option<OwnCluster>,
+) -> Result<Loaded, LoadError> {
+    let OwnCluster { draft: of_flags, pods: last_pods } = own_cluster.unwrap_or_else(|| OwnCluster {
+        draft: InitDraft::new(context.release, request.init.clone(), request.cluster.clone()),
+        pods: Vec::new(),
+    });
     let mut draft = load::draft(context, request.config.as_deref(), of_flags, InitDraft::load)?;
     let networking = &mut draft.cluster.networking;
     if request.network.is_some() && networking.pod_subnet.is_empty() {
@@ -87,7 +97,7 @@ pub async fn load(context: Context<'_>, request: &InitRequest) -> Result<Loaded,
         config.patches_directory = Some(directory.display().to_string());
     }
     add_shutdown_delay(context, request, &mut config);
-    Ok(Loaded { config, generated_tokens: facts.new_tokens, intent })
+    Ok(Loaded { config, generated_tokens: facts.new_tokens, intent, last_pods })
 }
 
 /// An endpoint and uploaded certificates show that further control-plane nodes will join. A repeated `init` leaves the API
@@ -166,6 +176,8 @@ mod tests {
             config: Some("/root/kubeadm.yaml".into()),
             init: cluster::api::v1beta4::InitConfiguration::default(),
             cluster: cluster::api::v1beta4::ClusterConfiguration::default(),
+            typed_flags: Vec::new(),
+            allows_new_keys: false,
             node_name: None,
             ignore_preflight_errors: Vec::new(),
             dry_run: None,
@@ -208,7 +220,7 @@ mod tests {
                 ..request()
             };
             let loaded = Testbed::new(machine)
-                .run(async |context| load(Context { called_as, ..context }, &request).await)
+                .run(async |context| load(Context { called_as, ..context }, &request, None).await)
                 .0;
             loaded
                 .unwrap()
@@ -239,7 +251,7 @@ mod tests {
             .file("/var/lib/kubewright/records/init.jsonl", stored("records/init.jsonl"));
         let request = request();
         let testbed = Testbed::new(machine);
-        let (loaded, host) = testbed.run(async |context| load(context, &request).await);
+        let (loaded, host) = testbed.run(async |context| load(context, &request, None).await);
         let recorded = Record::of(Path::new("/var/lib/kubewright"), "init").load(&host).unwrap().intent;
         assert_eq!(loaded.unwrap().intent.differences(&recorded), [""; 0]);
     }

@@ -11,6 +11,7 @@ use crate::config::selection::{MissingPhases, UnknownPhase};
 use crate::control_plane::artifacts::error::{ArtifactError, Unrendered};
 use crate::join_command::JoinCommandError;
 use crate::network::NetworkError;
+use crate::observed::etcd::member_data::MemberDataError;
 use crate::plan::{RecordError, RunError};
 use crate::preflight::PreflightError;
 
@@ -56,6 +57,20 @@ pub enum InitError {
         /// One line for each field, with the earlier and the current value.
         differences: Vec<String>,
     },
+    #[error(
+        "this node belongs to a cluster whose settings cannot be read, and defaults could damage that cluster"
+    )]
+    SettingsUnknown,
+    /// A new manifest would start etcd without its data, or on the wrong copy.
+    #[error("etcd's manifest is lost, and it is not known where the member has its data")]
+    MemberData(#[source] MemberDataError),
+    /// A phase would make these files anew.
+    #[error(
+        "these files are missing, and new ones would not be the same: {}. With a new CA, all nodes and kubeconfigs stop working. With a new \
+         sa.key, all tokens of service accounts do",
+        .lost.join(", ")
+    )]
+    NewKeys { lost: Vec<String> },
     /// The requested Pod network cannot be installed.
     #[error(transparent)]
     Network(#[from] NetworkError),
@@ -109,6 +124,8 @@ impl Explain for InitError {
             Self::Randomness(_) => Code("host.randomness"),
             Self::UploadOfExternal => Code("init.upload-of-external-ca"),
             Self::OtherIntent { .. } => Code("init.other-intent"),
+            Self::SettingsUnknown | Self::MemberData(_) => Code("init.settings-unknown"),
+            Self::NewKeys { .. } => Code("init.new-keys"),
             Self::Load(_)
             | Self::Phase(_)
             | Self::MissingPhases(_)
@@ -124,6 +141,12 @@ impl Explain for InitError {
 
     fn help(&self) -> Option<String> {
         match self {
+            Self::SettingsUnknown | Self::MemberData(_) => {
+                Some("to get lost files back as they were: kubewright doctor --fix. To decide all settings yourself, add --config FILE".into())
+            }
+            Self::NewKeys { .. } => {
+                Some("to get the files back from a backup or another node: kubewright doctor --fix. To make new ones, add --allow-new-keys".into())
+            }
             Self::OtherIntent { .. } => Some(
                 "run the command with the earlier settings to finish it, or `reset` this host and start over"
                     .into(),
@@ -146,6 +169,7 @@ impl Explain for InitError {
             Self::CertificateKey(_) | Self::UploadOfExternal | Self::OtherIntent { .. } => {
                 ExitStatus::Validation
             }
+            Self::SettingsUnknown | Self::MemberData(_) | Self::NewKeys { .. } => ExitStatus::Unsafe,
             _ => self.inner().map_or(ExitStatus::General, Explain::exit_status),
         }
     }

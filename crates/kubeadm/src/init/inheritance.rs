@@ -18,7 +18,7 @@ use crate::control_plane::artifacts::Artifacts;
 use crate::control_plane::edits::{self, Edits, Succession};
 use crate::control_plane::hardened;
 use crate::observed::encryption::{Provider, providers_of};
-use crate::observed::manifest::{Manifest, certificates_dir};
+use crate::observed::manifest::{Manifest, certificates_dir, readdress};
 use crate::observed::manifest_notes::ManifestNotes;
 use crate::observed::{control_plane_nodes, restored};
 use crate::situation::Feature;
@@ -29,13 +29,14 @@ pub(super) async fn of_manifests(
     context: Context<'_>,
     config: &InitConfiguration,
     selection: &Selection,
+    last_pods: &[Manifest],
     artifacts: &mut Artifacts,
 ) -> Result<ManifestNotes, InitError> {
     let (old, former_node, edits) = if selection.is_whole() {
         let (saved, former_node) = saved_manifests(context, config)?;
         (saved, former_node, Edits::Keep)
     } else {
-        let (old, edits) = replaced_by_phase(context, selection, artifacts)?;
+        let (old, edits) = replaced_by_phase(context, selection, last_pods, artifacts)?;
         (old, config.clone(), edits)
     };
     if old.is_empty() {
@@ -49,10 +50,12 @@ pub(super) async fn of_manifests(
     Ok(inherited.notes)
 }
 
-/// The manifests that a phase replaces, and what happens to their edits. For one that is lost, the node's note stands in.
+/// The manifests that a phase replaces, and what happens to their edits. For one that is lost, the node's note or its last Pod
+/// stands in.
 fn replaced_by_phase(
     context: Context<'_>,
     selection: &Selection,
+    last_pods: &[Manifest],
     artifacts: &Artifacts,
 ) -> Result<(Vec<Manifest>, Edits), HostError> {
     let (host, notes) = (context.host, ManifestNotes::load(context));
@@ -77,7 +80,8 @@ fn replaced_by_phase(
                 )));
             }
         }
-        old.extend(present.or_else(|| Some(Manifest::of(noted?, component))));
+        let last_pod = || last_pods.iter().find(|pod| pod.component() == component).cloned();
+        old.extend(present.or_else(|| Some(Manifest::of(noted?, component))).or_else(last_pod));
     }
     Ok((old, choice))
 }
@@ -149,15 +153,6 @@ fn saved_manifests(
     Ok((saved, former_node))
 }
 
-/// Replaces an IP address, except where it is a part of a longer one.
-fn readdress(text: &str, from: &str, to: &str) -> String {
-    let is_apart = |c: char| !(c.is_ascii_alphanumeric() || c == '.' || (c == ':' && from.contains(':')));
-    let word = |word: &str| {
-        if word.trim_end_matches(is_apart) == from { word.replacen(from, to, 1) } else { word.into() }
-    };
-    text.split_inclusive(is_apart).map(word).collect()
-}
-
 /// Keeps the settings of this node's features in a configuration that is about to replace the stored one.
 pub(super) fn of_features(context: Context<'_>, config: &mut InitConfiguration) -> Result<(), HostError> {
     let Some(api_server) = Manifest::read(context.host, Component::KubeApiServer)? else { return Ok(()) };
@@ -221,19 +216,5 @@ fn mount_sockets(context: Context<'_>, api_server: &Manifest, volumes: &mut Vec<
                 path_type: text(&volume["hostPath"]["type"]),
             });
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_address_of_the_lost_machine_changes() {
-        assert_eq!(
-            readdress("https://10.0.0.1:1,10.0.0.12 110.0.0.1", "10.0.0.1", "a"),
-            "https://a:1,10.0.0.12 110.0.0.1"
-        );
-        assert_eq!(readdress("[fd00::1]:1 fd00::1:2", "fd00::1", "a"), "[a]:1 fd00::1:2");
     }
 }

@@ -7,6 +7,7 @@ mod config;
 mod error;
 mod external_ca;
 mod inheritance;
+mod own_cluster;
 mod position;
 mod request;
 mod trial;
@@ -42,6 +43,7 @@ use crate::preflight::{Exemptions, run_checks};
 use crate::{Context, Difference, Event, network};
 
 use crate::config::intent::Intent;
+use crate::observed::manifest::Manifest;
 use crate::observed::manifest_notes::ManifestNotes;
 use crate::situation::{Operation, Permit, records};
 use config::Loaded;
@@ -94,7 +96,7 @@ pub async fn run(context: Context<'_>, request: &InitRequest) -> Result<InitRepo
     // A dry run sees only the overlay, so no step can change the real host.
     let host = if config.dry_run { &overlay } else { context.host };
     let init = Init::new(Context { host, ..context }, request, config, selection)?;
-    let (artifacts, notes) = init.render().await?;
+    let (artifacts, notes) = init.render(&loaded.last_pods).await?;
     let plan = init.plan(&artifacts, &loaded.generated_tokens)?;
     if request.print_manifest {
         init.print_addons()
@@ -117,7 +119,8 @@ async fn resolve(context: Context<'_>, request: &InitRequest) -> Result<Loaded, 
     if let Some(phase) = &request.phase {
         require_dependencies(&Selection::only(phase))?;
     }
-    let mut loaded = config::load(context, request).await?;
+    let mut loaded = config::load(context, request, own_cluster::observe(context, request).await?).await?;
+    own_cluster::check_new_keys(context, request, &loaded.config)?;
     if request.hardened {
         hardened::add_settings(&mut loaded.config);
     }
@@ -233,12 +236,14 @@ impl<'a> Init<'a> {
     }
 
     /// Renders all files and objects before anything is changed, and returns what the node has to note of its manifests.
-    async fn render(&self) -> Result<(Artifacts, ManifestNotes), InitError> {
+    async fn render(&self, last_pods: &[Manifest]) -> Result<(Artifacts, ManifestNotes), InitError> {
         let context = self.context;
         let etcd_user = self.request.hardened.then(|| artifacts::plan_etcd_user(context)).transpose()?;
         let mut artifacts =
             artifacts::render(context, self.config, self.authority_keys, &self.selection, etcd_user)?;
-        let notes = inheritance::of_manifests(context, self.config, &self.selection, &mut artifacts).await?;
+        let notes =
+            inheritance::of_manifests(context, self.config, &self.selection, last_pods, &mut artifacts)
+                .await?;
         if let Some(manifest) = artifacts.etcd.take() {
             let manifest = prevent_empty_etcd_cluster(context.host, manifest).await?;
             inheritance::check_quorum(context, &self.selection, &manifest).await?;

@@ -15,6 +15,10 @@ pub struct InitRequest {
     pub init: InitConfiguration,
     /// The cluster's settings from flags. Used only without `--config`.
     pub cluster: ClusterConfiguration,
+    /// The names of the flags on the command line. On a node of a cluster, a phase takes only these from `init` and `cluster`.
+    pub typed_flags: Vec<String>,
+    /// `--allow-new-keys`.
+    pub allows_new_keys: bool,
     /// `--node-name`, which also overrides `--config`.
     pub node_name: Option<String>,
     /// `--ignore-preflight-errors`.

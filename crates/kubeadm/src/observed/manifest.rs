@@ -95,7 +95,7 @@ impl Manifest {
     }
 
     /// Gives an argument these values. Without a value, it is removed.
-    pub(crate) fn set(&mut self, name: &str, values: &[&str]) {
+    pub fn set(&mut self, name: &str, values: &[&str]) {
         let Some(container) = self.container_mut() else { return };
         let field = if container["command"].is_array() { "command" } else { "args" };
         let Some(words) = container.get_mut(field).and_then(Value::as_array_mut) else { return };
@@ -106,7 +106,7 @@ impl Manifest {
     }
 
     /// Lets a path in the container lead to the same place on the host as in another manifest.
-    pub(crate) fn mount_like(&mut self, other: &Self, path: &str) {
+    pub fn mount_like(&mut self, other: &Self, path: &str) {
         let Some((mount, volume)) =
             other.mount_of(path).filter(|_| self.on_host(path) != other.on_host(path))
         else {
@@ -185,6 +185,15 @@ impl Manifest {
     }
 }
 
+/// Replaces an IP address, except where it is a part of a longer one.
+pub fn readdress(text: &str, from: &str, to: &str) -> String {
+    let is_apart = |c: char| !(c.is_ascii_alphanumeric() || c == '.' || (c == ':' && from.contains(':')));
+    let word = |word: &str| {
+        if word.trim_end_matches(is_apart) == from { word.replacen(from, to, 1) } else { word.into() }
+    };
+    text.split_inclusive(is_apart).map(word).collect()
+}
+
 /// The name in `--name=value`; `None` for other words, such as the program's name.
 fn argument_name(word: &Value) -> Option<&str> {
     word.as_str()?.strip_prefix("--")?.split('=').next()
@@ -198,7 +207,7 @@ pub fn certificates_dir(host: &dyn Observe) -> PathBuf {
 }
 
 /// All static Pods of this host, each with its file. The kubelet reads files with any extension.
-pub(crate) fn static_pods(host: &dyn Observe) -> Vec<(PathBuf, Value)> {
+pub fn static_pods(host: &dyn Observe) -> Vec<(PathBuf, Value)> {
     let directory = Path::new(MANIFESTS_DIR);
     let names = host.list(directory).ok().flatten().unwrap_or_default();
     let files =
@@ -227,6 +236,15 @@ pub fn copies(host: &dyn Observe) -> Vec<(Component, PathBuf)> {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn only_the_address_of_the_lost_machine_changes() {
+        assert_eq!(
+            readdress("https://10.0.0.1:1,10.0.0.12 110.0.0.1", "10.0.0.1", "a"),
+            "https://a:1,10.0.0.12 110.0.0.1"
+        );
+        assert_eq!(readdress("[fd00::1]:1 fd00::1:2", "fd00::1", "a"), "[a]:1 fd00::1:2");
+    }
 
     #[test]
     fn arguments_take_the_place_of_those_of_the_same_name() {

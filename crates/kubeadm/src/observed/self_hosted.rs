@@ -108,7 +108,7 @@ pub fn sharing(component: Component, manifest: Manifest) -> String {
 }
 
 /// Whether this node's control plane is self-hosted, or a switch to or from self-hosting was interrupted.
-pub(crate) fn is_in_force(context: Context<'_>) -> Result<bool, HostError> {
+pub fn is_in_force(context: Context<'_>) -> Result<bool, HostError> {
     let host = context.host;
     let component = Component::KubeApiServer;
     let Some(kept) = host.read(&kept(context, component))? else { return Ok(false) };

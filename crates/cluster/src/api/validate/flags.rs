@@ -24,7 +24,8 @@ const ALLOWED: [&str; 16] = [
     "yes",
 ];
 /// Flags that only `kubewright` has and that may be combined with `--config`.
-const OURS: [&str; 12] = [
+const OURS: [&str; 13] = [
+    "allow-new-keys",
     "network",
     "hardened",
     "certificate-timers",

@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use prost::Message;
 use serde_json::Value;
 
-use super::SnapshotError;
 use super::database::Database;
+use super::{SnapshotError, stored_pod};
+use crate::api::{StoredComponent, StoredConfiguration};
+use crate::artifacts::static_pod::Component;
 use crate::etcd::Member;
 use crate::etcd::messages::KeyValue;
 
@@ -21,6 +23,7 @@ const ENTRIES: [(&str, &str); 4] = [
 ];
 /// The ends of other etcd paths.
 pub(crate) const SYSTEM_NAMESPACE: &str = "/namespaces/kube-system";
+const SYSTEM_PODS: &str = "/pods/kube-system/";
 const NODES: &str = "/minions/";
 const AUTHORITY: &str = "kube-root-ca.crt";
 /// The number of bytes read to identify a record. It begins with its key, which is shorter than this for [`ENTRIES`].
@@ -45,6 +48,8 @@ pub struct Contents {
     entries: BTreeMap<&'static str, Entry>,
     /// The keys that may be those of Nodes or of the namespace `kube-system`, the latter with its UID.
     objects: BTreeMap<String, Entry>,
+    /// The Pods of the control plane as JSON, by their keys. A deleted Pod stays for as long as an earlier revision has it.
+    static_pods: BTreeMap<String, Entry>,
 }
 
 /// A ConfigMap entry at its newest revision.
@@ -118,6 +123,9 @@ impl Contents {
                     contents.add_object(key, revision, uid);
                 }
                 Some(key) if key.contains(NODES) => contents.add_object(key, revision, Some(String::new())),
+                Some(key) if is_static_pod(key) && !is_deletion(revision) => {
+                    contents.add_static_pod(key, revision, &record.whole()?)
+                }
                 _ if is_config_map(&start) => contents.add(revision, &record.whole()?),
                 _ => {}
             }
@@ -162,6 +170,28 @@ impl Contents {
         }
     }
 
+    fn add_static_pod(&mut self, key: &str, revision: &[u8], record: &[u8]) {
+        let known = self.static_pods.entry(key.to_owned()).or_default();
+        if known.revision.as_slice() <= revision {
+            let pod =
+                KeyValue::decode(record).ok().and_then(|record| match record.value.strip_prefix(PROTOBUF) {
+                    Some(stored) => stored_pod::parse(&Stored::decode(stored).ok()?.raw),
+                    None => serde_json::from_slice(&record.value).ok(),
+                });
+            *known = Entry { revision: revision.to_vec(), value: pod.map(|pod| pod.to_string()) };
+        }
+    }
+
+    /// The Pods of the control plane, with the fields that a repair needs. Encrypted ones are left out.
+    pub fn static_pods(&self) -> impl Iterator<Item = Value> {
+        self.static_pods.values().filter_map(|entry| serde_json::from_str(entry.value.as_ref()?).ok())
+    }
+
+    /// The prefix of the API server's keys.
+    pub fn prefix(&self) -> Option<&str> {
+        Some(self.system_namespace()?.0)
+    }
+
     /// The API server's prefix, and the namespace `kube-system`. Objects in a namespace `namespaces` have longer keys.
     fn system_namespace(&self) -> Option<(&str, &Entry)> {
         let found =
@@ -193,6 +223,22 @@ impl Contents {
         self.entry("kubeadm-config")
     }
 
+    /// Whether kubeadm has stored a configuration, encrypted or not.
+    pub fn has_configuration(&self) -> bool {
+        self.entries.contains_key("kubeadm-config")
+    }
+
+    /// The stored configuration; `None` if it is missing or encrypted.
+    pub fn stored_configuration(&self) -> Option<StoredConfiguration> {
+        let component = |name| Some(StoredComponent { text: self.entry(name)?.into(), generated: false });
+        let cluster = self.cluster_configuration()?.into();
+        Some(StoredConfiguration {
+            cluster,
+            kubelet: component("kubelet-config"),
+            kube_proxy: component("kube-proxy"),
+        })
+    }
+
     /// Returns the cluster's whole configuration as one multi-document file.
     pub fn configuration(&self) -> Option<String> {
         self.cluster_configuration()?;
@@ -216,6 +262,11 @@ impl Contents {
 /// Whether a revision is the one at which its key was deleted.
 pub(super) fn is_deletion(revision: &[u8]) -> bool {
     revision.len() == 18 && revision.last() == Some(&DELETED)
+}
+
+fn is_static_pod(key: &str) -> bool {
+    let name = key.split_once(SYSTEM_PODS).map_or("", |(_, name)| name);
+    Component::ALL.iter().any(|component| name.starts_with(component.name()))
 }
 
 /// Whether a record with this beginning belongs to a `kube-system` ConfigMap.

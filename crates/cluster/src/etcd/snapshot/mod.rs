@@ -10,6 +10,7 @@ mod error;
 mod hash;
 mod protections;
 mod source;
+mod stored_pod;
 
 use std::path::Path;
 

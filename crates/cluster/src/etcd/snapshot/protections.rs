@@ -1,7 +1,9 @@
 //! Which keys are needed to read a snapshot.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
+use host::Observe;
 use prost::Message;
 
 use super::contents::is_deletion;
@@ -21,8 +23,17 @@ pub struct Protections {
 impl Protections {
     /// Reads all values of a snapshot.
     pub fn read(source: &Source<'_>) -> Result<Self, SnapshotError> {
+        Self::of(&Database::open(source)?)
+    }
+
+    /// Reads all values in the database of a member. If the member is running, this may fail.
+    pub fn of_member(host: &dyn Observe, database: &Path) -> Result<Self, SnapshotError> {
+        Self::of(&Database::open_of_member(&Source::plain(host, database)?)?)
+    }
+
+    fn of(database: &Database<'_>) -> Result<Self, SnapshotError> {
         let mut found = Self::default();
-        Database::open(source)?.each(b"key", |revision, record| {
+        database.each(b"key", |revision, record| {
             if let Ok(KeyValue { key, value }) = KeyValue::decode(&*record.whole()?) {
                 found.add(revision, &String::from_utf8_lossy(&key), &value);
             }

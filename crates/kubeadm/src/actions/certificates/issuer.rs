@@ -55,7 +55,7 @@ pub struct Leaf {
 }
 
 /// The validity period of a certificate that is issued at `now`.
-pub(super) fn validity(now: Timestamp, lifetime: Duration) -> Validity {
+pub fn validity(now: Timestamp, lifetime: Duration) -> Validity {
     let lifetime = SignedDuration::try_from(lifetime).unwrap_or(SignedDuration::MAX);
     Validity {
         not_before: now.saturating_sub(BACKDATE).unwrap_or(now),

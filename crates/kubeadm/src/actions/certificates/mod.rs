@@ -2,7 +2,7 @@
 
 pub mod change;
 pub(crate) mod existing_kubeconfig;
-pub(crate) mod issuer;
+pub mod issuer;
 pub(crate) mod kept_pairs;
 pub mod key_forge;
 pub(crate) mod kubeconfig;

@@ -13,7 +13,7 @@ pub const CURRENT: &str = "kubelet-client-current.pem";
 
 /// Writes certificate and key into one dated file, links to it, and returns the link. `chain` is the issued PEM, with the
 /// certificate first.
-pub(crate) fn store(
+pub fn store(
     host: &dyn Host,
     directory: &Path,
     chain: &[u8],

@@ -18,7 +18,7 @@ pub fn bridge(bundle: &[Certificate]) -> Option<&Certificate> {
 }
 
 /// A CA's file during a rotation.
-pub(crate) struct RotatingCa {
+pub struct RotatingCa {
     /// Everything that clients have to trust.
     pub bundle: Vec<Certificate>,
     bridge: Certificate,
@@ -35,7 +35,7 @@ impl RotatingCa {
 /// A chain as it has to be stored: during a rotation, the bridge follows a certificate of the new CA.
 ///
 /// DIFFERS: kubeadm stores the certificate alone, and peers that know only the old CA refuse it.
-pub(crate) fn bridged(chain: &[Certificate], rotating: Option<&RotatingCa>) -> Vec<Certificate> {
+pub fn bridged(chain: &[Certificate], rotating: Option<&RotatingCa>) -> Vec<Certificate> {
     let needed = |bridge: &&Certificate| matches!(chain, [leaf] if leaf.is_signed_by(bridge));
     chain.iter().chain(rotating.map(|ca| &ca.bridge).filter(needed)).cloned().collect()
 }

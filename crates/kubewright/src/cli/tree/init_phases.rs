@@ -1,5 +1,6 @@
 //! The phases of `init`, in the order in which they run.
 
+use super::OURS;
 use super::init_flags::*;
 use super::shared::{
     CERT_DIR, CONFIG, CRI_SOCKET, CSR, DRY_RUN, FEATURE_GATES, IGNORE_PREFLIGHT_ERRORS, IMAGE_REPOSITORY,
@@ -90,27 +91,37 @@ const CERTS: Command = Command::phases(
     "certs",
     "Generate certificates",
     &[
-        Command::all_phases("all", "Generate all certificates", &[CERT, SERVING_CERT, CSR]),
-        certificate(&CA),
+        Command::all_phases("all", "Generate all certificates", &[CERT, SERVING_CERT, CSR, NEW_KEYS]),
+        authority(&CA),
         Command::phase(API_SERVER.name, API_SERVER.generate, &[CERT, SERVING_CERT, CSR])
             .long(EXISTING_FILES_STAY),
         certificate(&API_SERVER_KUBELET_CLIENT),
-        certificate(&FRONT_PROXY_CA),
+        authority(&FRONT_PROXY_CA),
         certificate(&FRONT_PROXY_CLIENT),
-        certificate(&ETCD_CA),
+        authority(&ETCD_CA),
         certificate(&ETCD_SERVER),
         certificate(&ETCD_PEER),
         certificate(&ETCD_HEALTHCHECK_CLIENT),
         certificate(&API_SERVER_ETCD_CLIENT),
-        Command::phase("sa", "Generate the key pair that signs service account tokens", &[CERT])
+        Command::phase("sa", "Generate the key pair that signs service account tokens", &[CERT, NEW_KEYS])
             .long(EXISTING_FILES_STAY),
     ],
 );
 
 const CERT: &[Flag] = &[CERT_DIR, CONFIG, DRY_RUN, KUBERNETES_VERSION];
 
+const NEW_KEYS: &[Flag] = &[Flag::switch(
+    "allow-new-keys",
+    "Replace a lost CA or service account key of an existing cluster with a new one. Certificates or tokens that the old one has signed stop working.",
+)
+.offered(OURS)];
+
 const SERVING_CERT: &[Flag] =
     &[ADVERTISE_ADDRESS, CERT_SANS, CONTROL_PLANE_ENDPOINT, SERVICE_CIDR, SERVICE_DNS_DOMAIN];
+
+const fn authority(spec: &CertificateSpec) -> Command {
+    Command::phase(spec.name, spec.generate, &[CERT, CSR, NEW_KEYS]).long(EXISTING_FILES_STAY)
+}
 
 const fn certificate(spec: &CertificateSpec) -> Command {
     Command::phase(spec.name, spec.generate, &[CERT, CSR]).long(EXISTING_FILES_STAY)

@@ -127,6 +127,8 @@ fn request(command: &Command<'_>) -> Result<InitRequest, Failure> {
         config: path(names::CONFIG),
         init: node(flags)?,
         cluster,
+        typed_flags: typed.iter().map(|name| (*name).to_owned()).collect(),
+        allows_new_keys: flags.defines(names::ALLOW_NEW_KEYS) && flags.bool(names::ALLOW_NEW_KEYS),
         node_name: Some(flags.string(names::NODE_NAME).to_owned()).filter(|name| !name.is_empty()),
         ignore_preflight_errors: flags.list(names::IGNORE_PREFLIGHT_ERRORS),
         dry_run: flags.changed(names::DRY_RUN).then(|| flags.bool(names::DRY_RUN)),
