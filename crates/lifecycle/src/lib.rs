@@ -17,6 +17,7 @@ pub mod node;
 pub mod reconcile;
 pub mod rehearsal;
 pub mod renewal;
+pub mod repair;
 pub mod rotation;
 pub mod sandbox;
 pub mod selfhosting;

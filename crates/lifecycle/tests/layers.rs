@@ -55,6 +55,7 @@ const LIFECYCLE: &[&str] = &[
     "hard_way",
     "rotation",
     "reconcile",
+    "repair",
     "status",
     "renewal",
     "zones",

@@ -3,14 +3,17 @@
 use std::io::{IsTerminal, stdin};
 use std::path::Path;
 use std::thread::sleep;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use host::{Code, HostError};
 use kubeadm::token::find_kubeconfig;
 use kubeadm::{Context, Environment};
 use lifecycle::doctor::fix::{self, Fix};
-use lifecycle::doctor::{Cause, Diagnosis, Fault, Weight, diagnose, diagnose_windows, report, watch};
+use lifecycle::doctor::{
+    Cause, Diagnosis, Fault, Weight, diagnose, diagnose_windows, repair_advice, report, watch,
+};
+use lifecycle::repair::{self, Damage, Gap, Obstacle, RepairPlan, RepairRequest};
 use lifecycle::status::StatusRequest;
 use serde_json::json;
 
@@ -27,8 +30,9 @@ use crate::render::{self, TextReporter};
 
 /// The timeout for each server's response.
 const SERVER_TIMEOUT: Duration = Duration::from_secs(5);
-/// The delay between applying fixes and diagnosing again.
-const SETTLING: Duration = Duration::from_secs(10);
+/// How long restarted services may take until their symptoms are gone.
+const SETTLING_TIMEOUT: Duration = Duration::from_secs(60);
+const SETTLING_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Dispatches the subcommands of `doctor`.
 pub fn run(command: &Command<'_>, task: Doctor) -> Result<(), Failure> {
@@ -64,33 +68,105 @@ pub(super) fn diagnosis(command: &Command<'_>, request: &StatusRequest) -> Resul
 /// Prints the diagnosis. Fails if something is broken.
 fn show(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
+    let request = repair_request(command)?;
     let found = look(command)?;
     let rendered = format.render(&[document(&found)]).map_err(|e| Failure::of(&e))?;
     render::print(&rendered.unwrap_or_else(|| text(&found, detail(command))));
-    let found = if command.invocation.flags.bool(names::FIX) { mend(command, found)? } else { found };
+    let found =
+        if command.invocation.flags.bool(names::FIX) { mend(command, found, &request)? } else { found };
     if found.is_broken() { Err(Failure::shown(Code("doctor.broken"))) } else { Ok(()) }
 }
 
-/// Applies the automatic fixes if the user confirms, and diagnoses again.
-fn mend(command: &Command<'_>, found: Diagnosis) -> Result<Diagnosis, Failure> {
-    let fixes: Vec<Fix> = found.causes.iter().filter_map(|cause| cause.fault.fix.clone()).collect();
-    if fixes.is_empty() {
-        render::print_error("Nothing here can be fixed without your judgement.\n");
-        return Ok(found);
+/// Reads the flags about lost files.
+fn repair_request(command: &Command<'_>) -> Result<RepairRequest, Failure> {
+    let flags = &command.invocation.flags;
+    let text = |name| Some(flags.string(name)).filter(|value| !value.is_empty());
+    let usage =
+        |message: &str, help: &str| Failure::invalid(Code("doctor.usage"), message, Some(help.into()));
+    let backup = match (text(names::FROM_BACKUP), text(names::KEY_FILE)) {
+        (Some(file), Some(key_file)) => Some((file.into(), key_file.into())),
+        (None, None) => None,
+        _ => {
+            return Err(usage(
+                "--from-backup and --key-file need each other",
+                "name the backup and the file with its key",
+            ));
+        }
+    };
+    let request = RepairRequest {
+        files: flags.list(names::FILES).into_iter().map(Into::into).collect(),
+        backup,
+        other_node: text(names::FROM_NODE).map(Into::into),
+        etcd_data: text(names::ETCD_DATA_DIR).map(Into::into),
+    };
+    if request != RepairRequest::default() && !flags.bool(names::FIX) {
+        return Err(usage(
+            "files are restored only with --fix",
+            "add --fix, which shows the changes and asks first",
+        ));
     }
-    let plan: String = fixes.iter().map(|fix| format!("  - {}\n", fix.sentence())).collect();
-    render::print_error(&format!("This can be fixed:\n{plan}"));
-    confirm(command)?;
+    Ok(request)
+}
+
+/// Applies the automatic fixes if the user confirms, and diagnoses again.
+fn mend(command: &Command<'_>, found: Diagnosis, request: &RepairRequest) -> Result<Diagnosis, Failure> {
     let verbosity = command.invocation.flags.int32(names::VERBOSITY);
     // Progress goes to standard error because a program may be reading the diagnosis from standard output.
     let progress = TextReporter::new(command.context.called_as, verbosity).beside_result();
     let context = Context { reporter: &progress, ..command.context };
-    wait(fix::apply(context, &fixes))?.map_err(|e| Failure::of(&e))?;
-    // Give the started services time to come up.
-    sleep(SETTLING);
-    let found = look(command)?;
+    let files = wait(repair::plan(context, request))?.map_err(|e| Failure::of(&e))?;
+    let mut fixes: Vec<Fix> = found.causes.iter().filter_map(|cause| cause.fault.fix.clone()).collect();
+    fixes.retain(|fix| *fix != Fix::RestoreFiles);
+    if !files.files.is_empty() || fix::is_restart_due(context) {
+        // The kubelet needs its container runtime, and the other fixes need the files.
+        let after = fixes.iter().position(|fix| !matches!(fix, Fix::Start(_))).unwrap_or(fixes.len());
+        fixes.insert(after, Fix::RestoreFiles);
+    }
+    show_plan(&fixes, &files);
+    let is_named = |gap: &Gap| gap.lost.damage == Damage::Named;
+    let finish = |found| {
+        if files.gaps.iter().any(is_named) { Err(Failure::shown(Code("doctor.broken"))) } else { Ok(found) }
+    };
+    if fixes.is_empty() {
+        return finish(found);
+    }
+    confirm(command)?;
+    wait(fix::apply(context, &fixes, &files))?.map_err(|e| Failure::of(&e))?;
+    let deadline = Instant::now() + SETTLING_TIMEOUT;
+    let found = loop {
+        sleep(SETTLING_INTERVAL);
+        let found = look(command)?;
+        // Only symptoms pass by themselves.
+        let is_final = found.causes.iter().all(|cause| cause.fault.weight != Weight::Effect);
+        if is_final || Instant::now() > deadline {
+            break found;
+        }
+    };
     render::print_error(&format!("\nAfterwards:\n\n{}", text(&found, detail(command))));
-    Ok(found)
+    finish(found)
+}
+
+fn show_plan(fixes: &[Fix], files: &RepairPlan) {
+    let lines = |fix: &Fix| match fix {
+        Fix::RestoreFiles if !files.files.is_empty() => files.files.iter().map(ToString::to_string).collect(),
+        other => vec![other.sentence()],
+    };
+    let list =
+        |lines: Vec<String>| lines.iter().map(|line| format!("  - {}\n", indent(line))).collect::<String>();
+    let mut text = match list(fixes.iter().flat_map(lines).collect()) {
+        plan if plan.is_empty() => "Nothing here can be fixed without your judgement.\n".to_owned(),
+        plan => format!("This can be fixed:\n{plan}"),
+    };
+    if !files.gaps.is_empty() || !files.remarks.is_empty() {
+        text += &format!(
+            "Note:\n{}",
+            list(files.gaps.iter().map(ToString::to_string).chain(files.remarks.clone()).collect())
+        );
+    }
+    if files.gaps.iter().any(|gap| !matches!(gap.obstacle, Obstacle::Refused { .. })) {
+        text += &format!("For the files that stay lost: {}\n", repair_advice(files));
+    }
+    render::print_error(&text);
 }
 
 fn confirm(command: &Command<'_>) -> Result<(), Failure> {

@@ -18,6 +18,7 @@ use kubeadm::actions::error::ChangeError;
 use kubeadm::actions::host::replacement::in_place_of;
 use kubeadm::certs::{self, CertsError, CertsRequest, Components, Issuer, RenewRequest, Selection};
 use kubeadm::observed::certificates::rotation::cluster_pins;
+use kubeadm::observed::encryption::hash;
 use kubeadm::observed::etcd::events::{self, EventsEtcdLost};
 use kubeadm::observed::manifest::certificates_dir;
 use kubeadm::situation::{Operation, Permit};
@@ -25,6 +26,8 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use super::events_override;
+use crate::node::drift::own_changes;
+use crate::repair::{RepairPlan, Restart};
 
 /// The undo log, relative to the state directory. Files that were moved away are kept beside it.
 const NOTES: &str = "fixes/notes.json";
@@ -47,6 +50,8 @@ pub enum Fix {
     RenewCertificates,
     /// Takes the lost etcd for events out of the API server's manifest, and restarts the API server.
     TakeOutEventsEtcd,
+    /// Carries out a [`RepairPlan`].
+    RestoreFiles,
 }
 
 /// What one run has done.
@@ -72,10 +77,29 @@ enum Stored {
 enum Done {
     Started(String),
     Enabled(String),
-    Moved { from: PathBuf, to: PathBuf },
+    Moved {
+        from: PathBuf,
+        to: PathBuf,
+    },
     Wrote(PathBuf),
-    Set { name: String, before: String },
+    Set {
+        name: String,
+        before: String,
+    },
     TookOutEventsEtcd,
+    /// A lost file was written, with this SHA-256. `former` is the copy of what was in its place.
+    Restored {
+        path: PathBuf,
+        digest: String,
+        former: Option<PathBuf>,
+    },
+    /// The same for a key or a certificate, which undo never deletes.
+    RestoredKey {
+        path: PathBuf,
+        former: Option<PathBuf>,
+    },
+    /// Not a change, but the rest of an interrupted run.
+    RestartDue(Restart),
 }
 
 /// Why a fix failed.
@@ -128,6 +152,7 @@ impl Fix {
             Self::RenewCertificates => {
                 "renew the certificates of this node, and restart its control plane".into()
             }
+            Self::RestoreFiles => "restore the lost files, and restart what reads them".into(),
             Self::TakeOutEventsEtcd => {
                 "take --etcd-servers-overrides out of the manifest of kube-apiserver, so that it stores events in the main etcd".into()
             }
@@ -135,8 +160,8 @@ impl Fix {
     }
 }
 
-/// Applies the fixes, and records before each one how to undo it.
-pub async fn apply(context: Context<'_>, fixes: &[Fix]) -> Result<(), FixError> {
+/// Applies the fixes, and records before each one how to undo it. `files` is the plan for [`Fix::RestoreFiles`].
+pub async fn apply(context: Context<'_>, fixes: &[Fix], files: &RepairPlan) -> Result<(), FixError> {
     let permit = Permit::on_host(context, Operation::DoctorFix)?;
     let mut notes = Notes::load(context)?;
     notes.runs.push(Run { cluster: notes.cluster.first().cloned(), done: Vec::new() });
@@ -150,6 +175,9 @@ pub async fn apply(context: Context<'_>, fixes: &[Fix]) -> Result<(), FixError> 
             None
         };
         notes.perform(context, fix)?;
+        if *fix == Fix::RestoreFiles {
+            notes.restore_files(context, &permit, files).await?;
+        }
         if *fix == Fix::RenewCertificates {
             let request = RenewRequest {
                 certificates: CertsRequest {
@@ -174,6 +202,11 @@ pub async fn apply(context: Context<'_>, fixes: &[Fix]) -> Result<(), FixError> 
     Ok(())
 }
 
+/// Whether a run has restored files, and was interrupted before it had restarted their readers.
+pub fn is_restart_due(context: Context<'_>) -> bool {
+    Notes::load(context).is_ok_and(|notes| notes.due_restarts().next().is_some())
+}
+
 /// What [`roll_back`] would do, a line each.
 pub fn to_take_back(context: Context<'_>, node: NodeState) -> Result<Vec<String>, FixError> {
     let notes = Notes::load(context)?;
@@ -181,13 +214,17 @@ pub fn to_take_back(context: Context<'_>, node: NodeState) -> Result<Vec<String>
     Ok(last.into_iter().flatten().map(|done| done.way_back(node)).collect())
 }
 
-/// Fails if [`roll_back`] would give the API server an etcd for events that is still lost.
+/// Fails if [`roll_back`] would give the API server an etcd for events that is still lost, or cost etcd its quorum.
 pub async fn check_roll_back(context: Context<'_>) -> Result<(), FixError> {
     let notes = Notes::load(context)?;
     if notes.last().is_some_and(|index| notes.runs[index].done.contains(&Done::TookOutEventsEtcd))
         && let Some(text) = events_override::put_back(&load_manifest(context)?)
     {
         events::require_for(context.host, &events_override::overrides(&text)).await?;
+    }
+    let stops_etcd = |done: &Done| matches!(done, Done::Restored { path, .. } if *path == Path::new(&Component::Etcd.manifest()));
+    if notes.last().is_some_and(|index| notes.runs[index].done.iter().any(stops_etcd)) {
+        Outage::of(&[Component::Etcd]).with_overrides(EtcdOverrides::default()).check(context).await?;
     }
     Ok(())
 }
@@ -306,9 +343,58 @@ impl Notes {
                 }
             }
             // A renewal is not recorded: undoing it would only restore expired certificates.
-            Fix::RenewCertificates => {}
+            Fix::RenewCertificates | Fix::RestoreFiles => {}
         }
         Ok(())
+    }
+
+    fn due_restarts(&self) -> impl Iterator<Item = &Restart> {
+        let of_cluster =
+            self.runs.iter().filter(|run| run.cluster.as_ref().is_none_or(|ca| self.cluster.contains(ca)));
+        of_cluster
+            .flat_map(|run| &run.done)
+            .filter_map(|done| if let Done::RestartDue(restart) = done { Some(restart) } else { None })
+    }
+
+    async fn restore_files(
+        &mut self,
+        context: Context<'_>,
+        permit: &Permit,
+        plan: &RepairPlan,
+    ) -> Result<(), FixError> {
+        if let Some(restart) = plan.restart(context).await {
+            self.make(context, Done::RestartDue(restart), || Ok(()))?;
+        }
+        let drift = own_changes::begin(context).await;
+        for file in plan.in_order_of_writing() {
+            let path = file.lost.path.clone();
+            let has_content =
+                context.host.read(&path).is_ok_and(|content| content.is_some_and(|it| !it.is_empty()));
+            let former = if has_content {
+                keep(context, &context.state_directory.join("fixes"), &path)?
+            } else {
+                None
+            };
+            let done = match file.digest_unless_key() {
+                Some(digest) => Done::Restored { path, digest, former },
+                None => Done::RestoredKey { path, former },
+            };
+            self.make(context, done, || plan.write(context, file))?;
+        }
+        let due: Vec<&Restart> = self.due_restarts().collect();
+        let mut restarted = Ok(());
+        if !due.is_empty() {
+            let restart =
+                Restart { components: due.iter().flat_map(|restart| restart.components.clone()).collect() };
+            restarted = restart.carry_out(context, permit).await;
+        }
+        // After a refusal, the components still run with what they had.
+        if !matches!(restarted, Err(ChangeError::Quorum(_) | ChangeError::EventsLost(_))) {
+            self.runs.iter_mut().for_each(|run| run.done.retain(|done| !matches!(done, Done::RestartDue(_))));
+            self.store(context)?;
+        }
+        own_changes::end(context, drift).await;
+        Ok(restarted?)
     }
 
     /// Copies and then removes a file, because the destination may be on another file system. The target of a link is kept; undo
@@ -359,6 +445,10 @@ impl Done {
             Self::Moved { from, .. } => format!("restore {}", from.display()),
             Self::Wrote(path) => format!("remove {}", path.display()),
             Self::Set { name, before } => format!("set {name} to {before}"),
+            Self::Restored { path, former: None, .. } => format!("remove {}", path.display()),
+            Self::Restored { path, .. } => format!("restore the former {}", path.display()),
+            Self::RestoredKey { path, former } => key_stays(path, former.as_deref()),
+            Self::RestartDue(_) => "give up the restart after the repair".into(),
             Self::TookOutEventsEtcd => {
                 "put --etcd-servers-overrides back, which restarts kube-apiserver".into()
             }
@@ -403,6 +493,22 @@ impl Done {
                 host.act(Action::SetParameter { name, value: before })?;
                 format!("set {name} to {before}")
             }
+            Self::Restored { path, digest, .. }
+                if host.read(path)?.is_some_and(|content| hash(&content) != *digest) =>
+            {
+                format!("{} stays, because it has been changed since", path.display())
+            }
+            Self::Restored { path, former, .. } => {
+                host.remove_file(path)?;
+                match former {
+                    Some(to) => {
+                        Self::Moved { from: path.clone(), to: to.clone() }.roll_back(context, node)?
+                    }
+                    None => format!("removed {}", path.display()),
+                }
+            }
+            Self::RestoredKey { path, former } => key_stays(path, former.as_deref()),
+            Self::RestartDue(_) => "gave up the restart after the repair".into(),
             Self::TookOutEventsEtcd => match events_override::put_back(&load_manifest(context)?) {
                 Some(text) => {
                     save_manifest(context, &text)?;
@@ -412,6 +518,12 @@ impl Done {
             },
         })
     }
+}
+
+fn key_stays(path: &Path, former: Option<&Path>) -> String {
+    let former =
+        former.map(|former| format!("; the former one is in {}", former.display())).unwrap_or_default();
+    format!("{} stays, because keys and certificates in use are never deleted{former}", path.display())
 }
 
 fn stays(service: &str) -> String {
@@ -445,7 +557,7 @@ mod tests {
         ];
         let testbed = Testbed::new(machine);
         let (told, host) = testbed.run(async |context| {
-            apply(context, &fixes).await.unwrap();
+            apply(context, &fixes, &RepairPlan::default()).await.unwrap();
             let read = |path: &str| context.host.read(Path::new(path)).unwrap();
             assert_eq!((read(COPY), read(OWN)), (None, Some(b"new".to_vec())));
             let info = context.host.info(Path::new(OWN)).unwrap().unwrap();
@@ -474,8 +586,8 @@ mod tests {
         let mut machine = FakeHost::ready();
         machine.file(CA, authority());
         Testbed::new(machine).run(async |context| {
-            apply(context, &[Fix::Start("kubelet")]).await.unwrap();
-            apply(context, &[Fix::Start("crio"), Fix::Enable("crio")]).await.unwrap();
+            apply(context, &[Fix::Start("kubelet")], &RepairPlan::default()).await.unwrap();
+            apply(context, &[Fix::Start("crio"), Fix::Enable("crio")], &RepairPlan::default()).await.unwrap();
             let undo = |node| roll_back(context, node).unwrap();
             let last = ["disabled crio at boot", "crio keeps running, because this node works"];
             assert_eq!(undo(NodeState::Working), last);
@@ -538,7 +650,7 @@ mod tests {
         let mut machine = FakeHost::ready();
         machine.file(COPY, "old");
         Testbed::new(machine).run(async |context| {
-            apply(context, &[Fix::MoveAway(COPY.into())]).await.unwrap();
+            apply(context, &[Fix::MoveAway(COPY.into())], &RepairPlan::default()).await.unwrap();
             context.host.write_file(&FileSpec::new(Path::new(COPY), 0o600, b"new")).unwrap();
             let told = roll_back(context, NodeState::Broken).unwrap();
             let kept = "/var/lib/kubewright/fixes/1";
@@ -555,7 +667,7 @@ mod tests {
         machine.file("/srv/config", "old").owned("/srv/config", 0, 0, 0o600);
         machine.link(OWN, "/srv/config").owned(OWN, 0, 0, 0o777);
         Testbed::new(machine).run(async |context| {
-            apply(context, &[Fix::MoveAway(OWN.into())]).await.unwrap();
+            apply(context, &[Fix::MoveAway(OWN.into())], &RepairPlan::default()).await.unwrap();
             roll_back(context, NodeState::Broken).unwrap();
             assert_eq!(context.host.info(Path::new(OWN)).unwrap().unwrap().mode, 0o600);
         });

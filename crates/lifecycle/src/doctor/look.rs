@@ -26,8 +26,10 @@ use serde_json::Value;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use super::fix;
 use super::objects::Objects;
 use crate::etcd::utility;
+use crate::repair::RepairPlan;
 use crate::status::Status;
 
 /// A container younger than this may still be starting.
@@ -58,6 +60,10 @@ pub(super) struct Look<'a> {
     pub endpoint_complaint: Option<(String, String)>,
     /// `None` if the API server does not respond in time.
     pub objects: Option<Objects>,
+    /// The lost files, and how they would come back without fetching anything.
+    pub repair: RepairPlan,
+    /// Whether a repair was interrupted before it had restarted the readers of its files.
+    pub is_restart_due: bool,
 }
 
 /// The kubelet of this machine.
@@ -107,12 +113,14 @@ impl<'a> Look<'a> {
         context: Context<'a>,
         status: &'a Status,
         client: Option<&Client>,
+        repair: RepairPlan,
         patience: Duration,
     ) -> Self {
         let host: &dyn Observe = context.host;
         let settings = KubeletSettings::observe(host);
         let endpoint = settings.cri_socket(host);
-        let is_node = [KUBELET_KUBECONFIG, KUBELET_CONFIG].iter().any(|path| host.exists(path.as_ref()));
+        let is_node = [KUBELET_KUBECONFIG, KUBELET_CONFIG].iter().any(|path| host.exists(path.as_ref()))
+            || repair.lost().next().is_some();
         let node = is_node.then(|| this_node::name_on_disk(host).unwrap_or_else(|| host_name(host)));
         let mut components = manifests(host);
         let (complaints, runtime, complaint, endpoint_complaint, restore_shortage, objects) = tokio::join!(
@@ -169,6 +177,8 @@ impl<'a> Look<'a> {
             etcd_hosts,
             endpoint_complaint,
             objects,
+            repair,
+            is_restart_due: fix::is_restart_due(context),
         }
     }
 

@@ -26,13 +26,16 @@ use std::time::Duration;
 
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
 use cri::Failure;
+use host::Diagnostic;
 use kubeadm::Context;
 
+use crate::repair::{self, RepairPlan};
 use crate::status::{self, Status, StatusRequest};
 
 pub use chain::Cause;
 pub use fault::{Fault, Weight};
 pub use part::Part;
+pub use rules::files::advice as repair_advice;
 
 use fix::NodeState;
 use kubeadm::observed::etcd::events::EventsEtcdHealth;
@@ -71,19 +74,29 @@ async fn diagnose_with(table: &Rules, context: Context<'_>, request: &StatusRequ
     // On an overloaded machine healthy servers respond late, and their timeouts would hide everything else.
     let factor = if overload(context.host).is_some() { OVERLOAD_TIMEOUT_FACTOR } else { 1 };
     let request = &StatusRequest { patience: request.patience * factor, ..request.clone() };
+    // This comes first, because it may read etcd's data without a pause, which would let the requests of `status` time out.
+    let repair = match context.host.windows() {
+        None => repair::plan_locally(context).await,
+        Some(_) => Ok(RepairPlan::default()),
+    };
+    let unread = repair
+        .as_ref()
+        .err()
+        .map(|e| format!("the lost files of this node: {}", Diagnostic::of(e).one_line()));
     let status = status::status(context, request).await;
     let client = match status.cluster {
         Ok(_) => status::client(context, request).await.ok(),
         Err(_) => None,
     };
-    let look = Look::gather(context, &status, client.as_ref(), request.patience).await;
+    let look =
+        Look::gather(context, &status, client.as_ref(), repair.unwrap_or_default(), request.patience).await;
     let mut faults = rules::apply(table, &look);
     if status.under_way.is_some() {
         // A running command restarts what it has stopped, so symptoms are only notes.
         let effects = faults.iter_mut().filter(|fault| fault.weight == Weight::Effect);
         effects.for_each(|fault| fault.weight = Weight::Note);
     }
-    let unseen = unseen(&look);
+    let unseen = unseen(&look).into_iter().chain(unread).collect();
     let Look { node, events_etcd, .. } = look;
     Diagnosis { node, events_etcd, causes: chain::arrange(faults), unseen, status }
 }

@@ -18,7 +18,7 @@ use kubeadm::observed::etcd::events::EventsEtcdHealth;
 use kubeadm::observed::etcd::status::{Answer, ClusterStatus, MemberStatus, Raised};
 use kubeadm::observed::kubelet_service::KubeletService;
 use kubeadm::testbed::fake_host::{FakeHost, output};
-use kubeadm::testbed::now;
+use kubeadm::testbed::{Testbed, now};
 use serde_json::{Value, json};
 
 use super::fault::Fault;
@@ -28,6 +28,7 @@ use super::objects::{Objects, OpenRequest, Storage, Webhook};
 use super::system_pod::SystemPod;
 use super::{chain, rules};
 use crate::etcd::snapshot::scheduled::Backups;
+use crate::repair::{self, RepairPlan};
 use crate::status::{Certificates, ClusterView, Component, Node, Status};
 
 /// A worker node and its cluster, with all observations.
@@ -46,6 +47,7 @@ struct Case {
     /// The user's own kubeconfig.
     kubeconfig: Option<PathBuf>,
     objects: Objects,
+    repair: RepairPlan,
 }
 
 fn node(name: &str) -> Node {
@@ -103,6 +105,7 @@ fn healthy() -> Case {
         events_etcd: None,
         etcd_hosts: Vec::new(),
         kubeconfig: None,
+        repair: RepairPlan::default(),
         objects: Objects {
             pods: Some(Vec::new()),
             own_pods: Some(Vec::new()),
@@ -146,6 +149,8 @@ fn faults(case: Case) -> Vec<Fault> {
         etcd_hosts: case.etcd_hosts,
         endpoint_complaint: None,
         objects: Some(case.objects),
+        repair: case.repair,
+        is_restart_due: false,
     };
     let table = if look.host.windows().is_some() { rules::WINDOWS } else { rules::LINUX };
     chain::arrange(rules::apply(table, &look)).into_iter().map(|cause| cause.fault).collect()
@@ -216,18 +221,22 @@ fn the_kubelet() {
         &["kubelet-failing"],
     );
     check(|case| case.kubelet.complaint = Some("refused".into()), &["kubelet-failing"]);
-    check(|case| _ = case.machine.without_file("/var/lib/kubelet/config.yaml"), &["kubelet-unconfigured"]);
     check(
         |case| _ = case.machine.says("ServiceEnabled(\"kubelet\")", output(false, "masked\n")),
         &["-kubelet-disabled"],
     );
-    check(
-        |case| {
-            case.kubelet.config["authentication"] =
-                json!({"x509": {"clientCAFile": "/etc/kubernetes/pki/ca.crt"}});
-        },
-        &["kubelet-unconfigured"],
-    );
+}
+
+#[test]
+fn a_lost_file_explains_its_reader_and_a_missing_source_is_asked_for() {
+    let mut machine = FakeHost::ready();
+    machine.file("/var/lib/kubelet/config.yaml", "kind: KubeletConfiguration\n");
+    let mut case = healthy();
+    case.repair = Testbed::new(machine).run(async |context| repair::plan_locally(context).await.unwrap()).0;
+    case.machine.without_file("/etc/kubernetes/kubelet.conf");
+    case.kubelet.complaint = Some("refused".into());
+    let [fault] = &faults(case)[..] else { panic!("one cause was expected") };
+    assert!(fault.message.contains("kubelet.conf") && fault.help.as_ref().unwrap().contains("--from-backup"));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use crate::cli::flag::Flag;
 use crate::cli::task::{Doctor, Task};
 
 pub const DOCTOR: Command =
-    Command::run(Task::Doctor(Doctor::Show), "doctor", "Find out why a node or a cluster does not work", &[&[KUBECONFIG_SEARCHED, ALL_NODES, FIX, YES], PRINT])
+    Command::run(Task::Doctor(Doctor::Show), "doctor", "Find out why a node or a cluster does not work", &[&[KUBECONFIG_SEARCHED, ALL_NODES, FIX, YES], REPAIR, PRINT])
         .long(
             r#"Looks at this machine, its container runtime, kubelet, control plane, certificates and etcd, and at the cluster, all at once. Shows
 what is wrong, with what shows it and what to do, and what else does not work because of it. Changes nothing, unless --fix is given.
@@ -25,13 +25,40 @@ down. The exit status is 1 if something is broken."#,
 
   # Fix what needs no judgement, and take that back
   {program} doctor --fix
-  {program} doctor undo"#,
+  {program} doctor undo
+
+  # Get a lost key back from another control-plane node
+  {program} doctor --fix --file ca.key --from-node root@10.0.0.12"#,
         );
 
 const FIX: Flag = Flag::switch(
     "fix",
-    "Fix what needs no judgement, such as services that are stopped. The changes are shown first; 'doctor undo' takes them back.",
+    "Fix what needs no judgement, such as stopped services and lost files. The changes are shown first; 'doctor undo' takes them back.",
 );
+
+const REPAIR: &[Flag] = &[
+    Flag::list(
+        "file",
+        &[],
+        "With --fix: also restore these files. ca.key and super-admin.conf return only if you name them.",
+    ),
+    Flag::text(
+        "from-backup",
+        "",
+        "With --fix: take lost files from this backup, instead of the scheduled ones.",
+    ),
+    Flag::text("key-file", "", "The key of --from-backup."),
+    Flag::text(
+        "from-node",
+        "",
+        "With --fix: take lost files from this control-plane node, over SSH: USER@HOST.",
+    ),
+    Flag::text(
+        "etcd-data-dir",
+        "",
+        "With --fix: the directory with etcd's data, if etcd's manifest is lost and several have data.",
+    ),
+];
 
 const UNDO: Command = Command::run(
     Task::Doctor(Doctor::Undo),
@@ -41,7 +68,7 @@ const UNDO: Command = Command::run(
 )
 .long(
     r#"Takes back the changes of the last run of 'doctor --fix', and shows them first. Run the command again to take back the run before it.
-Services that were started keep running if the node works. Renewed certificates stay, because the old ones have expired. Changes from
+Services that were started keep running if the node works. Keys and certificates that were restored or renewed stay. Changes from
 before this machine joined its present cluster are not taken back."#,
 );
 

@@ -1,14 +1,11 @@
-//! Rules for this machine's kubelet: its service, and the files that it needs to start.
+//! Rules for this machine's kubelet: its service and its settings.
 
 use std::path::Path;
 
 use cluster::artifacts::kubelet_flags::KubeletFlags;
-use cluster::artifacts::layout::{
-    BOOTSTRAP_KUBECONFIG, KUBELET_FLAGS_ENV, KUBELET_KUBECONFIG, MANIFESTS_DIR,
-};
+use cluster::artifacts::layout::{KUBELET_FLAGS_ENV, MANIFESTS_DIR};
 use cluster::ports::KUBELET_PORT;
 use host::Code;
-use host::diagnostic::Explain;
 use host::service::Query;
 use kubeadm::observed::{administrator_flags, evidence, this_node};
 use kubeadm::preflight;
@@ -20,17 +17,8 @@ use crate::doctor::fix::Fix;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
 
-pub(super) const RULES: &[Rule] = &[
-    stopped,
-    at_boot,
-    unconfigured,
-    without_settings,
-    without_program,
-    other_manifests,
-    renamed,
-    taken_port,
-    failing,
-];
+pub(super) const RULES: &[Rule] =
+    &[stopped, at_boot, without_settings, without_program, other_manifests, renamed, taken_port, failing];
 
 pub(super) const SERVICE: &str = "kubelet";
 
@@ -68,45 +56,6 @@ fn at_boot(look: &Look<'_>) -> Vec<Fault> {
         "masked" => fault.fixed_by("systemctl unmask kubelet && systemctl enable kubelet"),
         _ => fault.fixed_by("systemctl enable kubelet").repaired_by(Fix::Enable(SERVICE)),
     }]
-}
-
-/// Files that `init` and `join` write, and without which the kubelet does not start.
-fn unconfigured(look: &Look<'_>) -> Vec<Fault> {
-    if look.node.is_none() {
-        return Vec::new();
-    }
-    let exists = |path: &str| look.host.exists(path.as_ref());
-    let code = Code("doctor.kubelet-unconfigured");
-    let cause = |message: String| on(look, Fault::cause(Part::Kubelet, code, message));
-    let mut found = Vec::new();
-    let config = look.kubelet.service.config().display().to_string();
-    let help = look.kubelet.service.require_config().err().and_then(|foreign| foreign.help());
-    let help = help
-        .as_deref()
-        .unwrap_or("kubewright upgrade node phase kubelet-config, then: systemctl restart kubelet");
-    if !exists(&config) {
-        found.push(cause(format!("the kubelet's configuration {config} is missing")).fixed_by(help));
-    } else if look.kubelet.config["kind"] != "KubeletConfiguration" && !look.is_hidden(&config) {
-        found.push(cause(format!("{config} is no KubeletConfiguration")).fixed_by(help));
-    }
-    if !exists(KUBELET_KUBECONFIG) && !exists(BOOTSTRAP_KUBECONFIG) {
-        let help = if look.status.has_control_plane {
-            "kubewright init phase kubeconfig kubelet, then: systemctl restart kubelet"
-        } else {
-            "kubewright reset, and join this node again"
-        };
-        found.push(
-            cause(format!("the kubelet's credentials {KUBELET_KUBECONFIG} are missing")).fixed_by(help),
-        );
-    }
-    let authority = look.kubelet.config["authentication"]["x509"]["clientCAFile"].as_str();
-    if let Some(path) = authority.filter(|path| !exists(path)) {
-        found.push(
-            cause(format!("the CA certificate {path}, which the kubelet needs, is missing"))
-                .fixed_by("copy it from another node: every node has the same, and it is not secret"),
-        );
-    }
-    found
 }
 
 /// Without kubeadm's drop-in, the packaged unit starts a kubelet that belongs to no cluster.

@@ -7,6 +7,7 @@ mod certificates;
 mod cluster;
 mod dns;
 mod etcd;
+pub(super) mod files;
 mod kubelet;
 mod machine;
 mod network;
@@ -36,6 +37,7 @@ pub(super) const LINUX: &Rules = &[
     machine::RULES,
     pace::RULES,
     runtime::RULES,
+    files::RULES,
     kubelet::RULES,
     static_pods::RULES,
     certificates::RULES,

@@ -1,15 +1,14 @@
-//! Rules for this machine's control plane: manifests, the files that they refer to, and containers.
+//! Rules for this machine's control plane: manifests, ports and containers.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::ErrorKind;
 use std::net::IpAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use cluster::artifacts::layout::MANIFESTS_DIR;
 use cluster::artifacts::static_pod::Component;
 use cluster::ports::{API_SERVER_PORT, CONTROLLER_MANAGER_PORT, SCHEDULER_PORT};
 use cri::ContainerState;
-use host::{Code, HostError, Observe, ShellWord};
+use host::{Code, ShellWord};
 use kubeadm::config::load::own_addresses;
 use kubeadm::observed::manifest;
 use kubeadm::preflight;
@@ -19,19 +18,10 @@ use crate::doctor::fault::Fault;
 use crate::doctor::fix::Fix;
 use crate::doctor::look::{ComponentView, Look};
 use crate::doctor::part::Part;
+use crate::repair::file_arguments;
 
-pub(super) const RULES: &[Rule] = &[
-    missing,
-    broken,
-    twice,
-    missing_files,
-    unmounted_files,
-    missing_images,
-    taken_ports,
-    lost_address,
-    other_etcd,
-    failing,
-];
+pub(super) const RULES: &[Rule] =
+    &[twice, unmounted_files, missing_images, taken_ports, lost_address, other_etcd, failing];
 
 /// The default ports, for manifests that set none.
 const PORTS: [(Component, u16); 3] = [
@@ -39,8 +29,6 @@ const PORTS: [(Component, u16); 3] = [
     (Component::KubeControllerManager, CONTROLLER_MANAGER_PORT),
     (Component::KubeScheduler, SCHEDULER_PORT),
 ];
-/// An argument whose name ends in one of these is a file that the component reads.
-const READ: [&str; 5] = ["file", "certificate", "key", "kubeconfig", "-config"];
 
 pub(super) fn part_of(component: Component) -> Part {
     match component {
@@ -63,24 +51,6 @@ pub(super) fn on(look: &Look<'_>, fault: Fault) -> Fault {
     }
 }
 
-fn missing(look: &Look<'_>) -> Vec<Fault> {
-    let fault = |component: Component, phase: &str| {
-        let (name, path) = (component.name(), component.manifest());
-        let message = format!("{path} is missing, so {name} does not run on this machine");
-        cause(look, component, Code("doctor.manifest-missing"), message)
-            .fixed_by(format!("move the file back, or recreate it: kubewright init phase {phase}"))
-    };
-    let is_missing = |component: &Component| look.status.missing.contains(&component.name());
-    let found = Component::CONTROL_PLANE.into_iter().filter(is_missing);
-    let found = found.map(|component| {
-        let phase = component.name().trim_start_matches("kube-");
-        fault(component, &format!("control-plane {phase}"))
-    });
-    let etcd = (misses_own_etcd(look) && !look.host.exists(Component::Etcd.manifest().as_ref()))
-        .then(|| fault(Component::Etcd, "etcd local"));
-    found.chain(etcd).collect()
-}
-
 /// The hosts and ports of a list of URLs.
 fn places(urls: &str) -> impl Iterator<Item = (&str, &str)> {
     urls.split(',').filter_map(|url| {
@@ -100,22 +70,6 @@ fn misses_own_etcd(look: &Look<'_>) -> bool {
         && hosts.all(|host| matches!(host, "127.0.0.1" | "::1" | "localhost"))
 }
 
-fn broken(look: &Look<'_>) -> Vec<Fault> {
-    let broken = look
-        .components
-        .iter()
-        .filter(|view| view.manifest.as_ref().is_none_or(|manifest| manifest.image().is_none()));
-    let fault = |view: &ComponentView| {
-        let (name, path) = (view.component.name(), view.component.manifest());
-        let message = format!("{path} does not describe a Pod with {name}, so the kubelet does not run it");
-        let text = look.text(&path).unwrap_or_default();
-        cause(look, view.component, Code("doctor.manifest-broken"), message)
-            .seen_if(yaml::parse(&text).err().map(|e| e.to_string()))
-            .fixed_by("correct the file, or recreate it with `kubewright init phase`")
-    };
-    broken.map(fault).collect()
-}
-
 /// Reports a second manifest of a component, such as a backup copy.
 fn twice(look: &Look<'_>) -> Vec<Fault> {
     let fault = |(component, path): (Component, PathBuf)| {
@@ -130,47 +84,11 @@ fn twice(look: &Look<'_>) -> Vec<Fault> {
     manifest::copies(look.host).into_iter().map(fault).collect()
 }
 
-/// An empty file or a directory counts as missing, because mounting a missing file into a container leaves one in its place.
-fn is_missing(host: &dyn Observe, path: &Path) -> bool {
-    match host.read(path) {
-        Ok(content) => content.unwrap_or_default().is_empty(),
-        Err(HostError::File { source, .. }) => source.kind() == ErrorKind::IsADirectory,
-        Err(_) => false,
-    }
-}
-
-fn missing_files(look: &Look<'_>) -> Vec<Fault> {
-    let fault = |view: &ComponentView| {
-        let manifest = view.manifest.as_ref()?;
-        let is_read = |name: &str| READ.iter().any(|end| name.ends_with(end));
-        let arguments = manifest.arguments().into_iter();
-        let files = arguments.filter(|(name, value)| is_read(name) && value.starts_with('/'));
-        let on_host = files.filter_map(|(_, value)| manifest.on_host(value));
-        let mut missing: Vec<PathBuf> = on_host.filter(|path| is_missing(look.host, path)).collect();
-        missing.sort();
-        missing.dedup();
-        let list = missing.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(", ");
-        let message = format!("{} needs files that are missing: {list}", view.component.name());
-        (!missing.is_empty()).then(|| {
-            cause(look, view.component, Code("doctor.file-missing"), message).fixed_by(
-                "restore them from another control-plane node or a backup. Whatever a CA can sign again: kubewright init phase certs \
-                 all, and: kubewright init phase kubeconfig all",
-            )
-        })
-    };
-    look.components.iter().filter_map(fault).collect()
-}
-
 /// A failing component names a file that no volume gives it. A healthy one may have the file in its image.
 fn unmounted_files(look: &Look<'_>) -> Vec<Fault> {
     let fault = |view: &ComponentView| {
         let manifest = view.manifest.as_ref().filter(|_| view.complaint.is_some())?;
-        let is_unmounted = |(name, path): &(&str, &str)| {
-            READ.iter().any(|end| name.ends_with(end))
-                && path.starts_with('/')
-                && manifest.mount_of(path).is_none()
-        };
-        let (name, path) = manifest.arguments().into_iter().find(is_unmounted)?;
+        let (name, path) = file_arguments(manifest).find(|(_, path)| manifest.mount_of(path).is_none())?;
         let message =
             format!("--{name} of {} names {path}, which is not mounted in its Pod", view.component.name());
         Some(

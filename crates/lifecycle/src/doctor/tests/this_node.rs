@@ -118,7 +118,6 @@ fn etcd_need_not_be_a_static_pod() {
         }
     };
     check(etcd("https://127.0.0.1:2379", None), &[]);
-    check(etcd("https://127.0.0.1:2379", Some("refused")), &["manifest-missing"]);
     check(etcd("https://127.0.0.1", Some("refused")), &["component-failing"]);
     check(etcd("https://10.0.0.9:2379", Some("refused")), &["component-failing"]);
 }

@@ -1,18 +1,23 @@
 //! Collects the files of a control-plane node that cannot be recreated elsewhere: certificates, keys, and other files
 //! that its components read.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cluster::artifacts::layout::{
-    ADMIN_KUBECONFIG, CONTROLLER_MANAGER_KUBECONFIG, KUBELET_DIR, KUBELET_KUBECONFIG, MANIFESTS_DIR,
-    SCHEDULER_KUBECONFIG, SUPER_ADMIN_KUBECONFIG, TEMP_DIR,
+    ADMIN_KUBECONFIG, BOOTSTRAP_KUBECONFIG, CONTROLLER_MANAGER_KUBECONFIG, KUBELET_DIR, KUBELET_FLAGS_ENV,
+    KUBELET_INSTANCE_CONFIG, KUBELET_KUBECONFIG, KUBERNETES_DIR, MANIFESTS_DIR, SCHEDULER_KUBECONFIG,
+    SUPER_ADMIN_KUBECONFIG, TEMP_DIR,
 };
-use cluster::artifacts::static_pod::EXTRA_CA_DIRECTORIES;
+use cluster::artifacts::static_pod::{Component, EXTRA_CA_DIRECTORIES};
 use cluster::etcd::snapshot::archive::SavedFile;
 use host::{FileKind, Observe, Secret};
+use kubeadm::config::cluster_records::KUBELET_CERTIFICATE;
+use kubeadm::observed::kubelet_service::KubeletService;
 use kubeadm::observed::manifest::Manifest;
+use kubeadm::observed::restored;
 use serde::{Deserialize, Serialize};
 
 use super::SealError;
@@ -40,6 +45,9 @@ const OF_MACHINES: [&str; 18] = [
 ];
 /// The size limit for a saved volume. Configuration takes a few kilobytes, so a larger volume holds something else.
 const VOLUME_LIMIT: u64 = 4 << 20;
+/// The directory below which a backup has the files of its node that only a repair of that node uses.
+const NODE_FILES: &str = "/var/lib/kubewright/node-files";
+
 /// The minimum size counted for each file.
 const BLOCK: u64 = 4096;
 /// The mode that Linux reports for every symlink.
@@ -81,6 +89,18 @@ impl Kept {
     /// A file that Kubewright adds to a backup.
     pub fn generated(path: PathBuf, content: &str) -> Self {
         Self { path, mode: 0o600, content: STANDARD.encode(content) }
+    }
+
+    /// Whether only a repair of the node uses the file. A restore on another host leaves it out.
+    pub fn is_node_file(&self) -> bool {
+        self.path.starts_with(NODE_FILES)
+    }
+
+    /// The path that the file had on its node.
+    pub fn path_on_node(&self) -> PathBuf {
+        self.path
+            .strip_prefix(NODE_FILES)
+            .map_or_else(|_| self.path.clone(), |below| Path::new("/").join(below))
     }
 
     /// The file for an archive.
@@ -147,6 +167,35 @@ pub(super) fn volumes(
     Ok((kept, large))
 }
 
+/// Returns the kubelet's configuration and certificate, and the files below `/etc/kubernetes` that `saved` lacks. Entries that are
+/// too large for configuration are left out.
+pub(super) fn node_files(host: &dyn Observe, saved: &[Kept]) -> Result<Vec<Kept>, SealError> {
+    let directory = Path::new(KUBERNETES_DIR);
+    let entries = host.list(directory)?.unwrap_or_default().into_iter().map(|name| directory.join(name));
+    let of_kubelet = [
+        KubeletService::observe(host).config(),
+        KUBELET_FLAGS_ENV.into(),
+        KUBELET_INSTANCE_CONFIG.into(),
+        Path::new(KUBELET_DIR).join(KUBELET_CERTIFICATE),
+    ];
+    let mut known: BTreeSet<PathBuf> = saved.iter().map(|file| file.path.clone()).collect();
+    known.extend(Component::ALL.map(|component| component.manifest().into()));
+    let mut kept = Vec::new();
+    for path in entries.chain(of_kubelet).filter(|path| {
+        ![TEMP_DIR, BOOTSTRAP_KUBECONFIG, restored::CONFIGURATION].map(Path::new).contains(&path.as_path())
+    }) {
+        let mut search = Search::of(host, VOLUME_LIMIT, SearchScope::Existing);
+        search.look(&path, &path)?;
+        for found in
+            search.found.into_iter().filter(|found| search.left > 0 && known.insert(found.path.clone()))
+        {
+            let path = Path::new(NODE_FILES).join(found.path.strip_prefix("/").unwrap_or(&found.path));
+            kept.push(Kept::read(host, FoundFile { path, ..found })?);
+        }
+    }
+    Ok(kept)
+}
+
 /// Whether a path, or the `file` that it leads to, is one that no backup has.
 pub(crate) fn is_of_machines(path: &Path, file: &Path) -> bool {
     let mut known = OF_MACHINES.iter().chain(&EXTRA_CA_DIRECTORIES);
@@ -164,6 +213,8 @@ struct FoundFile {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SearchScope {
     Everything,
+    /// All that are there; a missing one is no error.
+    Existing,
     /// All but [`OF_MACHINES`].
     NotOfMachines,
 }
@@ -191,7 +242,7 @@ impl<'a> Search<'a> {
         let file = match (self.host.canonical(file)?, self.wanted) {
             (None, SearchScope::Everything) => return Err(missing()),
             // Skip a dangling symlink: the control plane already runs without its target.
-            (None, SearchScope::NotOfMachines) => return Ok(()),
+            (None, SearchScope::NotOfMachines | SearchScope::Existing) => return Ok(()),
             (Some(file), SearchScope::NotOfMachines) if is_of_machines(path, &file) => return Ok(()),
             (Some(file), _) => file,
         };

@@ -82,6 +82,16 @@ pub async fn observe(context: Context<'_>, patience: Duration) -> Result<Option<
     installed.observe(context, cluster.as_deref()).map(Some)
 }
 
+/// The snapshots of this node's schedule that have its certificates and keys, each with its time, its file and the file of the key.
+pub(crate) fn with_keys(context: Context<'_>) -> Result<Vec<(Timestamp, PathBuf, PathBuf)>, HostError> {
+    let Some(Installed { directory, key_file: Some(key_file), has_pki: true }) = Installed::load(context)?
+    else {
+        return Ok(Vec::new());
+    };
+    let all = names::all(context.host, &directory)?.into_iter();
+    Ok(all.filter_map(|path| Some((names::time_of(&path)?, path, key_file.clone()))).collect())
+}
+
 /// A schedule, as the command of its unit describes it.
 pub(super) struct Installed {
     pub directory: PathBuf,

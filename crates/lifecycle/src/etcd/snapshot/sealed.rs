@@ -124,6 +124,7 @@ pub(crate) async fn of_node(context: Context<'_>) -> Result<(Vec<Kept>, Vec<Path
     let manifests =
         Component::CONTROL_PLANE.into_iter().filter_map(|it| Manifest::read(host, it).transpose());
     let (mut kept, left) = collect(host, &manifests.collect::<Result<Vec<_>, _>>()?)?;
+    kept.extend(kept::node_files(host, &kept)?);
     // The manifests must not come back in their own place: they name this machine. `init` takes the manual edits from them.
     for component in Component::ALL.into_iter().filter(|it| host.exists(it.manifest().as_ref())) {
         for mut manifest in Kept::all(host, component.manifest().as_ref())? {
@@ -172,8 +173,17 @@ pub(crate) fn collect(
     Ok((kept, left))
 }
 
-/// Decrypts and returns the saved files.
+/// Decrypts and returns the saved files that a restore uses.
 pub(crate) fn open(host: &dyn Observe, path: &Path, key: &BackupKey) -> Result<Vec<Kept>, SealError> {
+    Ok(open_with_node_files(host, path, key)?.into_iter().filter(|file| !file.is_node_file()).collect())
+}
+
+/// Decrypts and returns all saved files.
+pub(crate) fn open_with_node_files(
+    host: &dyn Observe,
+    path: &Path,
+    key: &BackupKey,
+) -> Result<Vec<Kept>, SealError> {
     if is_archive(host, path) {
         return Ok(Source::open::<SealError>(host, path, || Ok(Some(key.clone())))?
             .files()

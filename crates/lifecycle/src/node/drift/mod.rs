@@ -125,6 +125,15 @@ pub fn has_baseline(context: Context<'_>) -> bool {
     !matches!(context.host.info(&settled_notes::path(context)), Ok(None))
 }
 
+/// The files in the baseline, each with its mode and its text. A baseline that cannot be read has none.
+pub(crate) fn baseline_files(context: Context<'_>) -> Vec<(String, u32, String)> {
+    let contents = Notes::load(context).unwrap_or_default().unwrap_or_default().contents.into_iter();
+    contents
+        .filter(|(place, _)| place.starts_with('/'))
+        .map(|(path, Content { mode, text })| (path, mode, text))
+        .collect()
+}
+
 /// Records the current state as the baseline, except for earlier drift and ignored changes.
 pub async fn settle(context: Context<'_>, earlier: &BTreeSet<Edit>) -> Result<(), NodeError> {
     let notes = Notes::load(context)?.unwrap_or_default();

@@ -1,0 +1,322 @@
+//! Brings back a manifest with its edits, and checks it against etcd's data.
+
+use cluster::artifacts::static_pod::Component;
+use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
+use host::ShellWord;
+use kubeadm::observed::etcd::access;
+use kubeadm::observed::etcd::member_data::MemberDataError;
+use kubeadm::observed::manifest::{Manifest, readdress};
+use kubeadm::situation::{Feature, SERVER_TIMEOUT};
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+use super::needs::FileRole;
+use super::plan::{Gap, Obstacle, Recovered};
+use super::planner::Planner;
+use super::sources::{FileSource, SourceKind};
+
+/// The arguments of etcd that no other member shares.
+const MEMBER_ARGUMENTS: [&str; 3] = ["name", "initial-cluster", "initial-cluster-state"];
+const REJOIN: &str =
+    "if other control-plane nodes work, run `kubewright reset` here, and join this node again";
+
+impl Planner<'_> {
+    /// The base is this node's latest copy, or else what the configuration gives. The Pod that ran last is newer than both.
+    pub(super) fn manifest(&self, component: Component) -> Result<Recovered, Obstacle> {
+        let is_current =
+            |version: Option<String>| version.is_none() || self.version.is_none() || version == self.version;
+        let copy = self
+            .own_sources()
+            .filter(|source| is_current(source.version()))
+            .find_map(|source| Some((source, source.manifest(component)?)));
+        let last_pod = self.evidence.records.pod(component, &self.evidence.node);
+        let last_pod = last_pod.filter(|pod| {
+            component == Component::Etcd || is_current(pod.version().map(|version| format!("v{version}")))
+        });
+        let (base, mut origin) = match &copy {
+            Some((source, manifest)) => (manifest.clone(), format!("from {}", source.name)),
+            None => (self.rendered_manifest(component)?, "from the cluster's configuration".into()),
+        };
+        let is_verbatim = copy.as_ref().is_some_and(|(source, _)| source.kind != SourceKind::ManifestNotes);
+        let (mut manifest, mut doubt) = (base.clone(), None);
+        match last_pod {
+            Some(pod) => {
+                manifest = as_last_run(&base, &pod, is_verbatim);
+                if manifest.pod() != base.pod() {
+                    origin += " and the Pod that ran last";
+                }
+            }
+            None if is_verbatim => {}
+            None => {
+                let adopted = self.adopt_shared_arguments(&mut manifest);
+                if !adopted.is_empty() {
+                    origin += &format!(", with {} of the other nodes", adopted.join(", "));
+                }
+                doubt = Some(
+                    if copy.is_some() {
+                        "later edits by hand are not known"
+                    } else {
+                        "edits by hand and patches are not known"
+                    }
+                    .into(),
+                );
+            }
+        }
+        match component {
+            Component::Etcd => self.fit_to_member_data(&mut manifest, copy.is_none())?,
+            Component::KubeApiServer => self.fit_to_stored_values(&mut manifest)?,
+            Component::KubeControllerManager | Component::KubeScheduler => {}
+        }
+        let unchanged = copy
+            .filter(|_| manifest.pod() == base.pod())
+            .and_then(|(source, _)| source.files.get(std::path::Path::new(&component.manifest())));
+        let (content, mode) = unchanged.map_or_else(
+            || (yaml::to_string(manifest.pod()).into_bytes(), 0o600),
+            |file| (file.content.expose().clone(), file.mode),
+        );
+        Ok(Recovered { doubt, ..Recovered::new(content, mode, origin) })
+    }
+
+    fn rendered_manifest(&self, component: Component) -> Result<Manifest, Obstacle> {
+        if let (Component::Etcd, Some(Err(error))) = (component, &self.evidence.data) {
+            return Err(without_data(error));
+        }
+        let rendered = self.rendered()?.manifests.into_iter().find(|it| it.component() == component);
+        match (rendered, &self.endpoint) {
+            (None, _) => Err(Obstacle::no_source("the cluster's configuration has no local etcd", &[])),
+            (Some(_), None) => {
+                Err(Obstacle::no_source("nothing says at which address this node's API server ran", &[]))
+            }
+            (Some(manifest), Some(_)) => Ok(manifest),
+        }
+    }
+
+    /// Takes the arguments that all other nodes of the same version have alike, and returns those that change the manifest.
+    fn adopt_shared_arguments(&self, manifest: &mut Manifest) -> Vec<String> {
+        let (component, records) = (manifest.component(), &self.evidence.records);
+        let Some(own) = &self.endpoint else { return Vec::new() };
+        let running = records.pods(component).filter_map(|(node, pod)| Some((records.endpoint(node)?, pod)));
+        let of_source = |source: &&FileSource| Some((source.endpoint()?, source.manifest(component)?));
+        let mut others: Vec<_> = running.filter(|(endpoint, _)| endpoint != own).collect();
+        if others.is_empty() {
+            others.extend(self.sources.iter().filter(|source| !self.is_own(source)).find_map(of_source));
+        }
+        let here = |(endpoint, pod): &(cluster::api::internal::ApiEndpoint, Manifest)| {
+            Manifest::parse(
+                &readdress(&yaml::to_string(pod.pod()), &endpoint.advertise_address, &own.advertise_address),
+                component,
+            )
+        };
+        let others: Vec<Manifest> =
+            others.iter().filter(|(_, pod)| pod.image() == manifest.image()).filter_map(here).collect();
+        let Some(first) = others.first() else { return Vec::new() };
+        let mut adopted = Vec::new();
+        for (name, _) in first.arguments() {
+            let values = first.values(name);
+            let is_own = MEMBER_ARGUMENTS.contains(&name) || name == "secure-port";
+            if !is_own
+                && manifest.values(name) != values
+                && others.iter().all(|other| other.values(name) == values)
+            {
+                manifest.set(name, &values);
+                values.iter().for_each(|path| manifest.mount_like(first, path));
+                adopted.push(format!("--{name}"));
+            }
+        }
+        adopted
+    }
+
+    /// Lets etcd start on its data, as the member that it was.
+    fn fit_to_member_data(&self, manifest: &mut Manifest, is_rendered: bool) -> Result<(), Obstacle> {
+        let data = self
+            .evidence
+            .data
+            .as_ref()
+            .unwrap_or(&Err(MemberDataError::NotFound))
+            .as_ref()
+            .map_err(without_data)?;
+        let real = |path: &std::path::Path| self.host().canonical(path).unwrap_or_default();
+        if manifest.file("data-dir").is_none_or(|directory| real(&directory) != real(&data.directory)) {
+            let inside = manifest.argument("data-dir").unwrap_or_default();
+            let volume = manifest
+                .mount_of(inside)
+                .filter(|(mount, _)| mount["mountPath"] == inside)
+                .map(|(_, volume)| volume["name"].clone());
+            let mut pod = manifest.pod().clone();
+            let mut volumes = pod["spec"]["volumes"].as_array_mut().into_iter().flatten();
+            let reason =
+                || format!("its copy does not mount {}, where the data is", data.directory.display());
+            let volume = volumes
+                .find(|it| Some(&it["name"]) == volume.as_ref())
+                .ok_or_else(|| Obstacle::no_source(&reason(), &[]))?;
+            volume["hostPath"]["path"] = json!(data.directory);
+            *manifest = Manifest::of(pod, Component::Etcd);
+        }
+        if let Some(member) = self.own_member().filter(|_| is_rendered) {
+            manifest.set("name", &[&member.name]);
+            if data.members.len() > 1
+                && manifest.argument("initial-cluster").is_some_and(|list| !list.contains(','))
+            {
+                let peers = data
+                    .members
+                    .iter()
+                    .flat_map(|it| it.peer_urls.iter().map(|url| format!("{}={url}", it.name)));
+                manifest.set("initial-cluster", &[&Vec::from_iter(peers).join(",")]);
+                manifest.set("initial-cluster-state", &["existing"]);
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets the API server find the values in etcd, and decrypt them.
+    fn fit_to_stored_values(&self, manifest: &mut Manifest) -> Result<(), Obstacle> {
+        if let Some(prefix) = self
+            .evidence
+            .member_data()
+            .and_then(|data| data.contents.prefix())
+            .filter(|it| *it != manifest.etcd_prefix())
+        {
+            manifest.set("etcd-prefix", &[prefix]);
+        }
+        let Some(needed) = self
+            .evidence
+            .needed_keys
+            .iter()
+            .flatten()
+            .next()
+            .filter(|_| manifest.argument(ENCRYPTION_ARGUMENT).is_none())
+        else {
+            return Ok(());
+        };
+        let own = Feature::Encryption.keys_in(self.context, &self.shape.certificates);
+        let reason = format!(
+            "etcd has values that are encrypted with {needed}, and nothing says which file has that key"
+        );
+        let file = own.first().ok_or_else(|| Obstacle::no_source(&reason, &[]))?;
+        manifest.set(ENCRYPTION_ARGUMENT, &[&file.to_string_lossy()]);
+        Ok(())
+    }
+
+    /// A member that the others have removed must not start again, and its API server would have no etcd.
+    pub(super) async fn withhold_manifests_of_removed_member(&mut self) {
+        let is_manifest = |role| matches!(role, FileRole::Manifest(_));
+        let Some(data) = self
+            .evidence
+            .member_data()
+            .filter(|_| self.plan.files.iter().any(|file| is_manifest(file.lost.role)))
+        else {
+            return;
+        };
+        if let Some(own) = self.own_member() {
+            let others = data
+                .members
+                .iter()
+                .filter(|member| member.id != own.id)
+                .flat_map(|member| member.client_urls.clone());
+            let others: Vec<String> = others.collect();
+            if others.is_empty() {
+                return;
+            }
+            let asked = async { access::client(self.host()).ok()?.at(&others).known_members().await.ok() };
+            match timeout(SERVER_TIMEOUT, asked).await.ok().flatten() {
+                Some(members) if members.iter().all(|member| member.id != own.id) => {}
+                Some(_) => return,
+                None => return self.plan.remarks.push("no other etcd member responds, so it is not known whether this one still belongs to them".into()),
+            }
+        }
+        let obstacle = Obstacle::Refused {
+            reason: "this node is no longer a member of etcd".into(),
+            help: REJOIN.into(),
+        };
+        for file in self.plan.files.extract_if(.., |file| is_manifest(file.lost.role)) {
+            self.plan.gaps.push(Gap { lost: file.lost, obstacle: obstacle.clone() });
+        }
+    }
+}
+
+fn without_data(error: &MemberDataError) -> Obstacle {
+    let help = match error {
+        MemberDataError::NotFound => format!(
+            "if the data is on a disk that is not mounted, mount it. If it is somewhere else: kubewright doctor --fix --etcd-data-dir DIRECTORY. \
+             If it is lost: {REJOIN}; or else restore a backup"
+        ),
+        MemberDataError::Several(all) => {
+            let choices = all
+                .iter()
+                .map(|it| format!("\n  kubewright doctor --fix --etcd-data-dir {}", ShellWord::of(it)));
+            format!("name the directory that etcd has used last:{}", choices.collect::<String>())
+        }
+    };
+    Obstacle::Refused { reason: error.to_string(), help }
+}
+
+/// Gives a manifest the image, arguments, variables and volumes of a Pod. What is the same keeps its spelling.
+fn as_last_run(base: &Manifest, pod: &Manifest, keeps_resources: bool) -> Manifest {
+    let (mut merged, container) = (base.pod().clone(), pod.container());
+    merge_list(&mut merged["spec"], &pod.pod()["spec"], "volumes");
+    let Some(own) = base.component().container_in(base.pod()).and_then(|place| merged.pointer_mut(&place))
+    else {
+        return base.clone();
+    };
+    own["image"] = container["image"].clone();
+    merge_list(own, container, "env");
+    merge_list(own, container, "volumeMounts");
+    // The API server spells quantities in its own way.
+    if !keeps_resources && container["resources"].as_object().is_some_and(|it| !it.is_empty()) {
+        own["resources"] = container["resources"].clone();
+    }
+    if base.arguments() != pod.arguments() {
+        merge_list(own, container, "command");
+        merge_list(own, container, "args");
+    }
+    Manifest::of(merged, base.component())
+}
+
+/// Replaces a list with that of the Pod. The Pod may lack fields of an item, and has defaults that a manifest leaves out.
+fn merge_list(own: &mut Value, pod: &Value, field: &str) {
+    let (known, wanted) =
+        (own[field].as_array().cloned().unwrap_or_default(), pod[field].as_array().into_iter().flatten());
+    let merged: Vec<Value> =
+        wanted.map(|item| known.iter().find(|it| has_fields_of(it, item)).unwrap_or(item).clone()).collect();
+    if merged != known
+        && let Some(fields) = own.as_object_mut()
+    {
+        fields.insert(field.into(), merged.into());
+        fields.retain(|name, value| name != field || *value != json!([]));
+    }
+}
+
+fn has_fields_of(whole: &Value, part: &Value) -> bool {
+    match part {
+        Value::Object(fields) => fields.iter().all(|(name, value)| has_fields_of(&whole[name], value)),
+        _ => whole == part || (whole.is_null() && (*part == "" || *part == false)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn scheduler(argument: &str, volumes: Value) -> Manifest {
+        let container = json!({ "name": "kube-scheduler", "image": "scheduler:v1.37.0", "command": ["kube-scheduler", argument] });
+        Manifest::of(
+            json!({ "spec": { "containers": [container], "volumes": volumes } }),
+            Component::KubeScheduler,
+        )
+    }
+
+    #[test]
+    fn the_pod_that_ran_last_changes_only_what_differs() {
+        let base = scheduler(
+            "--v=1",
+            json!([{ "name": "a", "hostPath": { "path": "/a" } }, { "name": "b", "emptyDir": {} }]),
+        );
+        let same = scheduler(
+            "--v=1",
+            json!([{ "name": "a", "hostPath": { "path": "/a", "type": "" } }, { "name": "b" }]),
+        );
+        assert_eq!(as_last_run(&base, &same, true).pod(), base.pod());
+        let edited = scheduler("--v=5", json!([{ "name": "a", "hostPath": { "path": "/moved" } }]));
+        assert_eq!(as_last_run(&base, &edited, true).pod(), edited.pod());
+    }
+}
