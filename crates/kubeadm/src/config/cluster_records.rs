@@ -42,6 +42,8 @@ pub struct ClusterRecords {
     pub stored: Option<StoredConfiguration>,
     /// Whether an API server has said which configuration it has, even if it has none.
     pub is_answered: bool,
+    /// Whether it has said that nothing is stored yet, as while `init` runs phase by phase.
+    pub is_new: bool,
     static_pods: Vec<Value>,
 }
 
@@ -60,7 +62,7 @@ impl ClusterRecords {
                 };
                 if !records.is_answered
                     && !silent.contains(&client.address())
-                    && records.ask(context, &client).await.is_none()
+                    && records.ask(&client).await.is_none()
                 {
                     silent.push(client.address());
                 }
@@ -70,12 +72,12 @@ impl ClusterRecords {
     }
 
     /// Asks one API server. Returns `None` if it does not respond in time.
-    pub async fn ask(&mut self, context: Context<'_>, client: &Client) -> Option<()> {
+    pub async fn ask(&mut self, client: &Client) -> Option<()> {
         let asked = async {
             client.health("/livez/ping").await.ok()?;
-            match StoredMaps::read(client, SERVER_TIMEOUT / 2, &context.reporter, &mut Vec::new()).await {
-                Ok(maps) => (self.stored, self.is_answered) = (maps.configuration().ok(), true),
-                Err(e) => self.is_answered = e.is_not_found(),
+            if let Ok(maps) = StoredMaps::find(client).await {
+                (self.stored, self.is_answered) = (maps.configuration().ok(), true);
+                self.is_new = maps.all().all(Value::is_null);
             }
             let pods =
                 ObjectPath::collection("v1", "Pod", KUBE_SYSTEM).ok().filter(|_| self.stored.is_some());

@@ -105,6 +105,21 @@ impl StoredMaps {
         Ok(Self { kubeadm, kube_proxy, kubelet: config_map(client, "kubelet-config", deadline()).await? })
     }
 
+    /// Reads the ConfigMaps once, as far as they exist and may be read.
+    pub async fn find(client: &Client) -> Result<Self, ApiError> {
+        let maps = ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM)?;
+        let kube_proxy = match client.find(&maps.clone().named("kube-proxy")).await {
+            Err(e) if e.is_forbidden() => None,
+            found => found?,
+        };
+        let kubeadm = client.find(&maps.clone().named(KUBEADM_CONFIG)).await?.unwrap_or_default();
+        Ok(Self {
+            kubeadm,
+            kube_proxy,
+            kubelet: client.find(&maps.named("kubelet-config")).await?.unwrap_or_default(),
+        })
+    }
+
     /// The ConfigMaps that exist, in the order in which they were read.
     pub fn all(&self) -> impl Iterator<Item = &Value> {
         [Some(&self.kubeadm), self.kube_proxy.as_ref(), Some(&self.kubelet)].into_iter().flatten()

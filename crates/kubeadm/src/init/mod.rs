@@ -119,8 +119,10 @@ async fn resolve(context: Context<'_>, request: &InitRequest) -> Result<Loaded, 
     if let Some(phase) = &request.phase {
         require_dependencies(&Selection::only(phase))?;
     }
-    let mut loaded = config::load(context, request, own_cluster::observe(context, request).await?).await?;
-    own_cluster::check_new_keys(context, request, &loaded.config)?;
+    let own_cluster = own_cluster::observe(context, request).await?;
+    let is_stored = own_cluster.is_some();
+    let mut loaded = config::load(context, request, own_cluster).await?;
+    own_cluster::check_new_keys(context, request, &loaded.config, is_stored)?;
     if request.hardened {
         hardened::add_settings(&mut loaded.config);
     }

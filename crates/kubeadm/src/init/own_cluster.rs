@@ -17,7 +17,7 @@ use crate::config::selection::Selection;
 use crate::control_plane::plan::AuthorityKeys;
 use crate::observed::etcd::member_data::MemberData;
 use crate::observed::manifest::{Manifest, certificates_dir};
-use crate::observed::this_node;
+use crate::observed::{pod_volumes, this_node};
 use crate::{Context, Difference, Event};
 
 /// The phases whose result depends on the cluster's settings, each with whether defaults can cost data or identities.
@@ -107,17 +107,24 @@ pub(super) async fn observe(
     let (certificates, mut records) = (certificates_dir(host), ClusterRecords::observe(context).await);
     let authorities = cluster_records::surviving_authorities(host, &certificates);
     let data_directory = Manifest::read(host, Component::Etcd)?.and_then(|etcd| etcd.file("data-dir"));
+    let name = cluster_records::certified_name(host, &certificates)
+        .unwrap_or_else(|| this_node::name_without_server(host));
+    let last_directory = records.pod(Component::Etcd, &name).and_then(|pod| pod.file("data-dir"));
     let has_lost_etcd = data_directory.is_none() && selection.includes("etcd/local");
-    let data = (has_run && (has_lost_etcd || !records.is_answered)).then(|| match &data_directory {
-        Some(directory) => MemberData::observe(host, directory, &authorities),
-        None => MemberData::search(host, &[], &authorities),
+    let data = (has_lost_etcd || has_run && !records.is_answered).then(|| match &data_directory {
+        Some(directory) => MemberData::observe(host, directory, &[]),
+        None => MemberData::search(host, last_directory.as_deref(), &authorities),
     });
     data.iter().flatten().for_each(|data| records.add_data(&data.contents));
+    let is_typed = |flag: &str| request.typed_flags.iter().any(|typed| typed == flag);
     let Some(stored) = &records.stored else {
         // A cluster that is being set up phase by phase has no configuration yet.
-        match is_risky.filter(|_| has_run && !records.is_answered) {
-            Some(true) => return Err(InitError::SettingsUnknown),
-            Some(false) => context.tell(Event::warning(
+        match is_risky.filter(|_| has_run && !records.is_new) {
+            // Flags may be all the settings that a cluster has, if it was made without storing them.
+            Some(true) if !(records.is_answered && OVERRIDES.iter().any(|(flag, _)| is_typed(flag))) => {
+                return Err(InitError::SettingsUnknown);
+            }
+            Some(_) => context.tell(Event::warning(
                 "the settings of this node's cluster cannot be read, so the phase uses defaults",
             )),
             None => {}
@@ -127,9 +134,7 @@ pub(super) async fn observe(
 
     let of_flags = InitDraft::new(context.release, request.init.clone(), request.cluster.clone());
     let mut draft = load::stored_draft(context, stored, &mut Vec::new()).map_err(LoadError::from)?;
-    let name = cluster_records::certified_name(host, &certificates)
-        .unwrap_or_else(|| this_node::name_without_server(host));
-    let is_typed = |flag: &str| request.typed_flags.iter().any(|typed| typed == flag);
+
     draft.init = of_flags.init.clone();
     if !is_typed("node-name") {
         draft.init.node_registration.name.clone_from(&name);
@@ -158,10 +163,12 @@ pub(super) async fn observe(
 }
 
 /// Refuses a phase that would replace the surviving half of a key pair, or give an existing cluster another CA or signing key.
+/// `is_stored` says that `config` is what the cluster has stored.
 pub(super) fn check_new_keys(
     context: Context<'_>,
     request: &InitRequest,
     config: &InitConfiguration,
+    is_stored: bool,
 ) -> Result<(), InitError> {
     let Some(selection) = request.phase.as_deref().filter(|_| !request.allows_new_keys).map(Selection::only)
     else {
@@ -169,7 +176,13 @@ pub(super) fn check_new_keys(
     };
     let (host, directory) = (context.host, &config.cluster.certificates_dir);
     let is_there = |path: &str| host.info(Path::new(path)).map(|info| info.is_some());
-    let is_of_cluster = has_run(context)? && certificates_dir(host) == Path::new(directory);
+    let own = certificates_dir(host);
+    let is_own_directory = own == Path::new(directory)
+        || host
+            .canonical(&own)?
+            .is_some_and(|real| host.canonical(directory.as_ref()).is_ok_and(|it| it == Some(real)));
+    let is_stored_directory = is_stored && !request.typed_flags.iter().any(|flag| flag == "cert-dir");
+    let is_of_cluster = is_stored_directory || is_own_directory && has_run(context)?;
     let mut lost = Vec::new();
     for authority in CERTIFICATES.iter().filter(|it| it.is_authority() && it.belongs_to(&config.cluster)) {
         let certificate = layout::certificate(directory, authority.base_name);
@@ -197,9 +210,10 @@ pub(super) fn check_new_keys(
     Ok(())
 }
 
-/// Whether a cluster has issued a certificate to this node's kubelet.
+/// Whether a cluster has issued a certificate to this node's kubelet, or a token to one of its Pods.
 fn has_run(context: Context<'_>) -> Result<bool, HostError> {
-    Ok(context.host.info(&Path::new(KUBELET_DIR).join(KUBELET_CERTIFICATE))?.is_some())
+    Ok(context.host.info(&Path::new(KUBELET_DIR).join(KUBELET_CERTIFICATE))?.is_some()
+        || !pod_volumes::tokens(context.host).is_empty())
 }
 
 fn set_arguments(stored: &mut Vec<Arg>, typed: &[Arg]) {

@@ -17,6 +17,7 @@ pub mod manifest_notes;
 pub mod metrics;
 pub mod node_limit;
 pub mod node_object;
+pub mod pod_volumes;
 pub mod private_place;
 pub mod restored;
 pub mod self_hosted;

@@ -9,7 +9,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use host::action::Action;
 use host::commands::Output;
@@ -118,6 +118,14 @@ impl Observe for Overlay<'_> {
         }
         let found = self.base.info(path)?;
         Ok(found.or_else(|| directory.map(|mode| made(FileKind::Directory, mode, 0))))
+    }
+
+    fn modified(&self, path: &Path) -> Option<SystemTime> {
+        if self.layer().files.contains_key(path) || self.is_removed(path) {
+            None
+        } else {
+            self.base.modified(path)
+        }
     }
 
     fn list(&self, directory: &Path) -> Result<Option<Vec<OsString>>, HostError> {

@@ -29,7 +29,7 @@ use tokio::time::timeout;
 use super::fix;
 use super::objects::Objects;
 use crate::etcd::utility;
-use crate::repair::RepairPlan;
+use crate::repair::{Reader, RepairPlan};
 use crate::status::Status;
 
 /// A container younger than this may still be starting.
@@ -120,7 +120,7 @@ impl<'a> Look<'a> {
         let settings = KubeletSettings::observe(host);
         let endpoint = settings.cri_socket(host);
         let is_node = [KUBELET_KUBECONFIG, KUBELET_CONFIG].iter().any(|path| host.exists(path.as_ref()))
-            || repair.lost().next().is_some();
+            || repair.lost().any(|lost| lost.readers.contains(&Reader::Kubelet));
         let node = is_node.then(|| this_node::name_on_disk(host).unwrap_or_else(|| host_name(host)));
         let mut components = manifests(host);
         let (complaints, runtime, complaint, endpoint_complaint, restore_shortage, objects) = tokio::join!(

@@ -171,6 +171,13 @@ mod tests {
     }
 
     #[test]
+    fn a_record_of_version_2_opens_whole() {
+        let text = stored("../v2/cluster-restore/cluster-restore.json");
+        let record = observe(&[(names::CLUSTER_RESTORE, text.clone())]).record.unwrap();
+        assert_eq!(serde_json::to_vec_pretty(&record).unwrap(), text);
+    }
+
+    #[test]
     fn a_damaged_record_is_not_an_absent_one() {
         assert!(observe(&[]).is_empty());
         assert!(observe(&[(names::CLUSTER_RESTORE, b"{".into())]).damage.is_some());

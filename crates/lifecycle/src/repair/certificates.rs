@@ -17,15 +17,17 @@ use kubeadm::actions::certificates::issuer::validity;
 use kubeadm::config::cluster_records::{self, KUBELET_CERTIFICATE};
 use kubeadm::observed::certificates::files::{PairPaths, load_certificates, load_key};
 use kubeadm::observed::certificates::rotation::{RotatingCa, bridged};
+use kubeadm::observed::pod_volumes;
 use pki::{Certificate, ExtendedUsage, Identity, LeafSpec, PrivateKey};
 
-use super::evidence::files_in_volumes;
 use super::needs::FileRole;
 use super::plan::{Obstacle, Recovered};
 use super::planner::Planner;
-use super::sources::FileSource;
+use super::sources::{FileSource, SourceKind};
 
 const ISSUED: &str = "by issuing it again";
+const JOIN_AGAIN: &str = "run `kubewright reset` here, and join this node again. Or let it borrow the key from a control-plane node, \
+    without storing it: kubewright doctor --fix --from-node root@HOST";
 const CLIENT: &[ExtendedUsage] = &[ExtendedUsage::ClientAuth];
 
 impl Planner<'_> {
@@ -52,7 +54,13 @@ impl Planner<'_> {
             .zip(load_key(host, &paths.key).ok().or_else(borrowed))
             .filter(|(issuer, key)| issuer.matches_key(key));
         let reason = format!("no copy fits, and a new one takes {}", paths.key.display());
-        let (issuer, issuer_key) = signer.ok_or_else(|| Obstacle::no_source(&reason, &[&paths.key]))?;
+        let is_alone = !self.shape.has_control_plane
+            && self.sources.iter().all(|source| source.kind != SourceKind::OtherNode);
+        let (issuer, issuer_key) = match signer {
+            Some(signer) => signer,
+            None if is_alone => return Err(Obstacle::Refused { reason, help: JOIN_AGAIN.into() }),
+            None => return Err(Obstacle::no_source(&reason, &[&paths.key])),
+        };
         let cluster = self.config.as_ref().map(|config| &config.cluster);
         let failed = |reason: String| Obstacle::no_source(&reason, &[]);
         let key = match key {
@@ -237,7 +245,7 @@ impl Planner<'_> {
             );
         }
         if is_kubelet(spec) {
-            let of_proxy = files_in_volumes(host, "configmap", "kubeconfig.conf")
+            let of_proxy = pod_volumes::files(host, "configmap", "kubeconfig.conf")
                 .into_iter()
                 .filter(|path| path.ends_with("kube-proxy/kubeconfig.conf"));
             let others = self.sources.iter().filter_map(|source| source.kubeconfig(ADMIN_KUBECONFIG));
@@ -284,7 +292,12 @@ impl Planner<'_> {
             return Ok(Recovered::copied(copy));
         }
         let (chain, key) = self.issue(&CA, CLIENT, identity, None)?;
-        Ok(Recovered::new(chain + &key.to_pem(), 0o600, ISSUED))
+        let origin = if self.shape.has_control_plane {
+            ISSUED.into()
+        } else {
+            format!("{ISSUED}, with a borrowed CA key that is not stored")
+        };
+        Ok(Recovered::new(chain + &key.to_pem(), 0o600, origin))
     }
 
     pub(super) fn etcd_copy(&self, path: &Path) -> Result<Recovered, Obstacle> {

@@ -5,8 +5,7 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use cluster::artifacts::certificates::CA;
-use cluster::artifacts::layout::KUBELET_DIR;
+
 use cluster::artifacts::static_pod::Component;
 use cluster::etcd::KeyName;
 use host::{Observe, Secret};
@@ -15,13 +14,13 @@ use kubeadm::config::cluster_records::{ClusterRecords, certified_name, surviving
 use kubeadm::observed::etcd::access;
 use kubeadm::observed::etcd::member_data::{MemberData, MemberDataError};
 use kubeadm::observed::manifest::Manifest;
-use kubeadm::observed::this_node;
+use kubeadm::observed::{pod_volumes, this_node};
 use kubeadm::situation::SERVER_TIMEOUT;
 use pki::Certificate;
 use serde_json::Value;
 use tokio::time::timeout;
 
-use super::needs::{FileRole, LostFile, NodeShape};
+use super::needs::{FileRole, LostFile, NodeShape, has_other_etcd};
 
 /// What the node and its cluster still show.
 pub(super) struct Evidence {
@@ -31,6 +30,8 @@ pub(super) struct Evidence {
     pub records: ClusterRecords,
     /// `None` if the data was not looked for.
     pub data: Option<Result<MemberData, MemberDataError>>,
+    /// Whether the user has said where the data is.
+    pub is_data_named: bool,
     /// The keys with which values in etcd are encrypted; `None` if that is not known.
     pub needed_keys: Option<BTreeSet<KeyName>>,
     /// The certificate that the running API server has in its memory, with its intermediates.
@@ -52,22 +53,25 @@ impl Evidence {
             certified_name(host, &shape.certificates).unwrap_or_else(|| this_node::name_without_server(host));
         let mut records = ClusterRecords::observe(context).await;
 
-        let has_lost_everything = is_lost(FileRole::AuthorityCertificate(&CA)) && authorities.is_empty();
+        let has_lost_everything = shape.has_lost_everything(host);
+        let has_lost_manifest = lost.iter().any(|file| matches!(file.role, FileRole::Manifest(_)));
         let needs_keys = has_lost_everything
             || is_lost(FileRole::Manifest(Component::KubeApiServer))
             || is_lost(FileRole::EncryptionKeys);
-        let needs_data = needs_keys
-            || !records.is_answered
-            || lost.iter().any(|file| matches!(file.role, FileRole::Manifest(_)));
+        let needs_data = needs_keys || !records.is_answered || has_lost_manifest;
         let manifest = |component| Manifest::read(host, component).unwrap_or_default();
-        let known = data_directory.map(PathBuf::from).or_else(|| manifest(Component::Etcd)?.file("data-dir"));
-        let data = (needs_data && (shape.has_member || has_lost_everything)).then(|| match known {
-            Some(directory) => MemberData::observe(host, &directory, &authorities),
-            None => {
-                let last = records.pod(Component::Etcd, &node).and_then(|pod| pod.file("data-dir"));
-                MemberData::search(host, last.as_slice(), &authorities)
+        let in_manifest = manifest(Component::Etcd).and_then(|etcd| etcd.file("data-dir"));
+        let may_have_member =
+            shape.has_member || (has_lost_everything || has_lost_manifest) && !has_other_etcd(host);
+        let data = match (data_directory, in_manifest) {
+            (Some(named), _) => Some(MemberData::observe(host, named, &authorities)),
+            _ if !needs_data || !may_have_member => None,
+            (None, Some(directory)) => Some(MemberData::observe(host, &directory, &[])),
+            (None, None) => {
+                let last_used = records.pod(Component::Etcd, &node).and_then(|pod| pod.file("data-dir"));
+                Some(MemberData::search(host, last_used.as_deref(), &authorities))
             }
-        });
+        };
         let found = data.as_ref().and_then(|data| data.as_ref().ok());
         if let Some(data) = found {
             records.add_data(&data.contents);
@@ -105,7 +109,15 @@ impl Evidence {
         {
             served = shown.chain.iter().filter_map(|der| Certificate::from_der(der).ok()).collect();
         }
-        Self { node, authorities, records, data, needed_keys, served }
+        Self {
+            node,
+            authorities,
+            records,
+            data,
+            is_data_named: data_directory.is_some(),
+            needed_keys,
+            served,
+        }
     }
 
     /// The member's data, if it was found.
@@ -121,15 +133,5 @@ pub(super) fn token_key_ids(host: &dyn Observe) -> BTreeSet<Vec<u8>> {
         let header = URL_SAFE_NO_PAD.decode(token.expose().split(|byte| *byte == b'.').next()?).ok()?;
         URL_SAFE_NO_PAD.decode(serde_json::from_slice::<Value>(&header).ok()?["kid"].as_str()?).ok()
     };
-    files_in_volumes(host, "projected", "token").into_iter().filter_map(key_id).collect()
-}
-
-/// The paths of a file in all volumes of one kind that the kubelet has set up.
-pub(super) fn files_in_volumes(host: &dyn Observe, kind: &str, name: &str) -> Vec<PathBuf> {
-    let entries = |directory: PathBuf| {
-        host.list(&directory).unwrap_or_default().into_iter().flatten().map(move |name| directory.join(name))
-    };
-    let volumes = entries(Path::new(KUBELET_DIR).join("pods"))
-        .flat_map(|pod| entries(pod.join(format!("volumes/kubernetes.io~{kind}"))));
-    volumes.map(|volume| volume.join(name)).collect()
+    pod_volumes::tokens(host).into_iter().filter_map(key_id).collect()
 }

@@ -85,6 +85,9 @@ impl RepairPlan {
             if is_public || owner.is_some() { CERTIFICATES_DIR_MODE } else { PRIVATE_DIR_MODE },
         )?;
         host.remove_if_empty(path)?;
+        if file.lost.role == FileRole::Link {
+            return host.replace_link(path, Path::new(&*String::from_utf8_lossy(content)));
+        }
         if let (FileRole::KubeletCertificate, Ok(certificate), Ok(key)) =
             (file.lost.role, Certificate::parse_all_pem(content), PrivateKey::from_pem(content))
             && let Some(leaf) = certificate.first()

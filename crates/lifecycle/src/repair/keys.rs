@@ -43,6 +43,16 @@ impl Planner<'_> {
         }
     }
 
+    /// The source is of this cluster, but a backup may be from before that key was replaced.
+    fn unmatched(&self, copy: Recovered) -> Recovered {
+        if self.sources.iter().any(|source| source.kind == SourceKind::OtherNode) {
+            return copy;
+        }
+        copy.doubting(
+            "nothing is left to compare it with, so it is wrong if it was replaced after that backup",
+        )
+    }
+
     pub(super) fn authority_certificate(
         &self,
         spec: &'static CertificateSpec,
@@ -78,6 +88,7 @@ impl Planner<'_> {
                 0o644,
                 "from the CA that this node trusts",
             )),
+            Ok(copy) if key.is_none() && signed.is_empty() && trusted.is_empty() => Ok(self.unmatched(copy)),
             copy => copy,
         }
     }
@@ -120,7 +131,12 @@ impl Planner<'_> {
             })
         };
         let survivor = if verifying.is_empty() { "the tokens of this node's Pods" } else { "the public key" };
-        self.matching_copy(path, FileRole::SigningKey, survivor, fits)
+        let copy = self.matching_copy(path, FileRole::SigningKey, survivor, fits)?;
+        Ok(if verifying.is_empty() && token_key_ids(self.host()).is_empty() {
+            self.unmatched(copy)
+        } else {
+            copy
+        })
     }
 
     pub(super) fn verifying_keys(&self, path: &Path) -> Result<Recovered, Obstacle> {

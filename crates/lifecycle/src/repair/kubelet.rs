@@ -20,6 +20,9 @@ impl Planner<'_> {
                 &[],
             ));
         }
+        if self.evidence.records.stored.as_ref().is_some_and(|stored| stored.kubelet.is_none()) {
+            return Err(Obstacle::no_source("the ConfigMap kubelet-config is missing too", &[]));
+        }
         let rendered = Recovered::new(self.rendered()?.kubelet_config, 0o644, FROM_CONFIGURATION);
         Ok(rendered.doubting("edits by hand and patches are not known"))
     }

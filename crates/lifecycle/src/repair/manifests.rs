@@ -1,5 +1,8 @@
 //! Brings back a manifest with its edits, and checks it against etcd's data.
 
+use cluster::api::StoredConfiguration;
+use cluster::artifacts::ca_rotation::SIGNER_FILE;
+use cluster::artifacts::layout::MANIFESTS_DIR;
 use cluster::artifacts::static_pod::Component;
 use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
 use host::ShellWord;
@@ -10,8 +13,8 @@ use kubeadm::situation::{Feature, SERVER_TIMEOUT};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use super::needs::FileRole;
-use super::plan::{Gap, Obstacle, Recovered};
+use super::needs::Damage;
+use super::plan::{Gap, Obstacle, Recovered, RestoredFile};
 use super::planner::Planner;
 use super::sources::{FileSource, SourceKind};
 
@@ -21,15 +24,17 @@ const REJOIN: &str =
     "if other control-plane nodes work, run `kubewright reset` here, and join this node again";
 
 impl Planner<'_> {
-    /// The base is this node's latest copy, or else what the configuration gives. The Pod that ran last is newer than both.
-    pub(super) fn manifest(&self, component: Component) -> Result<Recovered, Obstacle> {
+    /// The base is this node's latest copy, or else what the configuration gives. The Pod that ran last is newer than both,
+    /// but of a manifest that the user wants replaced, it has the same mistake.
+    pub(super) fn manifest(&self, component: Component, damage: Damage) -> Result<Recovered, Obstacle> {
         let is_current =
             |version: Option<String>| version.is_none() || self.version.is_none() || version == self.version;
         let copy = self
             .own_sources()
             .filter(|source| is_current(source.version()))
             .find_map(|source| Some((source, source.manifest(component)?)));
-        let last_pod = self.evidence.records.pod(component, &self.evidence.node);
+        let last_pod =
+            self.evidence.records.pod(component, &self.evidence.node).filter(|_| damage != Damage::Named);
         let last_pod = last_pod.filter(|pod| {
             component == Component::Etcd || is_current(pod.version().map(|version| format!("v{version}")))
         });
@@ -45,10 +50,18 @@ impl Planner<'_> {
                 if manifest.pod() != base.pod() {
                     origin += " and the Pod that ran last";
                 }
+                doubt = (!is_verbatim)
+                    .then(|| "edits of its probes, and further containers, are not known".into());
             }
-            None if is_verbatim => {}
+            None if is_verbatim
+                && copy.as_ref().is_some_and(|(source, _)| self.has_present_configuration(source)) => {}
             None => {
-                let adopted = self.adopt_shared_arguments(&mut manifest);
+                let configured = self.adopt_configured_arguments(&mut manifest);
+                if !configured.is_empty() {
+                    origin += &format!(", with {} of the cluster's configuration", configured.join(", "));
+                }
+                let adopted =
+                    if is_verbatim { Vec::new() } else { self.adopt_shared_arguments(&mut manifest) };
                 if !adopted.is_empty() {
                     origin += &format!(", with {} of the other nodes", adopted.join(", "));
                 }
@@ -63,7 +76,9 @@ impl Planner<'_> {
             }
         }
         match component {
-            Component::Etcd => self.fit_to_member_data(&mut manifest, copy.is_none())?,
+            Component::Etcd => {
+                origin += &self.fit_to_member_data(&mut manifest, copy.as_ref().map(|(source, _)| *source))?
+            }
             Component::KubeApiServer => self.fit_to_stored_values(&mut manifest)?,
             Component::KubeControllerManager | Component::KubeScheduler => {}
         }
@@ -89,6 +104,28 @@ impl Planner<'_> {
             }
             (Some(manifest), Some(_)) => Ok(manifest),
         }
+    }
+
+    /// Whether the cluster's configuration is still what it was when the copies of a source were made.
+    fn has_present_configuration(&self, source: &FileSource) -> bool {
+        let text = |stored: &StoredConfiguration| stored.cluster.trim_end().to_owned();
+        self.evidence.records.stored.is_none()
+            || source.stored.as_ref().map(text) == self.evidence.records.stored.as_ref().map(text)
+    }
+
+    /// Takes the arguments that the configuration or a rotation of CAs has brought since a copy was made, and returns them.
+    fn adopt_configured_arguments(&self, manifest: &mut Manifest) -> Vec<String> {
+        let Ok(rendered) = self.rendered_manifest(manifest.component()) else { return Vec::new() };
+        let mut adopted = Vec::new();
+        for (name, value) in rendered.arguments() {
+            let is_of_rotation = |value: &str| value.ends_with(SIGNER_FILE);
+            if manifest.argument(name).is_none_or(|own| is_of_rotation(own) != is_of_rotation(value)) {
+                manifest.set(name, &rendered.values(name));
+                manifest.mount_like(&rendered, value);
+                adopted.push(format!("--{name}"));
+            }
+        }
+        adopted
     }
 
     /// Takes the arguments that all other nodes of the same version have alike, and returns those that change the manifest.
@@ -126,8 +163,12 @@ impl Planner<'_> {
         adopted
     }
 
-    /// Lets etcd start on its data, as the member that it was.
-    fn fit_to_member_data(&self, manifest: &mut Manifest, is_rendered: bool) -> Result<(), Obstacle> {
+    /// Lets etcd start on its data, as the member that it was. Returns the words that say where that is.
+    fn fit_to_member_data(
+        &self,
+        manifest: &mut Manifest,
+        source: Option<&FileSource>,
+    ) -> Result<String, Obstacle> {
         let data = self
             .evidence
             .data
@@ -137,6 +178,9 @@ impl Planner<'_> {
             .map_err(without_data)?;
         let real = |path: &std::path::Path| self.host().canonical(path).unwrap_or_default();
         if manifest.file("data-dir").is_none_or(|directory| real(&directory) != real(&data.directory)) {
+            if !self.evidence.is_data_named && data.is_older_than(source.and_then(|source| source.time)) {
+                return Err(without_data(&MemberDataError::Doubtful(vec![data.directory.clone()])));
+            }
             let inside = manifest.argument("data-dir").unwrap_or_default();
             let volume = manifest
                 .mount_of(inside)
@@ -152,7 +196,7 @@ impl Planner<'_> {
             volume["hostPath"]["path"] = json!(data.directory);
             *manifest = Manifest::of(pod, Component::Etcd);
         }
-        if let Some(member) = self.own_member().filter(|_| is_rendered) {
+        if let Some(member) = self.own_member().filter(|_| source.is_none()) {
             manifest.set("name", &[&member.name]);
             if data.members.len() > 1
                 && manifest.argument("initial-cluster").is_some_and(|list| !list.contains(','))
@@ -165,7 +209,9 @@ impl Planner<'_> {
                 manifest.set("initial-cluster-state", &["existing"]);
             }
         }
-        Ok(())
+        let written =
+            data.written.map(|time| time.strftime(", last written at %Y-%m-%dT%H:%M:%SZ").to_string());
+        Ok(format!(", for the data in {}{}", data.directory.display(), written.unwrap_or_default()))
     }
 
     /// Lets the API server find the values in etcd, and decrypt them.
@@ -178,32 +224,32 @@ impl Planner<'_> {
         {
             manifest.set("etcd-prefix", &[prefix]);
         }
-        let Some(needed) = self
-            .evidence
-            .needed_keys
-            .iter()
-            .flatten()
-            .next()
-            .filter(|_| manifest.argument(ENCRYPTION_ARGUMENT).is_none())
-        else {
+        let needed = &self.evidence.needed_keys;
+        if manifest.argument(ENCRYPTION_ARGUMENT).is_some()
+            || needed.as_ref().is_some_and(|keys| keys.is_empty())
+        {
             return Ok(());
-        };
-        let own = Feature::Encryption.keys_in(self.context, &self.shape.certificates);
-        let reason = format!(
-            "etcd has values that are encrypted with {needed}, and nothing says which file has that key"
-        );
-        let file = own.first().ok_or_else(|| Obstacle::no_source(&reason, &[]))?;
-        manifest.set(ENCRYPTION_ARGUMENT, &[&file.to_string_lossy()]);
+        }
+        match (
+            Feature::Encryption.keys_in(self.context, &self.shape.certificates).first(),
+            needed.iter().flatten().next(),
+        ) {
+            (Some(own), _) => manifest.set(ENCRYPTION_ARGUMENT, &[&own.to_string_lossy()]),
+            (None, Some(key)) => {
+                let reason = format!(
+                    "etcd has values that are encrypted with {key}, and nothing says which file has that key"
+                );
+                return Err(Obstacle::no_source(&reason, &[]));
+            }
+            (None, None) => {}
+        }
         Ok(())
     }
 
     /// A member that the others have removed must not start again, and its API server would have no etcd.
     pub(super) async fn withhold_manifests_of_removed_member(&mut self) {
-        let is_manifest = |role| matches!(role, FileRole::Manifest(_));
-        let Some(data) = self
-            .evidence
-            .member_data()
-            .filter(|_| self.plan.files.iter().any(|file| is_manifest(file.lost.role)))
+        let is_manifest = |file: &RestoredFile| file.lost.path.starts_with(MANIFESTS_DIR);
+        let Some(data) = self.evidence.member_data().filter(|_| self.plan.files.iter().any(is_manifest))
         else {
             return;
         };
@@ -228,7 +274,7 @@ impl Planner<'_> {
             reason: "this node is no longer a member of etcd".into(),
             help: REJOIN.into(),
         };
-        for file in self.plan.files.extract_if(.., |file| is_manifest(file.lost.role)) {
+        for file in self.plan.files.extract_if(.., |file| is_manifest(file)) {
             self.plan.gaps.push(Gap { lost: file.lost, obstacle: obstacle.clone() });
         }
     }
@@ -240,11 +286,14 @@ fn without_data(error: &MemberDataError) -> Obstacle {
             "if the data is on a disk that is not mounted, mount it. If it is somewhere else: kubewright doctor --fix --etcd-data-dir DIRECTORY. \
              If it is lost: {REJOIN}; or else restore a backup"
         ),
-        MemberDataError::Several(all) => {
+        MemberDataError::Doubtful(all) => {
             let choices = all
                 .iter()
                 .map(|it| format!("\n  kubewright doctor --fix --etcd-data-dir {}", ShellWord::of(it)));
-            format!("name the directory that etcd has used last:{}", choices.collect::<String>())
+            format!(
+                "if the data is on a disk that is not mounted, mount it. Otherwise name the directory that etcd has used last:{}",
+                choices.collect::<String>()
+            )
         }
     };
     Obstacle::Refused { reason: error.to_string(), help }

@@ -68,11 +68,11 @@ pub async fn plan(context: Context<'_>, request: &RepairRequest) -> Result<Repai
         return Ok(RepairPlan::default());
     };
     let mut sources = Vec::from(FileSource::of_notes(context));
-    if let Some((file, key_file)) = &request.backup {
-        sources.push(FileSource::of_backup(context, &file.display().to_string(), None, (file, key_file))?);
-    }
     if let Some(destination) = &request.other_node {
         add_other_node(context, destination, &mut evidence, &mut sources, &named).await?;
+    }
+    if let Some((file, key_file)) = &request.backup {
+        sources.push(FileSource::of_backup(context, &file.display().to_string(), None, (file, key_file))?);
     }
     let mut plan = decide(context, &evidence, &sources, &named).await?;
     if request.backup.is_some()
@@ -137,7 +137,7 @@ async fn add_other_node(
         let server = source.endpoint().map(|endpoint| cluster::api::endpoint::local_url(&endpoint));
         let connection = Connection { server: server.as_deref(), ..Connection::default() };
         if let Ok(client) = Client::from_kubeconfig(&String::from_utf8_lossy(kubeconfig), &connection).await {
-            evidence.records.ask(context, &client).await;
+            evidence.records.ask(&client).await;
         }
     }
     sources.push(source);

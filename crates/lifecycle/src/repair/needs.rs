@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
+use cluster::api::endpoint::parse_host_port;
 use cluster::artifacts::certificates::{CA, CERTIFICATES, CertificateSpec, ETCD_CA, ETCD_PEER};
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::kubeconfig_files::{KUBECONFIG_FILES, KubeconfigSpec};
@@ -18,6 +20,7 @@ use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
 use cluster::ports::ETCD_CLIENT_PORT;
 use host::{HostError, Observe, Secret};
 use kubeadm::config::cluster_records::{KUBELET_CERTIFICATE, kubeconfig};
+use kubeadm::config::load::own_addresses;
 use kubeadm::observed::certificates::files::PairPaths;
 use kubeadm::observed::encryption::providers_by_resource;
 use kubeadm::observed::etcd::service::EtcdService;
@@ -29,7 +32,7 @@ use pki::{Certificate, PrivateKey, PublicKey};
 use serde_json::Value;
 
 /// An argument whose name ends in one of these is a file that the component reads.
-const FILE_ARGUMENT_ENDINGS: [&str; 5] = ["file", "certificate", "key", "kubeconfig", "-config"];
+const FILE_ARGUMENT_ENDINGS: [&str; 4] = ["file", "certificate", "key", "config"];
 /// The fields by which a configuration file of the API server names further files.
 const FILE_FIELDS: [&str; 8] = [
     "path",
@@ -74,6 +77,8 @@ pub enum FileRole {
     KubeletInstanceConfig,
     /// The copy of a certificate or key for an etcd that does not run as root.
     EtcdCopy,
+    /// A symbolic link. Its content is its target.
+    Link,
     Other,
 }
 
@@ -114,6 +119,8 @@ pub(super) struct NodeShape {
     /// Whether an etcd member runs here as a static Pod.
     pub has_member: bool,
     is_self_hosted: bool,
+    /// A separate host of etcd is none, and needs only what its manifest names.
+    is_node: bool,
 }
 
 impl FileRole {
@@ -138,7 +145,7 @@ impl FileRole {
                 Certificate::parse_all_pem(content).is_ok() && PrivateKey::is_in(content)
             }
             Self::KubeletConfig => document()["kind"] == "KubeletConfiguration",
-            Self::KubeletFlags | Self::KubeletInstanceConfig | Self::EtcdCopy | Self::Other => {
+            Self::KubeletFlags | Self::KubeletInstanceConfig | Self::EtcdCopy | Self::Link | Self::Other => {
                 !content.is_empty()
             }
         }
@@ -154,7 +161,7 @@ impl FileRole {
             | Self::Certificate(_)
             | Self::CertificateKey(_)
             | Self::KubeletCertificate => 3,
-            Self::Kubeconfig(_) | Self::EtcdCopy | Self::Other => 4,
+            Self::Kubeconfig(_) | Self::EtcdCopy | Self::Link | Self::Other => 4,
         }
     }
 
@@ -166,13 +173,14 @@ impl FileRole {
 }
 
 impl NodeShape {
-    /// Returns `None` if this machine is no node.
+    /// Returns `None` if this machine is no node, and has no manifest.
     pub fn observe(context: Context<'_>) -> Option<Self> {
         let host: &dyn Observe = context.host;
         let is_there = |path: &Path| matches!(host.info(path), Ok(Some(_)));
         let client_certificate = Path::new(KUBELET_DIR).join(KUBELET_CERTIFICATE);
         let signs_of_node = [Path::new(KUBELET_KUBECONFIG), Path::new(KUBELET_CONFIG), &client_certificate];
-        signs_of_node.into_iter().any(is_there).then_some(())?;
+        let is_node = signs_of_node.into_iter().any(is_there);
+        (is_node || Component::ALL.iter().any(|it| is_there(it.manifest().as_ref()))).then_some(())?;
         let service = KubeletService::observe(host);
         let manifest = |component| Manifest::read(host, component).ok().flatten();
         let authority =
@@ -190,13 +198,22 @@ impl NodeShape {
                 && is_there(&PairPaths::of(&certificates, ETCD_PEER.base_name).certificate)
                 && !has_other_etcd(host);
         let is_self_hosted = self_hosted::is_in_force(context).unwrap_or(true);
-        Some(Self { service, certificates, has_control_plane, has_member, is_self_hosted })
+        Some(Self { service, certificates, has_control_plane, has_member, is_self_hosted, is_node })
+    }
+
+    /// Whether all of `/etc/kubernetes` seems to be gone, so that no file says what kind of node this is.
+    pub fn has_lost_everything(&self, host: &dyn Observe) -> bool {
+        [Path::new(KUBELET_KUBECONFIG), &self.certificates.join("ca.crt")]
+            .iter()
+            .all(|path| matches!(host.info(path), Ok(None)))
     }
 
     /// The files that are lost. One that cannot be read is not among them.
     pub fn lost_files(&self, host: &dyn Observe) -> Vec<LostFile> {
         let mut needed = Needed { shape: self, host, files: BTreeMap::new() };
-        needed.add_kubelet();
+        if self.is_node {
+            needed.add_kubelet();
+        }
         needed.add_control_plane();
         let lost = |(path, (role, readers)): (PathBuf, (FileRole, Vec<Reader>))| {
             Some(LostFile { damage: damage(host, &path, role)?, path, role, readers })
@@ -308,7 +325,7 @@ impl Needed<'_> {
                 None => {}
             }
         }
-        if !shape.has_control_plane {
+        if !shape.has_control_plane || !shape.is_node {
             return;
         }
         self.add(ADMIN_KUBECONFIG, Some(Reader::Administrator));
@@ -360,7 +377,14 @@ impl Needed<'_> {
 pub fn file_arguments(manifest: &Manifest) -> impl Iterator<Item = (&str, &str)> {
     let is_read =
         |name: &str| name != "log-file" && FILE_ARGUMENT_ENDINGS.iter().any(|ending| name.ends_with(ending));
-    manifest.arguments().into_iter().filter(move |(name, value)| is_read(name) && value.starts_with('/'))
+    let arguments = manifest.arguments().into_iter().filter(move |(name, _)| is_read(name));
+    // `--tls-sni-cert-key` has the form `CERTIFICATE,KEY:NAMES`.
+    let paths = arguments.flat_map(|(name, value)| {
+        value
+            .split(move |c| name == "tls-sni-cert-key" && matches!(c, ',' | ':'))
+            .map(move |path| (name, path))
+    });
+    paths.filter(|(_, path)| path.starts_with('/'))
 }
 
 fn collect_paths(value: &Value, paths: &mut Vec<String>) {
@@ -397,10 +421,21 @@ pub(super) fn has_other_etcd(host: &dyn Observe) -> bool {
     };
     let api_server = Manifest::read(host, Component::KubeApiServer).unwrap_or_default();
     let servers = api_server.as_ref().and_then(|it| it.argument("etcd-servers"));
-    servers.is_some_and(|servers| {
-        !["//127.0.0.1:", "//[::1]:", "//localhost:"].iter().any(|own| servers.contains(own))
-    }) || EtcdService::observe(host).is_some()
+    let own = own_addresses(&host.network().unwrap_or_default());
+    let is_here = |url: &str| {
+        url_host(url).is_some_and(|name| {
+            name == "localhost"
+                || name.parse().is_ok_and(|address: IpAddr| address.is_loopback() || own.contains(&address))
+        })
+    };
+    servers.is_some_and(|servers| !servers.split(',').any(is_here))
+        || EtcdService::observe(host).is_some()
         || preflight::listener(host, ETCD_CLIENT_PORT).is_some_and(is_outside_pods)
+}
+
+/// The host in a URL that has a port.
+pub(super) fn url_host(url: &str) -> Option<String> {
+    Some(parse_host_port(url.split_once("://")?.1.trim_end_matches('/')).ok()?.0)
 }
 
 fn client_ca_file(config: &Value) -> Option<&str> {

@@ -124,6 +124,7 @@ impl FileRole {
                 | Self::KubeletConfig
                 | Self::KubeletFlags
                 | Self::KubeletInstanceConfig
+                | Self::Link
                 | Self::Other
         )
     }

@@ -21,7 +21,7 @@ use kubeadm::plan::overlay::Overlay;
 use pki::Certificate;
 
 use super::evidence::Evidence;
-use super::needs::{Damage, FileRole, LostFile, NodeShape, has_other_etcd};
+use super::needs::{Damage, FileRole, LostFile, NodeShape, has_other_etcd, url_host};
 use super::plan::{Gap, Obstacle, Recovered, RepairPlan, RestoredFile};
 use super::sources::{FileSource, SourceFile, SourceKind};
 
@@ -139,8 +139,9 @@ impl<'a> Planner<'a> {
                 )),
             }
         }
-        // What the user has named comes first, and has no time.
-        self.sources.sort_by_key(|source| source.time.map(std::cmp::Reverse));
+        // A living node has the present keys. A backup that the user has named comes next, and has no time.
+        self.sources
+            .sort_by_key(|source| (source.kind != SourceKind::OtherNode, source.time.map(std::cmp::Reverse)));
     }
 
     /// Finds out what the lost files would have said about the node.
@@ -169,11 +170,24 @@ impl<'a> Planner<'a> {
                 config.cluster.kubernetes_version.clone_from(version);
             }
         }
-        // If all of `/etc/kubernetes` is gone, no file says that the node had a control plane.
-        let has_own_backup = self.own_sources().any(|source| source.kind == SourceKind::Backup);
-        let has_lost_everything = matches!(host.info(&self.shape.certificates.join("ca.crt")), Ok(None));
-        self.shape.has_control_plane |=
-            has_lost_everything && (last_pod.is_some() || self.own_member().is_some() || has_own_backup);
+        // A member's data shows a former control plane. With an external etcd, only a backup can.
+        let is_own_without_member = |source: &FileSource| {
+            source.kind == SourceKind::Backup && source.manifest(Component::Etcd).is_none()
+        };
+        let was_control_plane = last_pod.is_some()
+            || self.own_member().is_some()
+            || self.own_sources().any(is_own_without_member);
+        self.shape.has_control_plane |= was_control_plane && self.shape.has_lost_everything(host);
+        if self.shape.has_control_plane && running_version(host).is_none() {
+            let authority = self
+                .sources
+                .iter()
+                .find_map(|source| source.manifest(Component::KubeApiServer)?.file("client-ca-file"));
+            let configured =
+                self.config.as_ref().map(|config| PathBuf::from(&config.cluster.certificates_dir));
+            let known = configured.or_else(|| Some(authority?.parent()?.into()));
+            self.shape.certificates = known.unwrap_or_else(|| self.shape.certificates.clone());
+        }
         let is_stacked =
             self.config.as_ref().is_some_and(|config| matches!(config.cluster.etcd, Etcd::Local(_)));
         self.shape.has_member |= self.shape.has_control_plane
@@ -250,7 +264,7 @@ impl<'a> Planner<'a> {
         let is_withheld = lost.role.must_be_named() && lost.damage != Damage::Named;
         let recovered = match lost.role {
             _ if is_withheld => Err(Obstacle::NotNamed),
-            FileRole::Manifest(component) => self.manifest(component),
+            FileRole::Manifest(component) => self.manifest(component, lost.damage),
             FileRole::AuthorityCertificate(spec) => self.authority_certificate(spec),
             FileRole::AuthorityKey(spec) => self.authority_key(spec),
             FileRole::Certificate(spec) | FileRole::CertificateKey(spec) => match self.pair(spec) {
@@ -268,7 +282,7 @@ impl<'a> Planner<'a> {
             FileRole::KubeletFlags => self.kubelet_flags(&lost),
             FileRole::KubeletInstanceConfig => self.kubelet_instance_config(&lost),
             FileRole::EtcdCopy => self.etcd_copy(&lost.path),
-            FileRole::Other => self.other_file(&lost),
+            FileRole::Link | FileRole::Other => self.other_file(&lost),
         };
         match recovered {
             Ok(recovered) => self.add(lost, recovered)?,
@@ -326,6 +340,25 @@ impl<'a> Planner<'a> {
             return Ok(());
         };
         let mut left = Vec::new();
+        for (path, target) in &backup.links {
+            let is_used = self.plan.files.iter().any(|file| file.lost.path.starts_with(path));
+            if !is_used && self.is_directory_lost(path)? && self.host().info(path)?.is_none() {
+                let lost = LostFile {
+                    path: path.clone(),
+                    role: FileRole::Link,
+                    readers: Vec::new(),
+                    damage: Damage::Missing,
+                };
+                self.add(
+                    lost,
+                    Recovered::new(
+                        target.as_str(),
+                        0o777,
+                        format!("as a link to {target}, from {}", backup.name),
+                    ),
+                )?;
+            }
+        }
         for (path, file) in &backup.files {
             let is_handled = self.plan.lost().any(|handled| handled.path == *path);
             if is_handled
@@ -364,8 +397,7 @@ impl<'a> Planner<'a> {
 
 /// The hosts in a member's peer URLs.
 fn member_hosts(member: &Member) -> impl Iterator<Item = String> {
-    let host = |url: &String| Some(cluster::api::endpoint::parse_host_port(url.split_once("://")?.1).ok()?.0);
-    member.peer_urls.iter().filter_map(host)
+    member.peer_urls.iter().filter_map(|url| url_host(url))
 }
 
 impl Recovered {

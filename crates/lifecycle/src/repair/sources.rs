@@ -20,7 +20,7 @@ use kubeadm::observed::manifest_notes::{self, ManifestNotes};
 use kubeadm::observed::{control_plane_nodes, restored};
 use pki::Certificate;
 
-use crate::etcd::snapshot::{SealError, keys_of, read_key, sealed};
+use crate::etcd::snapshot::{NODE_LINKS, SealError, keys_of, read_key, sealed};
 use crate::node::drift;
 
 /// Where copies come from.
@@ -48,13 +48,15 @@ pub(super) struct FileSource {
     /// When the copies were made, if that is known.
     pub time: Option<Timestamp>,
     pub files: BTreeMap<PathBuf, SourceFile>,
+    /// The links to directories in `/etc/kubernetes`, each with its target.
+    pub links: BTreeMap<PathBuf, String>,
     /// The cluster's configuration at that time.
     pub stored: Option<StoredConfiguration>,
 }
 
 impl FileSource {
     fn new(kind: SourceKind, name: String, time: Option<Timestamp>) -> Self {
-        Self { kind, name, time, files: BTreeMap::new(), stored: None }
+        Self { kind, name, time, files: BTreeMap::new(), links: BTreeMap::new(), stored: None }
     }
 
     fn insert(&mut self, path: impl Into<PathBuf>, mode: u32, content: impl Into<Vec<u8>>) {
@@ -100,6 +102,8 @@ impl FileSource {
                 Component::ALL.into_iter().find(|it| restored::manifest(context, *it) == kept.path);
             if kept.path == restored::saved_configuration(context) {
                 source.stored = parse_stored(&String::from_utf8_lossy(content.expose()));
+            } else if kept.path == Path::new(NODE_LINKS) {
+                source.links = serde_json::from_slice(content.expose()).unwrap_or_default();
             } else if let Some(component) = component {
                 source.insert(component.manifest(), kept.mode(), content.expose().clone());
             } else {

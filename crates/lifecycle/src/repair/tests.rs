@@ -71,6 +71,7 @@ async fn run_phase(context: Context<'_>, phase: &str, allows_new_keys: bool) -> 
 
 fn testbed(files: &Files) -> Testbed {
     let mut machine = FakeHost::ready();
+    machine.addresses = vec!["10.1.2.3".parse().unwrap()];
     machine.file("/root/kubeadm.yaml", config_file());
     files.iter().for_each(|(path, content)| _ = machine.file(path.to_str().unwrap(), content));
     Testbed::new(machine)
@@ -102,6 +103,7 @@ fn backup(files: &Files) -> FileSource {
         name: "the backup".into(),
         time: None,
         files: files.iter().map(copy).collect(),
+        links: BTreeMap::new(),
         stored: None,
     }
 }
@@ -122,6 +124,7 @@ fn repair(files: &Files, sources: &[FileSource], named: &[&str]) -> (RepairPlan,
             authorities: surviving_authorities(context.host, Path::new(PKI)),
             records,
             data: None,
+            is_data_named: false,
             needed_keys: Some([KeyName::new("secretbox", "v1", "today")].into()),
             served: Vec::new(),
         };

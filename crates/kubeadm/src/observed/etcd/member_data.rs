@@ -10,8 +10,11 @@ use cluster::artifacts::layout::{KUBELET_DIR, TEMP_DIR};
 use cluster::etcd::Member;
 use cluster::etcd::snapshot::{self, Contents, Protections, SnapshotError};
 use host::{FileKind, Observe};
+use jiff::{SignedDuration, Timestamp};
 use pki::Certificate;
 use thiserror::Error;
+
+use crate::observed::pod_volumes;
 
 /// The database file, relative to the data directory.
 const DATABASE: &str = "member/snap/db";
@@ -37,6 +40,10 @@ const NOT_SEARCHED: [&str; 12] = [
 const REMOTE_FILE_SYSTEMS: [&str; 5] = ["nfs", "cifs", "smb", "ceph", "fuse"];
 /// A running member can reuse a page while it is being read.
 const READ_ATTEMPTS: usize = 3;
+/// The Leases of a working cluster change the database at least this often.
+const WRITE_INTERVAL: SignedDuration = SignedDuration::from_secs(10);
+/// Restores move the data that they replace to a directory with this in its name.
+const FORMER_DATA: &str = "before-";
 
 /// The data of an etcd member.
 #[derive(Clone, Debug)]
@@ -47,6 +54,8 @@ pub struct MemberData {
     pub contents: Contents,
     /// The members that the database lists.
     pub members: Vec<Member>,
+    /// When the database was last written.
+    pub written: Option<Timestamp>,
 }
 
 /// Why it is not known where the member has its data.
@@ -54,8 +63,8 @@ pub struct MemberData {
 pub enum MemberDataError {
     #[error("no etcd data of this cluster was found on this host")]
     NotFound,
-    #[error("several directories have etcd data of this cluster: {}", Vec::from_iter(.0.iter().map(|it| it.display().to_string())).join(", "))]
-    Several(Vec<PathBuf>),
+    #[error("it is not certain that etcd has last used the data in {}", Vec::from_iter(.0.iter().map(|it| it.display().to_string())).join(" or "))]
+    Doubtful(Vec<PathBuf>),
 }
 
 impl MemberData {
@@ -79,30 +88,47 @@ impl MemberData {
         if is_foreign || !contents.has_configuration() {
             return Err(MemberDataError::NotFound);
         }
-        Ok(Self { directory: directory.into(), contents, members })
+        Ok(Self { directory: directory.into(), contents, members, written: modified(host, &database) })
     }
 
-    /// Searches the host, and also looks at the directories in `likely`. Of several copies, the one that was written last is taken
-    /// if it has the highest revision too.
+    /// Searches the host. `last_used` is the directory that the member's last Pod had, if an API server still knows that.
+    ///
+    /// Of several copies, the one that was written last is taken, if it has the highest revision too. A copy can also be the only
+    /// one in sight, because the disk with the real data is not mounted.
     pub fn search(
         host: &dyn Observe,
-        likely: &[PathBuf],
+        last_used: Option<&Path>,
         authorities: &[Certificate],
     ) -> Result<Self, MemberDataError> {
-        let mut seen = BTreeSet::new();
-        let directories = likely.iter().cloned().chain(directories_with_data(host));
-        let distinct =
-            directories.filter(|directory| host.canonical(directory).is_ok_and(|real| seen.insert(real)));
-        let mut found: Vec<Self> =
-            distinct.filter_map(|directory| Self::observe(host, &directory, authorities).ok()).collect();
-        found.sort_by_key(|data| (host.modified(&data.directory.join(DATABASE)), data.contents.revision));
+        if let Some(directory) = last_used {
+            return Self::observe(host, directory, authorities);
+        }
+        let mut found: Vec<Self> = directories_with_data(host)
+            .iter()
+            .filter_map(|directory| Self::observe(host, directory, authorities).ok())
+            .collect();
+        found.sort_by_key(|data| data.written);
         let last = found.pop().ok_or(MemberDataError::NotFound)?;
-        if found.iter().any(|other| other.contents.revision >= last.contents.revision) {
-            return Err(MemberDataError::Several(
+        if found
+            .iter()
+            .any(|other| other.written.is_none() || other.contents.revision >= last.contents.revision)
+        {
+            return Err(MemberDataError::Doubtful(
                 found.into_iter().chain([last]).map(|data| data.directory).collect(),
             ));
         }
+        let last_token = pod_volumes::tokens(host).iter().filter_map(|token| modified(host, token)).max();
+        if last.is_older_than(last_token) {
+            return Err(MemberDataError::Doubtful(vec![last.directory]));
+        }
         Ok(last)
+    }
+
+    /// Whether the cluster has still worked at this time, although the data was not written any more.
+    pub fn is_older_than(&self, time: Option<Timestamp>) -> bool {
+        time.is_some_and(|time| {
+            self.written.is_none_or(|written| time.duration_since(written) > WRITE_INTERVAL)
+        })
     }
 
     /// How the values are encrypted.
@@ -110,6 +136,10 @@ impl MemberData {
         let read = || Protections::of_member(host, &self.directory.join(DATABASE));
         (1..READ_ATTEMPTS).fold(read(), |earlier, _| earlier.or_else(|_| read()))
     }
+}
+
+fn modified(host: &dyn Observe, path: &Path) -> Option<Timestamp> {
+    host.modified(path)?.try_into().ok()
 }
 
 /// Walks the host, level by level. A directory that cannot be read has no data that could be used.
@@ -129,7 +159,9 @@ fn directories_with_data(host: &dyn Observe) -> Vec<PathBuf> {
                 budget -= 1;
                 let is_directory =
                     || matches!(host.info(&path), Ok(Some(info)) if info.kind == FileKind::Directory);
-                if !skipped.contains(&path) && is_directory() {
+                let is_former =
+                    path.file_name().is_some_and(|name| name.to_string_lossy().contains(FORMER_DATA));
+                if !skipped.contains(&path) && !is_former && is_directory() {
                     waiting.push_back((path, depth + 1));
                 }
             }

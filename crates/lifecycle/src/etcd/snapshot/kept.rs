@@ -1,7 +1,7 @@
 //! Collects the files of a control-plane node that cannot be recreated elsewhere: certificates, keys, and other files
 //! that its components read.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use base64::Engine;
@@ -47,6 +47,9 @@ const OF_MACHINES: [&str; 18] = [
 const VOLUME_LIMIT: u64 = 4 << 20;
 /// The directory below which a backup has the files of its node that only a repair of that node uses.
 const NODE_FILES: &str = "/var/lib/kubewright/node-files";
+
+/// The file of a backup that lists the links to directories in `/etc/kubernetes`, as JSON.
+pub(crate) const NODE_LINKS: &str = "/var/lib/kubewright/node-files/links.json";
 
 /// The minimum size counted for each file.
 const BLOCK: u64 = 4096;
@@ -180,10 +183,17 @@ pub(super) fn node_files(host: &dyn Observe, saved: &[Kept]) -> Result<Vec<Kept>
     ];
     let mut known: BTreeSet<PathBuf> = saved.iter().map(|file| file.path.clone()).collect();
     known.extend(Component::ALL.map(|component| component.manifest().into()));
-    let mut kept = Vec::new();
+    let (mut kept, mut links) = (Vec::new(), BTreeMap::new());
     for path in entries.chain(of_kubelet).filter(|path| {
         ![TEMP_DIR, BOOTSTRAP_KUBECONFIG, restored::CONFIGURATION].map(Path::new).contains(&path.as_path())
     }) {
+        let kind = |path: &Path| Ok::<_, SealError>(host.info(path)?.map(|info| info.kind));
+        if kind(&path)? == Some(FileKind::Link)
+            && host.canonical(&path)?.map(|real| kind(&real)).transpose()? == Some(Some(FileKind::Directory))
+        {
+            links.insert(path.display().to_string(), host.read_link(&path)?.display().to_string());
+            continue;
+        }
         let mut search = Search::of(host, VOLUME_LIMIT, SearchScope::Existing);
         search.look(&path, &path)?;
         for found in
@@ -193,6 +203,7 @@ pub(super) fn node_files(host: &dyn Observe, saved: &[Kept]) -> Result<Vec<Kept>
             kept.push(Kept::read(host, FoundFile { path, ..found })?);
         }
     }
+    kept.push(Kept::generated(NODE_LINKS.into(), &serde_json::json!(links).to_string()));
     Ok(kept)
 }
 

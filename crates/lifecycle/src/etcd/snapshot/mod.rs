@@ -31,7 +31,7 @@ use self::directory::Directory;
 use crate::etcd::utility;
 pub use encrypted::{Decrypted, ReadError, decrypt};
 pub use error::SaveError;
-pub(crate) use kept::{Kept, is_of_machines};
+pub(crate) use kept::{Kept, NODE_LINKS, is_of_machines};
 pub(crate) use owners::own_cluster;
 pub use sealed::{SealError, keys_of, read_key};
 use sealed::{Sealed, sealed_path};
