@@ -87,6 +87,7 @@ impl Invitations {
             flags: Flags { init, ..Flags::default() },
             wanted: TokenOutput::Token,
             warns_near_node_limit: false,
+            checks_discovery: false,
         };
         let created = create(context, request).await.map_err(|e| Refusal::of(&e))?;
         let invitation = Invitation {

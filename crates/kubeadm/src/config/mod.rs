@@ -10,3 +10,4 @@ pub mod remembered;
 pub(crate) mod selection;
 pub mod settings;
 pub mod stored_config;
+pub mod user_file;

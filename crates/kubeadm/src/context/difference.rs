@@ -203,6 +203,10 @@ pub enum Difference {
     /// - kubewright: it counts them, and warns from 4000 on
     /// - why: Kubernetes supports 5000 nodes, and a joining node may not count them
     WarnsNearNodeLimit,
+    /// - kubeadm: `token create` does not check whether a node could use the token
+    /// - kubewright: it warns if the API server refuses anonymous requests for `cluster-info`
+    /// - why: every `join` with the token would time out
+    ChecksDiscovery,
     /// - kubeadm: the API server's probes fail if the etcd for events is lost
     /// - kubewright: they leave out that etcd, if `--etcd-servers-overrides` moves only events
     /// - why: the kubelet would restart all API servers, and they cannot start without that etcd

@@ -23,6 +23,7 @@ use super::trust::{self, TrustError};
 use crate::actions::error::NEW_TOKEN;
 use crate::actions::kubelet::tls_bootstrap::JOIN_CONNECTION;
 use crate::context::told::Told;
+use crate::observed::anonymous_access::AnonymousRefusal;
 use crate::{Context, Event};
 
 /// The kubeconfig user name for anonymous requests.
@@ -125,6 +126,10 @@ impl Explain for DiscoveryError {
             }
             Self::NoCredentials => Some("add --tls-bootstrap-token TOKEN".into()),
             Self::Fetch(e) => e.help(),
+            Self::Unreachable(e) => AnonymousRefusal::of_response(e).map(|refusal| refusal.one_line()).or_else(|| e.help()),
+            Self::Aborted { source, .. } if source.is_unauthorized() => Some(
+                "give the user in the discovery file a valid token: the API server accepts neither its credentials nor an anonymous request".into(),
+            ),
             _ => self.inner()?.help(),
         }
     }
@@ -226,7 +231,9 @@ async fn signed_cluster_info(
             Err(e) => DiscoveryError::Unreachable(e),
         };
         let cause = match &error {
-            DiscoveryError::Unreachable(e) => e.cause(),
+            DiscoveryError::Unreachable(e) => {
+                AnonymousRefusal::of_response(e).map_or_else(|| e.cause(), |it| it.message)
+            }
             _ => format!("its ConfigMap cluster-info has no signature for token {id}"),
         };
         if !patience.pause(&cause, &one_line(&error)).await {

@@ -1,6 +1,7 @@
 //! Reads the state of this node and its cluster. Nothing here makes changes.
 
 pub mod administrator_flags;
+pub mod anonymous_access;
 pub(crate) mod before;
 pub mod certificates;
 pub mod control_plane_nodes;

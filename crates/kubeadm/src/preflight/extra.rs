@@ -11,7 +11,9 @@ use cluster::release::Release;
 use cri::CgroupDriver;
 use host::{Code, Observe};
 
+use super::authentication_file::AuthenticationFile;
 use super::check::Check;
+use super::combinations::{self, BadCombination};
 use super::names::{Kind, kinds};
 use super::objection::Objection;
 use super::port::foreign_address;
@@ -63,6 +65,10 @@ pub enum Extra {
     Unworkable(Unworkable),
     /// Each component of the node accepts its settings.
     Refused(Refused),
+    /// The arguments of a component fit together.
+    Combination(BadCombination),
+    /// The API server allows the anonymous requests of probes and joining nodes.
+    AnonymousPaths(AuthenticationFile),
     /// The certificate file of an existing CA contains only one certificate.
     SigningCertificate {
         /// The certificate directory.
@@ -90,6 +96,8 @@ kinds! {
         EtcdHealth: "ExternalEtcdHealth", Code("preflight.external-etcd-health");
         KubeletFlags: "KubeletFlags", Code("preflight.kubelet-flags");
         Refused: "RefusedSettings", Code("preflight.refused-settings");
+        Combination: "ArgumentCombination", Code("preflight.argument-combination");
+        AnonymousPaths: "AnonymousPaths", Code("preflight.anonymous-paths");
         SigningCertificate: "SigningCertificate", Code("preflight.signing-certificate");
         AddressFamily: "AddressFamily", Code("preflight.address-family");
         OwnAddress: "OwnAddress", Code("preflight.own-address");
@@ -123,8 +131,20 @@ pub fn init(config: &InitConfiguration, rule: Rule) -> Vec<Check> {
     let own = matches!(config.cluster.etcd, Etcd::Local(_))
         .then(|| Extra::OwnAddress { address: config.local_api_endpoint.advertise_address.clone() });
     let extras = extras.chain(signing).chain(other_family(config)).chain(own);
-    let configuration = unworkable::checks(config).into_iter().chain(refused::checks(config));
+    let configuration = of_configuration(config).into_iter();
     configuration.chain(extras.map(Check::Extra)).chain([Check::Extra(Extra::KubeletFlags)]).collect()
+}
+
+/// The checks of a configuration that `init` and `config validate` share.
+pub(super) fn of_configuration(config: &InitConfiguration) -> Vec<Check> {
+    let anonymous = AuthenticationFile::of(config).map(|file| Check::Extra(Extra::AnonymousPaths(file)));
+    [
+        unworkable::checks(config),
+        refused::checks(config),
+        combinations::checks(config),
+        Vec::from_iter(anonymous),
+    ]
+    .concat()
 }
 
 /// The extra checks of `join`.
@@ -201,6 +221,8 @@ pub(super) fn check(view: &View<'_>, extra: &Extra) -> Vec<Problem> {
         ),
         Extra::Unworkable(unworkable) => Some(unworkable.problem()),
         Extra::Refused(refused) => Some(refused.problem()),
+        Extra::Combination(combination) => Some(combination.problem()),
+        Extra::AnonymousPaths(file) => file.check(view.host),
         Extra::SigningCertificate { directory } => check_signing_certificate(view.host, directory),
         Extra::AddressFamily { address, services } => Some(
             Problem::error(format!(

@@ -7,7 +7,9 @@
 //! Names, severities and messages are kubeadm's; causes and remedies are Kubewright's. Corresponds to upstream's
 //! `cmd/kubeadm/app/preflight`.
 
+pub mod authentication_file;
 pub mod checks;
+pub mod combinations;
 pub mod etcd_health;
 pub mod external_etcd;
 pub mod extra;

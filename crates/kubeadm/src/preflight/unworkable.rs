@@ -15,6 +15,7 @@ use super::check::Check;
 use super::extra::Extra;
 use super::names::{Kind, kinds};
 use crate::context::finding::Problem;
+use crate::observed::anonymous_access::{ANONYMOUS_ARGUMENT, AnonymousRefusal};
 
 /// Why a cluster would not work.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -163,7 +164,7 @@ fn no_anonymous(config: &InitConfiguration) -> Option<Unworkable> {
         return None;
     }
     let arguments = &config.cluster.api_server.component.extra_args;
-    (argument(arguments, "anonymous-auth") == Some("false")).then_some(Unworkable::NoAnonymous)
+    (argument(arguments, ANONYMOUS_ARGUMENT) == Some("false")).then_some(Unworkable::NoAnonymous)
 }
 
 fn argument<'a>(arguments: &'a [Arg], name: &str) -> Option<&'a str> {
@@ -205,11 +206,10 @@ impl Unworkable {
                 "{component}.extraVolumes has two volumes named {name}; the first one would be dropped"
             ))
             .fixed_by("give each volume a unique name"),
-            Self::NoAnonymous => Problem::error(
-                "with anonymous-auth=false the API server refuses the kubelet's probes, which restart it again and again; \
-                 no node could join with a token either",
-            )
-            .fixed_by("remove this argument: without credentials nobody sees more than versions, health, and the CA certificate"),
+            Self::NoAnonymous => {
+                let AnonymousRefusal { message, remedy } = AnonymousRefusal::of_argument();
+                Problem::error(message).fixed_by(remedy)
+            }
             Self::TakenPort { port, user } => Problem::error(format!(
                 "the API server cannot listen on port {port}, which {user} uses"
             ))

@@ -42,15 +42,23 @@ pub fn find_kubeconfig(host: &dyn Observe, environment: &Environment) -> PathBuf
 impl Access {
     /// Creates a client without connecting yet.
     pub(super) async fn open<'a>(&self, context: Context<'a>) -> Result<Secrets<'a>, TokenError> {
-        let text = self.read(context.host)?;
-        let client = Client::from_kubeconfig(&text, &Connection::default()).await?;
+        self.open_with(context, &self.read(context.host)?).await
+    }
+
+    /// Like [`Self::open`], with the text of the kubeconfig. A pipe can be read only once.
+    pub(super) async fn open_with<'a>(
+        &self,
+        context: Context<'a>,
+        text: &str,
+    ) -> Result<Secrets<'a>, TokenError> {
+        let client = Client::from_kubeconfig(text, &Connection::default()).await?;
         Ok(match self.mode {
             Mode::Real => Secrets::Real(client),
             Mode::DryRun => Secrets::Rehearsed { client, context },
         })
     }
 
-    fn read(&self, host: &dyn Observe) -> Result<String, TokenError> {
+    pub(super) fn read(&self, host: &dyn Observe) -> Result<String, TokenError> {
         let path = &self.kubeconfig;
         let unusable =
             |reason, syntax| TokenError::Kubeconfig { path: path.clone(), mode: self.mode, reason, syntax };

@@ -10,7 +10,7 @@ use super::secrets::Secrets;
 use super::{Access, TokenError};
 use crate::config::settings::{Flags, Labels, Runtimes, load_or_default};
 use crate::join_command::{ClusterAddress, cluster_address};
-use crate::observed::node_limit;
+use crate::observed::{anonymous_access, node_limit};
 use crate::situation::Feature;
 use crate::{Context, Event};
 
@@ -25,6 +25,8 @@ pub struct CreateRequest {
     pub wanted: TokenOutput,
     /// Count the Nodes, and warn if Kubernetes supports only a few more.
     pub warns_near_node_limit: bool,
+    /// Request `cluster-info` as a joining node does, and warn if the API server refuses.
+    pub checks_discovery: bool,
 }
 
 /// What `token create` prints.
@@ -47,8 +49,9 @@ pub struct Created {
 
 /// Creates tokens. Fails if one exists already.
 pub async fn create(context: Context<'_>, request: CreateRequest) -> Result<Created, TokenError> {
-    let CreateRequest { access, config, flags, wanted, warns_near_node_limit } = request;
-    let secrets = access.open(context).await?;
+    let CreateRequest { access, config, flags, wanted, warns_near_node_limit, checks_discovery } = request;
+    let kubeconfig = Secret::new(access.read(context.host)?);
+    let secrets = access.open_with(context, kubeconfig.expose()).await?;
     let (labels, runtimes) = (Labels::OfNoConsequence, Runtimes::OfNoConsequence);
     let config = load_or_default(context, config.as_deref(), flags, labels, runtimes).await?;
     // DIFFERS: kubeadm notices only afterwards that it cannot build the join command, and leaves the token behind.
@@ -74,6 +77,15 @@ pub async fn create(context: Context<'_>, request: CreateRequest) -> Result<Crea
         && let Some(warning) = node_limit::warning(client).await
     {
         context.tell(Event::warning(warning));
+    }
+    if checks_discovery && matches!(secrets, Secrets::Real(_)) {
+        match anonymous_access::observe_discovery(kubeconfig.expose()).await {
+            Ok(None) => {}
+            Ok(Some(refusal)) => context.tell(Event::warning(refusal.one_line())),
+            Err(cause) => context.tell(Event::warning(format!(
+                "cannot check whether joining nodes can read cluster-info: {cause}"
+            ))),
+        }
     }
     let hardened = Feature::Hardened.is_on(context);
     Ok(Created { token: Secret::new(first.token.expose()), cluster, hardened })

@@ -40,8 +40,14 @@ impl Lab {
         flags.init.bootstrap_tokens = vec![token];
         flags.init.local_api_endpoint.advertise_address = "10.0.0.5".into();
         let warns_near_node_limit = self.warns_near_node_limit;
-        let request =
-            CreateRequest { access: access(mode), config: None, flags, wanted, warns_near_node_limit };
+        let request = CreateRequest {
+            access: access(mode),
+            config: None,
+            flags,
+            wanted,
+            warns_near_node_limit,
+            checks_discovery: false,
+        };
         self.run(async |context| create(context, request).await).map_err(|e| Diagnostic::of(&e).one_line())
     }
 }

@@ -39,6 +39,7 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
         flags: configuration::Flags { init, ..configuration::Flags::default() },
         wanted,
         warns_near_node_limit: command.context.does(Difference::WarnsNearNodeLimit),
+        checks_discovery: command.context.does(Difference::ChecksDiscovery),
     };
     let created = wait(create(command.context, request))?.map_err(|e| failure(command, &e))?;
     let token = created.token.expose();
