@@ -3,26 +3,16 @@
 use std::path::Path;
 
 use host::diagnostic::Fault;
-use yaml::{Document, Span, Value};
+use kubeadm::config::user_file;
+pub(crate) use kubeadm::config::user_file::place;
+use yaml::{Document, Value};
 
 use crate::FleetError;
 
 /// Decodes the content of a file. Encodings other than UTF-8 are rejected, because characters would silently change.
 pub fn text(path: &Path, content: Vec<u8>) -> Result<String, FleetError> {
-    let text = String::from_utf8(content).map_err(|e| {
-        let good = e.as_bytes().get(..e.utf8_error().valid_up_to()).unwrap_or_default();
-        let line = good.iter().filter(|byte| **byte == b'\n').count() + 1;
-        let place = format!("{}:{line}", path.display());
-        refused(path, place, "this letter is not in UTF-8: save the file in this encoding")
-    })?;
-    let text = text.trim_start_matches('\u{feff}');
-    // Accept the line ends of classic Mac OS, a carriage return alone.
-    Ok(if text.contains('\n') { text.to_owned() } else { text.replace('\r', "\n") })
-}
-
-/// Formats a position in a file: `cluster.yaml:12:3`.
-pub(crate) fn place(path: &Path, span: Span) -> String {
-    format!("{}:{}:{}", path.display(), span.line, span.column)
+    user_file::text(path, &content)
+        .map_err(|fault| FleetError::File { path: path.into(), faults: vec![fault] })
 }
 
 /// Returns the error for a file with one fault.

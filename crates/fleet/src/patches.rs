@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use cluster::artifacts::patches::{PatchFile, PatchFileName};
+use cluster::artifacts::patches::{self, PatchFile, PatchFileName};
 use cluster::release::Release;
 use host::Observe;
 use host::diagnostic::{Diagnostic, Fault};
+use kubeadm::config::user_file;
 use kubeadm::observed::facts::files_below;
 use lifecycle::node::own_settings::PatchFiles;
 use serde::Deserialize;
@@ -14,6 +15,9 @@ use serde_json::json;
 
 use crate::FleetError;
 use crate::connection::Connection;
+
+/// A file with one of these extensions is meant as a patch.
+const PATCH_EXTENSIONS: [&str; 3] = [".yaml", ".yml", ".json"];
 
 /// A directory with patches for kubeadm.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -23,11 +27,13 @@ pub struct Patches {
     pub directory: PathBuf,
     /// The patch files by relative path. Empty until [`Self::read`] is called.
     pub(crate) files: PatchFiles,
+    /// The files that look like patches, but whose names kubeadm does not accept, each with the reason.
+    ignored: Vec<(String, String)>,
 }
 
 impl From<PathBuf> for Patches {
     fn from(directory: PathBuf) -> Self {
-        Self { directory, files: BTreeMap::new() }
+        Self { directory, ..Self::default() }
     }
 }
 
@@ -41,24 +47,64 @@ impl Patches {
             suggestion: None,
         };
         let found = files_below(host, directory).map_err(|e| fault("", Diagnostic::of(&e).one_line()))?;
-        let mut files = BTreeMap::new();
+        let (mut files, mut ignored) = (BTreeMap::new(), Vec::new());
         for PatchFile { path, content } in
             found.ok_or_else(|| fault("", "there is no such directory with patches".into()))?
         {
             let name = Path::new(&path).file_name().unwrap_or_default().to_string_lossy().into_owned();
-            // The directory may contain other files, such as a README.
-            if PatchFileName::parse(&name, release).map_err(|e| fault(&path, e.to_string()))?.is_ok() {
-                let text = String::from_utf8(content);
-                let text = text.map_err(|_| fault(&path, "save the file as UTF-8".into()))?;
-                files.insert(path, text);
+            match PatchFileName::parse(&name, release).map_err(|e| fault(&path, e.to_string()))? {
+                Ok(_) => {
+                    // The hosts get the text as it is, so that a patch that they have does not count as changed.
+                    user_file::text(&directory.join(&path), &content)?;
+                    files.insert(path, String::from_utf8_lossy(&content).into_owned());
+                }
+                Err(reason) if PATCH_EXTENSIONS.iter().any(|it| name.to_lowercase().ends_with(it)) => {
+                    ignored.push((path, reason.to_string()));
+                }
+                // The directory may contain other files, such as a README.
+                Err(_) => {}
             }
         }
         if files.is_empty() {
             let message = "no file is a patch; names are like kube-apiserver0+merge.yaml";
             return Err(fault("", message.into()));
         }
-        self.files = files;
+        (self.files, self.ignored) = (files, ignored);
         Ok(())
+    }
+
+    /// Returns warnings about what the hosts would ignore, or the faults for which they would refuse the patches.
+    pub(crate) fn check(&self) -> Result<Vec<Fault>, Vec<Fault>> {
+        let unused = |name: &str, reason: &str| {
+            user_file::fault(
+                &self.directory.join(name),
+                None,
+                format!("this file is not used as a patch: {reason}"),
+            )
+        };
+        let mut warnings: Vec<Fault> =
+            self.ignored.iter().map(|(name, reason)| unused(name, reason)).collect();
+        let mut faults = Vec::new();
+        for (name, text) in &self.files {
+            let path = self.directory.join(name);
+            // The hosts trim each document before they parse it, so their reader decides, and ours only finds the place.
+            let file = PatchFile { path: name.clone(), content: text.clone().into() };
+            let is_accepted = patches::Patches::parse("", vec![file], Release::newest()).is_ok();
+            match user_file::documents(&path, text) {
+                Ok(_) if !is_accepted => {
+                    faults.push(user_file::fault(
+                        &path,
+                        None,
+                        "kubeadm cannot read a patch that is indented as a whole",
+                    ));
+                }
+                Ok(documents) if documents.is_empty() => warnings.push(unused(name, "it is empty")),
+                Ok(documents) => warnings.extend(user_file::duplicates(&path, &documents)),
+                Err(fault) if is_accepted => warnings.push(fault),
+                Err(fault) => faults.push(fault),
+            }
+        }
+        if faults.is_empty() { Ok(warnings) } else { Err(faults) }
     }
 
     /// Uploads the patches and returns their directory on the host.

@@ -1,24 +1,26 @@
 //! The fields `hardened`, `files` and `registries`: what they add to the kubeadm documents, and what each node gets of them.
 
+use std::collections::BTreeMap;
 use std::path::{Component, Path};
 
 use cluster::artifacts::layout::CERTIFICATES_DIR;
 use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
+use host::Host;
 use host::diagnostic::Fault;
-use host::{Diagnostic, Host};
+use kubeadm::config::user_file;
 use kubeadm::control_plane::hardened::{VOLUMES, settings};
 use kubeadm::situation::names::FILES;
 use lifecycle::node::features::{ApiServerFiles, Features, RegistryFiles};
-use lifecycle::node::prepare::registries::{HOSTS, read_registries};
+use lifecycle::node::prepare::registries::{HOSTS, parse_registries};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::described::{Described, described};
 use super::named_file::{NamedFile, SIZE_LIMIT};
-use super::{Backup, ClusterFile, HostSpec, Role};
+use super::{Backup, ClusterFile, HostSpec, Role, State};
 use crate::FleetError;
 
-const CLUSTER: (&str, &str) = ("kubeadm.k8s.io/v1beta4", "ClusterConfiguration");
+pub(super) const CLUSTER: (&str, &str) = ("kubeadm.k8s.io/v1beta4", "ClusterConfiguration");
 const KUBELET: (&str, &str) = ("kubelet.config.k8s.io/v1beta1", "KubeletConfiguration");
 const VOLUME: &str = "kubewright-files";
 
@@ -57,10 +59,9 @@ impl Described for Registries {
 
 impl Registries {
     /// Returns the warnings. A `ca` with a relative path lies beside the file, and containerd looks for it beside `hosts.toml`.
-    fn read(&mut self, host: &dyn Host, beside: &Path) -> Result<Vec<String>, Fault> {
-        self.file.read(host, beside)?;
-        let found = read_registries(host, &self.file.path)
-            .map_err(|e| Fault { place: None, ..self.file.fault(Diagnostic::of(&e).one_line()) })?;
+    fn read(&mut self, host: &dyn Host, beside: &Path) -> Result<Vec<Fault>, Vec<Fault>> {
+        self.file.read(host, beside).map_err(|fault| vec![fault])?;
+        let mut found = parse_registries(&self.file.path, self.file.content.expose())?;
         self.rendered = found
             .hosts
             .iter()
@@ -68,10 +69,16 @@ impl Registries {
             .collect();
         for (name, path) in found.authorities.into_iter().filter(|(_, path)| path.is_relative()) {
             if path.components().any(|part| part == Component::ParentDir) {
-                return Err(self.file.fault(format!("the ca of {name} must lie beside this file or below it, or have its absolute path on the hosts")));
+                return Err(vec![self.file.fault(format!("the ca of {name} must lie beside this file or below it, or have its absolute path on the hosts"))]);
             }
             let mut authority = NamedFile::from(path.clone());
-            authority.read(host, &self.file.path)?;
+            authority.read(host, &self.file.path).map_err(|fault| vec![fault])?;
+            if !authority.text().contains("-----BEGIN CERTIFICATE-----") {
+                let help = "convert it: openssl x509 -inform der -in FILE";
+                found.warnings.push(authority.fault(format!(
+                    "it has no certificate in PEM format, so containerd cannot use {name}; {help}"
+                )));
+            }
             self.rendered.insert(Path::new(&name).join(path).components().collect(), authority.text());
         }
         Ok(found.warnings)
@@ -79,11 +86,11 @@ impl Registries {
 }
 
 impl ApiServerFile {
-    fn name(&self) -> &str {
+    pub(super) fn name(&self) -> &str {
         self.from.path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
     }
 
-    fn flag(&self) -> Option<&str> {
+    pub(super) fn flag(&self) -> Option<&str> {
         self.flag.as_deref().map(|flag| flag.trim_start_matches('-'))
     }
 }
@@ -135,7 +142,7 @@ impl ClusterFile {
     }
 
     /// Reads the files that `backup`, `registries` and `files` name, and adds to the kubeadm documents what `files` and `hardened` set.
-    /// Returns warnings.
+    /// Also checks the patches and the manifest of the Pod network. Returns warnings.
     pub fn read_features(&mut self, path: &Path, host: &dyn Host) -> Result<Vec<String>, FleetError> {
         let mut faults: Vec<Fault> =
             self.files.iter_mut().filter_map(|file| file.from.read(host, path).err()).collect();
@@ -145,10 +152,20 @@ impl ClusterFile {
             faults.push(Fault { place: Some(path.display().to_string()), message, suggestion: None });
         }
         faults.extend(self.backup.as_mut().and_then(|backup| backup.read(host, path).err()));
-        let warnings = self
-            .registries
-            .as_mut()
-            .and_then(|it| it.read(host, path).map_err(|fault| faults.push(fault)).ok());
+        let mut checked = Vec::from_iter(self.registries.as_mut().map(|it| it.read(host, path)));
+        checked.extend(self.network.iter().map(|network| network.check_manifest(host)));
+        // Several hosts can inherit the same patches from a group.
+        let present = self.hosts.iter().filter(|host| host.state == State::Present);
+        let patches: BTreeMap<_, _> =
+            present.filter_map(|host| host.patches.as_ref()).map(|it| (&it.directory, it)).collect();
+        checked.extend(patches.values().map(|patches| patches.check()));
+        let mut warnings = Vec::new();
+        for result in checked {
+            match result {
+                Ok(found) => warnings.extend(found),
+                Err(found) => faults.extend(found),
+            }
+        }
         if !faults.is_empty() {
             return Err(FleetError::File { path: path.into(), faults });
         }
@@ -172,7 +189,9 @@ impl ClusterFile {
         if self.hardened {
             self.add_hardened_settings();
         }
-        Ok(warnings.unwrap_or_default())
+        self.add_audit_log();
+        warnings.extend(self.check_component_settings(path));
+        Ok(warnings.into_iter().map(user_file::as_warning).collect())
     }
 
     /// Settings that the documents have are kept.
@@ -248,7 +267,7 @@ pub(crate) fn add_argument(cluster: &mut Value, component: &str, name: &str, val
     }
 }
 
-fn add_volume(cluster: &mut Value, volume: Value) {
+pub(super) fn add_volume(cluster: &mut Value, volume: Value) {
     if let Some(Value::Array(all)) = field(cluster, "apiServer", "extraVolumes", json!([]))
         && all.iter().all(|other| other["name"] != volume["name"])
     {

@@ -1,8 +1,10 @@
 //! The cluster file: its fields, how it is parsed, and the settings that each host gets from it.
 
 mod addons;
+mod audit;
 mod backup;
 mod bundle;
+mod component_settings;
 mod described;
 mod documents;
 mod edit;
@@ -27,6 +29,7 @@ use cluster::api::schema::GoDuration;
 use cluster::release::Release;
 use host::Observe;
 use host::diagnostic::Fault;
+use kubeadm::config::user_file;
 use pki::PublicKeyPin;
 use yaml::Span;
 
@@ -38,6 +41,7 @@ use documents::KubeadmDocuments;
 use features::{ApiServerFile, Registries};
 use network::Network;
 
+pub(crate) use audit::POLICY_ARGUMENT;
 pub use backup::Backup;
 pub use bundle::{Bundle, Bundles};
 pub use edit::{CA, Hosts, NEW_UIDS, UID};
@@ -132,11 +136,13 @@ described! {
         #[changes(ByField, "If you delete the field, the nodes go on; `etcd snapshot unschedule` stops them.")]
         #[serde(default)]
         pub backup: Option<Backup>,
-        /// A file beside this one with mirrors and credentials of image registries, as `node prepare --registries` takes it.
+        /// A file beside this one with mirrors and credentials of image registries, as `node prepare --registries` takes it. The
+        /// registries.yaml of k3s and RKE2 is read too.
         #[changes(Rolling, "containerd restarts, and Pods keep running. A registry that you delete stays on the nodes.")]
         #[serde(default)]
         pub registries: Option<Registries>,
-        /// Files for the API server, such as an audit policy.
+        /// Files for the API server, such as an audit policy. A policy with neither a log nor a webhook gets a rotated log in
+        /// /var/log/kubernetes/audit.
         #[changes(Rolling, "New content is tried in a sandbox; then the API servers restart.")]
         #[serde(default)]
         pub files: Vec<ApiServerFile>,
@@ -293,12 +299,8 @@ impl ClusterFile {
         let refused = |faults| FleetError::File { path: path.into(), faults };
         let fault = |place, message: String| Fault { place: Some(place), message, suggestion: None };
         let document = document::read(path, text)?;
-        let sentence = |problem: &yaml::Problem| match problem.path.as_str() {
-            "" => problem.kind.to_string(),
-            path => format!("{path}: {}", problem.kind),
-        };
         let problems = |all: &[yaml::Problem]| {
-            all.iter().map(|problem| fault(place(problem.span), sentence(problem))).collect::<Vec<_>>()
+            all.iter().map(|it| user_file::fault_of_problem(path, it)).collect::<Vec<_>>()
         };
         let mut root = document.root;
         let misplaced = groups::name(&mut root);

@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
-use host::Observe;
 use host::diagnostic::Fault;
+use host::{Diagnostic, Observe};
+use kubeadm::config::user_file;
 use kubeadm::network::{CHOICES, MAKE_CILIUM, Source};
 use serde::Deserialize;
 use serde_json::Value;
@@ -24,11 +25,33 @@ pub struct Network {
     pub identity: String,
     /// The network plugin, if it is known before the manifest is applied.
     pub plugin: Option<String>,
+    /// Whether the name is the path of a manifest on this machine.
+    is_local: bool,
 }
 
 impl From<String> for Network {
     fn from(name: String) -> Self {
-        Self { identity: name.clone(), plugin: plugin(&name, None), name }
+        Self { identity: name.clone(), plugin: plugin(&name, None), name, is_local: false }
+    }
+}
+
+impl Network {
+    /// Checks a manifest beside the cluster file. Returns the warnings, or why no host could apply the manifest.
+    pub(super) fn check_manifest(&self, host: &dyn Observe) -> Result<Vec<Fault>, Vec<Fault>> {
+        if !self.is_local {
+            return Ok(Vec::new());
+        }
+        let path = Path::new(&self.name);
+        let unreadable = |reason: String| vec![user_file::fault(path, None, reason)];
+        let content = host.read_text(path).map_err(|e| unreadable(Diagnostic::of(&e).one_line()))?;
+        let content = content.ok_or_else(|| unreadable("there is no such file".into()))?;
+        let text = match user_file::text(path, &content) {
+            Ok(text) => text,
+            // The letter may stand in a comment, where it does no harm.
+            Err(fault) => return Ok(vec![fault]),
+        };
+        let documents = user_file::documents(path, &text).map_err(|fault| vec![fault])?;
+        Ok(user_file::duplicates(path, &documents))
     }
 }
 
@@ -74,7 +97,8 @@ impl ClusterFile {
             let digest: String =
                 Sha256::digest(&text).iter().take(6).map(|byte| format!("{byte:02x}")).collect();
             let plugin = plugin(&name, String::from_utf8(text).ok());
-            self.network = Some(Network { name, identity: format!("manifest {digest}"), plugin });
+            self.network =
+                Some(Network { name, identity: format!("manifest {digest}"), plugin, is_local: true });
             return None;
         }
         let name = name.to_str().filter(|name| !name.contains(['/', '.']))?;

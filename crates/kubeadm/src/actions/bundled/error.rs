@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use bundle::BundleError;
 use cluster::kube::FetchError;
-use host::diagnostic::ExitStatus;
+use host::diagnostic::{ExitStatus, Fault};
 use host::{Code, Explain, HostError};
 use thiserror::Error;
 
@@ -66,8 +66,8 @@ pub enum PrepareError {
     #[error("apt cannot read its sources: {said}")]
     Sources { said: String },
     /// The file given with `--registries` is invalid.
-    #[error("{path} cannot be used: {reason}")]
-    Registries { path: PathBuf, reason: String },
+    #[error("{path} cannot be used")]
+    Registries { path: PathBuf, faults: Vec<Fault> },
     #[error("this machine has no iptables-legacy")]
     NoLegacyIptables,
     #[error("this machine has no network adapter {name}")]
@@ -194,6 +194,13 @@ impl Explain for PrepareError {
             Self::RuntimeConfig { .. } => "nothing was changed; fix the file, and run the command again".into(),
             _ => self.inner()?.help()?,
         })
+    }
+
+    fn faults(&self) -> Vec<Fault> {
+        match self {
+            Self::Registries { faults, .. } => faults.clone(),
+            _ => self.inner().map(Explain::faults).unwrap_or_default(),
+        }
     }
 
     fn exit_status(&self) -> ExitStatus {

@@ -33,7 +33,9 @@ pub(crate) const KUBELET_FILE_MODE: u32 = 0o600;
 
 /// The volumes of the API server: name, path, type, and whether it is read-only.
 pub const VOLUMES: [(&str, &str, &str, bool); 2] =
-    [("audit-policy", AUDIT_POLICY, "File", true), ("audit-logs", AUDIT_LOGS, "DirectoryOrCreate", false)];
+    [("audit-policy", AUDIT_POLICY, "File", true), AUDIT_LOG_VOLUME];
+/// The one of the [`VOLUMES`] that holds the audit log.
+pub const AUDIT_LOG_VOLUME: (&str, &str, &str, bool) = ("audit-logs", AUDIT_LOGS, "DirectoryOrCreate", false);
 
 /// Adds the hardened component settings to a configuration, except those that it already sets.
 pub fn add_settings(config: &mut InitConfiguration) {
