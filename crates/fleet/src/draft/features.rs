@@ -15,15 +15,7 @@ pub fn of_features(found: &FoundFeatures) -> (String, Vec<String>) {
     let FoundFeatures { is_hardened, encryption, backups, files, registries } = found;
     let (mut lines, mut notes) = (Vec::new(), Vec::new());
     lines.extend(is_hardened.then(|| "hardened: true".to_owned()));
-    // JSON keeps the host's texts from becoming fields or lines of their own.
-    lines.extend(encryption.iter().map(|(provider, resources)| match provider {
-        ProviderChoice::Static(cipher) => {
-            format!("encryption: {{provider: {}, resources: {}}}", cipher.name(), json!(resources))
-        }
-        ProviderChoice::Kms(endpoint) => {
-            format!("encryption: {{kms: {}, resources: {}}}", json!(endpoint), json!(resources))
-        }
-    }));
+    lines.extend(encryption.iter().map(encryption_line));
     if let Some(settings) = backups {
         let named = [
             ("key", Some(&settings.key)),
@@ -52,6 +44,18 @@ pub fn of_features(found: &FoundFeatures) -> (String, Vec<String>) {
         notes.push(format!("containerd has settings for the registries {}, which a new node would lack. Describe them for the field registries", json!(registries)));
     }
     (lines.iter().flat_map(|line| ["\n", line, "\n"]).collect(), notes)
+}
+
+/// The field `encryption`. JSON keeps the texts of a host or another tool from becoming fields or lines of their own.
+pub(super) fn encryption_line((provider, resources): &(ProviderChoice, Vec<String>)) -> String {
+    match provider {
+        ProviderChoice::Static(cipher) => {
+            format!("encryption: {{provider: {}, resources: {}}}", cipher.name(), json!(resources))
+        }
+        ProviderChoice::Kms(endpoint) => {
+            format!("encryption: {{kms: {}, resources: {}}}", json!(endpoint), json!(resources))
+        }
+    }
 }
 
 #[cfg(test)]

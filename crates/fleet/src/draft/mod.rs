@@ -6,6 +6,7 @@
 mod addresses;
 mod adoption;
 mod certificates;
+mod companions;
 mod features;
 mod foreign;
 mod k0sctl;
@@ -21,12 +22,14 @@ use cluster::api::dns_name::is_valid_subdomain;
 use cluster::artifacts::node::CONTROL_PLANE_LABEL;
 use cluster::release::Release;
 use host::diagnostic::Fault;
+use lifecycle::encryption::ProviderChoice;
 use serde_json::{Value, json};
 
 use crate::file::{Effect, HostSpec, Role, State, Taint};
 
 pub use addresses::{Login, from_addresses};
 pub use adoption::{Objects, from_cluster, from_described};
+pub use companions::Companion;
 pub use features::of_features;
 pub use k0sctl::from_k0sctl;
 pub use kubespray::from_kubespray;
@@ -55,6 +58,10 @@ pub struct Draft {
     pub endpoint: Option<String>,
     /// The Pod network to install.
     pub network: Option<String>,
+    /// The provider that encrypts resources in etcd, and these resources.
+    pub encryption: Option<(ProviderChoice, Vec<String>)>,
+    /// The files that belong beside the cluster file.
+    pub companions: Vec<Companion>,
     /// The kubeadm documents with the settings for all nodes.
     pub kubeadm: Vec<Value>,
     /// The hosts, in the order in which the file lists them.
@@ -71,6 +78,8 @@ impl Draft {
             kubernetes_version: Release::newest().tag(),
             endpoint: None,
             network: None,
+            encryption: None,
+            companions: Vec::new(),
             kubeadm: Vec::new(),
             hosts: Vec::new(),
             notes: Vec::new(),

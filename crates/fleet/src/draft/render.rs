@@ -2,7 +2,8 @@
 
 use serde_json::{Map, Value, json};
 
-use super::Draft;
+use super::features::encryption_line;
+use super::{Companion, Draft};
 use crate::file::{API_VERSION, Endpoint, HostSpec, KIND, PROXY, Role, Ssh, State};
 
 impl Draft {
@@ -55,6 +56,15 @@ impl Draft {
             section(
                 "The network between Pods: flannel, calico, or the file or URL of a manifest.",
                 format!("network: {}", scalar(network)),
+            );
+        }
+        if let Some(encryption) = &self.encryption {
+            section("These resources are encrypted in etcd, with a new key.", encryption_line(encryption));
+        }
+        for Companion { name, field: (field, value), source: (setting, _), .. } in &self.companions {
+            section(
+                &format!("The file {name} lies beside this one, and comes from {setting}."),
+                format!("{field}: {value}"),
             );
         }
         let hosts: String = self.hosts.iter().map(|host| format!("\n{}", item(host))).collect();

@@ -3,6 +3,7 @@
 //! Based on Kubespray's documentation of inventories and variables, and on Ansible's parsers.
 
 mod by_host;
+mod features;
 mod ini;
 mod inventory;
 mod literal;
@@ -96,6 +97,7 @@ pub fn from_kubespray(machine: &dyn Observe, path: &Path) -> Result<Draft, Fleet
         draft.note(etcd, message);
     }
     settings::convert(&first, &mut draft);
+    features::convert(&first, &mut draft);
     let place = |word: &str| {
         let variable = targets::variable_of(word).and_then(|name| first.own(name));
         variable.and_then(|found| found.place).or_else(|| known.place_of(word))

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use host::diagnostic::Fault;
 use serde_json::{Value, json};
 
+use super::features::FOR_ALL_HOSTS;
 use super::inventory::{Layer, Variable};
 use super::targets::{BY_HOST, GATES, OIDC, TARGETS, TLS};
 use super::variables::{Known, Variables};
@@ -83,6 +84,15 @@ const SWITCHES: [(&str, &str); 10] = [
     ("kube_apiserver_tracing_", "kube_apiserver_tracing"),
     ("external_", "external_cloud_provider"),
 ];
+/// The switches for which Kubespray writes a file for the API server, each with the argument that names the file.
+const API_SERVER_FILES: [(&str, &str); 6] = [
+    ("kubernetes_audit_webhook", "audit-webhook-config-file"),
+    ("kube_webhook_token_auth", "authentication-token-webhook-config-file"),
+    ("kube_webhook_authorization", "authorization-webhook-config-file"),
+    ("kube_apiserver_admission_control_config_file", "admission-control-config-file"),
+    ("kube_pod_security_use_default", "admission-control-config-file"),
+    ("kube_apiserver_tracing", "tracing-config-file"),
+];
 /// Kubespray ignores the first variable of a pair if the second is set.
 const REPLACED: [(&str, &str); 1] = [("etcd_metrics_port", "etcd_listen_metrics_urls")];
 /// The suffixes of variables that say where Kubespray downloads programs and images. Here, those come from the bundle.
@@ -131,8 +141,14 @@ pub fn of(known: &Arc<Known>, cluster: &Variables, hosts: &[String]) -> Vec<Faul
         // The note does not show the value, which may be a secret.
         let reason = match is_known {
             true if common.is_some() && !differs => continue,
-            true => "counts only for some hosts, and is not in the new file",
-            false => "has no equivalent",
+            true => "counts only for some hosts, and is not in the new file".into(),
+            false => match API_SERVER_FILES.iter().find(|(switch, _)| *switch == name) {
+                Some((_, flag)) => format!("is left out; give the field files a file with the flag {flag}"),
+                None if FOR_ALL_HOSTS.contains(&name) => {
+                    "counts only for some hosts, and is not in the new file".into()
+                }
+                None => "has no equivalent".to_owned(),
+            },
         };
         let place = variable.place.clone();
         findings.insert((

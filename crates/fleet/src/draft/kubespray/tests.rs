@@ -10,13 +10,13 @@ use super::*;
 use crate::draft::tests::{notes, read_back};
 use crate::file::{Argument, ClusterFile};
 
-const ONE: &str = "[kube_control_plane]\ncp1 ansible_host=192.0.2.11\n";
+pub(super) const ONE: &str = "[kube_control_plane]\ncp1 ansible_host=192.0.2.11\n";
 
 /// An inventory in a temporary directory.
-struct Files(TempDir);
+pub(super) struct Files(TempDir);
 
 impl Files {
-    fn new(files: &[(&str, &str)]) -> Self {
+    pub(super) fn new(files: &[(&str, &str)]) -> Self {
         let directory = Self(tempfile::tempdir().unwrap());
         files.iter().for_each(|(name, text)| directory.write(name, text.as_bytes()));
         directory
@@ -32,7 +32,7 @@ impl Files {
         machine.write_file(&FileSpec::new(&self.path(name), 0o600, content)).unwrap();
     }
 
-    fn import(&self, name: &str) -> Result<Draft, FleetError> {
+    pub(super) fn import(&self, name: &str) -> Result<Draft, FleetError> {
         from_kubespray(&LocalHost::new(None), &self.path(name))
     }
 

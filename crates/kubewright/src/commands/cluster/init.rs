@@ -7,7 +7,7 @@ use cluster::kube::{Client, Connection as Access};
 use fleet::agent::Question;
 use fleet::connection::Connection;
 use fleet::document;
-use fleet::draft::{self, Draft, Login, Objects};
+use fleet::draft::{self, Companion, Draft, Login, Objects};
 use fleet::file::HostSpec;
 use host::diagnostic::Fault;
 use host::files::FileSpec;
@@ -30,6 +30,9 @@ const FILE: &str = "cluster.yaml";
 struct Described {
     file: String,
     notes: Vec<Note>,
+    /// No host can make this machine write a file.
+    #[serde(skip)]
+    companions: Vec<Companion>,
 }
 
 #[derive(Deserialize)]
@@ -43,13 +46,12 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     let format = format(command)?;
     let path = target(command);
     let host = command.context.host;
-    let prints = command.invocation.flags.string(names::OUTPUT) != "text";
-    if !prints && host.info(&path).map_err(|e| Failure::of(&e))?.is_some() {
+    if !prints(command) && host.info(&path).map_err(|e| Failure::of(&e))?.is_some() {
         let message = format!("{} exists already", path.display());
         let help = "choose another name: kubewright cluster init [...] FILE";
         return Err(Failure::refused(Code("cluster.exists"), message, help));
     }
-    let Described { file, notes } = describe(command)?;
+    let Described { file, notes, companions } = describe(command)?;
     let note = |note: &Note| {
         let place = note.place.as_deref().map_or(Document::Null, Document::text);
         Document::Object(vec![("place", place), ("message", Document::text(note.message.as_str()))])
@@ -63,19 +65,43 @@ pub fn run(command: &Command<'_>) -> Result<(), Failure> {
     }
     // A bare file name has no parent directory, which is needed for the temporary file.
     let place = Path::new(".").join(&path);
+    for Companion { name, content, .. } in &companions {
+        let beside = place.with_file_name(name);
+        host.write_file(&FileSpec::new(&beside, 0o600, content.expose().as_bytes()))
+            .map_err(|e| Failure::of(&e))?;
+    }
     // Only the owner may read the file, because etcd and control-plane settings can contain passwords.
     host.write_file(&FileSpec::new(&place, 0o600, file.as_bytes())).map_err(|e| Failure::of(&e))?;
     for Note { place, message } in &notes {
         let place = place.as_ref().map(|place| format!("{place}: ")).unwrap_or_default();
         render::print(&format!("note: {place}{message}\n"));
     }
+    let beside: String =
+        companions.iter().map(|it| format!(", {}", path.with_file_name(it.name).display())).collect();
     let gap = if notes.is_empty() { "" } else { "\n" };
     render::print(&format!(
-        "{gap}Wrote {}. Look through it, and then see what would be done:\n\n  kubewright cluster plan {}\n",
+        "{gap}Wrote {}{beside}. Look through it, and then see what would be done:\n\n  kubewright cluster plan {}\n",
         path.display(),
         ShellWord::of(&path)
     ));
     Ok(())
+}
+
+/// Whether the file is printed instead of written.
+fn prints(command: &Command<'_>) -> bool {
+    command.invocation.flags.string(names::OUTPUT) != "text"
+}
+
+/// Why a file cannot be written beside the cluster file. A file with other content is never replaced.
+fn obstacle(command: &Command<'_>, companion: &Companion) -> Option<String> {
+    let (cluster_file, content) = (target(command), companion.content.expose().as_bytes());
+    let path = cluster_file.with_file_name(companion.name);
+    match command.context.host.read_small_text(&path) {
+        _ if prints(command) => Some("--output writes no files".into()),
+        Ok(existing) if path != cluster_file && existing.as_ref().is_none_or(|it| it == content) => None,
+        Ok(_) => Some(format!("the name {} is taken", path.display())),
+        Err(e) => Some(host::Diagnostic::of(&e).one_line()),
+    }
 }
 
 /// Returns the path of the file to write.
@@ -159,11 +185,12 @@ fn from_kubeconfig(command: &Command<'_>, path: &str, login: &Login) -> Result<D
 fn finish(draft: Draft) -> Described {
     let file = draft.to_yaml(&file_name(&draft.kubernetes_version));
     let notes = draft.notes.into_iter().map(|Fault { place, message, .. }| Note { place, message });
-    Described { file, notes: notes.collect() }
+    Described { file, notes: notes.collect(), companions: draft.companions }
 }
 
 /// Like `finish`, for a draft from another tool's file. Adds notes for everything that `cluster plan` would reject.
-fn finish_other(command: &Command<'_>, draft: Draft) -> Described {
+fn finish_other(command: &Command<'_>, mut draft: Draft) -> Described {
+    draft.leave_out_companions(|companion| obstacle(command, companion));
     let mut described = finish(draft);
     let path = target(command);
     let checked = parse(command, &path, &described.file)
@@ -199,6 +226,10 @@ fn from_host(command: &Command<'_>, address: &str, login: &Login) -> Result<Desc
     let (fields, left) =
         draft::of_features(&connection.query(&Question::FoundFeatures).map_err(|e| Failure::of(&e))?);
     let left = left.into_iter().map(|message| Note { place: None, message });
-    let Described { file, notes } = finish(draft);
-    Ok(Described { file: file + &fields, notes: notes.into_iter().chain(said).chain(left).collect() })
+    let Described { file, notes, companions } = finish(draft);
+    Ok(Described {
+        file: file + &fields,
+        notes: notes.into_iter().chain(said).chain(left).collect(),
+        companions,
+    })
 }
