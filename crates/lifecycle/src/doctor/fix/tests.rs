@@ -1,0 +1,142 @@
+//! Repairs and their undoing on a machine in memory.
+
+use host::Observe;
+use kubeadm::testbed::fake_host::FakeHost;
+use kubeadm::testbed::{Testbed, now};
+use pki::{CaSpec, KeyAlgorithm, PrivateKey, Validity};
+
+use super::*;
+
+#[test]
+fn what_was_mended_is_taken_back() {
+    const COPY: &str = "/etc/kubernetes/manifests/kube-apiserver.yaml.bak";
+    const OWN: &str = "/home/a/.kube/config";
+    let mut machine = FakeHost::ready();
+    machine
+        .file(COPY, "kind: Pod")
+        .file(ADMIN_KUBECONFIG, "new")
+        .file(OWN, "old")
+        .owned(OWN, 1000, 1000, 0o600)
+        .directory("/etc/sysctl.d");
+    let fixes = [
+        Fix::MoveAway(COPY.into()),
+        Fix::ReplaceKubeconfig(OWN.into()),
+        Fix::SetParameter("net.ipv4.ip_forward", "1"),
+    ];
+    let testbed = Testbed::new(machine);
+    let (told, host) = testbed.run(async |context| {
+        apply(context, &fixes, &RepairPlan::default()).await.unwrap();
+        let read = |path: &str| context.host.read(Path::new(path)).unwrap();
+        assert_eq!((read(COPY), read(OWN)), (None, Some(b"new".to_vec())));
+        let info = context.host.info(Path::new(OWN)).unwrap().unwrap();
+        assert_eq!((info.uid, info.gid, info.mode), (0, 0, 0o600));
+        assert_eq!(read(PARAMETERS), Some(b"net.ipv4.ip_forward = 1\n".to_vec()));
+        let planned = to_take_back(context, NodeState::Broken).unwrap();
+        assert_eq!(planned.last().map(String::as_str), Some(format!("restore {COPY}").as_str()));
+        roll_back(context, NodeState::Broken).unwrap()
+    });
+    assert_eq!(told.len(), 4, "{told:?}");
+    let read = |path: &str| host.read(Path::new(path)).unwrap();
+    assert_eq!((read(COPY), read(OWN)), (Some(b"kind: Pod".to_vec()), Some(b"old".to_vec())));
+    assert_eq!(read(PARAMETERS), None);
+}
+
+/// The CA certificate of some cluster.
+fn authority() -> String {
+    let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256).unwrap();
+    let validity = Validity { not_before: now(), not_after: now() };
+    pki::issue_ca(&key, &CaSpec { common_name: "kubernetes".into(), validity }).unwrap().to_pem()
+}
+
+#[test]
+fn only_the_last_run_on_a_node_of_this_cluster_is_taken_back() {
+    const CA: &str = "/etc/kubernetes/pki/ca.crt";
+    let mut machine = FakeHost::ready();
+    machine.file(CA, authority());
+    Testbed::new(machine).run(async |context| {
+        apply(context, &[Fix::Start("kubelet")], &RepairPlan::default()).await.unwrap();
+        apply(context, &[Fix::Start("crio"), Fix::Enable("crio")], &RepairPlan::default()).await.unwrap();
+        let undo = |node| roll_back(context, node).unwrap();
+        let last = ["disabled crio at boot", "crio keeps running, because this node works"];
+        assert_eq!(undo(NodeState::Working), last);
+        let other = authority();
+        let own = context.host.read(Path::new(CA)).unwrap().unwrap();
+        let trust =
+            |ca: &[u8]| context.host.write_file(&FileSpec::new(Path::new(CA), 0o644, ca)).unwrap();
+        trust(other.as_bytes());
+        assert!(undo(NodeState::Broken).is_empty());
+        trust(&own);
+        assert_eq!(undo(NodeState::Broken), ["stopped kubelet"]);
+        assert!(undo(NodeState::Broken).is_empty());
+    });
+}
+
+#[test]
+fn notes_without_runs_are_still_taken_back() {
+    let testbed = Testbed::new(FakeHost::ready());
+    let told = testbed.run(async |context| {
+        let path = context.state_directory.join(NOTES);
+        let text = br#"[{"started":"containerd"},{"set":{"name":"net.ipv4.ip_forward","before":"0"}}]"#;
+        context.host.write_file(&FileSpec::new(&path, 0o600, text)).unwrap();
+        roll_back(context, NodeState::Broken).unwrap()
+    });
+    assert_eq!(told.0, ["set net.ipv4.ip_forward to 0", "stopped containerd"]);
+}
+
+#[test]
+fn the_etcd_for_events_is_taken_out_and_put_back() {
+    let manifest = "spec:\n  containers:\n  - command:\n    - kube-apiserver\n    - --etcd-servers-overrides=/events#https://a:1\n";
+    let mut machine = FakeHost::ready();
+    machine.file(&Component::KubeApiServer.manifest(), manifest);
+    Testbed::new(machine).run(async |context| {
+        let mut notes = Notes::load(context).unwrap();
+        notes.runs.push(Run { cluster: None, done: vec![Done::Started("kubelet".into())] });
+        notes.perform(context, &Fix::TakeOutEventsEtcd).unwrap();
+        assert_eq!(events_override::overrides(&load_manifest(context).unwrap()).events(), None);
+        let stored = context.host.read(&context.state_directory.join(NOTES)).unwrap().unwrap();
+        let expected = r#"[{"cluster":null,"done":[{"started":"kubelet"},"took-out-events-etcd"]}]"#;
+        assert_eq!(String::from_utf8(stored).unwrap(), expected);
+        assert_eq!(roll_back(context, NodeState::Working).unwrap().len(), 2);
+        assert_eq!(load_manifest(context).unwrap(), manifest);
+    });
+}
+
+#[test]
+fn what_fails_is_not_noted() {
+    Testbed::new(FakeHost::ready()).run(async |context| {
+        let mut notes = Notes::load(context).unwrap();
+        notes.runs.push(Run { cluster: None, done: Vec::new() });
+        let failed = || Err::<(), _>(HostError::NoServiceManager);
+        notes.make(context, Done::Started("crio".into()), failed).unwrap_err();
+        assert!(to_take_back(context, NodeState::Broken).unwrap().is_empty());
+    });
+}
+
+#[test]
+fn what_others_have_written_since_is_kept() {
+    const COPY: &str = "/etc/kubernetes/manifests/a.yaml";
+    let mut machine = FakeHost::ready();
+    machine.file(COPY, "old");
+    Testbed::new(machine).run(async |context| {
+        apply(context, &[Fix::MoveAway(COPY.into())], &RepairPlan::default()).await.unwrap();
+        context.host.write_file(&FileSpec::new(Path::new(COPY), 0o600, b"new")).unwrap();
+        let told = roll_back(context, NodeState::Broken).unwrap();
+        let kept = "/var/lib/kubewright/fixes/1";
+        assert_eq!(told, [format!("restored {COPY}; the present one is kept in {kept}")]);
+        let read = |path: &str| context.host.read(Path::new(path)).unwrap().unwrap();
+        assert_eq!((read(COPY), read(kept)), (b"old".to_vec(), b"new".to_vec()));
+    });
+}
+
+#[test]
+fn a_link_comes_back_with_the_mode_of_its_target() {
+    const OWN: &str = "/root/.kube/config";
+    let mut machine = FakeHost::ready();
+    machine.file("/srv/config", "old").owned("/srv/config", 0, 0, 0o600);
+    machine.link(OWN, "/srv/config").owned(OWN, 0, 0, 0o777);
+    Testbed::new(machine).run(async |context| {
+        apply(context, &[Fix::MoveAway(OWN.into())], &RepairPlan::default()).await.unwrap();
+        roll_back(context, NodeState::Broken).unwrap();
+        assert_eq!(context.host.info(Path::new(OWN)).unwrap().unwrap().mode, 0o600);
+    });
+}
