@@ -4,8 +4,8 @@
 unusual_cluster() {
     kubeadm reset --force >/dev/null; mkdir -p /etc/kubernetes/own; key_file /etc/kubernetes/own/keys.yaml
     printf 'apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: None}]\n' >/etc/kubernetes/own/audit.yaml
-    echo '{apiVersion: pod-security.admission.config.k8s.io/v1, kind: PodSecurityConfiguration, defaults: {warn: baseline}}' >/etc/kubernetes/own/pods.yaml
-    echo '{apiVersion: apiserver.config.k8s.io/v1, kind: AdmissionConfiguration, plugins: [{name: PodSecurity, path: /own/pods.yaml}]}' >/etc/kubernetes/own/admission.yaml
+    echo $'---\n{apiVersion: pod-security.admission.config.k8s.io/v1, kind: PodSecurityConfiguration, defaults: {warn: baseline}}' >/etc/kubernetes/own/pods.yaml
+    echo $'---\n{apiVersion: apiserver.config.k8s.io/v1, kind: AdmissionConfiguration, plugins: [{name: PodSecurity, path: /own/pods.yaml}]}' >/etc/kubernetes/own/admission.yaml
     sed -i -e 's|10.96.0.0/12"|10.112.0.0/16"\n  dnsDomain: own.test|' -e 's|10.244.0.0/16|10.244.0.0/18|' \
         -e "s|^  name: cp1|&\n  kubeletExtraArgs: [{name: node-ip, value: $(address cp1)}]|" -e '/^kind: ClusterConfiguration/r /dev/stdin' kubeadm.yaml <<END
 etcd: {local: {dataDir: /data/etcd, serverCertSANs: [etcd.own.test]}}
@@ -36,8 +36,12 @@ works() {
     pgrep -x etcd; pgrep kube-controller; pgrep kube-scheduler; kubewright doctor -o 'jsonpath={.causes[*].code}' | not grep file-missing
 }
 eventually() { local end=$((SECONDS + 200)); until (set -e; "$@") &>attempt & wait $!; do [ $SECONDS -lt $end ] || { cat attempt; return 1; }; sleep 1; done; }
-# Runs the first repair that `doctor` prints.
-follow_advice() { (kubewright doctor || true) >printed; cat printed; $(grep -om1 'kubewright doctor --fix.*' printed) --yes; }
+# Runs the first repair that `doctor` prints. On an overloaded machine, the components may need longer than it waits.
+follow_advice() {
+    (kubewright doctor || true) >printed; cat printed
+    $(grep -om1 'kubewright doctor --fix.*' printed) --yes &>repaired || sed 1,/^Afterwards/d repaired | grep -q doctor.overloaded || { cat repaired; return 1; }
+    cat repaired
+}
 # The processes that have read the files are gone, as after a boot.
 restart_all() { systemctl stop kubelet; pkill -KILL '^(etcd|kube-(apiserver|controller|scheduler))' || true; systemctl start kubelet; }
 # repairs_each CHECK DAMAGE PATH...: damages one path at a time, follows the advice, and compares `files` or `picture` with before.

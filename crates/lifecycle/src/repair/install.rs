@@ -52,7 +52,10 @@ impl RepairPlan {
             let reader = Reader::Component(component);
             let would_stop_api_server =
                 component == Component::Etcd && self.fails(Reader::Component(Component::KubeApiServer));
-            if files_of(reader).next().is_none() || self.fails(reader) || would_stop_api_server {
+            let has_new_manifest =
+                self.files.iter().any(|file| file.lost.role == FileRole::Manifest(component));
+            let is_affected = has_new_manifest || files_of(reader).next().is_some();
+            if !is_affected || self.fails(reader) || would_stop_api_server {
                 continue;
             }
             let is_healthy =
@@ -66,8 +69,8 @@ impl RepairPlan {
                 components.push(component.name().to_owned());
             }
         }
-        let has_manifest = self.files.iter().any(|file| file.lost.path.starts_with(MANIFESTS_DIR));
-        let is_due = has_manifest || files_of(Reader::Kubelet).next().is_some() || !components.is_empty();
+        // A kubelet that restarts beside an API server without etcd starts no Pod, so it is not restarted for a manifest alone.
+        let is_due = files_of(Reader::Kubelet).next().is_some() || !components.is_empty();
         (is_due && !self.fails(Reader::Kubelet)).then_some(Restart { components })
     }
 

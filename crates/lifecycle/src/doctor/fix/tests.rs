@@ -61,8 +61,7 @@ fn only_the_last_run_on_a_node_of_this_cluster_is_taken_back() {
         assert_eq!(undo(NodeState::Working), last);
         let other = authority();
         let own = context.host.read(Path::new(CA)).unwrap().unwrap();
-        let trust =
-            |ca: &[u8]| context.host.write_file(&FileSpec::new(Path::new(CA), 0o644, ca)).unwrap();
+        let trust = |ca: &[u8]| context.host.write_file(&FileSpec::new(Path::new(CA), 0o644, ca)).unwrap();
         trust(other.as_bytes());
         assert!(undo(NodeState::Broken).is_empty());
         trust(&own);
