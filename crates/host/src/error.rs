@@ -19,6 +19,9 @@ pub enum HostError {
         path: PathBuf,
         source: io::Error,
     },
+    /// A file could not be read, and the run would otherwise have acted as if the file were absent.
+    #[error("stopped, because the next change may depend on {path}, which cannot be read")]
+    Unreadable { path: PathBuf, source: io::Error },
     /// The host is not free for an operation, because another one is unfinished.
     #[error("{reason}")]
     Unfinished { reason: String, help: String, code: Code, status: crate::diagnostic::ExitStatus },
@@ -111,6 +114,7 @@ impl HostError {
     pub fn io(&self) -> Option<&io::Error> {
         match self {
             Self::File { source, .. }
+            | Self::Unreadable { source, .. }
             | Self::Run { source, .. }
             | Self::UnitProgram { source, .. }
             | Self::System { source, .. } => Some(source),
@@ -128,6 +132,7 @@ impl Explain for HostError {
     fn code(&self) -> Code {
         Code(match self {
             Self::File { .. } => "host.file",
+            Self::Unreadable { .. } => "host.unreadable",
             Self::Unfinished { code, .. } => code.0,
             Self::Foreign { .. } => "host.foreign",
             Self::Link { .. } => "host.link",
@@ -148,6 +153,10 @@ impl Explain for HostError {
             Self::Link { path } => {
                 Some(format!("replace the link with a real file or directory; to see where it leads: ls -l {}", ShellWord::of(path)))
             }
+            Self::Unreadable { path, .. } => Some(format!(
+                "repair the file or its file system, or move the file away if it is lost; then run the same command again. To see its state: ls -ld {}",
+                ShellWord::of(path)
+            )),
             Self::Unfinished { help, .. } | Self::Foreign { help, .. } => Some(help.clone()),
             Self::NoProgram { program, .. } => Some(format!("install the package that contains {program}")),
             Self::UnitProgram { .. } => Some(
@@ -179,7 +188,7 @@ impl Explain for HostError {
             Self::Locked { .. } => crate::diagnostic::ExitStatus::Locked,
             Self::Unfinished { status, .. } => *status,
             Self::File { .. } if self.is_too_large() => crate::diagnostic::ExitStatus::Validation,
-            Self::Foreign { .. } => crate::diagnostic::ExitStatus::Unsafe,
+            Self::Foreign { .. } | Self::Unreadable { .. } => crate::diagnostic::ExitStatus::Unsafe,
             _ => crate::diagnostic::ExitStatus::General,
         }
     }

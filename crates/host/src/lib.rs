@@ -10,6 +10,7 @@ pub mod commands;
 pub mod diagnostic;
 pub mod error;
 pub mod facts;
+pub mod failed_reads;
 #[cfg_attr(windows, path = "files/windows.rs")]
 pub mod files;
 pub mod foreground;
@@ -27,6 +28,7 @@ pub mod packet_filter;
 pub mod portable;
 pub mod secret;
 pub mod service;
+pub mod watched;
 pub mod windows;
 
 mod encoding;

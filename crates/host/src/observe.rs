@@ -10,6 +10,7 @@ use std::time::SystemTime;
 use crate::action::Action;
 use crate::commands::Output;
 use crate::facts::{Facts, Mount, NetworkFacts};
+use crate::failed_reads::FailedReads;
 use crate::files::{FileSpec, PartialFile};
 use crate::service::{Query, ServiceAction, ServiceManager};
 use crate::windows::{self, Windows};
@@ -53,6 +54,12 @@ pub struct ListenError {
 
 /// Inspects a host. No method writes, so code that has only this trait cannot change anything.
 pub trait Observe: Send + Sync {
+    /// The reads that have failed on this host. Only a [`WatchedHost`](crate::watched::WatchedHost) notes any.
+    fn failed_reads(&self) -> &FailedReads {
+        static NONE: FailedReads = FailedReads::new();
+        &NONE
+    }
+
     /// The content of a file, links followed; `None` when it does not exist.
     fn read(&self, path: &Path) -> Result<Option<Vec<u8>>, HostError>;
 
@@ -75,8 +82,16 @@ pub trait Observe: Send + Sync {
     }
 
     /// Whether a path exists. This includes anonymous pipes and files that this user cannot read.
+    fn try_exists(&self, path: &Path) -> Result<bool, HostError> {
+        match self.read(path) {
+            Err(_) if matches!(self.info(path), Ok(Some(_))) => Ok(true),
+            content => Ok(content?.is_some()),
+        }
+    }
+
+    /// Like [`Self::try_exists`]. If the answer is not known, it is `true`, and counts among the [`Self::failed_reads`].
     fn exists(&self, path: &Path) -> bool {
-        !matches!(self.read(path), Ok(None))
+        self.try_exists(path).unwrap_or(true)
     }
 
     /// Reads up to `length` bytes at `offset` from an existing file, following links.

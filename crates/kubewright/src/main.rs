@@ -15,6 +15,7 @@ use std::process::ExitCode;
 use cluster::artifacts::layout::WINDOWS_PROGRAMS_DIR;
 use host::Code;
 use host::local::LocalHost;
+use host::watched::WatchedHost;
 use kubeadm::Difference;
 use kubeadm::actions::bundled::layout;
 use kubeadm::config::release_choice;
@@ -51,6 +52,7 @@ fn run() -> ExitCode {
         // `node prepare` installs programs there if it has to, and the `PATH` of `sudo` may lack that directory.
         host = host.also_searching(layout::APART);
     }
+    let host = WatchedHost::new(&host);
     let asked = ReleaseInputs {
         option: cli::take_kubeadm_version(&mut arguments),
         variable: surroundings.kubeadm_version.clone(),

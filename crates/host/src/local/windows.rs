@@ -120,10 +120,14 @@ impl Observe for LocalHost {
         if_found(read()).map_err(failed("read", path))
     }
 
-    fn exists(&self, path: &Path) -> bool {
+    fn try_exists(&self, path: &Path) -> Result<bool, HostError> {
         match path.strip_prefix(PROCESSES).ok().and_then(|id| id.to_str()?.parse().ok()) {
-            Some(id) => !process::has_ended(id, Duration::ZERO),
-            None => path == Path::new(STANDARD_INPUT) || !matches!(if_found(open(path)), Ok(None)),
+            Some(id) => Ok(!process::has_ended(id, Duration::ZERO)),
+            None if path == Path::new(STANDARD_INPUT) => Ok(true),
+            None => match if_found(open(path)) {
+                Err(_) if matches!(files::metadata(path), Ok(Some(_))) => Ok(true),
+                opened => Ok(opened.map_err(failed("read", path))?.is_some()),
+            },
         }
     }
 

@@ -20,7 +20,7 @@ const COPY: &str = ".kube/config";
 pub(super) fn outdated(context: Context<'_>) -> Option<String> {
     let copy = context.environment.home.as_ref()?.join(COPY);
     let (_, current) = read(context.host, Path::new(ADMIN_KUBECONFIG))?;
-    let (file, copied) = read(context.host, &copy)?;
+    let (file, copied) = context.host.failed_reads().ignore_for_hint(|| read(context.host, &copy))?;
     let is_former = copied != current
         && copied.subject() == current.subject()
         && !copied.authority_key_id().is_empty()
@@ -38,6 +38,12 @@ pub(super) fn outdated(context: Context<'_>) -> Option<String> {
 pub fn exact(context: Context<'_>, path: &Path) -> Vec<PathBuf> {
     let host = context.host;
     let Ok(Some(content)) = host.read(path) else { return Vec::new() };
+    // Root may be denied in home directories, as on NFS. A copy that is missed costs its owner one `cp`.
+    host.failed_reads().ignore_for_hint(|| in_homes(context, &content))
+}
+
+fn in_homes(context: Context<'_>, content: &[u8]) -> Vec<PathBuf> {
+    let host = context.host;
     let homes = host.list(Path::new(HOMES)).ok().flatten().unwrap_or_default();
     let homes = homes.iter().map(|name| Path::new(HOMES).join(name));
     let own = context.environment.home.clone();
@@ -50,7 +56,7 @@ pub fn exact(context: Context<'_>, path: &Path) -> Vec<PathBuf> {
         let info = host.info(path).ok().flatten();
         info.is_some_and(|info| info.kind == FileKind::File && info.size == content.len() as u64)
     };
-    copies.retain(|copy| is_like_it(copy) && host.read(copy).is_ok_and(|it| it.as_ref() == Some(&content)));
+    copies.retain(|copy| is_like_it(copy) && host.read(copy).is_ok_and(|it| it.as_deref() == Some(content)));
     copies
 }
 

@@ -10,6 +10,7 @@ pub(crate) mod static_pods;
 mod upgrade;
 
 use host::Observe;
+use host::failed_reads::AfterFailedRead;
 
 pub use foresight::foresee;
 pub(crate) use keys::forge_for;
@@ -108,14 +109,15 @@ impl Interpreter for Executor<'_> {
     }
 
     async fn survey(&mut self, change: &Change) -> Result<Survey, ChangeError> {
-        change.survey(self.progress.context.host)
+        survey(self.progress.context, change)
     }
 
     async fn perform(&mut self, change: &Change) -> Result<(), ChangeError> {
-        of_group!(change, Change::Say(event) => {
+        let outcome = of_group!(change, Change::Say(event) => {
             self.progress.context.tell(event.clone());
             Ok(())
-        }, it => it.perform(self).await)
+        }, it => it.perform(self).await);
+        self.progress.context.after_change(outcome)
     }
 
     fn enter(&mut self, step: &Step<Change>) {
@@ -136,14 +138,15 @@ impl Interpreter for DryRun<'_> {
     }
 
     async fn survey(&mut self, change: &Change) -> Result<Survey, ChangeError> {
-        change.survey(self.progress.context.host)
+        survey(self.progress.context, change)
     }
 
     async fn perform(&mut self, change: &Change) -> Result<(), ChangeError> {
-        of_group!(change, Change::Say(event) => {
+        let outcome = of_group!(change, Change::Say(event) => {
             self.progress.context.tell(event.clone());
             Ok(())
-        }, it => it.dry_run(self).await)
+        }, it => it.dry_run(self).await);
+        self.progress.context.after_change(outcome)
     }
 
     fn enter(&mut self, step: &Step<Change>) {
@@ -153,6 +156,14 @@ impl Interpreter for DryRun<'_> {
     fn leave(&mut self, step: &Step<Change>) {
         leave(&self.progress, step);
     }
+}
+
+/// Whether a change is still needed. Fails if this answer, or the plan itself, may rest on a read that has failed.
+fn survey(context: Context<'_>, change: &Change) -> Result<Survey, ChangeError> {
+    let failed_reads = context.host.failed_reads();
+    let survey = change.survey(context.host).and_then(|survey| Ok(failed_reads.check().map(|()| survey)?));
+    // A rollback may follow, and nothing may stop that.
+    survey.inspect_err(|_| failed_reads.set_rule(AfterFailedRead::Continue))
 }
 
 fn enter(progress: &mut Progress<'_>, step: &Step<Change>) {

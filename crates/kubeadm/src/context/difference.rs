@@ -329,6 +329,10 @@ pub enum Difference {
     /// - kubewright: refuses on a node of a cluster, and if `sa.pub` has survived, unless you add `--allow-new-keys`
     /// - why: all certificates or all tokens of the cluster would stop working
     RefusesNewKeys,
+    /// - kubeadm: treats some files that it cannot read as absent
+    /// - kubewright: stops before a change that may depend on such a file, or names the file in a warning
+    /// - why: a failing disk would lead to another plan, with exit status 0
+    NoticesFailedReads,
     /// - kubeadm: `upload-config` replaces the stored configuration with the file; under this name, Kubewright adds a warning
     /// - kubewright: keeps the settings of `encryption` and `--hardened` in it
     /// - why: your file does not have them, and the next upgrade or join would lack them

@@ -2,6 +2,7 @@
 
 pub mod difference;
 pub mod event;
+mod failed_reads;
 pub mod finding;
 pub mod lock;
 pub mod question;

@@ -42,6 +42,7 @@ pub fn confirm(
     is_agreed: bool,
     answers: &mut dyn BufRead,
 ) -> Result<(), Unconfirmed> {
+    context.name_failed_reads();
     if is_agreed {
         return Ok(());
     }

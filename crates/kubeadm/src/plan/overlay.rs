@@ -14,6 +14,7 @@ use std::time::{Duration, SystemTime};
 use host::action::Action;
 use host::commands::Output;
 use host::facts::{Facts, Mount, NetworkFacts};
+use host::failed_reads::FailedReads;
 use host::files::{FileSpec, PartialFile};
 use host::service::{Query, ServiceAction, ServiceManager};
 use host::windows::{self, Windows};
@@ -84,11 +85,20 @@ impl<'a> Overlay<'a> {
 }
 
 impl Observe for Overlay<'_> {
+    fn failed_reads(&self) -> &FailedReads {
+        self.base.failed_reads()
+    }
+
     fn read(&self, path: &Path) -> Result<Option<Vec<u8>>, HostError> {
         if let Some(file) = self.layer().files.get(path) {
             return Ok(Some(file.content.clone()));
         }
         if self.is_removed(path) { Ok(None) } else { self.base.read(path) }
+    }
+
+    fn try_exists(&self, path: &Path) -> Result<bool, HostError> {
+        let is_written = self.layer().files.contains_key(path);
+        Ok(is_written || (!self.is_removed(path) && self.base.try_exists(path)?))
     }
 
     fn read_part(&self, path: &Path, offset: u64, length: usize) -> Result<Vec<u8>, HostError> {

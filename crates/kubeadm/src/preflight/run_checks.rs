@@ -218,7 +218,7 @@ fn run_and_report(
     view: &View<'_>,
     ignored: &IgnoredChecks,
 ) -> Result<(), PreflightError> {
-    let report = run(list, view, ignored);
+    let report = context.naming_failed_reads(|| run(list, view, ignored));
     if let Some(output) = &report.verification {
         context.tell(Notice::SystemVerification(output.clone()).into());
     }

@@ -3,6 +3,8 @@
 //! The host lock can be taken only for an [`Operation`], and an operation exists only as a row. A test generates
 //! `docs/reference/operations.md` from the rows.
 
+use host::failed_reads::AfterFailedRead;
+
 use super::Condition;
 
 /// What an operation does beside an unfinished one.
@@ -36,6 +38,34 @@ impl Row {
     /// What the operation does beside an unfinished one.
     pub fn beside(&self, condition: Condition) -> Rule {
         self.rules[condition as usize]
+    }
+}
+
+impl Operation {
+    /// What the operation does if a file cannot be read. Repairs, renewals and backups continue, because a failing disk is
+    /// when they are needed. So each of them has to fail by itself where a guess would cost data or a key.
+    pub fn after_failed_read(self) -> AfterFailedRead {
+        match self {
+            Self::Reset
+            | Self::Undo
+            | Self::UpgradeSettle
+            | Self::CertsRenew
+            | Self::CertsRenewDue
+            | Self::EncryptionAbort
+            | Self::EtcdDefrag
+            | Self::EtcdSend
+            | Self::EtcdDrill
+            | Self::EtcdRestore
+            | Self::EtcdRecover
+            | Self::EtcdRejoin
+            | Self::EtcdReconcile
+            | Self::ClusterRestore
+            | Self::PatchContinue
+            | Self::PatchAbort
+            | Self::Unpivot
+            | Self::SelfHostingRecover => AfterFailedRead::Continue,
+            _ => AfterFailedRead::Stop,
+        }
     }
 }
 

@@ -53,6 +53,7 @@ impl Permit {
         lock: Lock,
         found: &[Unfinished],
     ) -> Result<Self, HostError> {
+        context.after_failed_read(operation.after_failed_read())?;
         operation.refuse_beside(context, found)?;
         for other in found.iter().filter(|it| operation.row().beside(it.condition) != Rule::Go) {
             context.tell(Event::warning(other.sentence()));
@@ -66,6 +67,7 @@ impl Operation {
     /// or runs long checks. An operation that is running counts as one that is unfinished.
     pub async fn check(self, context: Context<'_>) -> Result<(), HostError> {
         let mut found = self.unfinished(context).await;
+        context.after_failed_read(self.after_failed_read())?;
         let Some(holder) = lock::under_way(context.host) else { return self.refuse_beside(context, &found) };
         // A running upgrade may replace manifests at any moment, even if its record has none yet.
         if holder.operation == Self::Upgrade.row().command {

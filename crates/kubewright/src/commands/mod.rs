@@ -44,8 +44,8 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use ::dev::progress::Progress;
-use host::Code;
-use host::local::LocalHost;
+use host::watched::WatchedHost;
+use host::{Code, Host, Observe};
 use kubeadm::config::release_choice::Acting;
 use kubeadm::context::question::{Question, confirm};
 use kubeadm::observed::evidence;
@@ -78,7 +78,7 @@ pub fn run(
     called_as: CalledAs,
     acting: Acting,
     invocation: &Invocation,
-    host: &LocalHost,
+    host: &WatchedHost<'_>,
     surroundings: &Surroundings,
 ) -> ExitCode {
     for notice in &invocation.notices {
@@ -95,7 +95,7 @@ pub fn run(
         invocation,
         output,
         context: Context {
-            host,
+            host: host_for(invocation.task, host),
             clock: &SystemClock,
             environment: &surroundings.environment,
             called_as,
@@ -107,8 +107,11 @@ pub fn run(
     };
     let prepared = system::check(&invocation.command).and_then(|()| change_root(invocation));
     let Err(mut failure) = prepared.and_then(|()| dispatch(&command)) else {
+        // The report is the last line of JSON, so these warnings go to standard error.
+        Context { reporter: &text, ..command.context }.name_failed_reads();
         return render::errors::delivered(called_as, RESULTS.contains(&invocation.command.as_slice()));
     };
+    command.context.name_failed_reads_beside(&failure.diagnostic);
     explain_wait(command.context, &mut failure);
     match output {
         Output::Text => render::errors::failure(called_as, &failure, verbosity),
@@ -126,6 +129,12 @@ pub fn run(
             ExitCode::from(failure.diagnostic.exit_status)
         }
     }
+}
+
+/// The host that a command runs on. `status` and `doctor` say by themselves what only root can see.
+fn host_for<'a>(task: Task, host: &'a WatchedHost<'_>) -> &'a dyn Host {
+    let is_report = matches!(task, Task::Status | Task::Doctor(_));
+    if is_report && host.facts().is_ok_and(|facts| facts.uid != 0) { host.unwatched() } else { host }
 }
 
 /// Adds the cause to a failure that only reports a timeout, as far as this host can determine it.
@@ -214,6 +223,7 @@ impl Command<'_> {
 
     /// Reports the result of the operation, as text or as the last line of JSON.
     pub fn report(&self, text: &str, report: serde_json::Value) {
+        self.context.name_failed_reads();
         match self.output {
             Output::Text => render::print(text),
             Output::Json => JsonReporter::new(&operation(self.invocation)).report(report),

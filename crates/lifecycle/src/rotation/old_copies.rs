@@ -54,9 +54,10 @@ pub(super) fn warn_of_files(context: Context<'_>, record: &Record) {
         below(Path::new(CNI_CONFIG_DIR)).into_iter().flat_map(|path| [below(&path), vec![path]].concat());
     let own = context.environment.home.as_ref().map(|home| home.join(".kube/config"));
     for path in of_networks.chain(own) {
-        let info = host.info(&path).ok().flatten();
-        let is_small = info.is_some_and(|info| info.kind == FileKind::File && info.size <= LARGEST_FILE);
-        let content = if is_small { host.read_text(&path).ok().flatten() } else { None };
+        let content = host.failed_reads().ignore_for_hint(|| {
+            host.info(&path).ok()?.filter(|info| info.kind == FileKind::File && info.size <= LARGEST_FILE)?;
+            host.read_text(&path).ok()?
+        });
         let text = String::from_utf8_lossy(content.as_deref().unwrap_or_default());
         if record.token_keys.as_ref().is_some_and(|ids| has_token_of(&text, &ids.from)) {
             let advice = "restart the Pods that write it before `finish`, or use --restart-workloads";
