@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use cluster::artifacts::layout::THIS_PROGRAM;
 use cluster::kube::lease;
+use host::failed_reads::AfterFailedRead;
 use host::{Diagnostic, Explain, Host, HostError, Lock};
 use kubeadm::actions::node::drain::Losses;
 use kubeadm::actions::unit;
@@ -106,7 +107,7 @@ pub async fn serve(context: Context<'_>, questions: impl Read + Send + 'static, 
             continue;
         }
         let answer = match serde_json::from_str(&line) {
-            Ok(question) => answer(context, &mut held, question).await,
+            Ok(question) => answer_from_complete_reads(context, &mut held, question).await,
             Err(e) => Err(Refusal { reason: format!("this question is not known: {e}"), help: None }),
         };
         // Serializing cannot fail, because all map keys are strings.
@@ -118,6 +119,23 @@ pub async fn serve(context: Context<'_>, questions: impl Read + Send + 'static, 
         reservation.release().await;
     }
     invitations.end(context).await;
+}
+
+/// Refuses a question if a read has failed meanwhile: the client would plan with the answer, and sees no warning of the agent.
+async fn answer_from_complete_reads(
+    context: Context<'_>,
+    held: &mut Held,
+    question: Question,
+) -> Result<Value, Refusal> {
+    let rule = question.after_failed_read();
+    let answered = answer(context, held, question).await;
+    // Each question is an operation of its own.
+    let failed_reads = context.host.failed_reads();
+    failed_reads.set_rule(AfterFailedRead::Continue);
+    match (answered, failed_reads.take().first()) {
+        (Ok(_), Some(failed)) if rule == AfterFailedRead::Stop => Err(Refusal::of(&failed.refusal())),
+        (answered, _) => answered,
+    }
 }
 
 async fn answer(context: Context<'_>, held: &mut Held, question: Question) -> Result<Value, Refusal> {

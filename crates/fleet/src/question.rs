@@ -5,6 +5,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use host::failed_reads::AfterFailedRead;
 use lifecycle::encryption::EncryptionGoal;
 use lifecycle::etcd::restore_notes::RestoreRecord;
 use lifecycle::etcd::survivor::MemberOrder;
@@ -219,6 +220,21 @@ pub enum Question {
 }
 
 impl Question {
+    /// Whether the agent refuses the question if a file cannot be read. Restores and cleanups continue.
+    pub(crate) fn after_failed_read(&self) -> AfterFailedRead {
+        match self {
+            Self::Survivor
+            | Self::Member(_)
+            | Self::RecordRestore(_)
+            | Self::EndRestore { .. }
+            | Self::ForgetLost { .. }
+            | Self::Release
+            | Self::Withdraw { .. }
+            | Self::Uncordon { .. } => AfterFailedRead::Continue,
+            _ => AfterFailedRead::Stop,
+        }
+    }
+
     /// Returns the timeout for the answer. It is longer for questions that may wait for the API server or restart a
     /// service.
     pub(crate) fn answer_timeout(&self) -> Duration {

@@ -34,6 +34,8 @@ pub struct Survivor {
     pub keeps_data_inside: bool,
     /// The UID of the cluster whose backups this node was told to send.
     pub scheduled_cluster: Option<String>,
+    /// A warning for each file that could not be read, such as its database.
+    pub unreadable: Vec<String>,
 }
 
 impl Survivor {
@@ -72,6 +74,7 @@ pub async fn observe(context: Context<'_>) -> Result<Option<Survivor>, RestoreEr
             == context.host.canonical(&site.directory)?.as_deref(),
         name: site.name,
         client_url: site.client_url,
+        unreadable: context.host.failed_reads().all().iter().map(|read| read.warning()).collect(),
     }))
 }
 

@@ -16,6 +16,7 @@ use fleet::restore::{
 };
 use fleet::run::HostEvent;
 use host::{Code, ShellWord};
+use kubeadm::Event;
 use kubeadm::context::question::{self, Question};
 use serde_json::json;
 
@@ -25,7 +26,7 @@ use super::apply::{Agreement, Scope, carry_out, identify, supplies};
 use super::story::Story;
 use super::{Command, Failure, Output, connect, file, holder, refuse_empty, usage, waits};
 use crate::cli::names;
-use crate::render;
+use crate::render::{self, table};
 
 const AGAIN: &str = "then run the same command again";
 
@@ -45,6 +46,10 @@ pub(super) fn run(command: &Command<'_>) -> Result<(), Failure> {
         return abort(command, &restore, &everyone, &wish);
     }
     let remains = restore.observe(waits).map_err(failed)?;
+    for (host, member) in &remains.members {
+        let warnings = member.unreadable.iter().map(|warning| table::cell(&format!("{host}: {warning}")));
+        warnings.for_each(|warning| command.context.tell(Event::warning(warning)));
+    }
     check_practice(&remains, &wish).map_err(failed)?;
     let fetched =
         needs_backup(&file, &remains, &wish).then(|| fetch(command, &file, &remains, &wish)).transpose()?;
