@@ -36,9 +36,10 @@ pub enum EndpointError {
     Annotation { node: String },
 }
 
-/// Whether this node runs a control plane.
+/// Whether this node runs a control plane. If the disk fails, it may, as for kubeadm: treating it as a worker node could
+/// delete etcd's data. A user who may not see the manifests cannot work with them either.
 pub fn has_control_plane(host: &dyn Observe) -> bool {
-    matches!(host.info(Path::new(API_SERVER_MANIFEST)), Ok(Some(_)))
+    host.info(Path::new(API_SERVER_MANIFEST)).map_or_else(|e| !e.is_denied(), |info| info.is_some())
 }
 
 /// This node's name: from the kubelet's user name at the API server, else from its certificate, else the host name.

@@ -68,7 +68,12 @@ pub async fn run(context: Context<'_>, request: &mut ResetRequest<'_>) -> Result
         None if request.skip_phases.is_empty() => Selection::all_but(&config.skip_phases, PHASES)?,
         None => Selection::all_but(&request.skip_phases, PHASES)?,
     };
-    let recorded = recorded(context);
+    // Without the record, the reset would also delete the keys and data that the host had before `init` or `join`. Other
+    // users than root are refused by the preflight check.
+    let (recorded, failed_reads) = context.host.failed_reads().during(|| recorded(context));
+    if let Some(failed) = failed_reads.iter().find(|read| !read.needs_root) {
+        return Err(failed.refusal().into());
+    }
     if request.only_recorded && recorded.is_none() {
         return Err(ResetError::NothingToUndo);
     }

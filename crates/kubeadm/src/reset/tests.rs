@@ -92,6 +92,16 @@ fn a_join_of_version_1_is_undone_and_costs_nothing_that_was_there() {
 }
 
 #[test]
+fn a_record_that_cannot_be_read_stops_the_reset() {
+    let (mut machine, ..) = machine("init");
+    machine.unreadable("/var/lib/kubewright/records/init.jsonl", io::ErrorKind::Other);
+    let mut testbed = Testbed::new(machine);
+    testbed.called_as = CalledAs::Kubewright;
+    let (result, _) = testbed.run(async |context| run(context, &mut cleanup(&mut io::empty())).await);
+    assert!(matches!(result, Err(ResetError::Host(host::HostError::Unreadable { .. }))), "{result:?}");
+}
+
+#[test]
 fn of_several_runtimes_the_one_of_the_node_counts() {
     let runtimes = ["/var/run/containerd/containerd.sock", "/var/run/crio/crio.sock"];
     let found = |called_as| {

@@ -207,7 +207,9 @@ async fn undo(context: Context<'_>, permit: &Permit) -> Result<Settled, SettleEr
     let intent = |name: &str| fold.intent.get(name).cloned().unwrap_or_default();
     let version = intent(VERSION);
     let has_control_plane = this_node::has_control_plane(host);
-    if kept(&fold).is_some() && intent(BACKUPS).parse().is_ok_and(|then: usize| kubelet_backups(host) > then)
+    if kept(&fold).is_some()
+        && let Ok(then) = intent(BACKUPS).parse::<usize>()
+        && kubelet_backups(host)? > then
     {
         // kubeadm has finished the upgrade since, so a rollback would be a downgrade.
         record.append(host, &Entry::End)?;
@@ -240,9 +242,9 @@ async fn undo(context: Context<'_>, permit: &Permit) -> Result<Settled, SettleEr
 }
 
 /// The number of backups of the kubelet's configuration. Every upgrade that gets past its control plane adds one.
-pub(super) fn kubelet_backups(host: &dyn Host) -> usize {
-    let backups = host.list(Path::new(layout::TEMP_DIR)).ok().flatten().unwrap_or_default();
-    backups.iter().filter(|name| name.to_string_lossy().starts_with("kubeadm-kubelet-config")).count()
+pub(super) fn kubelet_backups(host: &dyn Host) -> Result<usize, HostError> {
+    let backups = host.list(Path::new(layout::TEMP_DIR))?.unwrap_or_default();
+    Ok(backups.iter().filter(|name| name.to_string_lossy().starts_with("kubeadm-kubelet-config")).count())
 }
 
 #[cfg(test)]

@@ -270,7 +270,7 @@ impl<'a> Upgrade<'a> {
                 (VERSION, cluster.kubernetes_version.clone()),
                 (WORDS, serde_json::to_string(&care.words(words, self.package.as_ref())).unwrap_or_default()),
                 (CERTIFICATES, cluster.certificates_dir.clone()),
-                (BACKUPS, interrupted::kubelet_backups(context.host).to_string()),
+                (BACKUPS, interrupted::kubelet_backups(context.host)?.to_string()),
             ];
             let intent = intent.map(|(name, value)| (name.to_owned(), value));
             run.begin(intent.into())?;

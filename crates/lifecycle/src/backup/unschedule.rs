@@ -28,7 +28,7 @@ pub async fn end(context: Context<'_>, has_ended_snapshots: bool) -> Result<bool
             file.display()
         )));
     }
-    if let Some(seen) = Seen::load(context) {
+    if let Some(seen) = host.failed_reads().require_none(|| Seen::load(context))? {
         let running = timeout(SERVER_TIMEOUT, cluster_uid(context)).await.ok().flatten();
         if running.as_ref().is_some_and(|running| *running != seen.cluster) {
             context.tell(Event::warning(format!(

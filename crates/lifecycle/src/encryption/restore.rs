@@ -171,7 +171,7 @@ impl Loan {
     /// Writes the extended configuration for the API server. [`reconcile`] ends the loan.
     pub fn begin(&self, context: Context<'_>) -> Result<(), HostError> {
         let host = context.host;
-        if before_loan(context, &self.own).is_none() {
+        if before_loan(context, &self.own)?.is_none() {
             host.create_directories(context.state_directory, 0o700)?;
             host.write_file(&FileSpec::new(
                 &context.state_directory.join(OWN_KEYS),
@@ -184,11 +184,13 @@ impl Loan {
 }
 
 /// The node's own file, if the one in use is that file with borrowed keys.
-fn before_loan(context: Context<'_>, used: &UsedFile) -> Option<UsedFile> {
-    let content = Secret::new(context.host.read(&context.state_directory.join(OWN_KEYS)).ok()??);
-    let (own, wider) = (Keyring::parse(content.expose()).ok()?, used.keyring().ok()?);
+fn before_loan(context: Context<'_>, used: &UsedFile) -> Result<Option<UsedFile>, HostError> {
+    let Some(content) = context.host.read(&context.state_directory.join(OWN_KEYS))?.map(Secret::new) else {
+        return Ok(None);
+    };
+    let (Ok(own), Ok(wider)) = (Keyring::parse(content.expose()), used.keyring()) else { return Ok(None) };
     let is_within = own.writer == wider.writer && own.providers().all(|it| wider.has(&it.key()));
-    is_within.then(|| UsedFile { path: used.path.clone(), content })
+    Ok(is_within.then(|| UsedFile { path: used.path.clone(), content }))
 }
 
 /// Rewrites the restored objects with this node's key, and then drops the borrowed keys. If that fails, the keys stay.
@@ -216,7 +218,7 @@ pub(crate) async fn reconcile(
     }
     let Some(used) = managed()? else { return check_users_keys(&site).await };
     let wider = used.keyring()?;
-    let own = before_loan(context, &used).unwrap_or(used);
+    let own = before_loan(context, &used)?.unwrap_or(used);
     Wiring::new(&site.path, &own.keyring()?).store(&site).await?;
     let kms_key_id = match wider.writer.plugin() {
         Some(plugin) => Some(site.kms_key_id(&plugin).await?),

@@ -67,7 +67,7 @@ pub(super) async fn reconcile(context: Context<'_>, node: &ThisNode) -> Result<O
 /// Settings that came after the snapshot are now missing from the configuration. Nobody has removed them, so from now on
 /// they count as edits, which an upgrade does not drop without a word.
 pub(super) fn note_rewind(context: Context<'_>) -> Result<(), HostError> {
-    let mut notes = ManifestNotes::load(context);
+    let mut notes = context.host.failed_reads().require_none(|| ManifestNotes::load(context))?;
     notes.0.values_mut().for_each(|note| note.is_rewound = true);
     notes.save(context)
 }

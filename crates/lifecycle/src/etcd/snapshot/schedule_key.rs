@@ -118,9 +118,11 @@ impl ScheduleKey {
         listed.is_ok_and(|listed| listed.last().is_none_or(|newest| newest.is_opened))
     }
 
-    /// Whether a directory has snapshots that need this key, or cannot be read.
+    /// Whether a directory has snapshots that need this key, or that cannot be read.
     pub fn is_needed_in(&self, context: Context<'_>, directory: &Path) -> bool {
-        !self.opens_in(context, directory).is_ok_and(|snapshots| snapshots.is_empty())
+        // A snapshot that cannot be read does not open either.
+        let opened = context.host.failed_reads().require_none(|| self.opens_in(context, directory));
+        !opened.flatten().is_ok_and(|snapshots| snapshots.is_empty())
     }
 }
 

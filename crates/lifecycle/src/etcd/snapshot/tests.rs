@@ -140,6 +140,19 @@ async fn schedule_with_key(context: Context<'_>) -> Option<String> {
 }
 
 #[test]
+fn a_snapshot_that_cannot_be_read_may_need_any_key() {
+    let mut machine = FakeHost::ready();
+    machine
+        .file("/root/backup.key", stored("snapshot/key"))
+        .file("/srv/etcd-20260101T000000Z.db", [1; 40])
+        .unreadable("/srv/etcd-20260101T000000Z.db.pki", std::io::ErrorKind::Other);
+    Testbed::new(machine).run(async |context| {
+        let key = super::schedule_key::ScheduleKey::read(context, Path::new("/root/backup.key")).unwrap();
+        assert!(key.is_needed_in(context, Path::new("/srv")));
+    });
+}
+
+#[test]
 fn a_schedule_keeps_its_key_and_never_deletes_the_last_copy_of_one() {
     let mut machine = FakeHost::ready();
     machine

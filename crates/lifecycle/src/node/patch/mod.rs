@@ -188,7 +188,9 @@ pub fn forget(context: Context<'_>) -> Result<(), HostError> {
 /// Gives up this node's patch, and uncordons it. A control-plane node also ends the turn of a node that has not come back. Returns
 /// whether there was either.
 pub async fn abort(context: Context<'_>) -> Result<bool, PatchError> {
-    let (host, note) = (context.host, Note::load(context));
+    let host = context.host;
+    // Without its note, the node would stay cordoned.
+    let note = host.failed_reads().require_none(|| Note::load(context))?;
     // While it updates, it keeps the lock, and this command is refused.
     if note.as_ref().is_some_and(|note| note.stage == Stage::Returning) {
         host.service(ServiceAction::Stop, service::UNIT)?;

@@ -74,7 +74,8 @@ pub(super) fn parameters(host: &dyn Observe) -> Vec<PathBuf> {
 
 /// Goes on from where the note says, up to the reboot or the end. Returns the stage that it has reached.
 pub async fn go_on(context: Context<'_>) -> Result<Option<Stage>, PatchError> {
-    let Some(mut note) = Note::load(context).filter(|note| note.stage.activity().is_some()) else {
+    let note = context.host.failed_reads().require_none(|| Note::load(context))?;
+    let Some(mut note) = note.filter(|note| note.stage.activity().is_some()) else {
         return Ok(remove(context.host).map(|()| None)?);
     };
     if let Err(error) = carry_out(context, &mut note).await {
