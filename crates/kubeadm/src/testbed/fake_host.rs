@@ -13,6 +13,7 @@ use host::service::{Query, ServiceManager};
 use host::windows::Windows;
 use host::{FileInfo, FileKind, HostError, ListenError, Observe};
 
+use super::failing_reads::ReadCounter;
 use super::fake_windows::FakeWindows;
 use crate::preflight::check::Check;
 use crate::preflight::ignore::IgnoredChecks;
@@ -48,6 +49,7 @@ pub struct FakeHost {
     pub read_only: Vec<&'static str>,
     /// `None` on Linux.
     pub windows: Option<FakeWindows>,
+    pub(super) reads: ReadCounter,
     nodes: BTreeMap<PathBuf, Node>,
     /// User, group and mode of the files that are not root's with mode 0644.
     owners: BTreeMap<PathBuf, (u32, u32, u32)>,
@@ -111,6 +113,7 @@ impl FakeHost {
             free_space: 1 << 40,
             read_only: Vec::new(),
             windows: None,
+            reads: ReadCounter::default(),
             nodes: BTreeMap::new(),
             owners: BTreeMap::new(),
             answers: BTreeMap::new(),
@@ -194,6 +197,11 @@ impl FakeHost {
         self
     }
 
+    /// All paths that exist.
+    pub(super) fn paths(&self) -> impl Iterator<Item = &Path> {
+        self.nodes.keys().map(PathBuf::as_path)
+    }
+
     fn node(&mut self, path: &str, node: Node) -> &mut Self {
         for parent in Path::new(path).ancestors().skip(1) {
             self.nodes.entry(parent.into()).or_insert(Node::Directory);
@@ -216,6 +224,7 @@ fn failed(path: &Path, kind: io::ErrorKind) -> HostError {
 
 impl Observe for FakeHost {
     fn read(&self, path: &Path) -> Result<Option<Vec<u8>>, HostError> {
+        self.reads.count(path)?;
         match self.follow(path) {
             None => Ok(None),
             Some((_, Node::File(content))) => Ok(Some(content.clone())),
@@ -225,6 +234,7 @@ impl Observe for FakeHost {
     }
 
     fn info(&self, path: &Path) -> Result<Option<FileInfo>, HostError> {
+        self.reads.count(path)?;
         let (kind, size) = match self.nodes.get(path) {
             None => return Ok(None),
             Some(Node::Directory) => (FileKind::Directory, 0),
@@ -237,6 +247,7 @@ impl Observe for FakeHost {
     }
 
     fn list(&self, directory: &Path) -> Result<Option<Vec<OsString>>, HostError> {
+        self.reads.count(directory)?;
         match self.follow(directory) {
             None => Ok(None),
             Some((_, Node::Directory)) => {
@@ -249,6 +260,7 @@ impl Observe for FakeHost {
     }
 
     fn read_link(&self, path: &Path) -> Result<PathBuf, HostError> {
+        self.reads.count(path)?;
         match self.nodes.get(path) {
             Some(Node::Link(target)) => Ok(target.clone()),
             _ => Err(failed(path, io::ErrorKind::InvalidInput)),
@@ -256,6 +268,7 @@ impl Observe for FakeHost {
     }
 
     fn canonical(&self, path: &Path) -> Result<Option<PathBuf>, HostError> {
+        self.reads.count(path)?;
         Ok(self.follow(path).map(|(path, _)| path.to_path_buf()))
     }
 

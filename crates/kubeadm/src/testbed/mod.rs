@@ -5,6 +5,7 @@
 pub mod api;
 pub mod configuration;
 pub mod etcd_members;
+pub mod failing_reads;
 pub mod fake_host;
 pub mod fake_windows;
 pub mod planted_secrets;
@@ -14,6 +15,7 @@ use std::sync::Mutex;
 
 use cluster::release::Release;
 use host::Host;
+use host::watched::WatchedHost;
 use jiff::Timestamp;
 
 use crate::context::event::Notice;
@@ -72,7 +74,8 @@ impl Testbed {
     pub fn run<T>(&self, operation: impl AsyncFnOnce(Context<'_>) -> T) -> (T, Overlay<'_>) {
         let host = Overlay::over(&self.machine);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        (runtime.block_on(operation(self.context(&host))), host)
+        let result = runtime.block_on(operation(self.context(&WatchedHost::new(&host))));
+        (result, host)
     }
 
     fn context<'a>(&'a self, host: &'a dyn Host) -> Context<'a> {
