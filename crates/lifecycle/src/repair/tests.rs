@@ -256,3 +256,21 @@ fn a_phase_replaces_no_half_of_a_key_pair_unasked() {
     assert!(matches!(refused, Err(InitError::NewKeys { .. })) && host.files().is_empty());
     assert!(testbed.run(async |context| run_phase(context, "certs/sa", true).await).0.is_ok());
 }
+
+#[test]
+fn a_stored_backup_gives_the_files_of_its_node() {
+    let mut machine = FakeHost::ready();
+    for name in ["key", "etcd.db.pki"] {
+        machine.file(&format!("/root/{name}"), kubeadm::testbed::stored(&format!("../v3/snapshot/{name}")));
+    }
+    let files = (Path::new("/root/etcd.db"), Path::new("/root/key"));
+    let (source, _) =
+        Testbed::new(machine).run(async |context| FileSource::of_backup(context, "a", None, files));
+    let source = source.unwrap();
+    let text =
+        |path: &str| String::from_utf8(source.files[Path::new(path)].content.expose().clone()).unwrap();
+    assert!(text(KUBELET_CONFIG).contains("maxPods: 123"));
+    assert!(text("/etc/kubernetes/manifests/etcd.yaml").contains("--heartbeat-interval=120"));
+    assert!(text("/etc/kubernetes/scheduler.conf").contains("system:kube-scheduler"));
+    assert!(source.stored.is_some());
+}

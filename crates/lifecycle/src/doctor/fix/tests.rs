@@ -139,3 +139,12 @@ fn a_link_comes_back_with_the_mode_of_its_target() {
         assert_eq!(context.host.info(Path::new(OWN)).unwrap().unwrap().mode, 0o600);
     });
 }
+
+#[test]
+fn notes_of_restored_files_open() {
+    let text = kubeadm::testbed::stored("../v4/fixes/notes.json");
+    let Ok(Stored::Runs(runs)) = serde_json::from_slice(&text) else { panic!("these are not runs") };
+    assert_eq!(runs.len(), 20);
+    assert_eq!(runs[0].done[0].way_back(NodeState::Working), "remove /etc/kubernetes/manifests/etcd.yaml");
+    assert_eq!(serde_json::to_vec(&runs).unwrap(), text);
+}
