@@ -20,7 +20,7 @@ use kubeadm::certs::{self, CertsError, CertsRequest, Components, Issuer, RenewRe
 use kubeadm::observed::certificates::rotation::cluster_pins;
 use kubeadm::observed::encryption::hash;
 use kubeadm::observed::etcd::events::{self, EventsEtcdLost};
-use kubeadm::observed::manifest::certificates_dir;
+use kubeadm::observed::manifest::{Manifest, certificates_dir};
 use kubeadm::situation::{Operation, Permit};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -50,6 +50,8 @@ pub enum Fix {
     RenewCertificates,
     /// Takes the lost etcd for events out of the API server's manifest, and restarts the API server.
     TakeOutEventsEtcd,
+    /// Adds arguments to the manifest of a component, and restarts the component.
+    AddArguments(Component, Vec<(&'static str, String)>),
     /// Carries out a [`RepairPlan`].
     RestoreFiles,
 }
@@ -152,6 +154,10 @@ impl Fix {
             Self::RenewCertificates => {
                 "renew the certificates of this node, and restart its control plane".into()
             }
+            Self::AddArguments(component, arguments) => {
+                let list = Vec::from_iter(arguments.iter().map(|(name, value)| format!("--{name}={value}")));
+                format!("add {} to the manifest of {}, which restarts it", list.join(" "), component.name())
+            }
             Self::RestoreFiles => "restore the lost files, and restart what reads them".into(),
             Self::TakeOutEventsEtcd => {
                 "take --etcd-servers-overrides out of the manifest of kube-apiserver, so that it stores events in the main etcd".into()
@@ -167,12 +173,20 @@ pub async fn apply(context: Context<'_>, fixes: &[Fix], files: &RepairPlan) -> R
     notes.runs.push(Run { cluster: notes.cluster.first().cloned(), done: Vec::new() });
     for fix in fixes {
         context.say(format!("{} ...", fix.sentence()));
-        // The kubelet stops the API server as soon as its manifest changes.
-        let outage = Outage::of(&[Component::KubeApiServer]).with_overrides(EtcdOverrides::default());
-        let disruption = if *fix == Fix::TakeOutEventsEtcd {
-            Some(Disruption::begin(context, &permit, &outage).await?)
-        } else {
-            None
+        // The kubelet stops a component as soon as its manifest changes.
+        let stopped = match fix {
+            Fix::TakeOutEventsEtcd => {
+                let component = Component::KubeApiServer;
+                Some((component, Outage::of(&[component]).with_overrides(EtcdOverrides::default())))
+            }
+            Fix::AddArguments(component, _) => Some((*component, Outage::of(&[*component]))),
+            _ => None,
+        };
+        let disruption = match &stopped {
+            Some((component, outage)) => {
+                Some((*component, Disruption::begin(context, &permit, outage).await?))
+            }
+            None => None,
         };
         notes.perform(context, fix)?;
         if *fix == Fix::RestoreFiles {
@@ -191,11 +205,11 @@ pub async fn apply(context: Context<'_>, fixes: &[Fix], files: &RepairPlan) -> R
             };
             certs::renew_with(context, &permit, &request).await?;
         }
-        if let Some(disruption) = disruption {
+        if let Some((component, disruption)) = disruption {
             let limits = Timeouts::default();
             let api = ApiAccess::new(ADMIN_KUBECONFIG.into(), None, limits.kubernetes_api_call);
             let pods = StaticPodHost::observe(context.host, limits.upgrade_manifests);
-            pods.restart_pods(context, &disruption, &api, &[Component::KubeApiServer]).await?;
+            pods.restart_pods(context, &disruption, &api, &[component]).await?;
             disruption.end().await;
         }
     }
@@ -339,7 +353,18 @@ impl Notes {
             }
             Fix::TakeOutEventsEtcd => {
                 if let Some(text) = events_override::take_out(&load_manifest(context)?) {
-                    self.make(context, Done::TookOutEventsEtcd, || save_manifest(context, &text))?;
+                    self.make(context, Done::TookOutEventsEtcd, || {
+                        save_manifest(context, Component::KubeApiServer, &text)
+                    })?;
+                }
+            }
+            Fix::AddArguments(component, arguments) => {
+                if let Some(manifest) = Manifest::read(host, *component)? {
+                    let added = Vec::from_iter(arguments.iter().map(|(name, value)| (*name, value.as_str())));
+                    let (path, text) = (PathBuf::from(component.manifest()), manifest.with_arguments(&added));
+                    let former = keep(context, &directory, &path)?;
+                    let done = Done::Restored { path, digest: hash(text.as_bytes()), former };
+                    self.make(context, done, || save_manifest(context, *component, &text))?;
                 }
             }
             // A renewal is not recorded: undoing it would only restore expired certificates.
@@ -411,8 +436,8 @@ fn load_manifest(context: Context<'_>) -> Result<String, HostError> {
     Ok(String::from_utf8_lossy(&content.unwrap_or_default()).into_owned())
 }
 
-fn save_manifest(context: Context<'_>, text: &str) -> Result<(), HostError> {
-    let path = PathBuf::from(Component::KubeApiServer.manifest());
+fn save_manifest(context: Context<'_>, component: Component, text: &str) -> Result<(), HostError> {
+    let path = PathBuf::from(component.manifest());
     // The kubelet reads every file in the manifest directory, also a temporary one.
     let staging = Staging::In(Path::new(KUBERNETES_DIR));
     let file = FileSpec { staging, ..FileSpec::new(&path, 0o600, text.as_bytes()) };
@@ -511,7 +536,7 @@ impl Done {
             Self::RestartDue(_) => "gave up the restart after the repair".into(),
             Self::TookOutEventsEtcd => match events_override::put_back(&load_manifest(context)?) {
                 Some(text) => {
-                    save_manifest(context, &text)?;
+                    save_manifest(context, Component::KubeApiServer, &text)?;
                     "put --etcd-servers-overrides back; the kubelet now restarts kube-apiserver".into()
                 }
                 None => "the manifest of kube-apiserver stays, because it has been rewritten since".into(),
