@@ -102,6 +102,8 @@ impl Planner<'_> {
             self.is_usable(chain, authority) && chain.first().is_some_and(|it| it.matches_key(key))
         };
         let served = if *spec == API_SERVER { self.evidence.served.as_slice() } else { &[] };
+        // A certificate that the user names is wrong, and the running API server probably has the same one.
+        let is_named = self.named.contains(&certificate_path);
         let whole_pair = |source: &FileSource| {
             belongs(&chain_in(source)?, &key_in(source)?).then(|| {
                 [&key_path, &certificate_path].iter().filter_map(|path| copy(source, path)).collect()
@@ -122,7 +124,9 @@ impl Planner<'_> {
                     Recovered::new(Certificate::bundle_to_pem(served), 0o644, "from the running API server")
                 };
                 of_source
-                    .or_else(|| belongs(served, key).then(|| (certificate_path.clone(), running())))
+                    .or_else(|| {
+                        (!is_named && belongs(served, key)).then(|| (certificate_path.clone(), running()))
+                    })
                     .map(|half| vec![half])
             }
             (None, None) => self.own_sources().find_map(whole_pair),
@@ -136,6 +140,16 @@ impl Planner<'_> {
             former.or_else(|| self.own_sources().find_map(|source| chain_in(source)?.into_iter().next()));
         let identity =
             former.as_ref().map_or_else(|| self.configured_identity(spec), |former| Ok(former.identity()));
+        let identity = identity.map(|mut identity| {
+            if is_named && let Ok(configured) = self.configured_identity(spec) {
+                let Identity { mut dns_names, mut ip_addresses, .. } = configured;
+                dns_names.retain(|name| !identity.dns_names.contains(name));
+                ip_addresses.retain(|address| !identity.ip_addresses.contains(address));
+                identity.dns_names.extend(dns_names);
+                identity.ip_addresses.extend(ip_addresses);
+            }
+            identity
+        });
         let has_key = key.is_some();
         let (chain, key) =
             match identity.and_then(|identity| self.issue(authority, spec.usages, identity, key)) {

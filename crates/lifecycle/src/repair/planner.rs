@@ -42,7 +42,7 @@ pub(super) struct Planner<'a> {
     pub plan: RepairPlan,
     real_host: &'a dyn Observe,
     /// The files that the user has named.
-    named: &'a [PathBuf],
+    pub named: &'a [PathBuf],
 }
 
 /// A host on which the named files are gone, so that nothing relies on them.
