@@ -2,7 +2,7 @@
 
 use cluster::artifacts::ca_rotation::{OBJECT_NAME, STATE_FILE};
 use cluster::artifacts::object::KUBE_SYSTEM;
-use cluster::kube::{Client, ObjectPath};
+use cluster::kube::{ApiError, Client, ObjectPath};
 
 use super::names;
 use crate::Context;
@@ -164,13 +164,17 @@ fn can_roll_back(upgrade: &Fold) -> bool {
 }
 
 /// Adds what the cluster's objects show.
-pub(super) async fn add_of_cluster(client: &Client, found: &mut Vec<Unfinished>) {
-    let Ok(maps) = ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM) else { return };
+pub(super) async fn add_of_cluster(client: &Client, found: &mut Vec<Unfinished>) -> Result<(), ApiError> {
+    let maps = ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM)?;
+    let mut outcome = Ok(());
     for (name, unfinished) in [(OBJECT_NAME, Unfinished::ROTATION), (ENCRYPTION_PLAN, Unfinished::ENCRYPTION)]
     {
-        if !found.contains(&unfinished) && matches!(client.find(&maps.clone().named(name)).await, Ok(Some(_)))
-        {
-            found.push(unfinished);
+        if !found.contains(&unfinished) {
+            match client.find(&maps.clone().named(name)).await {
+                Ok(map) => found.extend(map.map(|_| unfinished)),
+                Err(e) => outcome = Err(e),
+            }
         }
     }
+    outcome
 }

@@ -10,7 +10,7 @@ use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::static_pod::Component;
 use cluster::artifacts::upload::{CLUSTER_CONFIGURATION_KEY, KUBEADM_CONFIG};
 use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
-use cluster::kube::{Client, Deadline, ObjectPath};
+use cluster::kube::{ApiError, Client, Deadline, ObjectPath};
 use host::Observe;
 use serde_json::Value;
 
@@ -29,15 +29,17 @@ pub struct Disagreement {
     pub help: String,
     /// Whether something fails now, and not only after a later command.
     pub is_failure: bool,
+    /// The names of the arguments of components that differ.
+    pub arguments: Vec<String>,
 }
 
-/// The stored ClusterConfiguration, undecoded. `None` if it cannot be read.
-pub(super) async fn stored_configuration(client: &Client) -> Option<Value> {
-    let map = client
-        .get(&ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM).ok()?.named(KUBEADM_CONFIG))
-        .await
-        .ok()?;
-    Some(yaml::parse(map["data"][CLUSTER_CONFIGURATION_KEY].as_str()?).ok()?.root.to_json())
+/// The stored ClusterConfiguration, undecoded. `None` if the cluster has none that is YAML.
+pub(super) async fn stored_configuration(client: &Client) -> Result<Option<Value>, ApiError> {
+    let map =
+        client.find(&ObjectPath::collection("v1", "ConfigMap", KUBE_SYSTEM)?.named(KUBEADM_CONFIG)).await?;
+    Ok(map.and_then(|map| {
+        Some(yaml::parse(map["data"][CLUSTER_CONFIGURATION_KEY].as_str()?).ok()?.root.to_json())
+    }))
 }
 
 /// Compares this node's manifests with the stored configuration. `None` if they cannot be read.
@@ -49,14 +51,17 @@ pub(super) async fn with_configuration(
     let manifest = |component| Manifest::read(host, component).ok().flatten();
     let api_server = manifest(Component::KubeApiServer)?;
     let mut found = Vec::new();
-    let mut note =
-        |message, help: &str| found.push(Disagreement { message, help: help.into(), is_failure: false });
+    let mut note = |message, help: &str, names: &[&str]| {
+        let arguments = names.iter().map(|name| name.replace('_', "-")).collect();
+        found.push(Disagreement { message, help: help.into(), is_failure: false, arguments });
+    };
     if let Some(version) = stored["kubernetesVersion"].as_str()
         && is_stored_version_stale(host, client, version).await
     {
         note(
             format!("the cluster configuration names {version}, which no API server runs"),
             "store the running version: kubewright etcd reconcile",
+            &[],
         );
     }
     let configured = arguments(&stored["apiServer"]);
@@ -66,7 +71,7 @@ pub(super) async fn with_configuration(
                 "the API server has --{name}={value}, but the cluster configuration has not, so a \
                  control-plane node that joins or that kubeadm upgrades cannot read the data"
             );
-            note(message, &format!("unless a patch sets it, add it to apiServer.extraArgs: {EDIT}"));
+            note(message, &format!("unless a patch sets it, add it to apiServer.extraArgs: {EDIT}"), &[name]);
         }
     }
     let directory = Path::new(stored["etcd"]["local"]["dataDir"].as_str().unwrap_or(ETCD_DATA_DIR));
@@ -76,7 +81,7 @@ pub(super) async fn with_configuration(
         let (real, directory) = (real.display(), directory.display());
         let message =
             format!("etcd has its data in {real}, but an upgrade by kubeadm would start it on {directory}");
-        note(message, &format!("upgrade with kubewright, or set etcd.local.dataDir: {EDIT}"));
+        note(message, &format!("upgrade with kubewright, or set etcd.local.dataDir: {EDIT}"), &["data-dir"]);
     }
     for (component, field) in
         Component::CONTROL_PLANE.into_iter().zip(["apiServer", "controllerManager", "scheduler"])
@@ -94,6 +99,7 @@ pub(super) async fn with_configuration(
                     missing.join(", ")
                 ),
                 "apply them: kubewright upgrade node",
+                &missing,
             );
         }
     }
@@ -139,18 +145,21 @@ pub async fn is_stored_version_stale(host: &dyn Observe, client: &Client, stored
 }
 
 /// Compares the keys of this node's API server with those that a sample of Secrets in etcd needs.
-pub(super) async fn with_etcd(host: &dyn Observe) -> Option<Disagreement> {
-    let api_server = Manifest::read(host, Component::KubeApiServer).ok()??;
-    let known: Vec<_> =
-        providers_of(host, &api_server)?.into_iter().flat_map(|(_, all)| all).map(|it| it.key()).collect();
+pub(super) async fn with_etcd(host: &dyn Observe) -> Result<Option<Disagreement>, String> {
+    let Some(api_server) = Manifest::read(host, Component::KubeApiServer).map_err(|e| e.to_string())? else {
+        return Ok(None);
+    };
+    let providers = providers_of(host, &api_server).ok_or("its encryption configuration cannot be read")?;
+    let known: Vec<_> = providers.into_iter().flat_map(|(_, all)| all).map(|it| it.key()).collect();
+    let client = access::client(host).map_err(|e| e.to_string())?;
     let sample =
-        access::client(host).ok()?.sample(&format!("{}/secrets", api_server.etcd_prefix())).await.ok()?;
+        client.sample(&format!("{}/secrets", api_server.etcd_prefix())).await.map_err(|e| e.to_string())?;
     let lacking: BTreeSet<String> = sample
         .iter()
         .filter(|it| it.key.encrypts() && !known.contains(&it.key))
         .map(|it| it.key.to_string())
         .collect();
-    (!lacking.is_empty()).then(|| Disagreement {
+    Ok((!lacking.is_empty()).then(|| Disagreement {
         message: format!(
             "the API server of this node cannot read Secrets: it lacks {}",
             Vec::from_iter(lacking).join(", ")
@@ -160,5 +169,6 @@ pub(super) async fn with_etcd(host: &dyn Observe) -> Option<Disagreement> {
              --encryption-provider-config again"
             .into(),
         is_failure: true,
-    })
+        arguments: vec![ENCRYPTION_ARGUMENT.into()],
+    }))
 }

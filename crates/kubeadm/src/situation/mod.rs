@@ -59,11 +59,18 @@ pub struct Situation {
     pub own_kubelet: Option<Remark>,
     /// Which backups the cluster wants, and which nodes send them.
     pub backups: BackupSituation,
+    /// What could not be read, and after a colon why.
+    pub unseen: Vec<String>,
 }
 
 impl Situation {
-    /// Observes the node and, from a control-plane node, the cluster. What cannot be read in time is left out.
+    /// Observes the node and, from a control-plane node, the cluster. What cannot be read in time is listed as unseen.
     pub async fn observe(context: Context<'_>) -> Self {
+        Self::observe_within(context, SERVER_TIMEOUT).await
+    }
+
+    /// Like [`Self::observe`], with this timeout for the API server and for etcd.
+    pub async fn observe_within(context: Context<'_>, limit: Duration) -> Self {
         let features = Feature::ALL.into_iter().filter(|feature| feature.is_on(context)).collect();
         let foreign = KubeletService::observe(context.host).require_config().err();
         let own_kubelet =
@@ -76,30 +83,54 @@ impl Situation {
             backups: BackupSituation::on_host(context),
             ..Self::default()
         };
-        let of_cluster = async {
-            let Some(client) = responding_server(context.host).await else { return };
-            condition::add_of_cluster(&client, &mut situation.unfinished).await;
-            situation.backups.of_cluster = ClusterBackups::observe(&client, context.clock.now()).await.ok();
-            if let Some(stored) = disagreement::stored_configuration(&client).await {
-                situation.stored_version =
-                    stored["kubernetesVersion"].as_str().and_then(|version| version.parse().ok());
-                situation.disagreements = disagreement::with_configuration(context.host, &client, &stored)
-                    .await
-                    .unwrap_or_default();
-            }
-            for (lease, words) in [(OPERATION, ""), (TURN, "a restart or a join of ")] {
-                let found = lease.find(&client).await.ok().flatten().unwrap_or_default();
-                situation.under_way.extend(
-                    Some(holder_of(&found)).filter(|it| !it.is_empty()).map(|it| format!("{words}{it}")),
-                );
-            }
-        };
-        let (_, with_etcd) = tokio::join!(
-            timeout(SERVER_TIMEOUT, of_cluster),
-            timeout(SERVER_TIMEOUT, disagreement::with_etcd(context.host))
+        let (of_cluster, with_etcd) = tokio::join!(
+            timeout(limit, situation.add_cluster(context)),
+            timeout(limit, disagreement::with_etcd(context.host))
         );
-        situation.disagreements.extend(with_etcd.ok().flatten());
+        let silent = || format!("no response within {} s", limit.as_secs());
+        if let Err(reason) = of_cluster.unwrap_or_else(|_| Err(silent())) {
+            situation
+                .unseen
+                .push(format!("the cluster's configuration, backups and unfinished changes: {reason}"));
+        }
+        match with_etcd.unwrap_or_else(|_| Err(silent())) {
+            Ok(found) => situation.disagreements.extend(found),
+            Err(reason) => {
+                situation.unseen.push(format!("whether the API server has the keys of all Secrets: {reason}"))
+            }
+        }
         situation
+    }
+
+    /// Adds all that can be read of the cluster, and returns the first failure.
+    async fn add_cluster(&mut self, context: Context<'_>) -> Result<(), String> {
+        let Some(client) = responding_server(context.host).await else {
+            let is_worker = matches!(context.host.info(Path::new(ADMIN_KUBECONFIG)), Ok(None));
+            return if is_worker {
+                Ok(())
+            } else {
+                Err(format!("no API server responds to {ADMIN_KUBECONFIG}"))
+            };
+        };
+        let mut failures =
+            Vec::from_iter(condition::add_of_cluster(&client, &mut self.unfinished).await.err());
+        self.backups.of_cluster =
+            ClusterBackups::observe(&client, context.clock.now()).await.map_err(|e| failures.push(e)).ok();
+        if let Ok(Some(stored)) =
+            disagreement::stored_configuration(&client).await.map_err(|e| failures.push(e))
+        {
+            self.stored_version =
+                stored["kubernetesVersion"].as_str().and_then(|version| version.parse().ok());
+            self.disagreements =
+                disagreement::with_configuration(context.host, &client, &stored).await.unwrap_or_default();
+        }
+        for (lease, words) in [(OPERATION, ""), (TURN, "a restart or a join of ")] {
+            let found =
+                lease.find(&client).await.map_err(|e| failures.push(e)).ok().flatten().unwrap_or_default();
+            self.under_way
+                .extend(Some(holder_of(&found)).filter(|it| !it.is_empty()).map(|it| format!("{words}{it}")));
+        }
+        failures.first().map_or(Ok(()), |e| Err(e.cause()))
     }
 }
 
