@@ -11,7 +11,8 @@ use kubeadm::token::find_kubeconfig;
 use kubeadm::{Context, Environment};
 use lifecycle::doctor::fix::{self, Fix};
 use lifecycle::doctor::{
-    Cause, Diagnosis, Fault, Weight, diagnose, diagnose_windows, repair_advice, report, watch,
+    Cause, Diagnosis, Fault, Step, Weight, diagnose, diagnose_windows, render_steps, repair_advice, report,
+    watch,
 };
 use lifecycle::repair::{self, Damage, Gap, Obstacle, RepairPlan, RepairRequest};
 use lifecycle::status::StatusRequest;
@@ -164,7 +165,10 @@ fn show_plan(fixes: &[Fix], files: &RepairPlan) {
         );
     }
     if files.gaps.iter().any(|gap| !matches!(gap.obstacle, Obstacle::Refused { .. })) {
-        text += &format!("For the files that stay lost: {}\n", repair_advice(files));
+        text += &format!(
+            "For the files that stay lost:\n  help:  {}\n",
+            indent(&render_steps(&repair_advice(files)))
+        );
     }
     render::print_error(&text);
 }
@@ -254,12 +258,10 @@ fn run_notify(command: &Command<'_>) -> Result<(), Failure> {
 fn text(found: &Diagnosis, detail: Detail) -> String {
     let causes = alike::faults(&found.causes, detail, |cause| &cause.fault);
     let mut text: String = causes.into_iter().map(|(first, others)| cause(first, others, detail)).collect();
-    if !found.is_broken() {
-        text.push_str("Nothing is broken.\n");
-    }
     for what in &found.unseen {
         text.push_str(&format!("not seen: {}\n", indent(what)));
     }
+    text.extend(found.verdict().map(|verdict| format!("{verdict}\n")));
     text
 }
 
@@ -268,9 +270,10 @@ fn cause(Cause { fault, consequences }: &Cause, others: Option<String>, detail: 
     let mut text = format!("{word}[{}]: {}\n", fault.code.0, indent(&fault.message));
     let mut line = |label: &str, content: &str| text.push_str(&format!("  {label:<6} {}\n", indent(content)));
     fault.seen.iter().for_each(|seen| line("seen:", seen));
-    fault.help.iter().for_each(|help| line("help:", help));
+    fault.help().iter().for_each(|help| line("help:", help));
     for (consequence, others) in alike::faults(consequences, detail, |fault| fault) {
         line("so:", &consequence.message);
+        consequence.seen.iter().for_each(|seen| line("", &format!("seen: {seen}")));
         others.iter().for_each(|others| line("so:", others));
     }
     others.iter().for_each(|others| line("also:", others));
@@ -280,6 +283,15 @@ fn cause(Cause { fault, consequences }: &Cause, others: Option<String>, detail: 
 
 fn document(found: &Diagnosis) -> Document {
     let optional = |text: Option<&str>| text.map_or(Document::Null, Document::text);
+    let step = |step: &Step| {
+        Document::Object(vec![
+            ("kind", Document::text(step.kind.name())),
+            ("text", Document::text(step.text.as_str())),
+            ("command", optional(step.command.as_deref())),
+            ("placeholders", Document::texts(step.placeholders.iter().copied())),
+            ("on", optional(step.place.elsewhere().as_deref())),
+        ])
+    };
     let fields = |fault: &Fault| {
         vec![
             ("code", Document::text(fault.code.0)),
@@ -288,7 +300,8 @@ fn document(found: &Diagnosis) -> Document {
             ("node", optional(fault.node.as_deref())),
             ("message", Document::text(fault.message.as_str())),
             ("seen", Document::texts(fault.seen.iter().map(String::as_str))),
-            ("help", optional(fault.help.as_deref())),
+            ("help", optional(fault.help().as_deref())),
+            ("steps", Document::List(fault.steps.iter().map(step).collect())),
             ("fix", optional(fault.fix.as_ref().map(Fix::sentence).as_deref())),
         ]
     };

@@ -146,8 +146,8 @@ fn explain_wait(context: Context<'_>, failure: &mut Failure) {
         && is_of_this_host
         && let Ok(Some(fault)) = wait(obstacle(context))
     {
+        failure.diagnostic.help = fault.help().or(failure.diagnostic.help.take());
         failure.evidence = std::iter::once(fault.message).chain(fault.seen).collect();
-        failure.diagnostic.help = fault.help.or(failure.diagnostic.help.take());
         return;
     }
     failure.evidence = evidence::gather(context.host, code);

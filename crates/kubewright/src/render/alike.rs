@@ -72,7 +72,8 @@ mod tests {
                 node: Some(format!("n{}", number % nodes)),
                 message: String::new(),
                 seen: Vec::new(),
-                help: None,
+                steps: Vec::new(),
+                is_slowness: false,
                 fix: None,
             };
             let all: Vec<Fault> = (0..12).map(fault).collect();

@@ -12,9 +12,11 @@ pub struct Cause {
 }
 
 /// Groups faults under their root causes, ordered by part, with notes last.
-pub(super) fn arrange(mut faults: Vec<Fault>) -> Vec<Cause> {
+///
+/// `overload` is the last explanation: it takes the slow answers that nothing else explains, and is left out if there are none.
+pub(super) fn arrange(mut faults: Vec<Fault>, overload: Option<Fault>) -> Vec<Cause> {
     faults.sort_by_key(|fault| (fault.weight == Weight::Note, fault.part, fault.weight));
-    let explained = explanations(&faults);
+    let explained = explanations(&faults, overload.is_some());
     // This loop ends, because a part never depends on itself.
     let root = |mut index: usize| {
         while let Some(cause) = explained[index] {
@@ -34,18 +36,29 @@ pub(super) fn arrange(mut faults: Vec<Fault>) -> Vec<Cause> {
         fault,
         consequences: std::mem::take(&mut consequences[index]),
     };
-    causes.into_iter().map(cause).collect()
+    let causes = causes.into_iter().map(cause);
+    let Some(overload) = overload else { return causes.collect() };
+    let (slow, mut causes): (Vec<Cause>, Vec<Cause>) =
+        causes.partition(|cause| cause.fault.is_slowness && cause.fault.is_error());
+    if !slow.is_empty() {
+        let consequences = slow.into_iter().map(|cause| cause.fault).collect();
+        let first_note = causes.partition_point(|cause| cause.fault.is_error());
+        causes.insert(first_note, Cause { fault: overload, consequences });
+    }
+    causes
 }
 
 /// For each fault, the first one that explains it. A node's fault is compared only with those of that node and of the whole cluster,
 /// so the time grows no faster than the number of nodes.
-fn explanations(faults: &[Fault]) -> Vec<Option<usize>> {
+fn explanations(faults: &[Fault], is_overloaded: bool) -> Vec<Option<usize>> {
     let mut by_node: HashMap<Option<&str>, Vec<usize>> = HashMap::new();
     for (index, fault) in faults.iter().enumerate() {
         by_node.entry(fault.node.as_deref()).or_default().push(index);
     }
     let explanation = |fault: &Fault| {
-        let explains = |index: &usize| faults[*index].explains(fault);
+        // A part that load has only slowed down works, so it would pass the blame for an error on to the load.
+        let explains =
+            |index: &usize| faults[*index].explains(fault) && !(is_overloaded && faults[*index].is_slowness);
         let first_of = |node| by_node.get(&node)?.iter().copied().find(explains);
         match fault.node.as_deref() {
             None => (0..faults.len()).find(explains),
@@ -64,7 +77,7 @@ mod tests {
 
     #[track_caller]
     fn check(faults: Vec<Fault>, expected: &[(&str, &[&str])]) {
-        let found = arrange(faults);
+        let found = arrange(faults, None);
         let found: Vec<(&str, Vec<&str>)> = found
             .iter()
             .map(|cause| {

@@ -2,6 +2,7 @@
 
 use host::Code;
 
+use super::advice::{Step, render_steps};
 use super::fix::Fix;
 use super::part::Part;
 
@@ -27,15 +28,27 @@ pub struct Fault {
     pub message: String,
     /// The evidence.
     pub seen: Vec<String>,
-    /// What to do, preferably as a command that can be copied.
-    pub help: Option<String>,
+    /// What to do, in this order.
+    pub steps: Vec<Step>,
     /// The automatic fix, if the repair needs no judgement.
     pub fix: Option<Fix>,
+    /// Whether the fault is only that something responds too late, which is all that load can explain.
+    pub is_slowness: bool,
 }
 
 impl Fault {
     fn new(weight: Weight, part: Part, code: Code, message: String) -> Self {
-        Self { code, part, weight, node: None, message, seen: Vec::new(), help: None, fix: None }
+        Self {
+            code,
+            part,
+            weight,
+            node: None,
+            message,
+            seen: Vec::new(),
+            steps: Vec::new(),
+            fix: None,
+            is_slowness: false,
+        }
     }
 
     pub(super) fn cause(part: Part, code: Code, message: impl Into<String>) -> Self {
@@ -64,12 +77,38 @@ impl Fault {
         self
     }
 
-    pub(super) fn fixed_by(self, help: impl Into<String>) -> Self {
-        Self { help: Some(help.into()), ..self }
+    pub(super) fn slowness_if(self, is_slowness: bool) -> Self {
+        Self { is_slowness, ..self }
+    }
+
+    pub(super) fn advise(mut self, step: Step) -> Self {
+        self.steps.push(step);
+        self
+    }
+
+    pub(super) fn advise_all(self, steps: impl IntoIterator<Item = Step>) -> Self {
+        steps.into_iter().fold(self, Self::advise)
+    }
+
+    pub(super) fn repair(self, text: impl Into<String>, command: impl Into<String>) -> Self {
+        self.advise(Step::repair(text, command))
+    }
+
+    pub(super) fn inspect(self, text: impl Into<String>, command: impl Into<String>) -> Self {
+        self.advise(Step::inspection(text, command))
+    }
+
+    pub(super) fn decide(self, text: impl Into<String>) -> Self {
+        self.advise(Step::decision(text))
     }
 
     pub(super) fn repaired_by(self, fix: Fix) -> Self {
         Self { fix: Some(fix), ..self }
+    }
+
+    /// The steps in words, one on each line.
+    pub fn help(&self) -> Option<String> {
+        (!self.steps.is_empty()).then(|| render_steps(&self.steps))
     }
 
     /// Whether something is broken.

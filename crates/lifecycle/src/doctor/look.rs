@@ -1,17 +1,18 @@
 //! The observations that all rules share, gathered once.
 
-use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::fmt::Display;
+use std::path::Path;
+use std::time::{Duration, Instant, SystemTime};
 
 use cluster::artifacts::etcd_overrides::{EtcdOverrides, LIVEZ};
 use cluster::artifacts::kubeconfig::Kubeconfig;
-use cluster::artifacts::layout::{KUBELET_CONFIG, KUBELET_KUBECONFIG, MANIFESTS_DIR};
+use cluster::artifacts::layout::{ADMIN_KUBECONFIG, KUBELET_CONFIG, KUBELET_KUBECONFIG, MANIFESTS_DIR};
 use cluster::artifacts::object::KUBE_SYSTEM;
 use cluster::artifacts::static_pod::Component;
 use cluster::kube::Client;
 use cri::{Condition, Container, ContainerState, Detail, Limits, Runtime};
 use host::service::Query;
-use host::{Diagnostic, Observe};
+use host::{Diagnostic, HostError, Observe};
 use jiff::Timestamp;
 use kubeadm::Context;
 use kubeadm::actions::components::health::{self, HealthTarget};
@@ -26,9 +27,12 @@ use serde_json::Value;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use super::configured::ConfiguredManifests;
 use super::fix;
+use super::kubectl_config::{self, KubectlAnswer, KubectlConfig};
 use super::objects::Objects;
-use crate::etcd::utility;
+use super::unseen::FailedObservations;
+use crate::etcd::utility::{self, UtilityShortage};
 use crate::repair::{Reader, RepairPlan};
 use crate::status::Status;
 
@@ -42,28 +46,50 @@ pub(super) struct Look<'a> {
     pub status: &'a Status,
     /// This machine's node name; `None` if it is not a node.
     pub node: Option<String>,
-    /// The kubeconfig that the user's `kubectl` reads.
-    pub kubeconfig: Option<PathBuf>,
+    /// Whether this user may read all files of the machine.
+    pub is_administrator: bool,
+    /// The kubeconfig that the user's `kubectl` reads; `None` unless it names this cluster.
+    pub kubectl: Option<KubectlConfig>,
+    /// Whether the user's `kubectl` reaches the diagnosed cluster without `--kubeconfig`.
+    pub kubectl_reaches_cluster: bool,
     pub kubelet: KubeletView,
     /// Where the kubelet expects the container runtime.
     pub endpoint: String,
     pub runtime: Result<RuntimeView, cri::Error>,
     /// The static Pods whose manifests are on this node and readable by this user.
     pub components: Vec<ComponentView>,
-    /// What this node lacks to restore a snapshot of etcd without a network, and how to get it.
-    pub restore_shortage: Option<String>,
+    /// What this node lacks to restore a snapshot of etcd without a network.
+    pub restore_shortage: Option<UtilityShortage>,
+    pub configured: ConfiguredManifests,
     /// `None` if this node's API server has no etcd for events, or if that etcd cannot be asked.
     pub events_etcd: Option<EventsEtcdHealth>,
     /// The etcd members on separate hosts that the API server uses, each with the validity of the certificate that it serves.
     pub etcd_hosts: Vec<(String, Validity)>,
     /// The kubelet's API server URL and the error, if that server does not respond.
-    pub endpoint_complaint: Option<(String, String)>,
+    pub endpoint_complaint: Option<(String, Complaint)>,
     /// `None` if the API server does not respond in time.
     pub objects: Option<Objects>,
     /// The lost files, and how they would come back without fetching anything.
     pub repair: RepairPlan,
     /// Whether a repair was interrupted before it had restarted the readers of its files.
     pub is_restart_due: bool,
+    pub failed: FailedObservations,
+}
+
+/// Why a health check has failed.
+#[derive(Clone, Debug)]
+pub(super) struct Complaint {
+    pub reason: String,
+    /// Whether the check has run out of time, and was not refused or answered with an error.
+    pub is_timeout: bool,
+}
+
+impl Complaint {
+    async fn of(check: impl Future<Output = Option<String>>) -> Option<Self> {
+        let begin = Instant::now();
+        let reason = check.await?;
+        Some(Self { reason, is_timeout: begin.elapsed() >= health::REQUEST_TIMEOUT })
+    }
 }
 
 /// The kubelet of this machine.
@@ -72,7 +98,7 @@ pub(super) struct KubeletView {
     /// The kubelet's configuration; null if the file is missing or unreadable.
     pub config: Value,
     /// Why the kubelet is not healthy.
-    pub complaint: Option<String>,
+    pub complaint: Option<Complaint>,
 }
 
 /// The container runtime of this machine.
@@ -89,7 +115,7 @@ pub(super) struct ComponentView {
     /// `None` if the manifest cannot be parsed.
     pub manifest: Option<Manifest>,
     /// Why the component is not healthy.
-    pub complaint: Option<String>,
+    pub complaint: Option<Complaint>,
     /// The latest container.
     pub container: Option<Container>,
     /// How long the previous container ran.
@@ -99,6 +125,16 @@ pub(super) struct ComponentView {
 }
 
 impl ComponentView {
+    /// Whether the latest container runs.
+    pub fn is_running(&self) -> bool {
+        self.container.as_ref().is_some_and(|container| container.state == ContainerState::Running)
+    }
+
+    /// Whether the component runs, and has only not responded in time.
+    pub fn is_slow(&self) -> bool {
+        self.is_running() && self.complaint.as_ref().is_some_and(|complaint| complaint.is_timeout)
+    }
+
     /// Whether the component was started for the first time, and only a moment ago.
     pub fn is_beginning(&self) -> bool {
         self.container.as_ref().is_some_and(|container| {
@@ -122,10 +158,21 @@ impl<'a> Look<'a> {
         let is_node = [KUBELET_KUBECONFIG, KUBELET_CONFIG].iter().any(|path| host.exists(path.as_ref()))
             || repair.lost().any(|lost| lost.readers.contains(&Reader::Kubelet));
         let node = is_node.then(|| this_node::name_on_disk(host).unwrap_or_else(|| host_name(host)));
-        let mut components = manifests(host);
-        let (complaints, runtime, complaint, endpoint_complaint, restore_shortage, objects) = tokio::join!(
-            complaints(host),
-            runtime(&endpoint, &mut components),
+        let failed = FailedObservations::default();
+        let kubectl_files = kubectl_config::files(context.environment);
+        let kubectl = KubectlConfig::load(host, &kubectl_files);
+        let mut kubectl =
+            kubectl.inspect_err(|reason| failed.add("whether kubectl works", reason)).unwrap_or_default();
+        let is_same_kubeconfig = kubectl_files == std::slice::from_ref(&status.kubeconfig);
+        if node.is_some() && settings.health_port == 0 {
+            failed.add("the health of the kubelet", "its healthzPort is 0");
+        }
+        let mut components = manifests(host, &failed);
+        let checked =
+            Vec::from_iter(components.iter().filter(|it| it.manifest.is_some()).map(|it| it.component));
+        let (complaints, runtime, complaint, endpoint_complaint, restore_shortage, objects, ()) = tokio::join!(
+            complaints(host, &checked, &failed),
+            runtime(&endpoint, &mut components, &failed),
             async {
                 match &node {
                     Some(_) if settings.health_port != 0 => {
@@ -134,7 +181,8 @@ impl<'a> Look<'a> {
                             settings.health_port,
                             Duration::ZERO,
                         );
-                        asked.await.err().map(|e| Diagnostic::of(&e).one_line())
+                        Complaint::of(async { asked.await.err().map(|e| Diagnostic::of(&e).one_line()) })
+                            .await
                     }
                     _ => None,
                 }
@@ -144,9 +192,21 @@ impl<'a> Look<'a> {
             async {
                 match client {
                     Some(client) => {
-                        timeout(patience, Objects::gather(client, status, node.as_deref())).await.ok()
+                        timeout(patience, Objects::gather(client, status, node.as_deref(), &failed))
+                            .await
+                            .ok()
                     }
                     None => None,
+                }
+            },
+            async {
+                match (&mut kubectl, client) {
+                    (Some(kubectl), Some(_)) if is_same_kubeconfig => {
+                        kubectl.answer = KubectlAnswer::Accepted
+                    }
+                    (Some(kubectl), Some(_)) => kubectl.ask(patience).await,
+                    // A server that is down would cost a second timeout, and say nothing about these credentials.
+                    _ => {}
                 }
             },
         );
@@ -154,21 +214,33 @@ impl<'a> Look<'a> {
             let found = complaints.iter().find(|(component, _)| *component == view.component);
             view.complaint = found.map(|(_, complaint)| complaint.clone());
         }
-        let (events_etcd, etcd_hosts) = tokio::join!(events::observe(host), etcd_hosts(host));
+        let (events_etcd, etcd_hosts) = tokio::join!(events::observe(host), etcd_hosts(host, &failed));
         let service = KubeletService::observe(host);
-        let config = host.read(&service.config()).ok().flatten().unwrap_or_default();
-        let config = yaml::parse(&String::from_utf8_lossy(&config));
-        Self {
+        let config_maps = objects.as_ref().and_then(|objects| objects.config_maps.as_ref());
+        let configured = match (&node, config_maps) {
+            (Some(node), Some(config_maps)) if checked.contains(&Component::KubeApiServer) => {
+                ConfiguredManifests::render(context, node, config_maps)
+                    .inspect_err(|reason| {
+                        failed.add("whether the manifests fit the stored configuration", reason)
+                    })
+                    .unwrap_or_default()
+            }
+            _ => ConfiguredManifests::default(),
+        };
+        let is_accepted = |own: &KubectlConfig| own.has_own_server && own.answer == KubectlAnswer::Accepted;
+        // Another kubeconfig than `admin.conf` may be for another cluster than this node's.
+        let is_own_cluster = status.kubeconfig == Path::new(ADMIN_KUBECONFIG);
+        let mut look = Self {
             host,
             now: context.clock.now(),
             status,
             node,
-            kubeconfig: own_kubeconfig(context),
-            kubelet: KubeletView {
-                service,
-                config: config.map(|document| document.root.to_json()).unwrap_or_default(),
-                complaint,
-            },
+            is_administrator: !host.facts().is_ok_and(|facts| facts.uid != 0),
+            kubectl_reaches_cluster: is_same_kubeconfig
+                || is_own_cluster && kubectl.as_ref().is_some_and(is_accepted),
+            kubectl,
+            kubelet: KubeletView { service, config: Value::Null, complaint },
+            configured,
             endpoint,
             runtime,
             components,
@@ -179,7 +251,11 @@ impl<'a> Look<'a> {
             objects,
             repair,
             is_restart_due: fix::is_restart_due(context),
-        }
+            failed,
+        };
+        let config = yaml::parse(&look.text(look.kubelet.service.config()).unwrap_or_default());
+        look.kubelet.config = config.map(|document| document.root.to_json()).unwrap_or_default();
+        look
     }
 
     pub fn component(&self, component: Component) -> Option<&ComponentView> {
@@ -193,30 +269,39 @@ impl<'a> Look<'a> {
 
     /// Whether a service exists and is stopped. systemd also reports a service that does not exist as inactive.
     pub fn is_stopped(&self, service: &str) -> bool {
-        let says = |query, state| self.host.query(query).is_ok_and(|answer| answer.stdout.trim() == state);
+        let says = |query, state| self.query(query).is_some_and(|answer| answer.trim() == state);
         says(Query::ServiceActive(service), "inactive")
             && says(Query::ServiceExists(service), "LoadState=loaded")
     }
 
-    /// Whether this user lacks permission to read a file.
+    /// What the service manager prints. Returns `None` if the machine has none, or if it cannot be asked.
+    pub fn query(&self, query: Query<'_>) -> Option<String> {
+        self.host.service_manager()?;
+        Some(self.observed("the services of this machine", self.host.query(query))?.stdout)
+    }
+
+    /// Returns the result of an observation, or notes that its subject was not seen.
+    pub fn observed<T>(&self, subject: impl Display, result: Result<T, HostError>) -> Option<T> {
+        match result {
+            // One line covers all that only root may read.
+            Err(e) if e.is_denied() && !self.is_administrator => None,
+            result => self.failed.unless_failed(subject, result),
+        }
+    }
+
+    /// Whether a file cannot be read, so that nothing may be concluded from its absence.
     pub fn is_hidden(&self, path: impl AsRef<Path>) -> bool {
-        self.host.read(path.as_ref()).is_err_and(|e| e.is_denied())
+        self.observed(path.as_ref().display(), self.host.read(path.as_ref())).is_none()
     }
 
-    /// A file's text, if it exists and this user can read it.
+    /// A file's content, if it exists and can be read.
+    pub fn read(&self, path: impl AsRef<Path>) -> Option<Vec<u8>> {
+        self.observed(path.as_ref().display(), self.host.read(path.as_ref()))?
+    }
+
+    /// A file's text, if it exists and can be read.
     pub fn text(&self, path: impl AsRef<Path>) -> Option<String> {
-        let bytes = self.host.read(path.as_ref()).ok()??;
-        Some(String::from_utf8_lossy(&bytes).into_owned())
-    }
-}
-
-/// The file that `kubectl` of this user reads.
-fn own_kubeconfig(context: Context<'_>) -> Option<PathBuf> {
-    let chosen =
-        context.environment.kubeconfig.as_deref().and_then(|list| std::env::split_paths(list).next());
-    match chosen.filter(|path| !path.as_os_str().is_empty()) {
-        Some(path) => Some(path),
-        None => Some(context.environment.home.as_ref()?.join(".kube/config")),
+        Some(String::from_utf8_lossy(&self.read(path)?).into_owned())
     }
 }
 
@@ -224,16 +309,16 @@ fn host_name(host: &dyn Observe) -> String {
     host.facts().map(|facts| facts.host_name.to_lowercase()).unwrap_or_default()
 }
 
-async fn endpoint_complaint(host: &dyn Observe) -> Option<(String, String)> {
+async fn endpoint_complaint(host: &dyn Observe) -> Option<(String, Complaint)> {
     let text = host.read(KUBELET_KUBECONFIG.as_ref()).ok()??;
     let kubeconfig = Kubeconfig::parse(&String::from_utf8_lossy(&text)).ok()?;
     let server = kubeconfig.current_cluster()?.1.server().to_owned();
     let target = HealthTarget { name: Component::KubeApiServer.name(), server, path: LIVEZ.into() };
-    let complaint = health::complaint(&target).await?;
+    let complaint = Complaint::of(health::complaint(&target)).await?;
     Some((target.server, complaint))
 }
 
-async fn etcd_hosts(host: &dyn Observe) -> Vec<(String, Validity)> {
+async fn etcd_hosts(host: &dyn Observe, failed: &FailedObservations) -> Vec<(String, Validity)> {
     let Ok(Some(api_server)) = Manifest::read(host, Component::KubeApiServer) else { return Vec::new() };
     let external =
         api_server.argument("etcd-servers").filter(|_| !host.exists(Component::Etcd.manifest().as_ref()));
@@ -242,22 +327,24 @@ async fn etcd_hosts(host: &dyn Observe) -> Vec<(String, Validity)> {
     urls.extend(EtcdOverrides::parse(&api_server.arguments()).servers().flatten().cloned());
     let mut handshakes = JoinSet::new();
     for url in urls.into_iter().filter(|url| url.starts_with("https://")) {
-        handshakes.spawn(async move {
-            let shown = cluster::etcd::handshake(&url).await.ok()?;
-            Some((url, Certificate::from_der(shown.chain.first()?).ok()?.validity()))
-        });
+        handshakes.spawn(async move { (cluster::etcd::handshake(&url).await, url) });
     }
-    let mut found: Vec<_> = handshakes.join_all().await.into_iter().flatten().collect();
+    let validity = |(shown, url): (Result<cluster::kube::Handshake, _>, String)| {
+        let shown =
+            failed.unless_failed(format_args!("the certificate of the etcd member at {url}"), shown)?;
+        Some((url, Certificate::from_der(shown.chain.first()?).ok()?.validity()))
+    };
+    let mut found: Vec<_> = handshakes.join_all().await.into_iter().filter_map(validity).collect();
     found.sort_by(|(a, _), (b, _)| a.cmp(b));
     found
 }
 
-fn manifests(host: &dyn Observe) -> Vec<ComponentView> {
+fn manifests(host: &dyn Observe, failed: &FailedObservations) -> Vec<ComponentView> {
     let there = Component::ALL.into_iter().filter(|component| host.exists(component.manifest().as_ref()));
     let view = |component: Component| {
         let manifest = match Manifest::read(host, component) {
             Err(e) if e.is_denied() => return None,
-            found => found.ok().flatten(),
+            found => failed.unless_failed(component.manifest(), found).flatten(),
         };
         let last_words = evidence::last_words(host, component.name());
         Some(ComponentView {
@@ -273,7 +360,11 @@ fn manifests(host: &dyn Observe) -> Vec<ComponentView> {
 }
 
 /// Queries the container runtime, and fills in each component's containers.
-async fn runtime(endpoint: &str, components: &mut [ComponentView]) -> Result<RuntimeView, cri::Error> {
+async fn runtime(
+    endpoint: &str,
+    components: &mut [ComponentView],
+    failed: &FailedObservations,
+) -> Result<RuntimeView, cri::Error> {
     let runtime = Runtime::connect(endpoint, Limits::default()).await?;
     let status = runtime.status(Detail::Conditions).await?;
     let (pods, containers) = (runtime.pod_sandboxes().await?, runtime.containers().await?);
@@ -292,7 +383,11 @@ async fn runtime(endpoint: &str, components: &mut [ComponentView]) -> Result<Run
             view.earlier_lifetime = runtime.lifetime(&earlier.id).await.ok().flatten();
         }
         if let Some(image) = view.manifest.as_ref().and_then(Manifest::image)
-            && runtime.has_image(image).await.is_ok_and(|has| !has)
+            && runtime
+                .has_image(image)
+                .await
+                .inspect_err(|e| failed.add(format_args!("the image {image}"), &e.failure))
+                .is_ok_and(|has| !has)
         {
             missing_images.push(image.to_owned());
         }
@@ -302,11 +397,18 @@ async fn runtime(endpoint: &str, components: &mut [ComponentView]) -> Result<Run
 }
 
 /// Checks the health of all components concurrently, and returns the failures. Broken manifests are reported elsewhere.
-async fn complaints(host: &dyn Observe) -> Vec<(Component, String)> {
+async fn complaints(
+    host: &dyn Observe,
+    components: &[Component],
+    failed: &FailedObservations,
+) -> Vec<(Component, Complaint)> {
     let mut questions = JoinSet::new();
-    for component in Component::ALL {
-        if let Ok(target) = health::target(host, Path::new(MANIFESTS_DIR), component, "127.0.0.1") {
-            questions.spawn(async move { Some((component, health::complaint(&target).await?)) });
+    for component in components.iter().copied() {
+        let target = health::target(host, Path::new(MANIFESTS_DIR), component, "127.0.0.1");
+        if let Some(target) = failed.unless_failed(format_args!("the health of {}", component.name()), target)
+        {
+            questions
+                .spawn(async move { Some((component, Complaint::of(health::complaint(&target)).await?)) });
         }
     }
     questions.join_all().await.into_iter().flatten().collect()

@@ -3,10 +3,13 @@
 //! Everything is observed once ([`look`]). Rules find faults in the observations ([`rules`]), and assign each to a [`part`]. The
 //! dependencies between parts then reduce them to the few faults that no other explains ([`chain`]).
 
+mod advice;
 mod chain;
+mod configured;
 mod events_override;
 mod fault;
 pub mod fix;
+mod kubectl_config;
 mod load;
 mod look;
 mod objects;
@@ -15,23 +18,23 @@ mod pressure;
 pub mod report;
 mod rules;
 mod system_pod;
+mod unseen;
 pub mod watch;
 mod windows_objects;
 
 #[cfg(test)]
 mod tests;
 
-use std::io::ErrorKind;
 use std::time::Duration;
 
 use cluster::artifacts::layout::ADMIN_KUBECONFIG;
-use cri::Failure;
 use host::Diagnostic;
 use kubeadm::Context;
 
 use crate::repair::{self, RepairPlan};
 use crate::status::{self, Status, StatusRequest};
 
+pub use advice::{Step, StepKind, StepPlace, render_steps};
 pub use chain::Cause;
 pub use fault::{Fault, Weight};
 pub use part::Part;
@@ -56,7 +59,7 @@ pub struct Diagnosis {
     pub events_etcd: Option<EventsEtcdHealth>,
     /// The root causes, in the order in which to investigate them. Notes come last.
     pub causes: Vec<Cause>,
-    /// What could not be inspected, and why.
+    /// What could not be inspected, and after a colon why.
     pub unseen: Vec<String>,
 }
 
@@ -90,15 +93,25 @@ async fn diagnose_with(table: &Rules, context: Context<'_>, request: &StatusRequ
     };
     let look =
         Look::gather(context, &status, client.as_ref(), repair.unwrap_or_default(), request.patience).await;
-    let mut faults = rules::apply(table, &look);
-    if status.under_way.is_some() {
+    let causes = causes(table, &look);
+    let unseen = unseen::list(&look).into_iter().chain(unread).collect();
+    let Look { node, events_etcd, .. } = look;
+    Diagnosis { node, events_etcd, causes, unseen, status }
+}
+
+fn causes(table: &Rules, look: &Look<'_>) -> Vec<Cause> {
+    let (mut faults, mut overload) = (rules::apply(table, look), rules::overloaded(look));
+    faults
+        .iter_mut()
+        .chain(&mut overload)
+        .flat_map(|fault| &mut fault.steps)
+        .for_each(|step| step.fit_to(look));
+    if look.status.under_way.is_some() {
         // A running command restarts what it has stopped, so symptoms are only notes.
         let effects = faults.iter_mut().filter(|fault| fault.weight == Weight::Effect);
         effects.for_each(|fault| fault.weight = Weight::Note);
     }
-    let unseen = unseen(&look).into_iter().chain(unread).collect();
-    let Look { node, events_etcd, .. } = look;
-    Diagnosis { node, events_etcd, causes: chain::arrange(faults), unseen, status }
+    chain::arrange(faults, overload)
 }
 
 /// The first fault that keeps a node or its control plane from starting. Commands call this after their wait has timed out.
@@ -114,47 +127,16 @@ pub async fn obstacle(context: Context<'_>) -> Option<Fault> {
     causes.into_iter().find(|fault| fault.is_error() && fault.part < Part::Proxy)
 }
 
-fn unseen(look: &Look<'_>) -> Vec<String> {
-    let mut unseen = Vec::new();
-    if look.host.facts().is_ok_and(|facts| facts.uid != 0) {
-        let user = if look.host.windows().is_some() { "an administrator" } else { "root" };
-        unseen.push(format!(
-            "files and services of this machine that only {user} can read: run the command as {user}"
-        ));
-    }
-    if let (Some(_), Err(error)) = (&look.node, &look.runtime)
-        && let Failure::Dial { kind: ErrorKind::PermissionDenied, reason, .. } = &error.failure
-    {
-        unseen.push(format!("the container runtime at {}: {reason}", look.endpoint));
-    }
-    unseen.extend(look.status.etcd_unseen.iter().map(|reason| format!("etcd: {reason}")));
-    let unreadable = look.status.situation.backups.unreadable.iter();
-    unseen.extend(unreadable.map(|reason| format!("the backups of this node: {reason}")));
-    if look.status.copies.as_ref().is_some_and(|copies| copies.is_cluster_unseen) {
-        unseen.push("whether etcd still holds the cluster of the backups".to_owned());
-    }
-    unseen.extend(look.objects.iter().flat_map(|objects| objects.load.unseen()));
-    let has_windows =
-        look.status.cluster.as_ref().is_ok_and(|view| view.nodes.iter().any(|node| node.is_windows));
-    if has_windows && look.objects.as_ref().is_some_and(|objects| objects.windows.is_none()) {
-        unseen.push("Flannel and kube-proxy of the Windows nodes: their objects cannot be read".to_owned());
-    }
-    match (&look.status.cluster, &look.status.server) {
-        (Err(reason), None) => unseen.push(format!("the cluster: {reason}")),
-        (Err(_), Some(_)) => unseen.push("the cluster: its API server cannot be asked".to_owned()),
-        (Ok(_), _) if look.objects.is_none() => {
-            unseen.push("parts of the cluster: the API server is slow".to_owned())
-        }
-        (Ok(_), _) => {}
-    }
-    unseen
-}
-
 impl Diagnosis {
     /// Whether this machine itself, its container runtime and its kubelet work.
     pub fn node_state(&self) -> NodeState {
         let is_of_node = |cause: &Cause| cause.fault.is_error() && cause.fault.part <= Part::Kubelet;
         if self.causes.iter().any(is_of_node) { NodeState::Broken } else { NodeState::Working }
+    }
+
+    /// The last line of a diagnosis without errors. Only one that has seen everything says that nothing is broken.
+    pub fn verdict(&self) -> Option<String> {
+        (!self.is_broken()).then(|| unseen::verdict(&self.unseen))
     }
 
     /// Whether there is an error, and not only notes.

@@ -16,6 +16,7 @@ use tokio::time::timeout;
 
 use super::load::Load;
 use super::system_pod::SystemPod;
+use super::unseen::FailedObservations;
 use super::windows_objects::WindowsObjects;
 use crate::status::{Node, Status};
 
@@ -47,8 +48,8 @@ pub(super) struct Objects {
     pub refusing: Vec<(String, String)>,
     /// Webhooks whose Service has no ready endpoint.
     pub dead_webhooks: Vec<Webhook>,
-    /// Whether the RBAC rules exist that let joining nodes get Node objects.
-    pub may_join: Option<bool>,
+    /// The kinds of the missing RBAC objects that let joining nodes get Node objects.
+    pub missing_join_rights: Vec<&'static str>,
     /// Ready nodes whose kubelet is unreachable from here, each with the address that was tried.
     pub unreachable: Vec<(String, String)>,
     pub load: Load,
@@ -114,13 +115,19 @@ pub(super) struct Webhook {
 }
 
 impl Objects {
-    pub async fn gather(client: &Client, status: &Status, node: Option<&str>) -> Self {
+    pub async fn gather(
+        client: &Client,
+        status: &Status,
+        node: Option<&str>,
+        failed: &FailedObservations,
+    ) -> Self {
         let list = async |api_version, kind, namespace| {
-            let path = ObjectPath::collection(api_version, kind, namespace).ok()?;
-            client.summarize(&path, None, Some).await.ok()
+            let listed = async {
+                client.summarize(&ObjectPath::collection(api_version, kind, namespace)?, None, Some).await
+            };
+            failed.unless_failed(format_args!("the {kind}s"), listed.await)
         };
         let nodes = status.cluster.as_ref().map(|view| view.nodes.as_slice()).unwrap_or_default();
-        let has_windows = nodes.iter().any(|node| node.is_windows);
         let ((pods, load), requests, unreachable, windows) = tokio::join!(
             async {
                 let pods = system_pods(client).await;
@@ -129,31 +136,52 @@ impl Objects {
             },
             open_requests(client),
             unreachable(if status.has_control_plane { nodes } else { &[] }),
-            async { if has_windows { WindowsObjects::gather(client).await.ok() } else { None } },
+            async {
+                nodes.iter().find(|node| node.is_windows)?;
+                failed.unless_failed(
+                    "Flannel and kube-proxy of the Windows nodes",
+                    WindowsObjects::gather(client).await,
+                )
+            },
         );
-        let is_kubeadm = status.has_control_plane;
         Self {
-            pods: pods.ok(),
+            pods: failed.unless_failed("the Pods of kube-system", pods),
             load,
             own_pods: match node {
-                Some(node) => own_pods(client, node).await.ok(),
+                Some(node) => failed.unless_failed("the Pods of this node", own_pods(client, node).await),
                 None => None,
             },
             daemon_sets: list("apps/v1", "DaemonSet", KUBE_SYSTEM).await,
             deployments: list("apps/v1", "Deployment", KUBE_SYSTEM).await,
             services: list("v1", "Service", KUBE_SYSTEM).await,
             config_maps: list("v1", "ConfigMap", KUBE_SYSTEM).await,
-            requests: requests.ok(),
+            requests: failed.unless_failed("the certificate signing requests", requests),
             api_services: list("apiregistration.k8s.io/v1", "APIService", "").await,
-            storage: if has_zones(nodes) { storage(client).await.ok() } else { None },
-            pending_claims: pending_claims(client).await.unwrap_or_default(),
-            load_balancers: load_balancers(client).await.ok(),
+            storage: if has_zones(nodes) {
+                failed.unless_failed("the zones of volumes", storage(client).await)
+            } else {
+                None
+            },
+            pending_claims: failed
+                .unless_failed("the PersistentVolumeClaims", pending_claims(client).await)
+                .unwrap_or_default(),
+            load_balancers: failed.unless_failed("the load balancers", load_balancers(client).await),
             refusing: match node {
-                Some(node) => refusing(client, node).await.unwrap_or_default(),
+                Some(node) => failed
+                    .unless_failed("the endpoints of Services", refusing(client, node).await)
+                    .unwrap_or_default(),
                 None => Vec::new(),
             },
-            dead_webhooks: dead_webhooks(client).await.unwrap_or_default(),
-            may_join: if is_kubeadm { may_join(client).await.ok() } else { None },
+            dead_webhooks: failed
+                .unless_failed("the webhooks", dead_webhooks(client).await)
+                .unwrap_or_default(),
+            missing_join_rights: if status.has_control_plane {
+                failed
+                    .unless_failed("whether nodes may join", missing_join_rights(client).await)
+                    .unwrap_or_default()
+            } else {
+                Vec::new()
+            },
             unreachable,
             windows,
         }
@@ -291,15 +319,16 @@ fn is_for_pods(webhook: &Value) -> bool {
     rules.into_iter().flatten().any(|rule| has(rule, "apiGroups", "") && has(rule, "resources", "pods"))
 }
 
-/// Whether `kubeadm:get-nodes` exists. Since 1.18, `init` creates it and `join` needs it.
-async fn may_join(client: &Client) -> Result<bool, ApiError> {
+/// The kinds of which `kubeadm:get-nodes` is missing. Since 1.18, `init` creates both and `join` needs them.
+async fn missing_join_rights(client: &Client) -> Result<Vec<&'static str>, ApiError> {
+    let mut missing = Vec::new();
     for kind in ["ClusterRole", "ClusterRoleBinding"] {
         let path = ObjectPath::collection("rbac.authorization.k8s.io/v1", kind, "")?;
         if client.find(&path.named("kubeadm:get-nodes")).await?.is_none() {
-            return Ok(false);
+            missing.push(kind);
         }
     }
-    Ok(true)
+    Ok(missing)
 }
 
 async fn unreachable(nodes: &[Node]) -> Vec<(String, String)> {

@@ -1,11 +1,15 @@
 //! Tests of the rules on simulated machines and clusters, including states that cannot be set up for real.
 
+mod advice;
 mod dns;
 mod events_etcd;
+mod kubectl;
+mod messages;
 mod outside;
 mod planned_stops;
 mod size;
 mod this_node;
+mod verdict;
 mod windows;
 
 use std::path::PathBuf;
@@ -21,13 +25,17 @@ use kubeadm::testbed::fake_host::{FakeHost, output};
 use kubeadm::testbed::{Testbed, now};
 use serde_json::{Value, json};
 
+use super::configured::ConfiguredManifests;
 use super::fault::Fault;
+use super::kubectl_config::KubectlConfig;
 use super::load::Load;
-use super::look::{ComponentView, KubeletView, Look, RuntimeView};
+use super::look::{Complaint, ComponentView, KubeletView, Look, RuntimeView};
 use super::objects::{Objects, OpenRequest, Storage, Webhook};
 use super::system_pod::SystemPod;
-use super::{chain, rules};
+use super::unseen::{self, FailedObservations};
+use super::{causes, rules};
 use crate::etcd::snapshot::scheduled::Backups;
+use crate::etcd::utility::UtilityShortage;
 use crate::repair::{self, RepairPlan};
 use crate::status::{Certificates, ClusterView, Component, Node, Status};
 
@@ -41,13 +49,22 @@ struct Case {
     endpoint: &'static str,
     unreachable: Option<cri::Error>,
     components: Vec<ComponentView>,
-    restore_shortage: Option<String>,
+    restore_shortage: Option<UtilityShortage>,
+    configured: ConfiguredManifests,
+    now: jiff::Timestamp,
     events_etcd: Option<EventsEtcdHealth>,
     etcd_hosts: Vec<(String, pki::Validity)>,
-    /// The user's own kubeconfig.
-    kubeconfig: Option<PathBuf>,
+    /// The files that the user's `kubectl` reads.
+    kubeconfigs: Vec<PathBuf>,
+    kubectl_reaches_cluster: bool,
     objects: Objects,
     repair: RepairPlan,
+}
+
+impl From<&str> for Complaint {
+    fn from(reason: &str) -> Self {
+        Self { reason: reason.into(), is_timeout: false }
+    }
 }
 
 fn node(name: &str) -> Node {
@@ -68,6 +85,7 @@ fn healthy() -> Case {
         .file("/etc/kubernetes/kubelet.conf", "kind: Config\n")
         .file("/etc/cni/net.d/10-x.conflist", r#"{"plugins": [{"type": "bridge", "hairpinMode": true}]}"#)
         .file("/opt/cni/bin/bridge", "");
+    machine.programs.extend(["journalctl", "kubectl", "sed", "systemctl"]);
     machine.manager = Some(ServiceManager::Systemd);
     let network = NetworkStatus { plugin: None, nodes: Vec::new(), dns: None };
     Case {
@@ -83,6 +101,9 @@ fn healthy() -> Case {
             }),
             etcd: None,
             etcd_unseen: None,
+            is_cluster_slow: false,
+            is_etcd_slow: false,
+            unseen: Vec::new(),
             certificates: Certificates::default(),
             backups: None,
             copies: None,
@@ -104,7 +125,10 @@ fn healthy() -> Case {
         restore_shortage: None,
         events_etcd: None,
         etcd_hosts: Vec::new(),
-        kubeconfig: None,
+        kubeconfigs: Vec::new(),
+        kubectl_reaches_cluster: true,
+        configured: ConfiguredManifests::default(),
+        now: now(),
         repair: RepairPlan::default(),
         objects: Objects {
             pods: Some(Vec::new()),
@@ -120,8 +144,11 @@ fn healthy() -> Case {
             load_balancers: Some(Vec::new()),
             refusing: Vec::new(),
             dead_webhooks: Vec::new(),
-            may_join: Some(true),
-            load: Load::default(),
+            missing_join_rights: Vec::new(),
+            load: Load {
+                count: Some(crate::capacity::PodCount { pods: 0, containers: None }),
+                ..Load::default()
+            },
             unreachable: Vec::new(),
             windows: None,
         },
@@ -130,13 +157,22 @@ fn healthy() -> Case {
 
 /// The root causes, in order.
 fn faults(case: Case) -> Vec<Fault> {
+    diagnosis(case).0
+}
+
+/// The root causes, and what was not seen.
+fn diagnosis(case: Case) -> (Vec<Fault>, Vec<String>) {
     let host: &dyn Observe = &case.machine;
     let look = Look {
         host,
-        now: now(),
+        now: case.now,
         status: &case.status,
         node: Some("a".into()),
-        kubeconfig: case.kubeconfig,
+        is_administrator: true,
+        kubectl: KubectlConfig::load(host, &case.kubeconfigs).unwrap(),
+        kubectl_reaches_cluster: case.kubectl_reaches_cluster,
+        configured: case.configured,
+        failed: FailedObservations::default(),
         kubelet: case.kubelet,
         endpoint: case.endpoint.into(),
         runtime: match case.unreachable {
@@ -153,7 +189,7 @@ fn faults(case: Case) -> Vec<Fault> {
         is_restart_due: false,
     };
     let table = if look.host.windows().is_some() { rules::WINDOWS } else { rules::LINUX };
-    chain::arrange(rules::apply(table, &look)).into_iter().map(|cause| cause.fault).collect()
+    (causes(table, &look).into_iter().map(|cause| cause.fault).collect(), unseen::list(&look))
 }
 
 /// Checks the codes found after `change` to a healthy case: errors first, then notes with a leading `-`.
@@ -184,7 +220,7 @@ fn the_machine() {
     let mut case = healthy();
     case.machine.file("/proc/swaps", swap);
     // Without an fstab entry, systemd would activate the swap partitions that it finds.
-    assert!(faults(case)[0].help.as_ref().unwrap().contains("add the option noauto to the swap entries"));
+    assert!(faults(case)[0].help().unwrap().contains("add the option noauto to the swap entries"));
     check(
         |case| {
             case.machine.file("/proc/swaps", swap);
@@ -236,7 +272,7 @@ fn a_lost_file_explains_its_reader_and_a_missing_source_is_asked_for() {
     case.machine.without_file("/etc/kubernetes/kubelet.conf");
     case.kubelet.complaint = Some("refused".into());
     let [fault] = &faults(case)[..] else { panic!("one cause was expected") };
-    assert!(fault.message.contains("kubelet.conf") && fault.help.as_ref().unwrap().contains("--from-backup"));
+    assert!(fault.message.contains("kubelet.conf") && fault.help().unwrap().contains("--from-backup"));
 }
 
 #[test]
@@ -436,7 +472,8 @@ fn a_missing_service_is_no_consequence_of_others() {
 
 #[test]
 fn who_cannot_restore_snapshots_learns_it_before_a_disaster() {
-    check(|case| case.restore_shortage = Some("crictl pull x".into()), &["-etcdutl"]);
+    let shortage = UtilityShortage { advice: "pull it".into(), image: "x".into() };
+    check(|case| case.restore_shortage = Some(shortage), &["-etcdutl"]);
 }
 
 /// The status of a healthy etcd with this many members.
@@ -461,38 +498,4 @@ fn one_member_without_snapshots_is_told() {
     let backups = Backups { directory: "/backups".into(), newest: Some(now()), ..Backups::default() };
     assert!(has_note(case(1, None)));
     assert!(!has_note(case(1, Some(backups))) && !has_note(case(3, None)));
-}
-
-#[test]
-fn a_full_database_is_told_from_one_that_may_not_grow() {
-    let said = |quota: i64| {
-        let member = Member { id: 7, name: "a".into(), ..Member::default() };
-        let answer = Answer {
-            status: etcd::Status::default(),
-            view: None,
-            quota: Some(quota),
-            fsync: None,
-            started: None,
-        };
-        let alarm = Raised { id: 7, name: Some("a".into()), kind: AlarmKind::NoSpace };
-        let members = vec![MemberStatus { member, answer: Ok(answer) }];
-        let mut case = healthy();
-        case.status.etcd = Some(Ok(ClusterStatus { members, alarms: vec![alarm] }));
-        faults(case).remove(0).message
-    };
-    assert_eq!(said(2 << 30), "a has the alarm NOSPACE");
-    let small = said(900_000);
-    assert!(small.contains("--quota-backend-bytes allows its database only 900000 bytes"), "{small}");
-}
-
-#[test]
-fn a_webhook_without_a_service_is_told_from_one_without_pods() {
-    let said = |has_service| {
-        let mut case = healthy();
-        let (configuration, service) = ("ValidatingWebhookConfiguration policy".into(), "n/policy".into());
-        case.objects.dead_webhooks = vec![Webhook { configuration, service, has_service, is_for_pods: true }];
-        faults(case).remove(0).message
-    };
-    assert!(said(false).ends_with("asks Service n/policy, which does not exist"));
-    assert!(said(true).ends_with("asks Service n/policy, which has no Pod that is ready"));
 }

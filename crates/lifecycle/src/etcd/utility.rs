@@ -89,8 +89,22 @@ pub(crate) async fn find(
     Ok(Utility::of_image(&other))
 }
 
-/// Advice on how to make snapshots restorable on this node without a network. `None` if nothing is needed, or that is unknown.
-pub(crate) async fn shortage(host: &dyn Observe) -> Option<String> {
+/// A node's etcd image lacks `etcdutl`, and nothing else on the node has it.
+pub(crate) struct UtilityShortage {
+    /// What the node lacks, and what to do.
+    pub advice: String,
+    /// An image that has the program.
+    pub image: String,
+}
+
+/// The commands that pull an image, of which a node needs one. Bundles have `ctr`, but no `crictl`.
+pub(crate) fn pull_commands(image: &str) -> [String; 2] {
+    ["crictl pull", "ctr --namespace k8s.io images pull"]
+        .map(|pull| format!("{pull} {}", host::ShellWord::new(image)))
+}
+
+/// What keeps this node from restoring snapshots without a network. `None` if nothing is needed, or that is unknown.
+pub(crate) async fn shortage(host: &dyn Observe) -> Option<UtilityShortage> {
     let site = EtcdMemberHost::observe(host).ok()??;
     if is_complete(&site.image()) != Some(false) || on_host(host, &site.image()).is_some() {
         return None;
@@ -101,11 +115,11 @@ pub(crate) async fn shortage(host: &dyn Observe) -> Option<String> {
         return None;
     }
     let other = successor(&site.image())?;
-    Some(format!(
-        "the image {} lacks etcdutl, which restores snapshots. To be able to do so without a network, pull one that has it: \
-         crictl pull {other}",
+    let advice = format!(
+        "the image {} lacks etcdutl, which restores snapshots. To be able to do so without a network, pull one that has it",
         site.image()
-    ))
+    );
+    Some(UtilityShortage { advice, image: other })
 }
 
 /// The possible sources of `etcdutl` on this node, for an etcd image that is not known to have it.

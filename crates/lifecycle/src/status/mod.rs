@@ -7,7 +7,7 @@ pub(crate) mod quantity;
 mod this_host;
 
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use cluster::kube::{Client, Connection};
 use host::Diagnostic;
@@ -16,7 +16,7 @@ use kubeadm::context::lock;
 use kubeadm::network::{self, NetworkStatus};
 use kubeadm::observed::etcd;
 use kubeadm::observed::etcd::status::ClusterStatus;
-use kubeadm::situation::Situation;
+use kubeadm::situation::{SERVER_TIMEOUT, Situation};
 use serde_json::Value;
 use tokio::time::timeout;
 
@@ -47,6 +47,12 @@ pub struct Status {
     pub etcd: Option<Result<ClusterStatus, String>>,
     /// Why etcd was not queried, although this machine uses it.
     pub etcd_unseen: Option<String>,
+    /// Whether the API server has failed by not responding in time.
+    pub is_cluster_slow: bool,
+    /// Whether etcd has failed by not responding in time.
+    pub is_etcd_slow: bool,
+    /// What else could not be read, and after a colon why.
+    pub unseen: Vec<String>,
     /// This node's certificates.
     pub certificates: Certificates,
     /// `None` if no snapshots are scheduled on this machine.
@@ -81,30 +87,41 @@ pub async fn status(context: Context<'_>, request: &StatusRequest) -> Status {
     let (has_control_plane, missing) = this_host::control_plane(context.host);
     let client = client(context, request).await;
     let server = client.as_ref().ok().map(|client| client.address());
-    let (situation, cluster, (etcd, etcd_unseen), certificates, backups) = tokio::join!(
-        Situation::observe(context),
-        async {
+    let (situation, (cluster, is_cluster_slow), ((etcd, etcd_unseen), is_etcd_slow), certificates, backups) = tokio::join!(
+        Situation::observe_within(context, request.patience.max(SERVER_TIMEOUT)),
+        timed(request.patience, async {
             match client {
                 Ok(client) => within(request.patience, view(&client)).await,
                 Err(reason) => Err(reason),
             }
-        },
-        async { if has_control_plane { etcd_status(context, request.patience).await } else { (None, None) } },
-        async {
-            let looked =
-                timeout(request.patience, this_host::certificates(context, request, has_control_plane));
-            looked.await.unwrap_or_default()
-        },
-        async { scheduled::observe(context, request.patience).await.ok().flatten() },
+        }),
+        timed(request.patience, async {
+            if has_control_plane { etcd_status(context, request.patience).await } else { (None, None) }
+        }),
+        within(request.patience, async {
+            Ok(this_host::certificates(context, request, has_control_plane).await)
+        }),
+        scheduled::observe(context, request.patience),
     );
+    let mut unseen = Vec::new();
+    match &certificates {
+        Ok(Certificates { all: Some(_), .. }) => {}
+        Ok(_) => unseen.push("the certificates of this node: they cannot be read".into()),
+        Err(reason) => unseen.push(format!("the certificates of this node: {reason}")),
+    }
+    let unread = backups.as_ref().err().map(|e| Diagnostic::of(e).one_line());
+    unseen.extend(unread.map(|reason| format!("the scheduled snapshots: {reason}")));
     Status {
         kubeconfig: request.kubeconfig.clone(),
         server,
+        is_cluster_slow: is_cluster_slow && cluster.is_err(),
+        is_etcd_slow: is_etcd_slow && matches!(etcd, Some(Err(_))),
         cluster,
         etcd,
         etcd_unseen,
-        certificates,
-        backups,
+        unseen,
+        certificates: certificates.unwrap_or_default(),
+        backups: backups.unwrap_or_default(),
         // `sftp` would hold up the other requests.
         copies: backup::observe(context, request.patience).await,
         under_way: lock::under_way(context.host),
@@ -113,6 +130,12 @@ pub async fn status(context: Context<'_>, request: &StatusRequest) -> Status {
         missing,
         kubelet_runs: this_host::kubelet_runs(context.host),
     }
+}
+
+/// Returns an answer, and whether it took so long that a timeout may have ended it. Clients have shorter timeouts of their own.
+async fn timed<T>(limit: Duration, question: impl Future<Output = T>) -> (T, bool) {
+    let begin = Instant::now();
+    (question.await, begin.elapsed() >= limit.min(SERVER_TIMEOUT))
 }
 
 async fn within<T>(limit: Duration, look: impl Future<Output = Result<T, String>>) -> Result<T, String> {

@@ -20,7 +20,7 @@ use crate::observed::manifest::Manifest;
 use crate::{Event, Reporter};
 
 /// The timeout of one health request.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A component and the URL of its health endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]

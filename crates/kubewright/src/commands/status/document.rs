@@ -42,7 +42,7 @@ pub(super) fn document(diagnosis: &Diagnosis, history: &History, now: Timestamp)
             ("severity", Document::text(if fault.is_error() { "error" } else { "note" })),
             ("code", Document::text(fault.code.0)),
             ("message", Document::text(fault.message.as_str())),
-            ("help", optional(fault.help.as_deref())),
+            ("help", optional(fault.help().as_deref())),
             ("node", optional(fault.node.as_deref())),
             ("seen", Document::texts(&fault.seen)),
             ("consequences", Document::texts(consequences.iter().map(|it| &it.message))),

@@ -221,7 +221,10 @@ fn attention(all: &[Cause], detail: Detail) -> String {
     let line = |(Cause { fault, .. }, others): (&Cause, Option<String>)| {
         let others = others.map(|others| format!("  also: {}\n", table::cell(&others))).unwrap_or_default();
         let word = if fault.is_error() { "error" } else { "note" };
-        let help = fault.help.as_ref().map(|help| format!("  help: {help}\n")).unwrap_or_default();
+        let help = fault
+            .help()
+            .map(|help| format!("  help: {}\n", help.replace('\n', "\n        ")))
+            .unwrap_or_default();
         format!("{word}: {}\n{help}{others}", table::cell(&fault.message))
     };
     let mut text: String = alike::faults(all, detail, |cause| &cause.fault).into_iter().map(line).collect();

@@ -6,6 +6,7 @@ use kubeadm::observed::manifest::certificates_dir;
 use kubeadm::situation::{Condition, Disagreement, Unfinished};
 
 use super::Rule;
+use crate::doctor::advice::Step;
 use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
@@ -30,7 +31,7 @@ fn unfinished(look: &Look<'_>) -> Vec<Fault> {
         look.status.situation.unfinished.iter().filter(|it| look.status.under_way.is_none() && !is_told(it));
     let fault = |it: &Unfinished| {
         let fault = if it.condition.is_of_cluster() { Fault::note } else { Fault::cause };
-        fault(Part::Administration, Code("doctor.unfinished"), it.sentence()).fixed_by(it.condition.advice())
+        fault(Part::Administration, Code("doctor.unfinished"), it.sentence()).decide(it.condition.advice())
     };
     all.map(fault).collect()
 }
@@ -38,7 +39,7 @@ fn unfinished(look: &Look<'_>) -> Vec<Fault> {
 fn disagreements(look: &Look<'_>) -> Vec<Fault> {
     let fault = |it: &Disagreement| {
         let fault = if it.is_failure { Fault::cause } else { Fault::note };
-        fault(Part::Administration, Code("doctor.disagreement"), it.message.clone()).fixed_by(&it.help)
+        fault(Part::Administration, Code("doctor.disagreement"), it.message.clone()).decide(&it.help)
     };
     look.status
         .situation
@@ -60,6 +61,11 @@ fn refused(look: &Look<'_>) -> Vec<Fault> {
     vec![
         Fault::effect(Part::Administration, Code("doctor.kubeconfig"), message)
             .seen(reason)
-            .fixed_by("name another kubeconfig file: --kubeconfig FILE"),
+            .slowness_if(look.status.is_cluster_slow)
+            .advise(
+                Step::decision("name another kubeconfig file")
+                    .running("kubewright doctor --kubeconfig FILE")
+                    .with_placeholders(&["FILE"]),
+            ),
     ]
 }

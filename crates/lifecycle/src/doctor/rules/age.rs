@@ -6,6 +6,7 @@ use host::Code;
 use jiff::tz::TimeZone;
 
 use super::Rule;
+use crate::doctor::advice::Step;
 use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
@@ -24,14 +25,14 @@ fn age(look: &Look<'_>) -> Vec<Fault> {
 }
 
 fn note(version: &KubernetesVersion, age: Age) -> Fault {
-    let (code, message, help) = match age {
+    let (code, message, step) = match age {
         Age::NewerThan(minor) => (
             Code("doctor.newer-cluster"),
             format!(
                 "the cluster has Kubernetes v{version}, and this program knows releases up to v1.{minor}: timers and \
                  repairs work, but it does not join or upgrade nodes"
             ),
-            UPDATE,
+            Step::decision(UPDATE),
         ),
         Age::EndOfLife(month) => (
             Code("doctor.end-of-life"),
@@ -39,15 +40,15 @@ fn note(version: &KubernetesVersion, age: Age) -> Fault {
                 "Kubernetes v1.{} has reached its end of life: it gets no fixes after {month}",
                 version.minor
             ),
-            "kubewright upgrade plan",
+            Step::inspection("see the next upgrade", "kubewright upgrade plan"),
         ),
         Age::StaleSince(day) => (
             Code("doctor.old-program"),
             format!(
                 "this program knows of no release of Kubernetes after {day}, and its pinned programs are as old"
             ),
-            UPDATE,
+            Step::decision(UPDATE),
         ),
     };
-    Fault::note(Part::Administration, code, message).fixed_by(help)
+    Fault::note(Part::Administration, code, message).advise(step)
 }

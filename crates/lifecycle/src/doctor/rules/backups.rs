@@ -8,6 +8,7 @@ use kubeadm::situation::BackupPolicy;
 
 use super::Rule;
 use crate::backup::{DataLoss, Drill};
+use crate::doctor::advice::{Step, StepPlace};
 use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
@@ -17,10 +18,15 @@ pub(super) const RULES: &[Rule] = &[data_loss, senders, agreement, copies, keys,
 
 const BACKUPS: Code = Code("doctor.backups");
 const BACKUP_KEY: Code = Code("doctor.backup-key");
-const SEND: &str =
-    "see why: kubewright etcd snapshot send. The timer's own messages: journalctl -u kubewright-etcd-backup";
+const SEND: &str = "kubewright etcd snapshot send";
+const DRILL: &str = "kubewright etcd drill";
 /// A drill's timer fires up to ten minutes late, and the drill takes time.
 const DRILL_DELAY: SignedDuration = SignedDuration::from_hours(1);
+
+/// The commands for backups leave out what the cluster does not store, such as the files with the key and the credentials.
+fn with_blanks(step: Step, command: impl Into<String>) -> Step {
+    step.running(command).with_placeholders(&["FILE", "KEY", "NAME"])
+}
 
 /// Almost everything else fails in an empty cluster, so this is a fault of etcd, on which the other parts depend.
 fn data_loss(look: &Look<'_>) -> Vec<Fault> {
@@ -29,10 +35,13 @@ fn data_loss(look: &Look<'_>) -> Vec<Fault> {
     let (policy, backup) = (&copies.schedule.policy, last_backup.as_deref().unwrap_or("unknown"));
     let message =
         format!("the cluster has lost its data, or was created anew; the last good backup is {backup}");
-    let help = format!(
-        "to restore it: {restore_command}\nTo keep the new cluster instead: {} --new-cluster",
-        policy.schedule_command()
-    );
+    let steps = [
+        with_blanks(Step::decision("to restore it"), restore_command),
+        with_blanks(
+            Step::alternative("to keep the new cluster instead"),
+            format!("{} --new-cluster", policy.schedule_command()),
+        ),
+    ];
     let seen = format!(
         "the schedule is for the cluster {}, and etcd holds {found}",
         policy.cluster.as_deref().unwrap_or_default()
@@ -41,14 +50,14 @@ fn data_loss(look: &Look<'_>) -> Vec<Fault> {
         Fault::cause(Part::Etcd, Code("doctor.data-lost"), message)
             .seen(seen)
             .seen_if(copies.unreachable.clone())
-            .fixed_by(help),
+            .advise_all(steps),
     ]
 }
 
 fn senders(look: &Look<'_>) -> Vec<Fault> {
     let situation = &look.status.situation.backups;
     let fault = if situation.is_damaged {
-        let help = situation
+        let command = situation
             .policy()
             .map_or("kubewright etcd snapshot schedule --help".into(), BackupPolicy::schedule_command);
         Fault::cause(
@@ -56,7 +65,7 @@ fn senders(look: &Look<'_>) -> Vec<Fault> {
             BACKUPS,
             "the settings of this node's backups are damaged, so it sends none",
         )
-        .fixed_by(help)
+        .advise(with_blanks(Step::decision("schedule them again"), command))
     } else if let Some(policy) = situation.unsent() {
         Fault::cause(
             Part::Administration,
@@ -64,7 +73,10 @@ fn senders(look: &Look<'_>) -> Vec<Fault> {
             format!("the cluster wants backups in {}, and no node sends them", policy.to),
         )
         .seen_if(policy.key_fingerprint.as_ref().map(|key| format!("their key has the fingerprint {key}")))
-        .fixed_by(format!("on each control-plane node: {}", policy.schedule_command()))
+        .advise(
+            with_blanks(Step::decision("schedule them"), policy.schedule_command())
+                .on(StepPlace::Other("each control-plane node")),
+        )
     } else {
         return Vec::new();
     };
@@ -83,17 +95,20 @@ fn agreement(look: &Look<'_>) -> Vec<Fault> {
             format!("not all nodes encrypt backups with the cluster's key {key}: {}", differing.join(", "));
         Fault::cause(Part::Administration, BACKUP_KEY, message)
             .seen("one key does not open all new backups, and these nodes delete none")
-            .fixed_by(format!(
-                "keep the other keys too. Then, on these nodes, with the cluster's key: {}",
-                policy.schedule_command()
-            ))
+            .advise(
+                with_blanks(
+                    Step::decision("keep the other keys too, and schedule backups with the cluster's key"),
+                    policy.schedule_command(),
+                )
+                .on(StepPlace::Other("these nodes")),
+            )
     } else if situation.own.as_ref().is_some_and(is_behind) {
         Fault::note(
             Part::Administration,
             BACKUPS,
             "another node has got a different schedule for backups after this one",
         )
-        .fixed_by(format!("to follow it: {}", policy.schedule_command()))
+        .advise(with_blanks(Step::decision("to follow it"), policy.schedule_command()))
     } else {
         return Vec::new();
     };
@@ -127,9 +142,18 @@ fn copies(look: &Look<'_>) -> Vec<Fault> {
     } else {
         return Vec::new();
     };
-    let help =
-        if copies.is_timer_stopped { "systemctl enable --now kubewright-etcd-backup.timer" } else { SEND };
-    vec![fault.seen_if(silence).fixed_by(help)]
+    let steps = if copies.is_timer_stopped {
+        vec![Step::repair("start the timer", "systemctl enable --now kubewright-etcd-backup.timer")]
+    } else {
+        vec![
+            Step::inspection(
+                "read the timer's messages",
+                "journalctl -u kubewright-etcd-backup -n 50 --no-pager",
+            ),
+            Step::repair("send a backup now, or see why that fails", SEND),
+        ]
+    };
+    vec![fault.seen_if(silence).advise_all(steps)]
 }
 
 fn keys(look: &Look<'_>) -> Vec<Fault> {
@@ -138,19 +162,28 @@ fn keys(look: &Look<'_>) -> Vec<Fault> {
     let note = |message: String| Fault::note(Part::Administration, BACKUP_KEY, message);
     let changed = copies.changed_key.iter().map(|given| {
         note(format!("{} now has the key {given}, but backups still get the key {own}", copies.schedule.given_key.display()))
-            .fixed_by(format!("make sure that you have the right one away from the cluster; the node has it in /var/lib/kubewright/backup/key-{own}"))
+            .decide(format!("make sure that you have the right one away from the cluster; the node has it in /var/lib/kubewright/backup/key-{own}"))
     });
     // A node that is behind sees the cluster's key as another one.
     let in_force = look.status.situation.backups.policy().map(|policy| &policy.key_fingerprint);
-    let former = copies.other_keys.iter().filter(|(key, _)| Some(*key) != in_force).map(|(key, count)| match key {
-        Some(key) => note(format!("backups that need the former key {key} stay at the target: {count}"))
-            .fixed_by(format!("keep that key, or give them up: kubewright etcd snapshot delete --key-fingerprint {key}")),
-        None => note(format!("backups that need another key than {own} stay at the target: {count}"))
-            .fixed_by("keep that key, or give them up by the names in `kubewright etcd snapshot list`: kubewright etcd snapshot delete NAME"),
-    });
+    let former =
+        copies.other_keys.iter().filter(|(key, _)| Some(*key) != in_force).map(|(key, count)| match key {
+            Some(key) => note(format!("backups that need the former key {key} stay at the target: {count}"))
+                .advise(
+                    Step::decision("keep that key, or give them up")
+                        .running(format!("kubewright etcd snapshot delete --key-fingerprint {key}")),
+                ),
+            None => note(format!("backups that need another key than {own} stay at the target: {count}"))
+                .advise(with_blanks(
+                    Step::decision(
+                        "keep that key, or give them up by the names in `kubewright etcd snapshot list`",
+                    ),
+                    "kubewright etcd snapshot delete NAME",
+                )),
+        });
     let outdated = copies.has_outdated_sender.then(|| {
         note("a node sends backups with Kubewright 0.3, which deletes old ones whatever their key".into())
-            .fixed_by("update Kubewright on all control-plane nodes, at the latest before you change the key")
+            .decide("update Kubewright on all control-plane nodes, at the latest before you change the key")
     });
     changed.chain(former).chain(outdated).collect()
 }
@@ -169,7 +202,7 @@ fn drill(look: &Look<'_>) -> Vec<Fault> {
         let never =
             Fault::note(Part::Administration, code, "no drill has run yet, although a timer should run them");
         return Vec::from_iter(
-            since.filter(is_overdue).map(|_| never.fixed_by("see why: kubewright etcd drill")),
+            since.filter(is_overdue).map(|_| never.repair("run one now, or see why that fails", DRILL)),
         );
     };
     let ago = age(*time, look.now);
@@ -188,7 +221,7 @@ fn drill(look: &Look<'_>) -> Vec<Fault> {
         ),
         Verdict::Passed(_) => return Vec::new(),
     };
-    vec![fault.fixed_by("kubewright etcd snapshot send; kubewright etcd drill")]
+    vec![fault.repair("send a new backup", SEND).repair("then drill it", DRILL)]
 }
 
 fn age(time: Timestamp, now: Timestamp) -> String {

@@ -5,22 +5,25 @@ use std::path::{Path, PathBuf};
 
 use cluster::artifacts::kubeconfig::Kubeconfig;
 use cluster::artifacts::layout::{
-    ADMIN_KUBECONFIG, CONTROLLER_MANAGER_KUBECONFIG, KUBELET_KUBECONFIG, KUBERNETES_DIR, SCHEDULER_KUBECONFIG,
+    ADMIN_KUBECONFIG, CONTROLLER_MANAGER_KUBECONFIG, KUBELET_KUBECONFIG, SCHEDULER_KUBECONFIG,
 };
 use cluster::artifacts::static_pod::Component;
-use host::{Code, ShellWord};
+use host::Code;
 use jiff::Timestamp;
-use kubeadm::actions::unit::exposed;
+use kubeadm::observed::manifest::certificates_dir;
 use pki::{Certificate, ExtendedUsage, PrivateKey, PublicKey, VerifyError, verify_chain};
 
 use super::Rule;
+use super::files::{replace_files, replace_from_backup};
+use crate::doctor::advice::Step;
 use crate::doctor::fault::Fault;
 use crate::doctor::fix::Fix;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
 
-pub(super) const RULES: &[Rule] =
-    &[untimely, ending, untrusted, distrusted, unpaired, nameless, account_keys];
+pub(super) const RULES: &[Rule] = &[untimely, ending, untrusted, unpaired, nameless, account_keys];
+
+const RENEW_ALL: &str = "kubewright certs renew all";
 
 /// A component's arguments for a certificate and its key, and the argument with the CA that the other side trusts.
 struct Use {
@@ -39,7 +42,7 @@ const USES: [Use; 6] = {
             part: Part::ApiServer,
             certificate: "tls-cert-file",
             key: "tls-private-key-file",
-            // Each client has its own copy of the CA: see `distrusted`.
+            // Each client has its own copy of the CA: see the rules for kubeconfigs.
             authority: None,
         },
         Use {
@@ -81,7 +84,7 @@ const USES: [Use; 6] = {
 };
 
 /// The kubeconfigs, each with the part that depends on it.
-const KUBECONFIGS: [(&str, Part); 4] = [
+pub(super) const KUBECONFIGS: [(&str, Part); 4] = [
     (ADMIN_KUBECONFIG, Part::Administration),
     (CONTROLLER_MANAGER_KUBECONFIG, Part::ControllerManager),
     (SCHEDULER_KUBECONFIG, Part::Scheduler),
@@ -89,27 +92,36 @@ const KUBECONFIGS: [(&str, Part); 4] = [
 ];
 
 /// A certificate that is in use.
-struct Used {
+pub(super) struct UsedCertificate {
     part: Part,
-    path: PathBuf,
+    pub path: PathBuf,
     certificate: Certificate,
     /// The intermediates that follow the certificate in its file.
     intermediates: Vec<Certificate>,
     key: Option<PrivateKey>,
     /// The CAs that the other side trusts; empty if unknown.
     authorities: Vec<Certificate>,
+    /// The file with these CAs.
+    authority_file: Option<PathBuf>,
+}
+
+impl UsedCertificate {
+    /// Whether the certificate chains to one of the CAs.
+    pub fn is_signed_by(&self, authorities: &[Certificate]) -> bool {
+        is_signed(&self.certificate, &self.intermediates, authorities)
+    }
 }
 
 /// The API server's serving certificate, if it is readable.
-fn serving(look: &Look<'_>) -> Option<Used> {
+pub(super) fn serving(look: &Look<'_>) -> Option<UsedCertificate> {
     let manifest = look.component(Component::KubeApiServer)?.manifest.as_ref()?;
     let path = manifest.on_host(manifest.argument("tls-cert-file")?)?;
     used(look).into_iter().find(|one| one.path == path)
 }
 
 /// Every readable certificate in use. Missing and broken files are reported elsewhere.
-fn used(look: &Look<'_>) -> Vec<Used> {
-    let read = |path: &Path| look.host.read(path).ok().flatten();
+fn used(look: &Look<'_>) -> Vec<UsedCertificate> {
+    let read = |path: &Path| look.read(path);
     let certificates = |path: &Path| Certificate::parse_all_pem(&read(path)?).ok();
     let on_host = |component: Component, argument: &str| {
         let manifest = look.component(component)?.manifest.as_ref()?;
@@ -122,13 +134,14 @@ fn used(look: &Look<'_>) -> Vec<Used> {
     let of_component = |one: &Use| {
         let path = on_host(one.component, one.certificate)?;
         let mut chain = certificates(&path)?.into_iter();
-        Some(Used {
+        Some(UsedCertificate {
             part: one.part,
             certificate: chain.next()?,
             intermediates: chain.collect(),
             key: on_host(one.component, one.key).and_then(|path| PrivateKey::from_pem(&read(&path)?).ok()),
             path,
             authorities: authority(one.authority),
+            authority_file: one.authority.and_then(|(component, argument)| on_host(component, argument)),
         })
     };
     let of_kubeconfig = |(path, part): &(&str, Part)| {
@@ -139,19 +152,20 @@ fn used(look: &Look<'_>) -> Vec<Used> {
             _ => (user.certificate_file().into(), read(Path::new(user.certificate_file()))?),
         };
         let mut chain = Certificate::parse_all_pem(&pem).ok()?.into_iter();
-        Some(Used {
+        Some(UsedCertificate {
             part: *part,
             path,
             certificate: chain.next()?,
             intermediates: chain.collect(),
             key: None,
             authorities: authority(Some((Component::KubeApiServer, "client-ca-file"))),
+            authority_file: on_host(Component::KubeApiServer, "client-ca-file"),
         })
     };
     USES.iter().filter_map(of_component).chain(KUBECONFIGS.iter().filter_map(of_kubeconfig)).collect()
 }
 
-fn list<'a>(used: impl IntoIterator<Item = &'a Used>) -> String {
+fn list<'a>(used: impl IntoIterator<Item = &'a UsedCertificate>) -> String {
     used.into_iter().map(|one| one.path.display().to_string()).collect::<Vec<_>>().join(", ")
 }
 
@@ -160,20 +174,31 @@ fn list<'a>(used: impl IntoIterator<Item = &'a Used>) -> String {
 fn untimely(look: &Look<'_>) -> Vec<Fault> {
     let used = used(look);
     let now = look.now;
-    let (kubelet, others): (Vec<&Used>, Vec<&Used>) = used.iter().partition(|one| one.part == Part::Kubelet);
+    let (kubelet, others): (Vec<&UsedCertificate>, Vec<&UsedCertificate>) =
+        used.iter().partition(|one| one.part == Part::Kubelet);
     let mut found = Vec::new();
-    for (certificates, help, fix) in [
-        (others, "kubewright certs renew all", Some(Fix::RenewCertificates)),
-        (kubelet, "on a node that has the CA key: kubewright certs renew kubelet.conf", None),
-    ] {
-        let is_expired = |one: &&&Used| one.certificate.not_after() < now;
-        let expired: Vec<&Used> = certificates.iter().filter(is_expired).copied().collect();
+    for (certificates, fix) in [(others, Some(Fix::RenewCertificates)), (kubelet, None)] {
+        let is_expired = |one: &&&UsedCertificate| one.certificate.not_after() < now;
+        let expired: Vec<&UsedCertificate> = certificates.iter().filter(is_expired).copied().collect();
         if let Some(part) = expired.iter().map(|one| one.part).min() {
             let first = expired.iter().map(|one| one.certificate.not_after()).min().unwrap_or(now);
+            let step = match fix {
+                Some(_) => Step::repair("renew them", RENEW_ALL),
+                None if look.read(certificates_dir(look.host).join("ca.key")).is_some() => {
+                    Step::repair("renew it", "kubewright certs renew kubelet.conf")
+                }
+                None => {
+                    Step::decision("issue a new one with the CA key of a control-plane node that ssh reaches")
+                        .running(
+                            replace_files(expired.iter().map(|one| one.path.as_path())) + " --from-node HOST",
+                        )
+                        .with_placeholders(&["HOST"])
+                }
+            };
             let message = format!("certificates have expired: {}", list(expired));
             let fault = Fault::cause(part, Code("doctor.certificate-expired"), message)
                 .seen(format!("the first one ended {first}, and it is {now} here"))
-                .fixed_by(help);
+                .advise(step);
             found.push(Fault { fix, ..fault });
         }
     }
@@ -191,14 +216,19 @@ fn ending(look: &Look<'_>) -> Vec<Fault> {
     warnings.map(|warning| Fault::note(Part::Administration, code, warning)).collect()
 }
 
-fn early(used: &[Used], now: Timestamp) -> Option<Fault> {
+fn early(used: &[UsedCertificate], now: Timestamp) -> Option<Fault> {
     let first = used.iter().filter(|one| one.certificate.not_before() > now);
     let first = first.max_by_key(|one| one.certificate.not_before())?;
     let message = format!("the clock of this machine is slow: {} is not valid yet", first.path.display());
     Some(
         Fault::cause(Part::Machine, Code("doctor.clock"), message)
             .seen(format!("it is valid from {}, and it is {now} here", first.certificate.not_before()))
-            .fixed_by("timedatectl shows the clock and whether a time server sets it"),
+            .inspect("see the clock, and whether a time server sets it", "timedatectl")
+            .decide("set the clock")
+            .advise(
+                Step::alternative("or, if the clock is right, issue the certificates again")
+                    .running(RENEW_ALL),
+            ),
     )
 }
 
@@ -226,10 +256,8 @@ fn is_issued_by(certificate: &Certificate, issuer: &Certificate) -> bool {
 
 fn untrusted(look: &Look<'_>) -> Vec<Fault> {
     let used = used(look);
-    let is_trusted = |one: &Used| {
-        one.authorities.is_empty() || is_signed(&one.certificate, &one.intermediates, &one.authorities)
-    };
-    let foreign: Vec<&Used> = used.iter().filter(|one| !is_trusted(one)).collect();
+    let is_trusted = |one: &UsedCertificate| one.authorities.is_empty() || one.is_signed_by(&one.authorities);
+    let foreign: Vec<&UsedCertificate> = used.iter().filter(|one| !is_trusted(one)).collect();
     let Some(part) = foreign.iter().map(|one| one.part).min() else { return Vec::new() };
     let first = foreign.first().and_then(|one| Some((one, one.authorities.first()?)));
     let names = first.map(|(one, authority)| {
@@ -240,18 +268,37 @@ fn untrusted(look: &Look<'_>) -> Vec<Fault> {
         )
     });
     // A CA is older than what it signs, so a newer CA must be a replacement.
-    let is_older =
-        |(one, authority): (&&Used, &Certificate)| one.certificate.not_before() < authority.not_before();
+    let is_older = |(one, authority): (&&UsedCertificate, &Certificate)| {
+        one.certificate.not_before() < authority.not_before()
+    };
     let message = if first.is_some_and(is_older) {
         "the CA was replaced, and these files are still signed by the earlier one"
     } else {
         "these files were signed by another CA than the one that is trusted here"
     };
+    let restore = first.and_then(|(one, _)| Some(restore_authority(look, one.authority_file.as_ref()?)));
+    let replace = replace_files(foreign.iter().map(|one| one.path.as_path()));
+    let sign_again =
+        Step::alternative("or, if the CA is the right one, replace these files").running(replace);
     let message = format!("{message}: {}", list(foreign));
-    vec![Fault::cause(part, Code("doctor.certificate-foreign"), message).seen_if(names).fixed_by(
-        "restore CA and certificates that belong together from a backup or another control-plane node. Or sign them again: delete these \
-         files and all other *.conf in /etc/kubernetes, then: kubewright init phase certs all, kubewright init phase kubeconfig all",
-    )]
+    vec![
+        Fault::cause(part, Code("doctor.certificate-foreign"), message)
+            .seen_if(names)
+            .advise_all(restore)
+            .advise(sign_again),
+    ]
+}
+
+/// Restores a CA that was replaced, together with all that the replacement has signed.
+pub(super) fn restore_authority(look: &Look<'_>, path: &Path) -> Step {
+    let present = Certificate::parse_all_pem(&look.read(path).unwrap_or_default()).unwrap_or_default();
+    let (used, key) = (used(look), path.with_extension("key"));
+    let signed = used.iter().filter(|one| one.is_signed_by(&present)).map(|one| one.path.as_path());
+    let own = [Some(path), look.read(&key).map(|_| key.as_path())];
+    replace_from_backup(
+        "if the CA was replaced by mistake, restore it",
+        own.into_iter().flatten().chain(signed),
+    )
 }
 
 /// The `host:port` of a kubeconfig's server.
@@ -260,61 +307,14 @@ fn server(kubeconfig: &Kubeconfig) -> Option<String> {
     Some(url.split_once("://")?.1.trim_end_matches('/').to_owned())
 }
 
-/// Kubeconfigs of this node or this user that trust the CA of an earlier cluster.
-fn distrusted(look: &Look<'_>) -> Vec<Fault> {
-    let Some(serving) = serving(look) else { return Vec::new() };
-    let parse = |path: &Path| Kubeconfig::parse(&look.text(path)?).ok();
-    let known = parse(Path::new(ADMIN_KUBECONFIG)).and_then(|kubeconfig| server(&kubeconfig));
-    let is_foreign = |path: &Path| {
-        let kubeconfig = parse(path)?;
-        // A user's kubeconfig may be for another cluster.
-        let is_here = path.starts_with(KUBERNETES_DIR) || (known.is_some() && server(&kubeconfig) == known);
-        let authorities = Certificate::parse_all_pem(&kubeconfig.current_cluster()?.1.ca_data()).ok()?;
-        Some(is_here && !is_signed(&serving.certificate, &serving.intermediates, &authorities))
-    };
-    let code = Code("doctor.kubeconfig-foreign");
-    let mut found = Vec::new();
-    let of_node = KUBECONFIGS.iter().filter(|(path, _)| is_foreign(path.as_ref()) == Some(true));
-    let of_node: Vec<&(&str, Part)> = of_node.collect();
-    if let Some(part) = of_node.iter().map(|(_, part)| *part).min() {
-        let files = of_node.iter().map(|(path, _)| *path).collect::<Vec<_>>().join(", ");
-        let message = format!("kubeconfig files have another CA certificate than the API server: {files}");
-        found.push(Fault::cause(part, code, message).fixed_by(
-            "if the CA is the right one, delete these files, and run: kubewright init phase kubeconfig all. Otherwise restore the CA \
-             from a backup or another control-plane node",
-        ));
-    }
-    let own = look.kubeconfig.as_ref().filter(|path| !path.starts_with(KUBERNETES_DIR));
-    if let Some(path) = own.filter(|path| is_foreign(path) == Some(true)) {
-        // Replacing the file would lose any other clusters in it.
-        let is_alone = parse(path).is_some_and(|kubeconfig| kubeconfig.clusters.len() == 1);
-        // If another user controls the file, replacing it would make that user an administrator.
-        let is_of_root = exposed(look.host, path).is_ok_and(|exposed| exposed.is_none());
-        let fix = (is_alone && is_of_root).then(|| Fix::ReplaceKubeconfig(path.clone()));
-        let word = ShellWord::of(path);
-        let message = format!(
-            "{} has the CA certificate of another cluster, perhaps of an earlier one",
-            path.display()
-        );
-        let shell = format!("for this shell: export KUBECONFIG={ADMIN_KUBECONFIG}");
-        let help = match is_alone {
-            true if is_of_root => format!("cp {ADMIN_KUBECONFIG} {word}; or, {shell}"),
-            true => format!("{shell}. To write one for its owner: kubewright kubeconfig user --help"),
-            false => shell,
-        };
-        let fault = Fault::cause(Part::Administration, code, message).fixed_by(help);
-        found.push(Fault { fix, ..fault });
-    }
-    found
-}
-
 fn unpaired(look: &Look<'_>) -> Vec<Fault> {
     let used = used(look);
-    let is_unpaired = |one: &&Used| one.key.as_ref().is_some_and(|key| !one.certificate.matches_key(key));
-    let fault = |one: &Used| {
+    let is_unpaired =
+        |one: &&UsedCertificate| one.key.as_ref().is_some_and(|key| !one.certificate.matches_key(key));
+    let fault = |one: &UsedCertificate| {
         let message = format!("the key beside {} does not match it", one.path.display());
         Fault::cause(one.part, Code("doctor.certificate-unpaired"), message)
-            .fixed_by("create a new certificate and key: kubewright certs renew all")
+            .repair("create new certificates and keys", RENEW_ALL)
     };
     used.iter().filter(is_unpaired).map(fault).collect()
 }
@@ -335,27 +335,32 @@ fn nameless(look: &Look<'_>) -> Vec<Fault> {
     if lacking.is_empty() {
         return Vec::new();
     }
-    let path = serving.path.display();
+    let (path, own) = (serving.path.display(), look.argument(Component::KubeApiServer, "advertise-address"));
+    // Every configuration gives the certificate the node's own address.
+    let configure = lacking.iter().any(|name| Some(name.trim_matches(['[', ']'])) != own).then(|| {
+        Step::decision("unless they are the control-plane endpoint, add them to apiServer.certSANs in the ConfigMap kubeadm-config")
+    });
     let names = lacking.join(", ");
     let message = format!("the API server's certificate {path} lacks names that its clients use: {names}");
-    vec![Fault::cause(Part::ApiServer, Code("doctor.certificate-names"), message).fixed_by(format!(
-        "add them to apiServer.certSANs; then move {path} and its key away, and run: kubewright init phase certs apiserver --config \
-         FILE"
-    ))]
+    vec![
+        Fault::cause(Part::ApiServer, Code("doctor.certificate-names"), message)
+            .advise_all(configure)
+            .repair("issue it again with the configured names", replace_files([serving.path.as_path()])),
+    ]
 }
 
 /// The keys that sign service account tokens must be among the keys that verify them.
 fn account_keys(look: &Look<'_>) -> Vec<Fault> {
     let pem = |component: Component, argument: &str| {
         let manifest = look.component(component)?.manifest.as_ref()?;
-        look.host.read(&manifest.on_host(manifest.argument(argument)?)?).ok()?
+        look.read(manifest.file(argument)?)
     };
     let signing = pem(Component::KubeControllerManager, "service-account-private-key-file");
     // This argument can be repeated.
     let checking = look.component(Component::KubeApiServer).and_then(|view| {
         let manifest = view.manifest.as_ref()?;
         let files = manifest.arguments().into_iter().filter(|(name, _)| *name == "service-account-key-file");
-        let contents = files.map(|(_, path)| look.host.read(&manifest.on_host(path)?).ok()?);
+        let contents = files.map(|(_, path)| look.read(manifest.on_host(path)?));
         Some(contents.collect::<Option<Vec<_>>>()?.join(&b'\n'))
     });
     let own = pem(Component::KubeApiServer, "service-account-signing-key-file");
@@ -367,10 +372,29 @@ fn account_keys(look: &Look<'_>) -> Vec<Fault> {
     }
     let message =
         "the API server does not accept the tokens of Pods: sa.pub and sa.key do not belong together";
-    vec![Fault::cause(Part::ApiServer, Code("doctor.account-keys"), message).fixed_by(
-        "all control-plane nodes need the same two files: copy them from another one or a backup. If there is only this node: openssl \
-         pkey -in sa.key -pubout -out sa.pub. Then restart the control plane",
-    )]
+    vec![Fault::cause(Part::ApiServer, Code("doctor.account-keys"), message).advise(match_account_keys(look))]
+}
+
+/// The file that was changed last is the wrong one. A public key can be derived again, but other nodes may need its other keys.
+fn match_account_keys(look: &Look<'_>) -> Step {
+    let api_server = look.component(Component::KubeApiServer).and_then(|view| view.manifest.as_ref());
+    let file = |argument| api_server?.file(argument);
+    let (Some(private), Some(public)) =
+        (file("service-account-signing-key-file"), file("service-account-key-file"))
+    else {
+        return Step::decision(
+            "give all control-plane nodes the same two files, and restart the control plane",
+        );
+    };
+    let modified = |path: &Path| look.host.modified(path);
+    let is_public_newer =
+        modified(&public).zip(modified(&private)).is_some_and(|(public, private)| public > private);
+    let control_planes = super::nodes::nodes(look).iter().filter(|node| node.is_control_plane).count();
+    if is_public_newer && control_planes == 1 {
+        Step::repair("restore the public key, which was changed last", replace_files([public.as_path()]))
+    } else {
+        replace_from_backup("restore both files", [private.as_path(), public.as_path()])
+    }
 }
 
 #[cfg(test)]

@@ -1,12 +1,14 @@
 //! Rules for other faults that keep Pods from being created, started or reached.
 
 use cluster::artifacts::addons::windows::KUBE_PROXY_WINDOWS;
-use host::Code;
+use cluster::artifacts::rbac::BOOTSTRAP_TOKEN_GROUP;
+use host::{Code, ShellWord};
 use jiff::{SignedDuration, Timestamp};
 use kubeadm::observed::node_object::condition;
 use serde_json::Value;
 
 use super::Rule;
+use crate::doctor::advice::{Step, StepPlace};
 use crate::doctor::fault::{Fault, Weight};
 use crate::doctor::look::Look;
 use crate::doctor::objects::Webhook;
@@ -43,12 +45,15 @@ fn endpoint(look: &Look<'_>) -> Vec<Fault> {
             Some(_) => r"check the name servers, or add the name to C:\Windows\System32\drivers\etc\hosts",
             None => "check the name servers in /etc/resolv.conf, or add the name to /etc/hosts",
         };
-        return vec![Fault::cause(Part::Endpoint, Code("doctor.endpoint-name"), message).fixed_by(help)];
+        return vec![Fault::cause(Part::Endpoint, Code("doctor.endpoint-name"), message).decide(help)];
     }
-    let help = if look.status.has_control_plane {
-        "crictl ps --all --name 'kube-apiserver|etcd'"
+    let steps = if look.status.has_control_plane {
+        vec![Step::decision("check the load balancer or proxy at this address, and the firewall before it")]
     } else {
-        "run on a control-plane node: kubewright doctor. If all is well there, a firewall is between you"
+        vec![
+            Step::inspection("find the cause", "kubewright doctor").on(StepPlace::ControlPlane),
+            Step::decision("if all is well there, open the firewall between the two machines"),
+        ]
     };
     vec![
         Fault::effect(
@@ -56,8 +61,9 @@ fn endpoint(look: &Look<'_>) -> Vec<Fault> {
             Code("doctor.api-unreachable"),
             format!("the API server at {server} does not respond"),
         )
-        .seen(complaint)
-        .fixed_by(help),
+        .seen(&complaint.reason)
+        .slowness_if(complaint.is_timeout && look.status.has_control_plane)
+        .advise_all(steps),
     ]
 }
 
@@ -66,17 +72,17 @@ fn webhooks(look: &Look<'_>) -> Vec<Fault> {
     let fault = |webhook: &Webhook| {
         let Webhook { configuration, service, has_service, is_for_pods } = webhook;
         let code = Code("doctor.webhook");
-        let delete = format!("kubectl delete {}", configuration.to_lowercase());
-        let (state, help) = if *has_service {
+        let delete = format!("kubectl delete {}", ShellWord::line(configuration.to_lowercase().split(' ')));
+        let (state, steps) = if *has_service {
+            let until_then = Step::alternative("or let changes pass until then").running(delete);
             (
                 "which has no Pod that is ready",
-                format!("start the program behind {service}. To let changes pass until then: {delete}"),
+                [Step::decision(format!("start the program behind {service}")), until_then],
             )
         } else {
-            (
-                "which does not exist",
-                format!("if the program of this webhook was removed: {delete}. Otherwise install it again"),
-            )
+            let removed = Step::decision("if the program of this webhook was removed, delete the webhook")
+                .running(delete);
+            ("which does not exist", [removed, Step::alternative("or install the program again")])
         };
         let reason = format!("{configuration} asks Service {service}, {state}");
         let fault = if *is_for_pods {
@@ -84,7 +90,7 @@ fn webhooks(look: &Look<'_>) -> Vec<Fault> {
         } else {
             Fault::note(Part::Pods, code, format!("some changes are refused: {reason}"))
         };
-        fault.fixed_by(help)
+        fault.advise_all(steps)
     };
     dead.map(fault).collect()
 }
@@ -103,19 +109,36 @@ fn api_services(look: &Look<'_>) -> Vec<Fault> {
         let reason = available.and_then(|it| it["message"].as_str());
         kind(Part::Pods, Code("doctor.api-service"), message)
             .seen_if(reason.map(str::to_owned))
-            .fixed_by(format!("start its server; if it is gone for good: kubectl delete apiservice {name}"))
+            .decide("start its server")
+            .advise(
+                Step::alternative("or, if it is gone for good, remove the API group")
+                    .running(format!("kubectl delete apiservice {}", ShellWord::new(name))),
+            )
     };
     unavailable.map(fault).collect()
 }
 
 fn join_rights(look: &Look<'_>) -> Vec<Fault> {
-    if look.objects.as_ref().and_then(|objects| objects.may_join) != Some(false) {
+    let missing =
+        look.objects.as_ref().map(|objects| objects.missing_join_rights.as_slice()).unwrap_or_default();
+    if missing.is_empty() {
         return Vec::new();
     }
+    // `init phase bootstrap-token` would also create a token, and rewrite `cluster-info`.
+    let create = |kind: &&str| {
+        let rights = match *kind {
+            "ClusterRole" => "--verb get --resource nodes".into(),
+            _ => format!("--clusterrole kubeadm:get-nodes --group {BOOTSTRAP_TOKEN_GROUP}"),
+        };
+        Step::repair(
+            format!("create the {kind}"),
+            format!("kubectl create {} kubeadm:get-nodes {rights}", kind.to_lowercase()),
+        )
+    };
     let message = "no node can join: ClusterRole or ClusterRoleBinding kubeadm:get-nodes is missing";
     vec![
         Fault::cause(Part::Administration, Code("doctor.join-rights"), message)
-            .fixed_by("kubewright init phase bootstrap-token"),
+            .advise_all(missing.iter().map(create)),
     ]
 }
 
@@ -140,8 +163,10 @@ fn requests(look: &Look<'_>) -> Vec<Fault> {
         nodes.join(", ")
     );
     vec![
-        Fault::note(Part::Node, Code("doctor.requests"), message)
-            .fixed_by("kubewright certs kubelet-serving approve"),
+        Fault::note(Part::Node, Code("doctor.requests"), message).advise(
+            Step::repair("check and approve their requests", "kubewright certs kubelet-serving approve")
+                .on(StepPlace::ControlPlane),
+        ),
     ]
 }
 
@@ -156,7 +181,10 @@ fn pods(look: &Look<'_>) -> Vec<Fault> {
     let fault = |SystemPod { name, node, trouble, .. }: &SystemPod| {
         let message = format!("Pod {name} in kube-system does not run");
         let fault = Fault::effect(Part::Pods, Code("doctor.pod-failing"), message).seen(trouble.as_ref()?);
-        let fault = fault.fixed_by(format!("kubectl --namespace kube-system describe pod {name}"));
+        let fault = fault.inspect(
+            "see why",
+            format!("kubectl --namespace kube-system describe pod {}", ShellWord::new(name)),
+        );
         Some(Fault { node: node.clone(), ..fault })
     };
     failing.filter_map(fault).collect()

@@ -10,11 +10,13 @@ use pki::Validity;
 
 use super::Rule;
 use super::static_pods::on;
+use crate::doctor::advice::{Step, StepPlace};
 use crate::doctor::events_override::{put_back, take_out};
 use crate::doctor::fault::Fault;
 use crate::doctor::fix::Fix;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
+use crate::etcd::utility::{UtilityShortage, pull_commands};
 
 pub(super) const RULES: &[Rule] = &[
     silent,
@@ -30,12 +32,19 @@ pub(super) const RULES: &[Rule] = &[
     host_certificates,
 ];
 
-const HELP: &str = "kubewright etcd status";
+const STATUS: &str = "kubewright etcd status";
+const DISARM: &str = "kubewright etcd alarm disarm";
 
 /// Certificates of members on separate hosts that should have been renewed by now, which happens with a third of their lifetime left.
 fn host_certificates(look: &Look<'_>) -> Vec<Fault> {
-    const HELP: &str = "on the host where you ran `etcd create`: kubewright certs renew due. If that host is gone, run the same `etcd create` \
-                        command on one with the key of the etcd CA. For an etcd of another tool, use that tool";
+    let steps = [
+        Step::repair("renew it", "kubewright certs renew due")
+            .on(StepPlace::Other("the host where you ran `etcd create`")),
+        Step::alternative(
+            "or, if that host is gone, run the same `etcd create` command on one with the key of the etcd CA",
+        ),
+        Step::alternative("for an etcd of another tool, use that tool"),
+    ];
     let fault = |(url, Validity { not_before, not_after }): &(String, Validity)| {
         let (left, lifetime) = (not_after.duration_since(look.now), not_after.duration_since(*not_before));
         let certificate = format!("the certificate of the etcd member at {url}");
@@ -50,7 +59,7 @@ fn host_certificates(look: &Look<'_>) -> Vec<Fault> {
             (left < lifetime / 4).then(|| Fault::note(Part::Etcd, Code("doctor.certificates"), message))
         }
     };
-    look.etcd_hosts.iter().filter_map(fault).map(|fault| fault.fixed_by(HELP)).collect()
+    look.etcd_hosts.iter().filter_map(fault).map(|fault| fault.advise_all(steps.clone())).collect()
 }
 
 fn etcd<'a>(look: &'a Look<'_>) -> Option<&'a ClusterStatus> {
@@ -66,24 +75,42 @@ fn silent(look: &Look<'_>) -> Vec<Fault> {
         // The rules for the member's container give more detail.
         Some(Some(_)) => return Vec::new(),
     };
-    vec![Fault::effect(part, Code("doctor.etcd-failing"), message).seen(reason).fixed_by(HELP)]
+    vec![
+        Fault::effect(part, Code("doctor.etcd-failing"), message)
+            .seen(reason)
+            .slowness_if(look.status.is_etcd_slow && look.component(Component::Etcd).is_some())
+            .inspect("see all members", STATUS),
+    ]
 }
 
 fn members(look: &Look<'_>) -> Vec<Fault> {
     let Some(etcd) = etcd(look) else { return Vec::new() };
+    let is_slow = |member: &String| {
+        let own = look.component(Component::Etcd).filter(|_| look.node.as_ref() == Some(member));
+        own.is_some_and(|view| view.complaint.is_none() || view.is_slow())
+    };
     let mut found: Vec<Fault> = etcd
         .unanswering()
         .into_iter()
         .map(|member| {
             let message = format!("etcd member {member} does not respond");
-            Fault::effect(Part::Etcd, Code("doctor.etcd-failing"), message).on(&member).fixed_by(HELP)
+            Fault::effect(Part::Etcd, Code("doctor.etcd-failing"), message)
+                .on(&member)
+                .slowness_if(is_slow(&member))
+                .inspect("see all members", STATUS)
         })
         .collect();
     if !etcd.has_quorum() {
         let message = "etcd has lost its majority, so the cluster cannot be changed";
-        found.push(Fault::effect(Part::Etcd, Code("doctor.etcd-no-majority"), message).fixed_by(
-            "start the members that do not respond. If they are gone for good: kubewright etcd recover --help",
-        ));
+        found.push(
+            Fault::effect(Part::Etcd, Code("doctor.etcd-no-majority"), message)
+                .slowness_if(etcd.unanswering().iter().all(is_slow))
+                .decide("start the members that do not respond")
+                .advise(
+                    Step::alternative("or, if they are gone for good, see how to recover")
+                        .running("kubewright etcd recover --help"),
+                ),
+        );
     }
     found
 }
@@ -104,12 +131,19 @@ fn alarms(look: &Look<'_>) -> Vec<Fault> {
                 let message = format!(
                     "{alarm}: --quota-backend-bytes allows its database only {quota} bytes, and 2 GiB are usual"
                 );
-                Fault::cause(Part::Etcd, code, message).fixed_by(
-                    "raise this argument in etcd's manifest, or delete it; then: kubewright etcd alarm disarm",
-                )
+                Fault::cause(Part::Etcd, code, message)
+                    .decide(format!(
+                        "raise or delete this argument in {}, and wait until etcd has restarted",
+                        Component::Etcd.manifest()
+                    ))
+                    .repair("then allow writes again", DISARM)
             }
+            None if alarm.kind != AlarmKind::NoSpace => Fault::cause(Part::Etcd, code, alarm.to_string())
+                .inspect("compare the members", STATUS)
+                .decide("replace the member whose data differs, or restore a snapshot"),
             None => Fault::cause(Part::Etcd, code, alarm.to_string())
-                .fixed_by("kubewright etcd defrag, then: kubewright etcd alarm disarm"),
+                .repair("free the unused space", "kubewright etcd defrag")
+                .repair("then allow writes again", DISARM),
         }
     };
     etcd.alarms.iter().map(fault).collect()
@@ -120,7 +154,14 @@ fn disagreement(look: &Look<'_>) -> Vec<Fault> {
     let message = "the members of etcd disagree on who belongs to them";
     let mut fault = Fault::cause(Part::Etcd, Code("doctor.etcd-split"), message);
     fault.seen = views;
-    vec![fault.fixed_by("save a snapshot on each node first: kubewright etcd snapshot save FILE")]
+    vec![
+        fault.advise(
+            Step::decision("save a snapshot first")
+                .running("kubewright etcd snapshot save FILE")
+                .with_placeholders(&["FILE"])
+                .on(StepPlace::Other("each control-plane node")),
+        ),
+    ]
 }
 
 fn even(look: &Look<'_>) -> Vec<Fault> {
@@ -132,7 +173,7 @@ fn even(look: &Look<'_>) -> Vec<Fault> {
         format!("etcd has {voters} voting members, and survives no more failures than with {}", voters - 1);
     vec![
         Fault::note(Part::Etcd, Code("doctor.etcd-even"), message)
-            .fixed_by("add or remove a control-plane node"),
+            .decide("add or remove a control-plane node"),
     ]
 }
 
@@ -147,7 +188,7 @@ fn alone(look: &Look<'_>) -> Vec<Fault> {
     let message = "all data of the cluster is on one machine, and no snapshots are scheduled there";
     vec![
         Fault::note(Part::Etcd, Code("doctor.no-backup"), message)
-            .fixed_by("kubewright etcd snapshot schedule --help"),
+            .inspect("see how to schedule them", "kubewright etcd snapshot schedule --help"),
     ]
 }
 
@@ -174,15 +215,17 @@ fn few_hosts(look: &Look<'_>) -> Vec<Fault> {
     let message = format!(
         "high availability with an external etcd needs {NEEDED} hosts of each kind; etcd members: {members}, control-plane nodes: {nodes}"
     );
-    vec![
-        Fault::note(Part::Etcd, Code("doctor.few-hosts"), message).fixed_by("add the hosts that are missing"),
-    ]
+    vec![Fault::note(Part::Etcd, Code("doctor.few-hosts"), message).decide("add the hosts that are missing")]
 }
 
 /// Reports a missing `etcdutl` now, before a disaster requires it.
 fn restore(look: &Look<'_>) -> Vec<Fault> {
     let message = "this machine cannot restore etcd snapshots without a network";
-    let fault = |shortage| Fault::note(Part::Etcd, Code("doctor.etcdutl"), message).fixed_by(shortage);
+    let fault = |UtilityShortage { advice, image }: &UtilityShortage| {
+        let [crictl, ctr] = pull_commands(image);
+        Fault::note(Part::Etcd, Code("doctor.etcdutl"), message)
+            .advise(Step::repair(advice, crictl).or_running(ctr))
+    };
     look.restore_shortage.iter().map(fault).collect()
 }
 
@@ -195,13 +238,12 @@ fn events(look: &Look<'_>) -> Vec<Fault> {
     let down = health.failures.iter().map(|failure| {
         fault("a member of the etcd for events does not work".into())
             .seen(failure)
-            .fixed_by(format!("{HELP} --events"))
+            .inspect("see all members", format!("{STATUS} --events"))
     });
     let alarms = health.alarms.iter().map(|kind| {
         fault(format!("the etcd for events has the alarm {}, so it stores no new events", alarm_name(*kind)))
-            .fixed_by(
-                "kubewright etcd defrag --events --compact, then: kubewright etcd alarm disarm --events",
-            )
+            .repair("free the space of old events", "kubewright etcd defrag --events --compact")
+            .repair("then allow writes again", format!("{DISARM} --events"))
     });
     down.chain(alarms).collect()
 }
@@ -213,14 +255,14 @@ fn events_lost(look: &Look<'_>) -> Fault {
     if !is_failing || !etcd(look).is_some_and(ClusterStatus::has_quorum) {
         let message = "the etcd for events is lost: no events are stored, and an API server that stops cannot start again";
         return Fault::cause(Part::Events, code, message)
-            .fixed_by("start its members, and restart no API server until then");
+            .decide("start its members, and restart no API server until then");
     }
     let path = Component::KubeApiServer.manifest();
     let fault = on(
         look,
         Fault::cause(Part::ApiServer, code, "kube-apiserver fails, because the etcd for events is lost"),
     )
-    .fixed_by(format!(
+    .decide(format!(
         "start its members, or take /events out of --etcd-servers-overrides in {path} until they are back"
     ));
     match look.text(&path).and_then(|text| take_out(&text)) {
@@ -236,5 +278,7 @@ fn events_unused(look: &Look<'_>) -> Vec<Fault> {
     }
     let message = "since `doctor --fix`, the API server of this node stores events in the main etcd";
     let fault = Fault::note(Part::Events, Code("doctor.etcd-for-events-unused"), message);
-    vec![on(look, fault).fixed_by("when the etcd for events is back: kubewright doctor undo")]
+    vec![on(look, fault).advise(
+        Step::decision("when the etcd for events is back, use it again").running("kubewright doctor undo"),
+    )]
 }

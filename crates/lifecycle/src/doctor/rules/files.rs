@@ -1,9 +1,12 @@
 //! Rules for lost files. The repair's own plan says what is lost, and what it takes to bring it back.
 
-use host::Code;
+use std::path::Path;
+
+use host::{Code, ShellWord};
 
 use super::Rule;
 use super::static_pods::{on, part_of};
+use crate::doctor::advice::Step;
 use crate::doctor::fault::Fault;
 use crate::doctor::fix::Fix;
 use crate::doctor::look::Look;
@@ -84,27 +87,44 @@ fn advised(look: &Look<'_>, fault: Fault, files: &[&LostFile]) -> Fault {
         Obstacle::Refused { reason, help } => Some((reason, help)),
         Obstacle::NotNamed | Obstacle::NoSource { .. } => None,
     }) {
-        Some((reason, help)) => fault.seen(reason).fixed_by(help),
-        None => fault.fixed_by(advice(&look.repair)).repaired_by(Fix::RestoreFiles),
+        Some((reason, help)) => fault.seen(reason).decide(help),
+        None => fault.advise_all(advice(&look.repair)).repaired_by(Fix::RestoreFiles),
     }
 }
 
-/// The next step of a repair.
-pub fn advice(plan: &RepairPlan) -> String {
-    match plan.command() {
-        None => format!("put the files back, or take them from a backup: {}", plan.command_with_backup()),
-        Some(command) if plan.gains_by_backup() => {
-            format!("{command}\nA backup also has the edits by hand: {}", plan.command_with_backup())
-        }
-        Some(command) => command,
-    }
+/// The next steps of a repair.
+pub fn advice(plan: &RepairPlan) -> Vec<Step> {
+    let from_backup =
+        |step: Step| step.running(plan.command_with_backup()).with_placeholders(&["FILE", "KEY"]);
+    let Some(command) = plan.command() else {
+        return vec![from_backup(Step::decision("put the files back, or take them from a backup"))];
+    };
+    let exactly = plan
+        .gains_by_backup()
+        .then(|| from_backup(Step::alternative("or use a backup, which also has the edits by hand")));
+    [Step::repair("restore what is lost", command)].into_iter().chain(exactly).collect()
+}
+
+/// The command that replaces files which exist, but are wrong.
+pub(super) fn replace_files<'p>(paths: impl IntoIterator<Item = &'p Path>) -> String {
+    paths.into_iter().fold("kubewright doctor --fix".into(), |command, path| {
+        format!("{command} --file {}", ShellWord::of(path))
+    })
+}
+
+/// The same for files that nothing can issue again.
+pub(super) fn replace_from_backup<'p>(text: &str, paths: impl IntoIterator<Item = &'p Path>) -> Step {
+    let text = format!("{text} from a backup, or with --from-node HOST from another control-plane node");
+    Step::decision(text)
+        .running(replace_files(paths) + " --from-backup FILE --key-file KEY")
+        .with_placeholders(&["FILE", "KEY"])
 }
 
 fn interrupted(look: &Look<'_>) -> Vec<Fault> {
     let message = "`doctor --fix` has restored files, but has not restarted the components that read them";
     let fault = || {
         Fault::cause(Part::Kubelet, Code("doctor.unfinished"), message)
-            .fixed_by("kubewright doctor --fix")
+            .repair("restart them", "kubewright doctor --fix")
             .repaired_by(Fix::RestoreFiles)
     };
     (look.is_restart_due && look.status.under_way.is_none()).then(fault).into_iter().collect()

@@ -3,15 +3,17 @@
 use std::path::Path;
 
 use cluster::artifacts::kubelet_flags::KubeletFlags;
-use cluster::artifacts::layout::{KUBELET_FLAGS_ENV, MANIFESTS_DIR};
+use cluster::artifacts::layout::{KUBELET_FLAGS_ENV, KUBELET_INSTANCE_CONFIG, MANIFESTS_DIR};
 use cluster::ports::KUBELET_PORT;
-use host::Code;
 use host::service::Query;
+use host::{Code, ShellWord};
 use kubeadm::observed::{administrator_flags, evidence, this_node};
 use kubeadm::preflight;
 use kubeadm::situation::Condition;
 
 use super::Rule;
+use super::static_pods::stop_listener;
+use crate::doctor::advice::Step;
 use crate::doctor::fault::Fault;
 use crate::doctor::fix::Fix;
 use crate::doctor::look::Look;
@@ -21,6 +23,28 @@ pub(super) const RULES: &[Rule] =
     &[stopped, at_boot, without_settings, without_program, other_manifests, renamed, taken_port, failing];
 
 pub(super) const SERVICE: &str = "kubelet";
+pub(super) const RESTART: &str = "systemctl restart kubelet";
+
+/// Sets a field of the kubelet's configuration, and restarts the kubelet. Upgrades copy `instance-config.yaml` into that file.
+pub(super) fn set_field(look: &Look<'_>, field: &str, value: &str) -> Vec<Step> {
+    let (config, key) = (look.kubelet.service.config(), format!("{field}:"));
+    let has_line = |path: &&Path| {
+        let is_whole = |rest: &str| !rest.trim().is_empty() && !rest.trim().starts_with(['|', '>']);
+        look.text(path)
+            .is_some_and(|text| text.lines().any(|line| line.strip_prefix(&key).is_some_and(is_whole)))
+    };
+    let files: Vec<&Path> =
+        [config.as_path(), Path::new(KUBELET_INSTANCE_CONFIG)].into_iter().filter(has_line).collect();
+    let text = format!("set {field} to {value}");
+    let set = if files.contains(&config.as_path()) && !value.contains([',', '&', '\\']) {
+        let script = ShellWord::new(&format!("s,^{key}.*,{key} {value},"));
+        let files = Vec::from_iter(files.into_iter().map(|path| ShellWord::of(path).to_string()));
+        Step::repair(text, format!("sed -i {script} {}", files.join(" ")))
+    } else {
+        Step::decision(format!("{text} in {}", config.display()))
+    };
+    vec![set, Step::repair("then restart the kubelet", RESTART)]
+}
 
 fn stopped(look: &Look<'_>) -> Vec<Fault> {
     // A healthy kubelet may run under another service. But with its health endpoint disabled, it looks healthy even when
@@ -32,7 +56,7 @@ fn stopped(look: &Look<'_>) -> Vec<Fault> {
         return Vec::new();
     }
     let fault = Fault::cause(Part::Kubelet, Code("doctor.kubelet-stopped"), "the kubelet is stopped");
-    vec![on(look, fault).fixed_by("systemctl start kubelet").repaired_by(Fix::Start(SERVICE))]
+    vec![on(look, fault).repair("start it", "systemctl start kubelet").repaired_by(Fix::Start(SERVICE))]
 }
 
 /// Attributes a fault to this node.
@@ -44,8 +68,8 @@ pub(super) fn on(look: &Look<'_>, fault: Fault) -> Fault {
 }
 
 fn at_boot(look: &Look<'_>) -> Vec<Fault> {
-    let Ok(answer) = look.host.query(Query::ServiceEnabled(SERVICE)) else { return Vec::new() };
-    let state = answer.stdout.trim();
+    let Some(answer) = look.query(Query::ServiceEnabled(SERVICE)) else { return Vec::new() };
+    let state = answer.trim();
     if look.node.is_none() || !matches!(state, "disabled" | "masked") {
         return Vec::new();
     }
@@ -53,8 +77,10 @@ fn at_boot(look: &Look<'_>) -> Vec<Fault> {
     let fault = Fault::note(Part::Kubelet, Code("doctor.kubelet-disabled"), message);
     let fault = on(look, fault).seen(format!("its service is {state}"));
     vec![match state {
-        "masked" => fault.fixed_by("systemctl unmask kubelet && systemctl enable kubelet"),
-        _ => fault.fixed_by("systemctl enable kubelet").repaired_by(Fix::Enable(SERVICE)),
+        "masked" => fault
+            .repair("unmask it", "systemctl unmask kubelet")
+            .repair("then enable it", "systemctl enable kubelet"),
+        _ => fault.repair("enable it", "systemctl enable kubelet").repaired_by(Fix::Enable(SERVICE)),
     }]
 }
 
@@ -65,7 +91,9 @@ fn without_settings(look: &Look<'_>) -> Vec<Fault> {
         let message =
             format!("the kubelet's service does not read {KUBELET_FLAGS_ENV}: 10-kubeadm.conf is missing");
         on(look, Fault::cause(Part::Kubelet, Code("doctor.kubelet-unconfigured"), message))
-            .fixed_by("install the package kubewright-kubeadm or kubeadm, which contains it; then: systemctl restart kubelet")
+            .decide("install the package kubewright-kubeadm or kubeadm, which contains it")
+            .repair("then let systemd read it", "systemctl daemon-reload")
+            .repair("then restart the kubelet", RESTART)
     };
     is_lacking.then(fault).into_iter().collect()
 }
@@ -76,7 +104,8 @@ fn without_program(look: &Look<'_>) -> Vec<Fault> {
     let fault = |program: &Path| {
         let message = format!("the kubelet's service starts {}, which does not exist", program.display());
         on(look, Fault::cause(Part::Kubelet, Code("doctor.kubelet-unconfigured"), message))
-            .fixed_by("install the kubelet there, or remove the drop-in that names it: systemctl cat kubelet")
+            .inspect("see which file names it", "systemctl --no-pager cat kubelet")
+            .decide("install the kubelet there, or remove that drop-in")
     };
     program
         .filter(|it| look.node.is_some() && matches!(look.host.canonical(it), Ok(None)))
@@ -95,10 +124,8 @@ fn other_manifests(look: &Look<'_>) -> Vec<Fault> {
         let told = if path.is_empty() { "nowhere" } else { path };
         let message =
             format!("the kubelet looks for static Pods in {told}, but the manifests are in {MANIFESTS_DIR}");
-        on(look, Fault::cause(Part::Kubelet, Code("doctor.kubelet-unconfigured"), message)).fixed_by(format!(
-            "set staticPodPath: {MANIFESTS_DIR} in {}, then: systemctl restart kubelet",
-            look.kubelet.service.config().display()
-        ))
+        on(look, Fault::cause(Part::Kubelet, Code("doctor.kubelet-unconfigured"), message))
+            .advise_all(set_field(look, "staticPodPath", MANIFESTS_DIR))
     };
     is_wrong.then(fault).into_iter().collect()
 }
@@ -111,7 +138,8 @@ fn renamed(look: &Look<'_>) -> Vec<Fault> {
         Some(own) => own.flag(&["--hostname-override"]),
         None => told.as_ref().and_then(|flags| flags.value("hostname-override")),
     };
-    let given = administrator_flags::given(look.host, "hostname-override").ok().flatten();
+    let given = administrator_flags::given(look.host, "hostname-override");
+    let Some(given) = look.observed("the name that the kubelet uses", given) else { return Vec::new() };
     if given.as_ref().is_some_and(|given| !given.is_name()) {
         return Vec::new();
     }
@@ -122,11 +150,15 @@ fn renamed(look: &Look<'_>) -> Vec<Fault> {
         return Vec::new();
     }
     let message = format!("this machine is now called {name}, but joined the cluster as {known}");
+    let rename = if given.is_some() || told.is_some() {
+        Step::decision(format!("set the kubelet's --hostname-override to {known}"))
+    } else {
+        let word = ShellWord::new(&known);
+        Step::repair("give it the former name", format!("hostnamectl set-hostname {word}"))
+            .or_running(format!("hostname {word}"))
+    };
     let fault = Fault::cause(Part::Kubelet, Code("doctor.host-renamed"), message);
-    vec![
-        on(look, fault)
-            .fixed_by(format!("hostnamectl set-hostname {known}, then: systemctl restart kubelet")),
-    ]
+    vec![on(look, fault).advise(rename).repair("then restart the kubelet", RESTART)]
 }
 
 fn taken_port(look: &Look<'_>) -> Vec<Fault> {
@@ -140,7 +172,7 @@ fn taken_port(look: &Look<'_>) -> Vec<Fault> {
         let message = format!("port {port} of the kubelet is in use by {}", owner.program);
         on(look, Fault::cause(Part::Kubelet, Code("doctor.port-taken"), message))
             .seen(format!("process {} listens there", owner.process))
-            .fixed_by("stop that program; the kubelet then starts by itself")
+            .advise(stop_listener(&owner))
     };
     owner.map(fault).into_iter().collect()
 }
@@ -149,7 +181,8 @@ fn failing(look: &Look<'_>) -> Vec<Fault> {
     let Some(complaint) = look.kubelet.complaint.as_ref().filter(|_| !look.is_stopped(SERVICE)) else {
         return Vec::new();
     };
-    let journal = look.host.query(Query::Journal(SERVICE)).map(|answer| answer.stdout).unwrap_or_default();
+    let journal = look.query(Query::Journal(SERVICE)).unwrap_or_default();
+    let is_active = look.query(Query::ServiceActive(SERVICE)).is_some_and(|state| state.trim() == "active");
     let lines: Vec<&str> = journal.lines().collect();
     let given = administrator_flags::lines(look.host).into_iter().next();
     let given = given.map(|(path, line)| format!("{} has: {line}", path.display()));
@@ -159,7 +192,10 @@ fn failing(look: &Look<'_>) -> Vec<Fault> {
         on(look, fault)
             .seen_if(evidence::telling(&lines).map(|line| format!("it logged: {line}")))
             .seen_if(given)
-            .seen(complaint)
-            .fixed_by("journalctl -u kubelet -n 50 --no-pager"),
+            .seen(&complaint.reason)
+            .slowness_if(complaint.is_timeout && is_active)
+            .inspect("read its log", "journalctl -u kubelet -n 50 --no-pager")
+            .decide("correct what the log shows")
+            .repair("then restart it", RESTART),
     ]
 }

@@ -7,6 +7,7 @@ use host::Code;
 use kubeadm::preflight::swap::BY_HAND;
 
 use super::Rule;
+use crate::doctor::advice::Step;
 use crate::doctor::fault::Fault;
 use crate::doctor::fix::Fix;
 use crate::doctor::look::Look;
@@ -24,7 +25,8 @@ fn full_disk(look: &Look<'_>) -> Vec<Fault> {
     let mut full: BTreeMap<u64, Vec<&str>> = BTreeMap::new();
     for place in PLACES {
         if look.host.exists(place.as_ref())
-            && let Ok(free) = look.host.free_space(place.as_ref())
+            && let Some(free) =
+                look.observed(format_args!("the free space in {place}"), look.host.free_space(place.as_ref()))
             && free < LEAST
         {
             full.entry(free).or_default().push(place);
@@ -34,10 +36,8 @@ fn full_disk(look: &Look<'_>) -> Vec<Fault> {
         let message = format!("the disk with {} is full", places.join(", "));
         Fault::cause(Part::Machine, Code("doctor.disk-full"), message)
             .seen(format!("{} MiB are free", free >> 20))
-            .fixed_by(format!(
-                "free space there; this shows what needs most: du -xhd2 {} | sort -h | tail",
-                places[0]
-            ))
+            .inspect("see what needs most", format!("du -xhd2 {} | sort -h | tail", places[0]))
+            .decide("free space there")
     };
     full.into_iter().map(fault).collect()
 }
@@ -64,7 +64,7 @@ fn swap(look: &Look<'_>) -> Vec<Fault> {
                 "swap is on: the kubelet runs, but will not start again",
             ),
         }
-        .fixed_by(help),
+        .decide(help),
     ]
 }
 
@@ -93,7 +93,10 @@ fn forwarding(look: &Look<'_>) -> Vec<Fault> {
     vec![
         fault
             .seen(format!("{parameter} = 0"))
-            .fixed_by(format!("sysctl -w {parameter}=1, and write it to a file in /etc/sysctl.d"))
+            .repair("turn it on, now and at boot", "kubewright doctor --fix")
+            .advise(
+                Step::alternative("or only until the next boot").running(format!("sysctl -w {parameter}=1")),
+            )
             .repaired_by(Fix::SetParameter(parameter, "1")),
     ]
 }

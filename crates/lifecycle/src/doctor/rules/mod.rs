@@ -5,9 +5,11 @@ mod age;
 mod backups;
 mod certificates;
 mod cluster;
+mod configuration;
 mod dns;
 mod etcd;
 pub(super) mod files;
+mod kubeconfigs;
 mod kubelet;
 mod machine;
 mod network;
@@ -24,6 +26,7 @@ mod volumes;
 mod windows;
 mod windows_host;
 
+pub(super) use self::pace::overloaded;
 use super::fault::Fault;
 use super::look::Look;
 
@@ -40,7 +43,9 @@ pub(super) const LINUX: &Rules = &[
     files::RULES,
     kubelet::RULES,
     static_pods::RULES,
+    configuration::RULES,
     certificates::RULES,
+    kubeconfigs::RULES,
     etcd::RULES,
     nodes::RULES,
     windows::RULES,

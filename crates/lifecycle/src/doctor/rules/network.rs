@@ -9,6 +9,7 @@ use kubeadm::network::{self, AgentPod, Kubelet, NetworkStatus};
 use serde_json::Value;
 
 use super::Rule;
+use crate::doctor::advice::{Step, StepPlace};
 use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
@@ -20,13 +21,23 @@ pub(super) const RULES: &[Rule] = &[configuration, plugin, proxy];
 const PROGRAMS: [&str; 4] = ["/opt/cni/bin", "/usr/lib/cni", "/usr/libexec/cni", "/usr/local/lib/cni"];
 const NETWORK_READY: &str = "NetworkReady";
 
+/// Creates what an add-on lacks. The phase itself would also overwrite the objects that exist, and lose their edits.
+pub(super) fn recreate_addon(name: &str) -> Step {
+    let command = format!(
+        "kubewright init phase addon {name} --print-manifest | kubectl create --filename - 2>&1 | grep -v 'AlreadyExists\\|already allocated'"
+    );
+    Step::repair("create its missing objects, and keep the others", command).on(StepPlace::ControlPlane)
+}
+
 fn cluster_network<'a>(look: &'a Look<'_>) -> Option<&'a NetworkStatus> {
     look.status.cluster.as_ref().ok().map(|view| &view.network)
 }
 
 fn configuration(look: &Look<'_>) -> Vec<Fault> {
     let (Some(node), Ok(runtime)) = (&look.node, &look.runtime) else { return Vec::new() };
-    let Ok(first) = network::configuration(look.host) else { return Vec::new() };
+    let Some(first) = look.observed("the network configuration", network::configuration(look.host)) else {
+        return Vec::new();
+    };
     let Some(path) = first else {
         if !runtime.missing.iter().any(|condition| condition.name == NETWORK_READY) {
             return Vec::new();
@@ -38,7 +49,7 @@ fn configuration(look: &Look<'_>) -> Vec<Fault> {
                 Fault::effect(Part::PodNetwork, Code("doctor.network-failing"), message)
                     .on(node)
                     .seen("there is no configuration in /etc/cni/net.d")
-                    .fixed_by("kubewright network status")
+                    .inspect("see why", "kubewright network status")
             }
             None if cluster_network(look).is_some() => Fault::cause(
                 Part::PodNetwork,
@@ -46,7 +57,11 @@ fn configuration(look: &Look<'_>) -> Vec<Fault> {
                 "the cluster has no Pod network yet",
             )
             .seen("there is no configuration in /etc/cni/net.d")
-            .fixed_by("kubewright network apply flannel"),
+            .advise(
+                Step::decision("install one, for example Flannel")
+                    .running("kubewright network apply flannel")
+                    .on(StepPlace::ControlPlane),
+            ),
             None => {
                 let message = "this node has no Pod network: there is no configuration in /etc/cni/net.d";
                 Fault::effect(Part::PodNetwork, Code("doctor.network-failing"), message).on(node)
@@ -54,16 +69,17 @@ fn configuration(look: &Look<'_>) -> Vec<Fault> {
         }];
     };
     let shown = path.display();
-    let text = look.text(&path).unwrap_or_default();
+    let Some(text) = look.text(&path) else { return Vec::new() };
     let Ok(configuration) = serde_json::from_str::<Value>(&text) else {
         let message = format!("the network configuration {shown} is not JSON, so Pods get no addresses");
         return vec![
-            Fault::cause(Part::PodNetwork, Code("doctor.network-configuration"), message).on(node).fixed_by(
-                format!(
-                    "correct it, or delete it and restart the Pod of the network plugin here: rm {}",
-                    ShellWord::new(&shown.to_string())
+            Fault::cause(Part::PodNetwork, Code("doctor.network-configuration"), message)
+                .on(node)
+                .decide("correct it")
+                .advise(
+                    Step::alternative("or delete it, and restart the Pod of the network plugin here")
+                        .running(format!("rm {}", ShellWord::of(&path))),
                 ),
-            ),
         ];
     };
     let plugins =
@@ -82,9 +98,8 @@ fn configuration(look: &Look<'_>) -> Vec<Fault> {
         Fault::cause(Part::PodNetwork, Code("doctor.network-program"), message)
             .on(node)
             .seen(format!("{shown} names it, and it is not in {}", PROGRAMS[0]))
-            .fixed_by(
-                "install the package kubernetes-cni, or: kubewright node prepare. If a network brings it, restart its Pod on this node",
-            ),
+            .decide("install the package kubernetes-cni, or restart the Pod of the network that brings the program")
+       .advise(Step::alternative("or install the plugins of the project").running("kubewright node prepare")),
     ]
 }
 
@@ -108,7 +123,10 @@ fn plugin(look: &Look<'_>) -> Vec<Fault> {
         Fault::effect(Part::PodNetwork, Code("doctor.network-failing"), message)
             .on(node)
             .seen(reason)
-            .fixed_by(format!("kubectl --namespace {namespace} logs daemonset/{name}"))
+            .inspect(
+                "read its log",
+                format!("kubectl --namespace {namespace} logs daemonset/{name} --tail 20"),
+            )
     };
     failing.map(fault).collect()
 }
@@ -135,8 +153,6 @@ fn proxy(look: &Look<'_>) -> Vec<Fault> {
         return Vec::new();
     };
     let is_proxy = |object: &&Value| object["metadata"]["name"] == "kube-proxy";
-    let help = "kubewright init phase addon kube-proxy --config FILE. If something else serves Services: kubectl \
-                --namespace kube-system delete configmap kube-proxy";
     let code = Code("doctor.proxy");
     let Some(proxy) = daemon_sets.iter().find(is_proxy) else {
         if may_replace_proxy(look) {
@@ -146,7 +162,11 @@ fn proxy(look: &Look<'_>) -> Vec<Fault> {
             let message = "kube-proxy is missing, so Pods do not reach Services";
             Fault::cause(Part::Proxy, code, message)
                 .seen("its ConfigMap is there, its DaemonSet is not")
-                .fixed_by(help)
+                .advise(recreate_addon("kube-proxy"))
+                .advise(
+                    Step::alternative("or, if something else serves Services, end this error")
+                        .running("kubectl --namespace kube-system delete configmap kube-proxy"),
+                )
         };
         return config_maps.iter().find(is_proxy).map(|_| fault()).into_iter().collect();
     };
@@ -156,9 +176,12 @@ fn proxy(look: &Look<'_>) -> Vec<Fault> {
     let (wanted, ready) = (count("desiredNumberScheduled"), count("numberReady"));
     if wanted == 0 && !is_new && !may_replace_proxy(look) {
         let message = "kube-proxy is not meant for any node, so Pods do not reach Services";
-        return vec![Fault::cause(Part::Proxy, code, message).fixed_by(
-            "kubectl --namespace kube-system edit daemonset kube-proxy: correct its nodeSelector",
-        )];
+        return vec![
+            Fault::cause(Part::Proxy, code, message).advise(
+                Step::decision("correct its nodeSelector")
+                    .running("kubectl --namespace kube-system edit daemonset kube-proxy"),
+            ),
+        ];
     }
     let wanted = wanted.saturating_sub(down_with_node(look, "kube-proxy"));
     if ready >= wanted {
@@ -166,7 +189,12 @@ fn proxy(look: &Look<'_>) -> Vec<Fault> {
     }
     let message = format!("kube-proxy runs on {ready} of {wanted} nodes");
     let fault = Fault::effect(Part::Proxy, code, message)
-        .fixed_by("kubectl --namespace kube-system logs daemonset/kube-proxy");
+        .inspect("read its log", "kubectl --namespace kube-system logs daemonset/kube-proxy --tail 20")
+        .decide("correct what the log shows")
+        .repair(
+            "then recreate its Pods",
+            "kubectl --namespace kube-system rollout restart daemonset kube-proxy",
+        );
     vec![fault.unless_beginning(look, "kube-proxy")]
 }
 

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use cluster::api::version::KubernetesVersion;
-use host::Code;
+use host::{Code, ShellWord};
 use jiff::{SignedDuration, Timestamp};
 use kubeadm::network::Kubelet;
 
 use super::{Rule, windows};
+use crate::doctor::advice::{Step, StepPlace};
 use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
@@ -31,6 +32,15 @@ fn lasting(since: Option<Timestamp>, now: Timestamp) -> String {
     if passed.as_hours() > 0 { format!(" for {} h", passed.as_hours()) } else { String::new() }
 }
 
+/// Only a node itself shows why it fails.
+fn diagnose(node: &str) -> Step {
+    Step::inspection("find the cause", "kubewright doctor").on(StepPlace::Node(node.into()))
+}
+
+fn describe(node: &str) -> Step {
+    Step::inspection("see what it reports", format!("kubectl describe node {}", ShellWord::new(node)))
+}
+
 fn states(look: &Look<'_>) -> Vec<Fault> {
     let fault = |node: &Node| {
         let name = &node.name;
@@ -40,15 +50,21 @@ fn states(look: &Look<'_>) -> Vec<Fault> {
             Kubelet::NotReady(_) if windows::is_starting(look, node) => return None,
             Kubelet::Lost => {
                 let message = format!("node {name} has not reported{lasting}");
-                Fault::effect(Part::Node, Code("doctor.node-lost"), message).fixed_by(format!(
-                    "check its machine, and run there: kubewright doctor. If it is gone for good: kubewright node remove {name}"
-                ))
+                Fault::effect(Part::Node, Code("doctor.node-lost"), message)
+                    .advise(diagnose(name))
+                    .decide("if its machine is off, start it")
+                    .advise(
+                        Step::alternative("or, if it is gone for good, remove it")
+                            .running(format!("kubewright node remove {}", ShellWord::new(name)))
+                            .on(StepPlace::ControlPlane),
+                    )
             }
             Kubelet::NotReady(reason) => {
                 let message = format!("node {name} is not ready{lasting}");
                 Fault::effect(Part::Node, Code("doctor.node-not-ready"), message)
                     .seen(reason)
-                    .fixed_by(format!("run there: kubewright doctor; or: kubectl describe node {name}"))
+                    .advise(diagnose(name))
+                    .advise(describe(name))
             }
         };
         Some(fault.on(name))
@@ -71,7 +87,7 @@ fn components(look: &Look<'_>) -> Vec<Fault> {
         }
         Fault::effect(Part::Node, code, format!("{name} on {node} is not ready, after {restarts} restarts"))
             .on(node)
-            .fixed_by("run there: kubewright doctor")
+            .advise(diagnose(node))
     };
     failing.map(fault).collect()
 }
@@ -81,7 +97,8 @@ fn pressures(look: &Look<'_>) -> Vec<Fault> {
         let message = format!("node {}: {pressure}, so it gets no new Pods", node.name);
         Fault::cause(Part::Node, Code("doctor.node-pressure"), message)
             .on(&node.name)
-            .fixed_by(format!("kubectl describe node {}", node.name))
+            .advise(describe(&node.name))
+            .decide("free what is short")
     };
     nodes(look).iter().flat_map(|node| node.pressures.iter().map(move |it| fault(node, it))).collect()
 }
@@ -91,9 +108,10 @@ fn cordons(look: &Look<'_>) -> Vec<Fault> {
     let fault = |node: &Node| {
         let name = &node.name;
         let message = format!("node {name} gets no new Pods");
-        Fault::note(Part::Node, Code("doctor.node-cordoned"), message)
-            .on(name)
-            .fixed_by(format!("kubectl uncordon {name}"))
+        Fault::note(Part::Node, Code("doctor.node-cordoned"), message).on(name).advise(
+            Step::decision("when its maintenance is over, uncordon it")
+                .running(format!("kubectl uncordon {}", ShellWord::new(name))),
+        )
     };
     cordoned.map(fault).collect()
 }
@@ -106,18 +124,34 @@ fn versions(look: &Look<'_>) -> Vec<Fault> {
         let kubelet = node.version.parse::<KubernetesVersion>().ok()?;
         let is =
             format!("the kubelet of node {} is {}, the API server {}", node.name, node.version, view.version);
+        let there = || {
+            if look.node.as_ref() == Some(&node.name) {
+                StepPlace::Here
+            } else {
+                StepPlace::Node(node.name.clone())
+            }
+        };
+        let upgrade = || {
+            let update = Step::repair("then update its configuration", "kubewright upgrade node");
+            [Step::decision(format!("install the kubelet {}", view.version)), update]
+                .map(|step| step.on(there()))
+        };
         let fault = match (kubelet.minor, server.minor) {
             (kubelet, server) if kubelet > server => {
                 Fault::cause(Part::Node, code, format!("{is}: kubelets must not be newer"))
-                    .fixed_by("upgrade the control plane: kubewright upgrade apply")
+                    .advise(Step::decision(format!("install the kubelet {} again", view.version)).on(there()))
+                    .advise(Step::repair("then restart it", "systemctl restart kubelet").on(there()))
+                    .advise(
+                        Step::alternative("or see how to upgrade the control plane")
+                            .running("kubewright upgrade plan")
+                            .on(StepPlace::ControlPlane),
+                    )
             }
             (kubelet, server) if kubelet + SKEW < server => {
                 Fault::cause(Part::Node, code, format!("{is}: it is too old to be supported"))
-                    .fixed_by("run there: kubewright upgrade node")
+                    .advise_all(upgrade())
             }
-            (kubelet, server) if kubelet < server => {
-                Fault::note(Part::Node, code, is).fixed_by("run there: kubewright upgrade node")
-            }
+            (kubelet, server) if kubelet < server => Fault::note(Part::Node, code, is).advise_all(upgrade()),
             _ => return None,
         };
         Some(fault.on(&node.name))
@@ -134,7 +168,7 @@ fn shared_addresses(look: &Look<'_>) -> Vec<Fault> {
     let shared = holders.into_iter().filter(|(_, names)| names.len() > 1);
     let fault = |(address, names): (&str, Vec<&str>)| {
         let message = format!("nodes {} have the same address {address}", names.join(", "));
-        Fault::cause(Part::PodNetwork, Code("doctor.address-shared"), message).fixed_by(format!(
+        Fault::cause(Part::PodNetwork, Code("doctor.address-shared"), message).decide(format!(
             "on each of them, name an address that the others reach: add --node-ip=ADDRESS to KUBELET_EXTRA_ARGS in \
              /etc/default/kubelet, then: systemctl restart kubelet{}",
             node_ip_on_windows(look, &names)
@@ -159,7 +193,7 @@ fn unreachable(look: &Look<'_>) -> Vec<Fault> {
         let message = format!(
             "the kubelet of node {name} cannot be reached at {address}, so `kubectl logs` fails there"
         );
-        Fault::effect(Part::Node, Code("doctor.node-unreachable"), message).on(name).fixed_by(format!(
+        Fault::effect(Part::Node, Code("doctor.node-unreachable"), message).on(name).decide(format!(
             "let the firewall pass port 10250; or, if others do not reach this address, add --node-ip=ADDRESS to KUBELET_EXTRA_ARGS \
              on that node{}",
             node_ip_on_windows(look, &[name.as_str()])
@@ -171,7 +205,7 @@ fn unreachable(look: &Look<'_>) -> Vec<Fault> {
 fn uninitialized(look: &Look<'_>) -> Vec<Fault> {
     let fault = |Node { name, .. }: &Node| {
         let message = format!("node {name} waits for a cloud controller manager");
-        Fault::cause(Part::Node, Code("doctor.node-uninitialized"), message).on(name).fixed_by(
+        Fault::cause(Part::Node, Code("doctor.node-uninitialized"), message).on(name).decide(
             "install the cloud controller manager of your provider, or remove --cloud-provider=external from the kubelet",
         )
     };

@@ -11,28 +11,22 @@ use crate::doctor::look::{ComponentView, Look};
 use crate::doctor::part::Part;
 use crate::doctor::pressure::{Overload, Resource, overload};
 
-pub(super) const RULES: &[Rule] = &[overloaded, ended_while_starting];
+pub(super) const RULES: &[Rule] = &[ended_while_starting];
 
 /// A container may take this much longer than its startup probe allows to be killed.
 const GRACE: Duration = Duration::from_secs(90);
 
-/// A busy machine is a fault only if some component does not respond.
-fn overloaded(look: &Look<'_>) -> Vec<Fault> {
-    let is_silent = look.status.cluster.is_err() && look.status.server.is_some()
-        || matches!(look.status.etcd, Some(Err(_)))
-        || look.kubelet.complaint.is_some()
-        || look.components.iter().any(|view| view.complaint.is_some());
-    let Some(Overload { resource, share }) = overload(look.host).filter(|_| is_silent) else {
-        return Vec::new();
-    };
-    let (what, help) = match resource {
+/// The load of a busy machine. It counts as a fault only if something responds too late.
+pub(in crate::doctor) fn overloaded(look: &Look<'_>) -> Option<Fault> {
+    let Overload { resource, share } = overload(look.host)?;
+    let (what, command) = match resource {
         Resource::Processor => ("a processor", "top -b -n 1 -o %CPU | head -n 15"),
         Resource::Memory => ("memory", "top -b -n 1 -o %MEM | head -n 15"),
-        Resource::Disk => ("a disk", "top -b -n 1 | awk '$8 == \"D\"'"),
+        Resource::Disk => ("a disk", "top -b -n 1 | grep ' D '"),
     };
     let message = format!("this machine is overloaded: work waits for {what} {share:.0} % of the time");
     let fault = Fault::cause(Part::Machine, Code("doctor.overloaded"), message);
-    vec![on(look, fault).fixed_by(format!("find out what needs most, or give the machine more: {help}"))]
+    Some(on(look, fault).inspect("see what needs most", command).decide("stop it, or give the machine more"))
 }
 
 /// The kubelet restarts a component that fails its startup probe. On a slow machine this repeats forever.
@@ -52,7 +46,7 @@ fn ended_while_starting(look: &Look<'_>) -> Vec<Fault> {
         );
         let fault = Fault::cause(part_of(view.component), Code("doctor.startup-limit"), message)
             .seen(format!("it was ended {} s after its start", lived.as_secs()));
-        Some(on(look, fault).fixed_by(help))
+        Some(on(look, fault).decide(help))
     };
     look.components.iter().filter_map(fault).collect()
 }

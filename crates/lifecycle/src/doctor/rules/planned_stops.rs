@@ -26,7 +26,7 @@ fn short_delay(look: &Look<'_>) -> Option<Fault> {
         Some(_) => return None,
     };
     let message = format!("this node's API server has {lack}, so requests fail when it restarts");
-    Some(Fault::note(Part::Administration, Code("doctor.shutdown-delay"), message).fixed_by(format!(
+    Some(Fault::note(Part::Administration, Code("doctor.shutdown-delay"), message).decide(format!(
         "set {ARGUMENT} to {} in apiServer.extraArgs: in the cluster file, or in the ConfigMap kubeadm-config, followed by \
          `kubewright upgrade node` on each control-plane node",
         render(needed)

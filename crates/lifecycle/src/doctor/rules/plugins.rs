@@ -45,7 +45,7 @@ fn host_ports(look: &Look<'_>) -> Vec<Fault> {
         name("name")
     );
     let help = "use a Service of type NodePort, or hostNetwork: true; or add portmap to the configuration of the network";
-    vec![Fault::note(Part::Pods, Code("doctor.host-port"), message).fixed_by(help)]
+    vec![Fault::note(Part::Pods, Code("doctor.host-port"), message).decide(help)]
 }
 
 /// A Pod can reach itself through its Service only if the bridge sends packets back out of the port that they came from (hairpin
@@ -61,5 +61,5 @@ fn way_back(look: &Look<'_>) -> Vec<Fault> {
     }
     let message = "Pods on this node do not reach themselves through their Service: the bridge of the Pod network has no hairpin mode";
     let help = "if Pods need that, set hairpinMode: true in /etc/cni/net.d, or where the network plugin gets its configuration from";
-    vec![Fault::note(Part::Pods, Code("doctor.hairpin"), message).fixed_by(help)]
+    vec![Fault::note(Part::Pods, Code("doctor.hairpin"), message).decide(help)]
 }

@@ -8,6 +8,8 @@ use host::service::{Query, exists};
 use kubeadm::observed::evidence;
 
 use super::Rule;
+use super::kubelet::set_field;
+use crate::doctor::advice::Step;
 use crate::doctor::fault::Fault;
 use crate::doctor::fix::Fix;
 use crate::doctor::look::Look;
@@ -21,11 +23,31 @@ fn service(look: &Look<'_>) -> Option<&'static str> {
     exists(look.host, service).unwrap_or(false).then_some(service)
 }
 
-/// Advice on where to find the runtime's logs.
-fn logs(look: &Look<'_>) -> String {
-    match service(look) {
-        Some(service) => format!("journalctl -u {service} -n 50 shows why"),
-        None => format!("look at the logs of the program that listens at {}", look.endpoint),
+/// Advice for a container runtime whose fault only its log shows.
+fn by_its_log(look: &Look<'_>) -> Vec<Step> {
+    let Some(service) = service(look) else {
+        return vec![Step::decision(format!(
+            "read the log of the program that listens at {}",
+            look.endpoint
+        ))];
+    };
+    vec![
+        Step::inspection("read its log", format!("journalctl -u {service} -n 50 --no-pager")),
+        Step::decision("correct what the log shows"),
+        Step::repair("then restart it", format!("systemctl restart {service}")),
+    ]
+}
+
+/// Docker's packages disable only this plugin. A longer list takes a person.
+fn enable_cri(look: &Look<'_>) -> Step {
+    const CONFIG: &str = "/etc/containerd/config.toml";
+    let text = format!("remove \"cri\" from disabled_plugins in {CONFIG}");
+    let content = look.text(CONFIG).unwrap_or_default().replace([' ', '"', '\''], "");
+    let mut lists = content.lines().filter_map(|line| line.strip_prefix("disabled_plugins="));
+    if lists.any(|list| matches!(list, "[cri]" | "[io.containerd.grpc.v1.cri]")) {
+        Step::repair(text, format!("sed -i 's/^ *disabled_plugins.*/disabled_plugins = []/' {CONFIG}"))
+    } else {
+        Step::decision(text)
     }
 }
 
@@ -45,14 +67,15 @@ fn unreachable(look: &Look<'_>) -> Vec<Fault> {
             "the container runtime runs without its interface for Kubernetes (CRI)",
         )
         .seen(format!("{endpoint} does not know the service runtime.v1"))
-        .fixed_by(
-            "remove \"cri\" from disabled_plugins in /etc/containerd/config.toml, then: systemctl restart containerd",
-        ),
-        failure => {
-            Fault::effect(Part::Runtime, Code("doctor.runtime-failing"), "the container runtime does not respond")
-                .seen(failure.to_string())
-                .fixed_by(logs(look))
-        }
+        .advise(enable_cri(look))
+        .repair("then restart containerd", "systemctl restart containerd"),
+        failure => Fault::effect(
+            Part::Runtime,
+            Code("doctor.runtime-failing"),
+            "the container runtime does not respond",
+        )
+        .seen(failure.to_string())
+        .advise_all(by_its_log(look)),
     }]
 }
 
@@ -63,15 +86,15 @@ fn silent(look: &Look<'_>, service: &'static str, reason: &str) -> Fault {
         let message = "the container runtime is stopped";
         return Fault::cause(Part::Runtime, Code("doctor.runtime-stopped"), message)
             .seen(evidence)
-            .fixed_by(format!("systemctl start {service}"))
+            .repair("start it", format!("systemctl start {service}"))
             .repaired_by(Fix::Start(service));
     }
-    let journal = look.host.query(Query::Journal(service)).map(|answer| answer.stdout).unwrap_or_default();
+    let journal = look.query(Query::Journal(service)).unwrap_or_default();
     let lines: Vec<&str> = journal.lines().collect();
     Fault::effect(Part::Runtime, Code("doctor.runtime-failing"), "the container runtime does not run")
         .seen(evidence)
         .seen_if(evidence::telling(&lines).map(|line| format!("{service} logged: {line}")))
-        .fixed_by(logs(look))
+        .advise_all(by_its_log(look))
 }
 
 /// No service is known for the socket. If another runtime is listening, it may be the intended one.
@@ -83,14 +106,14 @@ fn absent(look: &Look<'_>, reason: &str) -> Fault {
             Code("doctor.runtime-elsewhere"),
             format!("the kubelet looks for the container runtime at {endpoint}, but it listens at {other}"),
         )
-        .fixed_by(
-            "set containerRuntimeEndpoint in /var/lib/kubelet/config.yaml (and instance-config.yaml, if it is there), then: \
-             systemctl restart kubelet",
-        ),
+        .advise_all(set_field(look, "containerRuntimeEndpoint", other)),
         None => {
             Fault::effect(Part::Runtime, Code("doctor.runtime-failing"), "the container runtime does not run")
                 .seen(format!("{endpoint}: {reason}"))
-                .fixed_by("start it; or, if there is none, install one: kubewright node prepare")
+                .decide("start it")
+                .advise(
+                    Step::alternative("or, if there is none, install one").running("kubewright node prepare"),
+                )
         }
     }
 }
@@ -106,7 +129,7 @@ fn not_ready(look: &Look<'_>) -> Vec<Fault> {
             "the container runtime cannot start Pods",
         )
         .seen(format!("{}: {}", condition.reason, condition.message))
-        .fixed_by(logs(look))
+        .advise_all(by_its_log(look))
     };
     conditions.map(fault).collect()
 }

@@ -38,7 +38,7 @@ fn waiting(look: &Look<'_>) -> Vec<Fault> {
         };
         let (namespace, name) = (text("namespace"), text("name"));
         let message = format!("Service {namespace}/{name} waits for a load balancer, {why}");
-        Fault::note(Part::Pods, Code("doctor.no-load-balancer"), message).fixed_by(remedy)
+        Fault::note(Part::Pods, Code("doctor.no-load-balancer"), message).decide(remedy)
     };
     services.into_iter().flatten().filter(is_waiting).map(fault).collect()
 }
@@ -48,7 +48,7 @@ fn refusing(look: &Look<'_>) -> Vec<Fault> {
     let refusing = look.objects.as_ref().map(|objects| objects.refusing.as_slice()).unwrap_or_default();
     let fault = |(service, target): &(String, String)| {
         let message = format!("some connections to Service {service} fail, because {target} refuses them");
-        Fault::note(Part::Pods, Code("doctor.backend-refuses"), message).fixed_by(
+        Fault::note(Part::Pods, Code("doctor.backend-refuses"), message).decide(
             "correct targetPort of the Service, or give the Pods a readinessProbe; a network policy can refuse connections, too",
         )
     };

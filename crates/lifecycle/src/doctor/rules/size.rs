@@ -8,6 +8,7 @@ use jiff::SignedDuration;
 
 use super::Rule;
 use crate::capacity::{Addon, Configuration, EtcdSize, Facts, Row, Strain, Symptom, addon_entries, assess};
+use crate::doctor::advice::Step;
 use crate::doctor::fault::Fault;
 use crate::doctor::load::limited_containers;
 use crate::doctor::look::Look;
@@ -36,9 +37,7 @@ fn limits(look: &Look<'_>) -> Vec<Fault> {
         let message = format!("the cluster is {place} a limit: {subject}, {usage}");
         let fault = Fault::note(Part::Administration, Code("doctor.limit"), message);
         Some(
-            fault
-                .seen(format!("the limit is from {source}; all limits: kubewright capacity"))
-                .fixed_by(advice),
+            fault.seen(format!("the limit is from {source}; all limits: kubewright capacity")).decide(advice),
         )
     };
     assess(&facts, facts.nodes).rows.into_iter().filter_map(fault).collect()
@@ -64,11 +63,13 @@ fn addons(look: &Look<'_>) -> Vec<Fault> {
             }
             Symptom::Throttled { .. } => Fault::note(part, Code("doctor.addon-throttled"), message),
         };
-        let help = strain.remedy(&addons).map(|(remedy, settings)| {
+        let step = strain.remedy(&addons).map(|(remedy, settings)| {
             let entries = addon_entries(&settings).join(", ");
-            format!("{remedy}: with `kubectl edit`, or in the cluster file with addons: [{entries}]")
+            Step::decision(format!(
+                "{remedy}: with `kubectl edit`, or in the cluster file with addons: [{entries}]"
+            ))
         });
-        Fault { node: strain.node.clone(), help, ..fault }
+        Fault { node: strain.node.clone(), ..fault.advise_all(step) }
     };
     killed.iter().chain(&objects.load.throttling.strains).map(fault).collect()
 }

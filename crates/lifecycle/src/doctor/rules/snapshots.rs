@@ -20,10 +20,7 @@ const FIRST_SNAPSHOT: SignedDuration = SignedDuration::from_mins(5);
 
 fn data_lost(look: &Look<'_>) -> Vec<Fault> {
     let Some(loss) = look.status.backups.as_ref().and_then(|it| it.loss.as_ref()) else { return Vec::new() };
-    vec![
-        Fault::cause(Part::Administration, Code("doctor.data-lost"), loss.to_string())
-            .fixed_by(loss.advice()),
-    ]
+    vec![Fault::cause(Part::Administration, Code("doctor.data-lost"), loss.to_string()).decide(loss.advice())]
 }
 
 fn not_taken(look: &Look<'_>) -> Vec<Fault> {
@@ -38,7 +35,7 @@ fn not_taken(look: &Look<'_>) -> Vec<Fault> {
     let message = format!("the scheduled snapshots in {} are not being taken", backups.directory.display());
     vec![
         Fault::cause(Part::Administration, Code("doctor.snapshots"), message)
-            .fixed_by("journalctl --unit kubewright-etcd-snapshot"),
+            .inspect("see why", "journalctl --unit kubewright-etcd-snapshot -n 50 --no-pager"),
     ]
 }
 
@@ -52,7 +49,7 @@ fn replaced_key(look: &Look<'_>) -> Vec<Fault> {
         "{} now has the key {replacement}, but the scheduled snapshots still use the key {fingerprint}",
         given.display()
     );
-    vec![Fault::note(Part::Administration, Code("doctor.snapshot-key"), message).fixed_by(format!(
+    vec![Fault::note(Part::Administration, Code("doctor.snapshot-key"), message).decide(format!(
         "make sure that you have the key {fingerprint} away from this node; the schedule's copy is {}. To change the key, run your `etcd \
          snapshot schedule` again",
         ShellWord::of(copy)
@@ -64,7 +61,7 @@ fn never_deleted(look: &Look<'_>) -> Vec<Fault> {
     let note = |paths: &[PathBuf], code: Code, reason: &str, help: &str| {
         let message =
             format!("snapshots in {} {reason}, so --keep never deletes them", backups.directory.display());
-        let fault = Fault::note(Part::Administration, code, message).fixed_by(help);
+        let fault = Fault::note(Part::Administration, code, message).decide(help);
         (!paths.is_empty())
             .then(|| paths.iter().fold(fault, |fault, path| fault.seen(path.display().to_string())))
     };

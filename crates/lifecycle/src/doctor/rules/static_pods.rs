@@ -7,17 +7,19 @@ use std::path::PathBuf;
 use cluster::artifacts::layout::MANIFESTS_DIR;
 use cluster::artifacts::static_pod::Component;
 use cluster::ports::{API_SERVER_PORT, CONTROLLER_MANAGER_PORT, SCHEDULER_PORT};
-use cri::ContainerState;
+use host::service::Query;
 use host::{Code, ShellWord};
 use kubeadm::config::load::own_addresses;
-use kubeadm::observed::manifest;
+use kubeadm::observed::{evidence, manifest};
 use kubeadm::preflight;
 
 use super::Rule;
+use crate::doctor::advice::Step;
 use crate::doctor::fault::Fault;
 use crate::doctor::fix::Fix;
 use crate::doctor::look::{ComponentView, Look};
 use crate::doctor::part::Part;
+use crate::etcd::utility::pull_commands;
 use crate::repair::file_arguments;
 
 pub(super) const RULES: &[Rule] =
@@ -76,9 +78,8 @@ fn twice(look: &Look<'_>) -> Vec<Fault> {
         let (name, shown) = (component.name(), path.display());
         let message =
             format!("{shown} also describes the Pod {name}: the kubelet runs one of the two, at random");
-        let help = format!("move it out of {MANIFESTS_DIR}: mv {} /root/", ShellWord::of(&path));
         cause(look, component, Code("doctor.manifest-twice"), message)
-            .fixed_by(help)
+            .repair(format!("move it out of {MANIFESTS_DIR}"), format!("mv {} /root/", ShellWord::of(&path)))
             .repaired_by(Fix::MoveAway(path))
     };
     manifest::copies(look.host).into_iter().map(fault).collect()
@@ -93,7 +94,7 @@ fn unmounted_files(look: &Look<'_>) -> Vec<Fault> {
             format!("--{name} of {} names {path}, which is not mounted in its Pod", view.component.name());
         Some(
             cause(look, view.component, Code("doctor.file-missing"), message)
-                .fixed_by(format!("add a volume and a mount for it in {}", view.component.manifest())),
+                .decide(format!("add a volume and a mount for it in {}", view.component.manifest())),
         )
     };
     look.components.iter().filter_map(fault).collect()
@@ -103,17 +104,19 @@ fn missing_images(look: &Look<'_>) -> Vec<Fault> {
     let Ok(runtime) = &look.runtime else { return Vec::new() };
     let fault = |view: &ComponentView| {
         let image = view.manifest.as_ref()?.image()?;
-        let runs =
-            view.container.as_ref().is_some_and(|container| container.state == ContainerState::Running);
-        if runs || !runtime.missing_images.iter().any(|missing| missing == image) {
+        if view.is_running() || !runtime.missing_images.iter().any(|missing| missing == image) {
             return None;
         }
         let message = format!("the image of {} is not on this machine: {image}", view.component.name());
-        let help = format!(
-            "check the name, and whether this machine reaches the registry: crictl pull {}",
-            ShellWord::new(image)
-        );
-        Some(cause(look, view.component, Code("doctor.image-missing"), message).fixed_by(help))
+        let [crictl, ctr] = pull_commands(image);
+        let pull = Step::alternative("or, if the name is right, pull the image to see what fails")
+            .running(crictl)
+            .or_running(ctr);
+        Some(
+            cause(look, view.component, Code("doctor.image-missing"), message)
+                .decide(format!("correct its name in {}", view.component.manifest()))
+                .advise(pull),
+        )
     };
     look.components.iter().filter_map(fault).collect()
 }
@@ -129,6 +132,12 @@ fn ports(look: &Look<'_>, component: Component) -> Vec<u16> {
     vec![look.argument(component, "secure-port").and_then(parse).unwrap_or(*usual)]
 }
 
+/// Advice on a program that has the port of the kubelet or of a component, which both try again by themselves.
+pub(super) fn stop_listener(owner: &preflight::Owner) -> Step {
+    Step::decision("if nothing needs that program, stop it or its service")
+        .running(format!("kill {}", owner.process))
+}
+
 fn taken_ports(look: &Look<'_>) -> Vec<Fault> {
     let mut found = Vec::new();
     for view in look.components.iter().filter(|view| view.complaint.is_some()) {
@@ -141,7 +150,7 @@ fn taken_ports(look: &Look<'_>) -> Vec<Fault> {
                 let message = format!("port {port} of {name} is in use by {}", owner.program);
                 cause(look, view.component, Code("doctor.port-taken"), message)
                     .seen(format!("process {} listens there", owner.process))
-                    .fixed_by("stop that program; the kubelet then starts the component by itself")
+                    .advise(stop_listener(&owner))
             }));
         }
     }
@@ -151,7 +160,9 @@ fn taken_ports(look: &Look<'_>) -> Vec<Fault> {
 
 /// The control plane keeps using its old address when the machine gets a new one.
 fn lost_address(look: &Look<'_>) -> Vec<Fault> {
-    let Ok(network) = look.host.network() else { return Vec::new() };
+    let Some(network) = look.observed("the addresses of this machine", look.host.network()) else {
+        return Vec::new();
+    };
     let own = own_addresses(&network);
     let told = [(Component::Etcd, "listen-client-urls"), (Component::KubeApiServer, "advertise-address")];
     // Report one fault for each address, however many components use it.
@@ -179,7 +190,7 @@ fn lost_address(look: &Look<'_>) -> Vec<Fault> {
         Some(
             cause(look, first, Code("doctor.address-lost"), message)
                 .seen(format!("it has {own}"))
-                .fixed_by(format!("give it the address {lost} again, and reserve it for this machine")),
+                .decide(format!("give it the address {lost} again, and reserve it for this machine")),
         )
     };
     users.into_iter().filter_map(fault).collect()
@@ -197,7 +208,7 @@ fn other_etcd(look: &Look<'_>) -> Vec<Fault> {
     let message = format!("kube-apiserver looks for etcd at {servers}, but etcd listens at {listens}");
     vec![
         cause(look, Component::KubeApiServer, Code("doctor.etcd-elsewhere"), message)
-            .fixed_by("correct --etcd-servers in /etc/kubernetes/manifests/kube-apiserver.yaml"),
+            .decide("correct --etcd-servers in /etc/kubernetes/manifests/kube-apiserver.yaml"),
     ]
 }
 
@@ -211,17 +222,40 @@ fn failing(look: &Look<'_>) -> Vec<Fault> {
             return Some(on(look, Fault::note(part, code, format!("{name} is starting"))));
         }
         let does = match &view.container {
-            Some(container) if container.state == ContainerState::Running => "does not respond",
+            Some(_) if view.is_running() => "does not respond",
             Some(_) => "ends after each start",
             None if look.runtime.is_ok() => "has not been started",
             None => "does not run",
         };
+        let fault = on(look, Fault::effect(part, code, format!("{name} {does}")).seen(&complaint.reason));
+        let path = view.component.manifest();
+        if let Some(line) = rejection(look, view) {
+            return Some(
+                fault
+                    .seen(format!("the kubelet logged: {line}"))
+                    .decide(format!("correct in {path} what the kubelet rejects")),
+            );
+        }
         let said = view.last_words.as_ref().map(|last| format!("its last log line: {}", last.line));
-        let fault = Fault::effect(part, code, format!("{name} {does}")).seen(complaint).seen_if(said);
-        Some(
-            on(look, fault)
-                .fixed_by(format!("crictl logs $(crictl ps --all --latest --quiet --name {name})")),
-        )
+        let read_log = match (&view.container, &said) {
+            (Some(_), Some(_)) => Step::inspection(
+                "read its log",
+                format!("tail -n 20 /var/log/pods/kube-system_{name}-*/{name}/*.log"),
+            ),
+            _ => Step::inspection("read the kubelet's log", "journalctl -u kubelet -n 50 --no-pager"),
+        };
+        let fault = fault.seen_if(said).slowness_if(view.is_slow());
+        Some(fault.advise(read_log).decide(format!("correct what the log shows, for example in {path}")))
     };
     look.components.iter().filter_map(fault).collect()
+}
+
+/// The line in which the kubelet says why it does not accept the manifest of a component that does not run.
+fn rejection(look: &Look<'_>, view: &ComponentView) -> Option<String> {
+    if view.is_running() {
+        return None;
+    }
+    let (journal, path) = (look.query(Query::Journal("kubelet"))?, view.component.manifest());
+    let is_rejection = |line: &&str| line.contains("Could not process manifest file") && line.contains(&path);
+    evidence::telling(&[journal.lines().rfind(is_rejection)?])
 }

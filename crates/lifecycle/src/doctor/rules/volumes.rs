@@ -34,7 +34,7 @@ fn title(object: &Value) -> String {
 }
 
 fn note(message: String, help: &str) -> Fault {
-    Fault::note(Part::Pods, CODE, message).fixed_by(help)
+    Fault::note(Part::Pods, CODE, message).decide(help)
 }
 
 /// Claims that wait for a volume. Kubernetes itself creates none.
@@ -54,7 +54,7 @@ fn unprovided(look: &Look<'_>) -> Vec<Fault> {
             ),
         };
         let message = format!("PersistentVolumeClaim {name} waits for a volume {reason}");
-        Fault::note(Part::Pods, Code("doctor.no-volume"), message).fixed_by(help)
+        Fault::note(Part::Pods, Code("doctor.no-volume"), message).decide(help)
     };
     look.objects.iter().flat_map(|objects| &objects.pending_claims).filter(is_overdue).map(fault).collect()
 }

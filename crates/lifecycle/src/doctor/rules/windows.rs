@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use super::Rule;
 use super::nodes::{SKEW, nodes};
+use crate::doctor::advice::{Step, StepPlace};
 use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
@@ -22,9 +23,13 @@ pub(super) const RULES: &[Rule] = &[addons, proxy_version, any_system];
 
 /// A Pod may take this long to start. Flannel's first start cuts the node's connections for some seconds.
 const START_GRACE_PERIOD: SignedDuration = SignedDuration::from_mins(3);
-const APPLY: &str = "kubewright network apply flannel --windows";
 const NETWORK: Code = Code("doctor.windows-network");
 const PROXY: Code = Code("doctor.windows-proxy");
+
+fn apply() -> Step {
+    Step::repair("install or update the parts for Windows", "kubewright network apply flannel --windows")
+        .on(StepPlace::ControlPlane)
+}
 
 fn objects<'a>(look: &'a Look<'_>) -> Option<&'a WindowsObjects> {
     look.objects.as_ref()?.windows.as_ref()
@@ -47,16 +52,15 @@ fn network(look: &Look<'_>, node: &Node) -> Option<Fault> {
     let (objects, name, is_ready) = (objects(look)?, &node.name, node.state == Kubelet::Ready);
     let broken = |reason: &str| {
         Fault::cause(Part::Node, NETWORK, format!("Windows node {name} has no Pod network: {reason}"))
-            .fixed_by(APPLY)
     };
     if let Some(reason) = objects.backend.as_ref().and_then(unfit_backend) {
-        return Some(broken(&reason));
+        return Some(broken(&reason).advise(apply()));
     }
     let Some(flannel) = &objects.flannel else {
         // Other networks bring their own parts for Windows, and a node that is ready has found one.
         let has_other =
             objects.backend.is_none() && look.status.cluster.as_ref().ok()?.network.plugin.is_some();
-        return (!is_ready && !has_other).then(|| broken("the cluster has none for Windows"));
+        return (!is_ready && !has_other).then(|| broken("the cluster has none for Windows").advise(apply()));
     };
     let pod = flannel.pods.get(name);
     if is_ready && pod.is_none_or(|pod| pod.trouble.is_none()) {
@@ -64,8 +68,8 @@ fn network(look: &Look<'_>, node: &Node) -> Option<Fault> {
     }
     let Some(pod) = pod else {
         return starting(look, name, "Flannel", node.since).or_else(|| {
-            let help = format!("kubectl --namespace {} describe daemonsets", flannel.namespace);
-            Some(broken("Flannel has no Pod there").fixed_by(help))
+            let command = format!("kubectl --namespace {} describe daemonsets", flannel.namespace);
+            Some(broken("Flannel has no Pod there").inspect("see why", command))
         });
     };
     starting(look, name, "Flannel", pod.created.filter(|_| pod.trouble.is_none() || !pod.has_failed))
@@ -87,7 +91,7 @@ fn proxy(look: &Look<'_>, node: &Node) -> Option<Fault> {
         |reason: &str| Fault::cause(Part::Node, PROXY, format!("kube-proxy on Windows node {name} {reason}"));
     let Some(proxy) = &objects.proxy else {
         let is_needed = objects.flannel.is_some() && node.state == Kubelet::Ready;
-        return is_needed.then(|| broken("is missing, so its Pods do not reach Services").fixed_by(APPLY));
+        return is_needed.then(|| broken("is missing, so its Pods do not reach Services").advise(apply()));
     };
     let pod = proxy.pods.get(name).filter(|pod| pod.trouble.is_some())?;
     if proxy.served.contains(name) {
@@ -112,8 +116,12 @@ fn starting(look: &Look<'_>, node: &str, title: &str, since: Option<Timestamp>) 
 /// Adds why the Pod is not ready, and where to learn more; `None` if the Pod is ready.
 fn with_trouble(fault: Fault, addon: &WindowsAddon, pod: &SystemPod) -> Option<Fault> {
     let kubectl = format!("kubectl --namespace {}", addon.namespace);
-    let help = format!("{kubectl} describe pod {0}; {kubectl} logs {0}", pod.name);
-    Some(fault.seen(pod.trouble.as_ref()?).fixed_by(help))
+    Some(
+        fault
+            .seen(pod.trouble.as_ref()?)
+            .inspect("read its events", format!("{kubectl} describe pod {}", pod.name))
+            .inspect("read its log", format!("{kubectl} logs {}", pod.name)),
+    )
 }
 
 fn proxy_version(look: &Look<'_>) -> Vec<Fault> {
@@ -134,7 +142,7 @@ fn proxy_version(look: &Look<'_>) -> Vec<Fault> {
         } else {
             Fault::note(Part::Proxy, code, is)
         };
-        Some(fault.seen(format!("its image is {image}")).fixed_by(APPLY))
+        Some(fault.seen(format!("its image is {image}")).advise(apply()))
     };
     fault().into_iter().collect()
 }
@@ -146,9 +154,10 @@ fn any_system(look: &Look<'_>) -> Vec<Fault> {
         let message =
             format!("DaemonSet {path} selects no operating system, so it also lands on Windows nodes");
         let patch = r#"{"spec":{"template":{"spec":{"nodeSelector":{"kubernetes.io/os":"linux"}}}}}"#;
-        Fault::note(Part::Pods, Code("doctor.daemon-set-system"), message).fixed_by(format!(
-            "unless it has images for Windows: kubectl --namespace {namespace} patch daemonset {name} --patch '{patch}'"
-        ))
+        Fault::note(Part::Pods, Code("doctor.daemon-set-system"), message).advise(
+            Step::decision("unless it has images for Windows, keep it on Linux")
+                .running(format!("kubectl --namespace {namespace} patch daemonset {name} --patch '{patch}'")),
+        )
     };
     objects(look).into_iter().flat_map(|objects| &objects.for_any_system).map(fault).collect()
 }

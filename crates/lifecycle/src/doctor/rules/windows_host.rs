@@ -7,6 +7,7 @@ use kubeadm::actions::kubelet::windows::outdated;
 
 use super::Rule;
 use super::kubelet::{SERVICE as KUBELET, on};
+use crate::doctor::advice::Step;
 use crate::doctor::fault::Fault;
 use crate::doctor::look::Look;
 use crate::doctor::part::Part;
@@ -21,24 +22,33 @@ fn service(look: &Look<'_>, name: &str) -> Option<Option<(Service, ServiceState)
     look.host.windows()?.service(name).ok()
 }
 
-/// What keeps a service from running, and the command that starts it.
-fn not_running(look: &Look<'_>, name: &str) -> Option<(String, String)> {
-    let (state, help) = match service(look, name)?.map(|(_, state)| state) {
-        None => ("does not exist", "kubewright node prepare --bundle FILE".to_owned()),
-        Some(ServiceState::Stopped) => ("is stopped", format!("Start-Service {name}")),
+/// What keeps a service from running, and the step that starts it.
+fn not_running(look: &Look<'_>, name: &str) -> Option<(String, Step)> {
+    let (state, step) = match service(look, name)?.map(|(_, state)| state) {
+        None => (
+            "does not exist",
+            Step::decision("create it")
+                .running("kubewright node prepare --bundle FILE")
+                .with_placeholders(&["FILE"]),
+        ),
+        Some(ServiceState::Stopped) => {
+            ("is stopped", Step::repair("start it", format!("Start-Service {name}")))
+        }
         // nssm pauses a service whose program ends again and again.
-        Some(ServiceState::Paused) => ("is paused", format!("Restart-Service {name}")),
+        Some(ServiceState::Paused) => {
+            ("is paused", Step::repair("restart it", format!("Restart-Service {name}")))
+        }
         Some(ServiceState::Running | ServiceState::Changing) => return None,
     };
-    Some((format!("the service {name} {state}"), help))
+    Some((format!("the service {name} {state}"), step))
 }
 
 fn runtime(look: &Look<'_>) -> Vec<Fault> {
     // A container runtime that responds may have a service of another name.
     let (Some(_), Err(error)) = (&look.node, &look.runtime) else { return Vec::new() };
     let fault = match not_running(look, CONTAINERD) {
-        Some((message, help)) => {
-            Fault::cause(Part::Runtime, Code("doctor.windows-service"), message).fixed_by(help)
+        Some((message, step)) => {
+            Fault::cause(Part::Runtime, Code("doctor.windows-service"), message).advise(step)
         }
         // Only administrators may connect.
         None if look.host.facts().is_ok_and(|facts| facts.uid != 0) => return Vec::new(),
@@ -48,7 +58,8 @@ fn runtime(look: &Look<'_>) -> Vec<Fault> {
             "the container runtime does not respond",
         )
         .seen(format!("{}: {}", look.endpoint, error.failure))
-        .fixed_by(format!("Restart-Service -Force {CONTAINERD}; Start-Service {KUBELET}")),
+        .repair("restart it", format!("Restart-Service -Force {CONTAINERD}"))
+        .repair("then start the kubelet", format!("Start-Service {KUBELET}")),
     };
     vec![on(look, fault)]
 }
@@ -57,15 +68,16 @@ fn kubelet(look: &Look<'_>) -> Vec<Fault> {
     let log = format!("Get-Content -Tail 50 {}", native(WINDOWS_KUBELET_LOG));
     let fault = match (not_running(look, KUBELET), &look.kubelet.complaint) {
         // Windows stops the kubelet together with the container runtime, so this may be a consequence.
-        (Some((message, help)), _) => Fault::effect(Part::Kubelet, Code("doctor.windows-service"), message)
-            .fixed_by(format!("{help}; if the kubelet ends again: {log}")),
+        (Some((message, step)), _) => Fault::effect(Part::Kubelet, Code("doctor.windows-service"), message)
+            .advise(step)
+            .inspect("if the kubelet ends again, read its log", log),
         (None, Some(complaint)) => Fault::effect(
             Part::Kubelet,
             Code("doctor.kubelet-failing"),
             "the kubelet does not run as it should",
         )
-        .seen(complaint)
-        .fixed_by(log),
+        .seen(&complaint.reason)
+        .inspect("read its log", log),
         (None, None) => return Vec::new(),
     };
     vec![on(look, fault)]
@@ -87,6 +99,7 @@ fn flags(look: &Look<'_>) -> Vec<Fault> {
         .seen_if(only_in("the service lacks", &wanted, &current))
         .seen_if(only_in("only the service has", &current, &wanted))
         .seen_if(is_manual.then(|| "the service does not start at boot".to_owned()))
-        .fixed_by(format!("kubewright upgrade node phase kubelet-config; Restart-Service {KUBELET}"));
+        .repair("give the service these flags", "kubewright upgrade node phase kubelet-config")
+        .repair("then restart it", format!("Restart-Service {KUBELET}"));
     vec![on(look, fault)]
 }

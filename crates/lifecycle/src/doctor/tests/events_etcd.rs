@@ -25,7 +25,7 @@ fn set_up(case: &mut Case, serving: usize, complaint: Option<&str>) {
     case.components = vec![ComponentView {
         component: Component::KubeApiServer,
         manifest: Manifest::parse(MANIFEST, Component::KubeApiServer),
-        complaint: complaint.map(str::to_owned),
+        complaint: complaint.map(Complaint::from),
         container: None,
         earlier_lifetime: None,
         last_words: None,

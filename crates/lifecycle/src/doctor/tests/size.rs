@@ -77,7 +77,7 @@ fn an_add_on_that_is_killed_again_and_again_is_a_cause() {
 fn each_kind_of_add_on_gets_its_own_proposal() {
     let proposal = |name: &str, replicas: Option<u64>, limit: &str| {
         let mut found = faults(killed(name, replicas, limit, 3, JUST_NOW)).into_iter();
-        let help = found.find(|fault| fault.code.0 == "doctor.addon-killed").unwrap().help.unwrap();
+        let help = found.find(|fault| fault.code.0 == "doctor.addon-killed").unwrap().help().unwrap();
         help.split_once("addons: ").unwrap().1.replace('"', "")
     };
     assert_eq!(

@@ -13,6 +13,7 @@ use kubeadm::observed::manifest::Manifest;
 use pki::{CaSpec, Certificate, ExtendedUsage, Identity, KeyAlgorithm, LeafSpec, PrivateKey, Validity};
 
 use super::*;
+use crate::doctor::StepKind;
 use crate::doctor::fix::Fix;
 
 const SERVER: &str = "https://10.0.0.1:6443";
@@ -56,7 +57,7 @@ fn what_may_not_be_read_is_no_fault() {
 }
 
 /// An API server with these arguments.
-fn api_server(arguments: &[&str], complaint: Option<&str>) -> ComponentView {
+pub(super) fn api_server(arguments: &[&str], complaint: Option<&str>) -> ComponentView {
     let command: Vec<&str> = [&["kube-apiserver"], arguments].concat();
     let pod = json!({ "spec": {
         "containers": [{
@@ -70,25 +71,11 @@ fn api_server(arguments: &[&str], complaint: Option<&str>) -> ComponentView {
     ComponentView {
         component: Component::KubeApiServer,
         manifest: Manifest::parse(&pod.to_string(), Component::KubeApiServer),
-        complaint: complaint.map(str::to_owned),
+        complaint: complaint.map(Complaint::from),
         container: None,
         earlier_lifetime: None,
         last_words: None,
     }
-}
-
-#[test]
-fn a_slow_machine_is_the_cause_of_silence() {
-    let pressure = "some avg10=93.10 avg60=80.00 avg300=41.26 total=7\n";
-    // A busy machine whose components respond is healthy.
-    check(|case| _ = case.machine.file("/proc/pressure/cpu", pressure), &[]);
-    check(
-        |case| {
-            case.machine.file("/proc/pressure/cpu", pressure);
-            case.components = vec![api_server(&[], Some("no response"))];
-        },
-        &["overloaded"],
-    );
 }
 
 #[test]
@@ -123,7 +110,7 @@ fn etcd_need_not_be_a_static_pod() {
 }
 
 /// A CA, and its key.
-fn authority() -> (Certificate, PrivateKey) {
+pub(super) fn authority() -> (Certificate, PrivateKey) {
     let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256).unwrap();
     let spec = CaSpec { common_name: "kubernetes".into(), validity: validity() };
     (pki::issue_ca(&key, &spec).unwrap(), key)
@@ -150,7 +137,7 @@ fn issue(authority: &(Certificate, PrivateKey), name: &str) -> (String, String) 
     (certificate.to_pem(), key.to_pem().to_string())
 }
 
-fn kubeconfig(authority: &(Certificate, PrivateKey), user: &str) -> Kubeconfig {
+pub(super) fn kubeconfig(authority: &(Certificate, PrivateKey), user: &str) -> Kubeconfig {
     let (certificate, key) = issue(authority, user);
     let credentials =
         Credentials::Certificate { certificate: certificate.into(), key: Secret::new(key.into_bytes()) };
@@ -180,7 +167,9 @@ fn a_user_may_have_other_clusters() {
     let found = |admin: Option<&Kubeconfig>, own: &Kubeconfig| {
         let mut case = healthy();
         case.components = vec![api_server(&["--tls-cert-file=/etc/kubernetes/pki/apiserver.crt"], None)];
-        case.kubeconfig = Some(OWN.into());
+        case.kubeconfigs = vec![OWN.into()];
+        case.status.has_control_plane = true;
+        case.kubelet.config["staticPodPath"] = json!("/etc/kubernetes/manifests");
         case.machine.file("/etc/kubernetes/pki/apiserver.crt", &serving).file(OWN, own.render());
         if let Some(admin) = admin {
             case.machine.file(ADMIN_KUBECONFIG, admin.render());
@@ -204,7 +193,9 @@ fn nobody_becomes_an_administrator() {
     let (serving, _) = issue(&here, "kube-apiserver");
     let mut case = healthy();
     case.components = vec![api_server(&["--tls-cert-file=/etc/kubernetes/pki/apiserver.crt"], None)];
-    case.kubeconfig = Some(OWN.into());
+    case.kubeconfigs = vec![OWN.into()];
+    case.status.has_control_plane = true;
+    case.kubelet.config["staticPodPath"] = json!("/etc/kubernetes/manifests");
     case.machine
         .file("/etc/kubernetes/pki/apiserver.crt", &serving)
         .file(OWN, kubeconfig(&elsewhere, "viewer").render())
@@ -212,7 +203,7 @@ fn nobody_becomes_an_administrator() {
         .file(ADMIN_KUBECONFIG, kubeconfig(&here, "admin").render());
     let found = faults(case);
     assert_eq!((found.len(), found[0].fix.as_ref()), (1, None));
-    assert!(!found[0].help.as_ref().unwrap().contains("cp "), "{:?}", found[0].help);
+    assert!(found[0].steps.iter().all(|step| step.kind != StepKind::Repair), "{:?}", found[0].steps);
 }
 
 #[test]

@@ -69,7 +69,7 @@ fn a_missing_or_unfit_network_is_the_cause_with_its_command() {
     assert!(found(Kubelet::Ready, |_| ()).is_empty());
     let missing = found(not_ready(), |objects| objects.flannel = None);
     assert_eq!(codes(&missing), ["windows-network"]);
-    assert_eq!(missing[0].help.as_deref(), Some("kubewright network apply flannel --windows"));
+    assert_eq!(missing[0].steps[0].command.as_deref(), Some("kubewright network apply flannel --windows"));
     let with = |backend: Value| found(Kubelet::Ready, |objects| objects.backend = Some(backend));
     assert_eq!(
         with(json!({ "Type": "vxlan" }))[0].message,

@@ -119,7 +119,9 @@ pub async fn save(context: Context<'_>, request: &SaveRequest) -> Result<Saved, 
     };
     // Warn now if `etcdutl` is missing, rather than during a disaster.
     if let Some(shortage) = utility::shortage(context.host).await {
-        context.tell(Warning::new(shortage).into());
+        let [crictl, ctr] = utility::pull_commands(&shortage.image);
+        let pull = if context.host.find_program("crictl").is_some() { crictl } else { ctr };
+        context.tell(Warning::new(format!("{}: {pull}", shortage.advice)).into());
     }
     let is_key_new = matches!(request.encryption, Some((_, KeySource::New)));
     Ok(Saved {
