@@ -173,8 +173,8 @@ pub const CAMPAIGNS: &[Command] = &[
         .results("Conformance")
         .example("--mode full"),
     Command::campaign("diagnoses", diagnoses::FLAGS, diagnoses::run)
-        .about("`kubewright doctor` names faults that were made on clusters, and none on healthy ones")
-        .time("40 min")
+        .about("`kubewright doctor` names faults that were made on clusters, its advice repairs them, and it finds none on healthy ones")
+        .time("90 min")
         .results("Diagnoses and errors")
         .example("--kind single --keep"),
     Command::campaign("downloads", downloads::FLAGS, downloads::run)
