@@ -389,8 +389,13 @@ fn match_account_keys(look: &Look<'_>) -> Step {
     let modified = |path: &Path| look.host.modified(path);
     let is_public_newer =
         modified(&public).zip(modified(&private)).is_some_and(|(public, private)| public > private);
-    let control_planes = super::nodes::nodes(look).iter().filter(|node| node.is_control_plane).count();
-    if is_public_newer && control_planes == 1 {
+    let control_planes = match (&look.status.cluster, &look.status.etcd) {
+        (Ok(view), _) => Some(view.nodes.iter().filter(|node| node.is_control_plane).count()),
+        // An API server with such keys is often not ready. With a local etcd, each control-plane node has a member.
+        (Err(_), Some(Ok(etcd))) => look.component(Component::Etcd).map(|_| etcd.members.len()),
+        (Err(_), _) => None,
+    };
+    if is_public_newer && control_planes == Some(1) {
         Step::repair("restore the public key, which was changed last", replace_files([public.as_path()]))
     } else {
         replace_from_backup("restore both files", [private.as_path(), public.as_path()])
