@@ -5,6 +5,7 @@ use std::io::ErrorKind;
 use cri::{Failure, RUNTIME_READY};
 use host::Code;
 use host::service::{Query, exists};
+use kubeadm::actions::node::containerd::CONFIG;
 use kubeadm::observed::evidence;
 
 use super::Rule;
@@ -40,7 +41,6 @@ fn by_its_log(look: &Look<'_>) -> Vec<Step> {
 
 /// Docker's packages disable only this plugin. A longer list takes a person.
 fn enable_cri(look: &Look<'_>) -> Step {
-    const CONFIG: &str = "/etc/containerd/config.toml";
     let text = format!("remove \"cri\" from disabled_plugins in {CONFIG}");
     let content = look.text(CONFIG).unwrap_or_default().replace([' ', '"', '\''], "");
     let mut lists = content.lines().filter_map(|line| line.strip_prefix("disabled_plugins="));
