@@ -201,6 +201,7 @@ fn of_our_own_voice_contains_that_of_each_reference() {
                 ("kubewright init", "join-file"),
                 ("kubewright init", "network"),
                 ("kubewright init", "output"),
+                ("kubewright init phase certs", "allow-new-keys"),
                 ("kubewright init phase certs", "csr-dir"),
                 ("kubewright init phase certs", "csr-only"),
                 ("kubewright join", "certificate-timers"),
