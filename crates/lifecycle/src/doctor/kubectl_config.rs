@@ -175,5 +175,7 @@ fn beside(kubeconfig: &Path, name: &str) -> PathBuf {
 }
 
 fn read(host: &dyn Observe, path: &Path) -> Result<Option<Secret<Vec<u8>>>, String> {
-    Ok(host.read_text(path).map_err(|e| Diagnostic::of(&e).one_line())?.map(Secret::new))
+    // The diagnosis names this failure itself, and it must not stop the repair of other files.
+    let (text, _) = host.failed_reads().during(|| host.read_text(path));
+    Ok(text.map_err(|e| Diagnostic::of(&e).one_line())?.map(Secret::new))
 }
