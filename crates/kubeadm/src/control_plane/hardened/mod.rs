@@ -10,7 +10,7 @@ use std::path::Path;
 use cluster::api::internal::{
     Arg, ClusterConfiguration, ControlPlaneComponent, HostPathMount, InitConfiguration,
 };
-use cluster::artifacts::layout::KUBELET_CONFIG;
+use cluster::artifacts::layout::{CERTIFICATES_DIR_MODE, KUBELET_CONFIG, KUBERNETES_DIR};
 use host::{FileKind, Host, HostError, Observe};
 
 use super::certificate_timers::approver;
@@ -111,6 +111,10 @@ pub(crate) fn plan(host: &dyn Observe, has_control_plane: bool) -> Result<Step<C
         changes.push(Change::Host(HostChange::Directory { path: AUDIT_LOGS.into(), mode: 0o700 }));
         // Keep an existing policy: the user chose it, or it was restored with a snapshot.
         if host.info(Path::new(AUDIT_POLICY))?.is_none() {
+            // This step comes before the certificates, and only the packages of Kubernetes bring the directory.
+            let directory =
+                HostChange::Directory { path: KUBERNETES_DIR.into(), mode: CERTIFICATES_DIR_MODE };
+            changes.push(Change::Host(directory));
             changes.push(Change::Host(HostChange::File(FileContent {
                 path: AUDIT_POLICY.into(),
                 mode: 0o600,
