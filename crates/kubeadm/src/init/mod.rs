@@ -263,6 +263,7 @@ impl<'a> Init<'a> {
             layout: &self.layout,
             artifacts,
             authority_keys: self.authority_keys,
+            allows_new_keys: self.request.allows_new_keys,
             upload: &self.upload,
             generated_tokens,
             show_tokens: self.request.show_tokens,

@@ -192,10 +192,11 @@ pub(super) fn check_new_keys(
     }
     let signing_key = layout::key(directory, SERVICE_ACCOUNT_KEY);
     if selection.includes("certs/sa") && !is_there(&signing_key)? {
-        // With an external CA, the phase makes no key.
+        // With an external CA, the phase makes no key unasked, but it must not say that it uses one that a cluster has lost.
         let is_external = is_there(&layout::certificate(directory, "ca"))?
             && AuthorityKeys::observe(host, Path::new(directory))? == AuthorityKeys::External;
-        if !is_external && (is_of_cluster || is_there(&layout::public_key(directory, SERVICE_ACCOUNT_KEY))?) {
+        let replaces_half = !is_external && is_there(&layout::public_key(directory, SERVICE_ACCOUNT_KEY))?;
+        if is_of_cluster || replaces_half {
             lost.push(signing_key);
         }
     }

@@ -253,6 +253,7 @@ impl<'a> ControlPlane<'a> {
             layout: &self.layout,
             artifacts: &self.artifacts,
             authority_keys: self.authority_keys,
+            allows_new_keys: false,
             upload: &Upload::No,
             generated_tokens: &[],
             show_tokens: false,

@@ -153,6 +153,7 @@ impl<'a> Upgrade<'a> {
             layout: &layout,
             artifacts: &rendered,
             authority_keys: keys,
+            allows_new_keys: false,
             upload: &Upload::No,
             generated_tokens: &[],
             show_tokens: false,

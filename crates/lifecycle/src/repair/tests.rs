@@ -258,6 +258,39 @@ fn a_phase_replaces_no_half_of_a_key_pair_unasked() {
 }
 
 #[test]
+fn a_new_signing_key_is_made_beside_an_external_ca_only_if_allowed() {
+    let signing_key = "/etc/kubernetes/pki/sa.key";
+    let mut testbed = testbed(&without(&node(), &["/etc/kubernetes/pki/ca.key", signing_key]));
+    testbed.called_as = CalledAs::Kubewright;
+    for is_allowed in [false, true] {
+        let (_, host) = testbed.run(async |context| run_phase(context, "certs/sa", is_allowed).await);
+        assert_eq!(host.files().contains_key(Path::new(signing_key)), is_allowed);
+    }
+}
+
+#[test]
+fn a_failed_read_stops_a_repair_or_changes_nothing_about_it() {
+    let (files, lost) = (
+        node(),
+        [
+            "/etc/kubernetes/pki/sa.key",
+            "/etc/kubernetes/pki/apiserver.crt",
+            "/etc/kubernetes/manifests/kube-scheduler.yaml",
+        ],
+    );
+    let sources = [backup(&files)];
+    fail_each_read(&testbed(&without(&files, &lost)).machine, AfterFailedRead::Stop, async |context| {
+        let repaired = async {
+            let plan = decide(context, &evidence(context), &sources, &[]).await?;
+            let _permit = Permit::on_host(context, Operation::DoctorFix)?;
+            plan.in_order_of_writing().try_for_each(|file| plan.write(context, file))?;
+            Ok::<_, HostError>(format!("{} files", plan.files.len()))
+        };
+        repaired.await.map_err(|error| Diagnostic::of(&error))
+    });
+}
+
+#[test]
 fn a_stored_backup_gives_the_files_of_its_node() {
     let mut machine = FakeHost::ready();
     for name in ["key", "etcd.db.pki"] {

@@ -128,6 +128,8 @@ pub struct InitInputs<'a> {
     /// The rendered files and objects.
     pub artifacts: &'a Artifacts,
     pub authority_keys: AuthorityKeys,
+    /// Whether a missing key for service accounts is made even if the CA is external.
+    pub allows_new_keys: bool,
     pub upload: &'a Upload,
     /// The bootstrap tokens that were generated, not given by the user.
     pub generated_tokens: &'a [BootstrapTokenString],

@@ -108,11 +108,10 @@ impl Planner<'_> {
             };
             steps.push(Step::one(spec.phase, spec.phase, change));
         }
-        let keys = match self.inputs.authority_keys {
-            AuthorityKeys::Here => {
-                Change::Certificate(CertificateChange::ServiceAccountKeys { directory: directory.clone() })
-            }
-            AuthorityKeys::External => Change::say(Notice::ExternalServiceAccountKeys),
+        let keys = if self.inputs.authority_keys == AuthorityKeys::Here || self.inputs.allows_new_keys {
+            Change::Certificate(CertificateChange::ServiceAccountKeys { directory: directory.clone() })
+        } else {
+            Change::say(Notice::ExternalServiceAccountKeys)
         };
         steps.push(Step::one("certs/sa", "certs/sa", keys));
         steps
