@@ -86,13 +86,17 @@ fn replaced_by_phase(
     Ok((old, choice))
 }
 
-/// Whether a phase writes a component's manifest on a node that has run. Until the kubelet is configured, none has.
+/// Whether a phase writes a component's manifest on a node that has run.
 fn replaces(context: Context<'_>, selection: &Selection, component: Component) -> bool {
     let phase = match component.name().strip_prefix("kube-") {
         Some(name) => format!("control-plane/{name}"),
         None => "etcd/local".into(),
     };
-    !selection.is_whole() && selection.includes(&phase) && context.host.exists(Path::new(KUBELET_CONFIG))
+    let has_run = || {
+        context.host.exists(Path::new(KUBELET_CONFIG))
+            || !matches!(super::own_cluster::has_run(context), Ok(false))
+    };
+    !selection.is_whole() && selection.includes(&phase) && has_run()
 }
 
 /// Refuses a phase whose new manifest would make the kubelet restart a member that etcd needs for its quorum.

@@ -101,7 +101,8 @@ pub(super) async fn observe(
         }
         return Ok(None);
     }
-    if !has_run && host.info(Path::new(KUBELET_CONFIG))?.is_none() {
+    let api_server = Component::KubeApiServer.manifest();
+    if !has_run && !host.try_exists(KUBELET_CONFIG.as_ref())? && !host.try_exists(api_server.as_ref())? {
         return Ok(None);
     }
     let (certificates, mut records) = (certificates_dir(host), ClusterRecords::observe(context).await);
@@ -211,10 +212,13 @@ pub(super) fn check_new_keys(
     Ok(())
 }
 
-/// Whether a cluster has issued a certificate to this node's kubelet, or a token to one of its Pods.
-fn has_run(context: Context<'_>) -> Result<bool, HostError> {
-    Ok(context.host.info(&Path::new(KUBELET_DIR).join(KUBELET_CERTIFICATE))?.is_some()
-        || !pod_volumes::tokens(context.host).is_empty())
+/// Whether a cluster has issued a certificate to this node's kubelet or a token to one of its Pods, or its etcd member has data.
+pub(super) fn has_run(context: Context<'_>) -> Result<bool, HostError> {
+    let host = context.host;
+    let data = Manifest::read(host, Component::Etcd)?.and_then(|etcd| etcd.file("data-dir"));
+    Ok(host.info(&Path::new(KUBELET_DIR).join(KUBELET_CERTIFICATE))?.is_some()
+        || !pod_volumes::tokens(host).is_empty()
+        || data.map_or(Ok(false), |data| host.try_exists(&data.join("member")))?)
 }
 
 fn set_arguments(stored: &mut Vec<Arg>, typed: &[Arg]) {
