@@ -111,8 +111,7 @@ pub async fn observe(context: Context<'_>, patience: Duration) -> Option<Copies>
         newest: newest.map_or(seen.newest, |(_, copy)| copy.map(|copy| copy.time)),
         is_newest_unusable: finding == Some(Finding::Unusable),
         is_newest_unchecked: finding == Some(Finding::Unchecked),
-        has_outdated_sender: own_folder
-            .is_some_and(|folder| has_outdated_sender(folder, schedule.policy.every(), now)),
+        has_outdated_sender: own_folder.is_some_and(|folder| has_outdated_sender(folder, &schedule, now)),
         is_taken_over,
         is_timer_stopped: matches!(is_active(context.host, &format!("{BACKUP_TIMER}.timer")), Ok(false)),
         is_cluster_unseen: running.is_none(),
@@ -130,10 +129,12 @@ pub async fn observe(context: Context<'_>, patience: Duration) -> Option<Copies>
     })
 }
 
-/// Such a node is in no list of senders, but its backups have names without a key.
-fn has_outdated_sender(folder: &Folder, every: Duration, now: Timestamp) -> bool {
-    let mut since_update = folder.copies.iter().skip_while(|copy| copy.key.is_none());
-    since_update.any(|copy| copy.key.is_none() && is_young(copy.time, every, now))
+/// Such a node is in no list of senders, but its backups have names without a key. It may have deleted all others.
+fn has_outdated_sender(folder: &Folder, schedule: &Schedule, now: Timestamp) -> bool {
+    let with_key = folder.copies.iter().filter(|copy| copy.key.is_some()).map(|copy| copy.time);
+    let Some(updated) = with_key.chain(schedule.policy.decided).min() else { return false };
+    let mut since_update = folder.copies.iter().filter(|copy| copy.time > updated);
+    since_update.any(|copy| copy.key.is_none() && is_young(copy.time, schedule.policy.every(), now))
 }
 
 fn other_keys(context: Context<'_>, folder: &Folder, own: &str) -> BTreeMap<Option<String>, usize> {
@@ -190,5 +191,21 @@ fn data_loss(
         found,
         last_backup: waiting.as_ref().or(stored).map(|copy| copy.object.path()),
         restore_command,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::folder::tests::{at, copy, folder, object};
+
+    #[test]
+    fn an_outdated_sender_shows_also_after_it_has_deleted_all_other_backups() {
+        let mut schedule = Schedule::default();
+        (schedule.policy.decided, schedule.policy.every_seconds) = (Some(at(2)), 36_000);
+        let without_key = |hour| object(Copy::name(at(hour), "000000ab", ""));
+        let is_outdated = |objects| has_outdated_sender(&folder(objects), &schedule, at(5));
+        assert!(is_outdated(vec![copy(3), without_key(4)]) && is_outdated(vec![without_key(4)]));
+        assert!(!is_outdated(vec![without_key(1), copy(3)]));
     }
 }

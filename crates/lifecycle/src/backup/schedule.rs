@@ -191,7 +191,8 @@ fn ask_about_key(
     let consequences = format!(
         "The backups of this cluster have {former}, and {} has the key {fingerprint}.\n\
          If you change the key, new backups open only with the new one: store it away from the cluster, and give it to every \
-         control-plane node. The existing backups still need the former key, and stay until you delete them.",
+         control-plane node. The existing backups still need the former key, and stay until you delete them, \
+         unless a node still runs Kubewright 0.3.",
         file.display()
     );
     if is_confirmed {
