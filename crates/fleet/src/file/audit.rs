@@ -1,5 +1,6 @@
 //! An audit policy in `files`: the log without which it would have no effect, and the fields that the API server would ignore.
 
+use cluster::artifacts::static_pod::Component;
 use std::path::Path;
 
 use host::diagnostic::Fault;
@@ -36,7 +37,8 @@ impl ClusterFile {
     pub(super) fn add_audit_log(&mut self) {
         let arguments = self.arguments_of("apiServer");
         let is_set = |name: &&str| {
-            arguments.iter().any(|it| it.name.replace('_', "-") == *name) || self.is_in_patches(name)
+            arguments.iter().any(|it| it.name.replace('_', "-") == *name)
+                || self.is_in_patches(Component::KubeApiServer, name)
         };
         if !self.files.iter().any(|file| file.flag() == Some(POLICY_ARGUMENT))
             || DESTINATIONS.iter().any(is_set)

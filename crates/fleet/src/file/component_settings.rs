@@ -7,12 +7,14 @@ use std::path::Path;
 use cluster::api::internal::Arg;
 use cluster::api::version::KubernetesVersion;
 use cluster::artifacts::arguments;
+use cluster::artifacts::static_pod::Component;
 use cluster::artifacts::upload_certs::ENCRYPTION_ARGUMENT;
 use cluster::release::takes_argument;
 use host::diagnostic::Fault;
 use kubeadm::config::user_file;
 use kubeadm::observed::anonymous_access::{ANONYMOUS_ARGUMENT, AUTHENTICATION_ARGUMENT, AnonymousRefusal};
 use kubeadm::preflight::combinations::{self, COMPONENTS};
+use kubeadm::preflight::patch_contents::{PROBE, mentions};
 use kubeadm::situation::names::FILES;
 use serde_json::Value;
 
@@ -39,11 +41,13 @@ impl ClusterFile {
     /// Returns the warnings. The documents must already have what `files` and `hardened` add to them.
     pub(super) fn check_component_settings(&self, path: &Path) -> Vec<Fault> {
         let is_encrypted = matches!(self.encryption, Some(Encryption::On(_)));
-        let is_set_elsewhere =
-            |name: &str| self.is_in_patches(name) || (is_encrypted && name == ENCRYPTION_ARGUMENT);
+        let is_set_elsewhere = |component, name: &str| {
+            self.is_in_patches(component, name) || (is_encrypted && name == ENCRYPTION_ARGUMENT)
+        };
         let combinations = COMPONENTS
             .iter()
-            .flat_map(|it| combinations::find(it, &self.arguments_of(it), &is_set_elsewhere));
+            .flat_map(|it| combinations::find(it, &self.arguments_of(it)))
+            .filter(|it| !it.is_resolved_by(is_set_elsewhere));
         let mut messages: Vec<String> = combinations.map(|it| format!("{it}; {}", it.remedy())).collect();
         let arguments = self.arguments_of(API_SERVER);
         if arguments::last(&arguments, ANONYMOUS_ARGUMENT).is_some_and(|it| it.value == "false")
@@ -71,14 +75,14 @@ impl ClusterFile {
         }
     }
 
-    /// Whether a patch of a control-plane node contains this word.
-    pub(super) fn is_in_patches(&self, word: &str) -> bool {
+    /// Whether a patch for a component contains this word, on any control-plane node.
+    pub(super) fn is_in_patches(&self, component: Component, word: &str) -> bool {
         let patches = self.present(Role::ControlPlane).filter_map(|host| host.patches.as_ref());
-        patches.flat_map(|patches| patches.files.values()).any(|text| text.contains(word))
+        patches.flat_map(|patches| &patches.files).any(|(name, text)| mentions(name, text, component, word))
     }
 
     fn has_own_probes(&self) -> bool {
-        self.is_in_patches("livenessProbe")
+        self.is_in_patches(Component::KubeApiServer, PROBE)
     }
 
     fn check_api_server_file(&self, file: &ApiServerFile, arguments: &[Arg]) -> Vec<Fault> {
@@ -133,7 +137,7 @@ impl ClusterFile {
             let is_named =
                 self.files.iter().any(|other| other.name() != name && other.from.text().contains(name))
                     || self.kubeadm.iter().any(|document| document.to_string().contains(name))
-                    || self.is_in_patches(name);
+                    || self.is_in_patches(Component::KubeApiServer, name);
             return (!is_named).then(|| {
                 format!(
                     "no argument and no other file names {FILES}/{name}, so it has no effect; give it a flag"

@@ -4,8 +4,10 @@ use std::path::{Path, PathBuf};
 
 use cluster::api::internal::InitConfiguration;
 use cluster::artifacts::arguments;
+use cluster::artifacts::static_pod::Component;
 use host::{Diagnostic, Observe};
 
+use super::patch_contents::{PROBE, PatchDirectory};
 use crate::config::user_file;
 use crate::context::finding::Problem;
 use crate::observed::anonymous_access::{ANONYMOUS_ARGUMENT, AUTHENTICATION_ARGUMENT, AnonymousRefusal};
@@ -16,7 +18,7 @@ pub struct AuthenticationFile {
     /// The path on the host.
     path: PathBuf,
     has_anonymous_argument: bool,
-    has_patches: bool,
+    patches: PatchDirectory,
 }
 
 impl AuthenticationFile {
@@ -32,7 +34,7 @@ impl AuthenticationFile {
             None => in_pod.into(),
         };
         let has_anonymous_argument = argument(ANONYMOUS_ARGUMENT).is_some();
-        Some(Self { path, has_anonymous_argument, has_patches: config.patches_directory.is_some() })
+        Some(Self { path, has_anonymous_argument, patches: PatchDirectory::of(config) })
     }
 
     /// A missing file is no finding, because `config validate` may run on another machine.
@@ -49,8 +51,9 @@ impl AuthenticationFile {
             Ok(documents) => documents.first()?.root.to_json(),
             Err(fault) => return Some(unchecked(user_file::as_warning(fault))),
         };
+        let has_own_probes = self.patches.may_mention(host, Component::KubeApiServer, PROBE);
         let AnonymousRefusal { message, remedy } =
-            AnonymousRefusal::of_configuration(&document, self.has_anonymous_argument, self.has_patches)?;
+            AnonymousRefusal::of_configuration(&document, self.has_anonymous_argument, has_own_probes)?;
         Some(Problem::warning(format!("{}: {message}", self.path.display())).fixed_by(remedy))
     }
 }

@@ -6,9 +6,11 @@
 use std::fmt;
 
 use cluster::api::internal::{Arg, Etcd, InitConfiguration};
+use cluster::artifacts::static_pod::Component;
 
 use super::check::Check;
 use super::extra::Extra;
+use super::patch_contents::PatchDirectory;
 use crate::context::finding::Problem;
 
 use Relation::{Excludes, Needs};
@@ -78,17 +80,9 @@ pub struct BadCombination {
     consequence: &'static str,
 }
 
-/// Checks the arguments of one of the [`COMPONENTS`]. `is_set_elsewhere` says whether the component may get an argument in
-/// another way, such as by a patch.
-pub fn find(
-    component: &str,
-    arguments: &[Arg],
-    is_set_elsewhere: &dyn Fn(&str) -> bool,
-) -> Vec<BadCombination> {
-    let is_met = |pattern: &&str| {
-        let name = pattern.split('=').next().unwrap_or_default();
-        matching(pattern, arguments).is_some() || is_set_elsewhere(name)
-    };
+/// Checks the arguments of one of the [`COMPONENTS`].
+pub fn find(component: &str, arguments: &[Arg]) -> Vec<BadCombination> {
+    let is_met = |pattern: &&str| matching(pattern, arguments).is_some();
     let broken = |&(component, pattern, relation, consequence): &Rule| {
         let argument = matching(pattern, arguments)?;
         let is_broken = match relation {
@@ -115,7 +109,7 @@ fn matching(pattern: &str, arguments: &[Arg]) -> Option<String> {
     })
 }
 
-/// One check for each bad combination in a configuration. Patches may add any argument that is missing.
+/// One check for each bad combination in a configuration.
 pub(super) fn checks(config: &InitConfiguration) -> Vec<Check> {
     let cluster = &config.cluster;
     let of_etcd = match &cluster.etcd {
@@ -128,9 +122,10 @@ pub(super) fn checks(config: &InitConfiguration) -> Vec<Check> {
         (SCHEDULER, &cluster.scheduler.extra_args),
         (ETCD, of_etcd),
     ];
-    let has_patches = |_: &str| config.patches_directory.is_some();
-    let found = all.into_iter().flat_map(|(component, arguments)| find(component, arguments, &has_patches));
-    found.map(|combination| Check::Extra(Extra::Combination(combination))).collect()
+    let found = all.into_iter().flat_map(|(component, arguments)| find(component, arguments));
+    found
+        .map(|combination| Check::Extra(Extra::Combination(combination, PatchDirectory::of(config))))
+        .collect()
 }
 
 impl fmt::Display for BadCombination {
@@ -145,6 +140,19 @@ impl fmt::Display for BadCombination {
 }
 
 impl BadCombination {
+    /// Whether the component gets an argument that it needs in another way, such as by a patch.
+    pub fn is_resolved_by(&self, is_set_elsewhere: impl Fn(Component, &str) -> bool) -> bool {
+        let component = match self.component {
+            API_SERVER => Component::KubeApiServer,
+            CONTROLLER_MANAGER => Component::KubeControllerManager,
+            SCHEDULER => Component::KubeScheduler,
+            _ => Component::Etcd,
+        };
+        let is_set =
+            |pattern: &&str| is_set_elsewhere(component, pattern.split('=').next().unwrap_or_default());
+        matches!(self.relation, Needs(others) if others.iter().any(is_set))
+    }
+
     /// What the user can do about it.
     pub fn remedy(&self) -> String {
         match self.relation {

@@ -5,7 +5,7 @@ use std::path::Path;
 use cluster::api::internal::{Arg, ControlPlaneComponent, Etcd, InitConfiguration, NodeRegistration};
 use cluster::api::ip::{Subnet, parse_ip};
 use cluster::api::version::KubernetesVersion;
-use cluster::artifacts::static_pod::EXTRA_CA_DIRECTORIES;
+use cluster::artifacts::static_pod::{Component, EXTRA_CA_DIRECTORIES};
 use cluster::artifacts::{arguments, layout};
 use cluster::release::Release;
 use cri::CgroupDriver;
@@ -16,6 +16,7 @@ use super::check::Check;
 use super::combinations::{self, BadCombination};
 use super::names::{Kind, kinds};
 use super::objection::Objection;
+use super::patch_contents::{PROBE, PatchDirectory};
 use super::port::foreign_address;
 use super::refused::{self, Refused};
 use super::runtime::RuntimeAnswers;
@@ -66,7 +67,7 @@ pub enum Extra {
     /// Each component of the node accepts its settings.
     Refused(Refused),
     /// The arguments of a component fit together.
-    Combination(BadCombination),
+    Combination(BadCombination, PatchDirectory),
     /// The API server allows the anonymous requests of probes and joining nodes.
     AnonymousPaths(AuthenticationFile),
     /// The certificate file of an existing CA contains only one certificate.
@@ -219,9 +220,15 @@ pub(super) fn check(view: &View<'_>, extra: &Extra) -> Vec<Problem> {
             ))
             .fixed_by(format!("add the file or its directory to {component}.extraVolumes")),
         ),
+        // Patches may give the probes credentials, or make them TCP probes.
+        Extra::Unworkable(Unworkable::NoAnonymous(patches))
+            if patches.may_mention(view.host, Component::KubeApiServer, PROBE) => None,
         Extra::Unworkable(unworkable) => Some(unworkable.problem()),
         Extra::Refused(refused) => Some(refused.problem()),
-        Extra::Combination(combination) => Some(combination.problem()),
+        Extra::Combination(combination, patches) => {
+            let is_patched = combination.is_resolved_by(|component, name| patches.may_mention(view.host, component, name));
+            (!is_patched).then(|| combination.problem())
+        }
         Extra::AnonymousPaths(file) => file.check(view.host),
         Extra::SigningCertificate { directory } => check_signing_certificate(view.host, directory),
         Extra::AddressFamily { address, services } => Some(

@@ -16,6 +16,7 @@ pub mod extra;
 pub mod image_pull;
 pub mod names;
 pub mod objection;
+pub mod patch_contents;
 pub mod refused;
 pub(crate) mod run_checks;
 pub mod runtime;

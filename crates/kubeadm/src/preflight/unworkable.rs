@@ -14,6 +14,7 @@ use host::Code;
 use super::check::Check;
 use super::extra::Extra;
 use super::names::{Kind, kinds};
+use super::patch_contents::PatchDirectory;
 use crate::context::finding::Problem;
 use crate::observed::anonymous_access::{ANONYMOUS_ARGUMENT, AnonymousRefusal};
 
@@ -44,7 +45,7 @@ pub enum Unworkable {
         name: String,
     },
     /// Anonymous authentication is off, so the API server rejects the kubelet's probes.
-    NoAnonymous,
+    NoAnonymous(PatchDirectory),
     /// The API server's port is used by another component of the node.
     TakenPort { port: i64, user: &'static str },
 }
@@ -158,13 +159,10 @@ fn taken_port(config: &InitConfiguration) -> Option<Unworkable> {
     Some(Unworkable::TakenPort { port, user })
 }
 
-/// Not checked if there are patches, which may give the probes credentials or make them TCP probes.
 fn no_anonymous(config: &InitConfiguration) -> Option<Unworkable> {
-    if config.patches_directory.is_some() {
-        return None;
-    }
     let arguments = &config.cluster.api_server.component.extra_args;
-    (argument(arguments, ANONYMOUS_ARGUMENT) == Some("false")).then_some(Unworkable::NoAnonymous)
+    (argument(arguments, ANONYMOUS_ARGUMENT) == Some("false"))
+        .then(|| Unworkable::NoAnonymous(PatchDirectory::of(config)))
 }
 
 fn argument<'a>(arguments: &'a [Arg], name: &str) -> Option<&'a str> {
@@ -206,7 +204,7 @@ impl Unworkable {
                 "{component}.extraVolumes has two volumes named {name}; the first one would be dropped"
             ))
             .fixed_by("give each volume a unique name"),
-            Self::NoAnonymous => {
+            Self::NoAnonymous(_) => {
                 let AnonymousRefusal { message, remedy } = AnonymousRefusal::of_argument();
                 Problem::error(message).fixed_by(remedy)
             }
