@@ -19,5 +19,5 @@ pub use client::{Client, Identity};
 pub use connection::handshake;
 pub use error::EtcdError;
 pub use messages::{Alarm, AlarmKind, Header, KeyHash, Member, Status};
-pub use protection::{Envelope, KeyName, Protection};
+pub use protection::{Envelope, KeyName, NeededKeys, Protection};
 pub use quorum::{Quorum, after_removal};

@@ -40,6 +40,17 @@ impl fmt::Display for KeyName {
     }
 }
 
+/// The keys that encrypted values need, each with the beginning of one such ciphertext.
+pub type NeededKeys = BTreeMap<KeyName, Vec<u8>>;
+
+/// The beginning of the ciphertext in a value; `None` if it is not encrypted.
+pub(super) fn ciphertext_beginning(value: &[u8]) -> Option<Vec<u8>> {
+    const LENGTH: usize = 64;
+    let ciphertext =
+        value.strip_prefix(ENCRYPTED)?.splitn(4, |byte| *byte == b':').nth(3).unwrap_or_default();
+    Some(ciphertext.iter().take(LENGTH).copied().collect())
+}
+
 /// The keys needed to decrypt a value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Protection {

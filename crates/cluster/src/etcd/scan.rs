@@ -1,10 +1,11 @@
-//! Scans how the values below a prefix are encrypted. The values themselves never leave this module.
+//! Scans how the values below a prefix are encrypted. No plain value leaves this module.
 
 use std::time::Duration;
 
 use super::messages::{RangeRequest, RangeResponse};
+use super::protection::ciphertext_beginning;
 use super::snapshot::{SYSTEM_NAMESPACE, uid_of};
-use super::{Client, EtcdError, Protection};
+use super::{Client, EtcdError, NeededKeys, Protection};
 
 const RANGE: &str = "/etcdserverpb.KV/Range";
 /// The number of values per request. Each can be up to 1.5 MB.
@@ -25,14 +26,15 @@ impl Client {
     }
 
     /// How the first values below a directory are encrypted.
-    pub async fn sample(&self, directory: &str) -> Result<Vec<Protection>, EtcdError> {
+    pub async fn sample(&self, directory: &str) -> Result<NeededKeys, EtcdError> {
         let request = RangeRequest {
             key: format!("{directory}/").into(),
             range_end: format!("{directory}0").into(),
             limit: SAMPLE,
         };
         let page: RangeResponse = self.call_within(PAGE_TIMEOUT, RANGE, request).await?;
-        Ok(page.entries.iter().map(|entry| Protection::of(&entry.value)).collect())
+        let needed = |value: &[u8]| Some((Protection::of(value).key, ciphertext_beginning(value)?));
+        Ok(page.entries.iter().filter_map(|entry| needed(&entry.value)).collect())
     }
 
     /// Reports each key below a directory such as `/registry/secrets`.

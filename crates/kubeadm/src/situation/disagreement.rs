@@ -150,14 +150,14 @@ pub(super) async fn with_etcd(host: &dyn Observe) -> Result<Option<Disagreement>
         return Ok(None);
     };
     let providers = providers_of(host, &api_server).ok_or("its encryption configuration cannot be read")?;
-    let known: Vec<_> = providers.into_iter().flat_map(|(_, all)| all).map(|it| it.key()).collect();
+    let known: Vec<_> = providers.into_iter().flat_map(|(_, all)| all).collect();
     let client = access::client(host).map_err(|e| e.to_string())?;
     let sample =
         client.sample(&format!("{}/secrets", api_server.etcd_prefix())).await.map_err(|e| e.to_string())?;
     let lacking: BTreeSet<String> = sample
         .iter()
-        .filter(|it| it.key.encrypts() && !known.contains(&it.key))
-        .map(|it| it.key.to_string())
+        .filter(|(name, ciphertext)| !known.iter().any(|provider| provider.opens(name, ciphertext)))
+        .map(|(name, _)| name.to_string())
         .collect();
     Ok((!lacking.is_empty()).then(|| Disagreement {
         message: format!(

@@ -7,7 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use cluster::artifacts::static_pod::Component;
-use cluster::etcd::KeyName;
+use cluster::etcd::NeededKeys;
 use host::{Observe, Secret};
 use kubeadm::Context;
 use kubeadm::config::cluster_records::{ClusterRecords, certified_name, surviving_authorities};
@@ -32,8 +32,8 @@ pub(super) struct Evidence {
     pub data: Option<Result<MemberData, MemberDataError>>,
     /// Whether the user has said where the data is.
     pub is_data_named: bool,
-    /// The keys with which values in etcd are encrypted; `None` if that is not known.
-    pub needed_keys: Option<BTreeSet<KeyName>>,
+    /// `None` if etcd cannot be read.
+    pub needed_keys: Option<NeededKeys>,
     /// The certificate that the running API server has in its memory, with its intermediates.
     pub served: Vec<Certificate>,
 }
@@ -81,11 +81,9 @@ impl Evidence {
                         .unwrap_or_default();
             }
         }
-        let protections = match (found, manifest(Component::KubeApiServer)) {
+        let needed_keys = match (found, manifest(Component::KubeApiServer)) {
             _ if !needs_keys => None,
-            (Some(data), _) => {
-                data.protections(host).ok().map(|all| all.values().map(|(_, it)| it.clone()).collect())
-            }
+            (Some(data), _) => data.protections(host).ok().map(|all| all.needed_keys()),
             (None, Some(api_server)) => {
                 let sample = async {
                     access::client(host)
@@ -98,8 +96,6 @@ impl Evidence {
             }
             (None, None) => None,
         };
-        let needed_keys = protections
-            .map(|all: Vec<_>| all.into_iter().map(|it| it.key).filter(KeyName::encrypts).collect());
 
         let mut served = Vec::new();
         if let Some(endpoint) = records.own_endpoint(host, &node)

@@ -163,8 +163,9 @@ impl Planner<'_> {
                 .unwrap_or_default()
                 .into_iter()
                 .flat_map(|(_, providers)| providers);
-            let keys: Vec<_> = providers.map(|provider| provider.key()).collect();
-            self.evidence.needed_keys.iter().flatten().all(|needed| keys.contains(needed))
+            let providers: Vec<_> = providers.collect();
+            let mut needed = self.evidence.needed_keys.iter().flatten();
+            needed.all(|(name, ciphertext)| providers.iter().any(|provider| provider.opens(name, ciphertext)))
         };
         let copy =
             self.matching_copy(path, FileRole::EncryptionKeys, "the encrypted values in etcd", fits)?;

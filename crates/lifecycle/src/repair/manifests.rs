@@ -235,7 +235,7 @@ impl Planner<'_> {
             needed.iter().flatten().next(),
         ) {
             (Some(own), _) => manifest.set(ENCRYPTION_ARGUMENT, &[&own.to_string_lossy()]),
-            (None, Some(key)) => {
+            (None, Some((key, _))) => {
                 let reason = format!(
                     "etcd has values that are encrypted with {key}, and nothing says which file has that key"
                 );

@@ -2,15 +2,21 @@
 
 use std::collections::BTreeMap;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use cluster::api::StoredConfiguration;
 use cluster::artifacts::layout::{KUBELET_CONFIG, KUBELET_FLAGS_ENV, KUBELET_INSTANCE_CONFIG, MANIFESTS_DIR};
 use cluster::etcd::KeyName;
+use host::Diagnostic;
 use host::Secret;
+use host::failed_reads::AfterFailedRead;
 use kubeadm::config::cluster_records::{ClusterRecords, surviving_authorities};
 use kubeadm::config::settings::Runtimes;
 use kubeadm::control_plane::node_files::RenderedNodeFiles;
 use kubeadm::init::{InitError, InitRequest};
 use kubeadm::observed::manifest::Manifest;
+use kubeadm::situation::{Operation, Permit};
+use kubeadm::testbed::failing_reads::fail_each_read;
 use kubeadm::testbed::fake_host::FakeHost;
 use kubeadm::testbed::{Testbed, configuration};
 use kubeadm::{CalledAs, Context};
@@ -30,6 +36,9 @@ apiServer: {certSANs: [api.own.test], extraArgs: [{name: encryption-provider-con
 ";
 
 type Files = BTreeMap<PathBuf, Vec<u8>>;
+
+/// A value under the secret of [`key_file`].
+const CIPHERTEXT: &str = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXYpUSx5AoDnqpKT3PpioHEWo3z/YJrAJJZP6Rv31n9N4=";
 
 fn config_file() -> String {
     format!("{}---\n{CLUSTER}", configuration::INIT.split("---").next().unwrap())
@@ -112,23 +121,27 @@ fn without(files: &Files, lost: &[&str]) -> Files {
     files.clone().into_iter().filter(|(path, _)| !lost.iter().any(|lost| path.starts_with(lost))).collect()
 }
 
+fn evidence(context: Context<'_>) -> Evidence {
+    let mut records = ClusterRecords::default();
+    records.stored = Some(StoredConfiguration { cluster: CLUSTER.into(), ..StoredConfiguration::default() });
+    Evidence {
+        node: "node-1".into(),
+        authorities: surviving_authorities(context.host, Path::new(PKI)),
+        records,
+        data: None,
+        is_data_named: false,
+        needed_keys: Some(
+            [(KeyName::new("secretbox", "v1", "today"), STANDARD.decode(CIPHERTEXT).unwrap())].into(),
+        ),
+        served: Vec::new(),
+    }
+}
+
 /// Plans a repair, and returns the plan and the files after it.
 fn repair(files: &Files, sources: &[FileSource], named: &[&str]) -> (RepairPlan, Files) {
     let (testbed, named) = (testbed(files), Vec::from_iter(named.iter().map(PathBuf::from)));
     let (plan, host) = testbed.run(async |context| {
-        let mut records = ClusterRecords::default();
-        records.stored =
-            Some(StoredConfiguration { cluster: CLUSTER.into(), ..StoredConfiguration::default() });
-        let evidence = Evidence {
-            node: "node-1".into(),
-            authorities: surviving_authorities(context.host, Path::new(PKI)),
-            records,
-            data: None,
-            is_data_named: false,
-            needed_keys: Some([KeyName::new("secretbox", "v1", "today")].into()),
-            served: Vec::new(),
-        };
-        let plan = decide(context, &evidence, sources, &named).await.unwrap();
+        let plan = decide(context, &evidence(context), sources, &named).await.unwrap();
         plan.in_order_of_writing().for_each(|file| plan.write(context, file).unwrap());
         plan
     });

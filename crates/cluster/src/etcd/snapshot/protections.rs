@@ -1,6 +1,6 @@
 //! Which keys are needed to read a snapshot.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use host::Observe;
@@ -10,7 +10,8 @@ use super::contents::is_deletion;
 use super::database::Database;
 use super::{SnapshotError, Source};
 use crate::etcd::messages::KeyValue;
-use crate::etcd::{Envelope, Protection};
+use crate::etcd::protection::ciphertext_beginning;
+use crate::etcd::{Envelope, KeyName, NeededKeys, Protection};
 
 /// How the values of a snapshot are encrypted. Only the newest revision of a key counts: a restore discards the others.
 #[derive(Default)]
@@ -18,6 +19,8 @@ pub struct Protections {
     /// By key: the newest revision, and its protection unless the key was deleted.
     newest: BTreeMap<String, (Vec<u8>, Option<Protection>)>,
     envelopes: BTreeMap<Protection, Envelope>,
+    /// By key name: the newest revision that it has encrypted, and the beginning of that ciphertext.
+    ciphertexts: BTreeMap<KeyName, (Vec<u8>, Vec<u8>)>,
 }
 
 impl Protections {
@@ -48,6 +51,12 @@ impl Protections {
         if known.0.as_slice() <= revision {
             let (protection, envelope) = Protection::with_envelope(value);
             self.envelopes.extend(envelope.map(|envelope| (protection.clone(), envelope)));
+            if let Some(beginning) = ciphertext_beginning(value) {
+                let newest = self.ciphertexts.entry(protection.key.clone()).or_default();
+                if newest.0.as_slice() <= revision {
+                    *newest = (revision.to_vec(), beginning);
+                }
+            }
             *known = (revision.to_vec(), Some(protection).filter(|_| !is_deletion(revision)));
         }
     }
@@ -55,6 +64,13 @@ impl Protections {
     /// All keys of etcd, each with the protection of its value.
     pub fn values(&self) -> impl Iterator<Item = (&str, &Protection)> {
         self.newest.iter().filter_map(|(key, (_, protection))| Some((key.as_str(), protection.as_ref()?)))
+    }
+
+    /// The keys that the encrypted values need.
+    pub fn needed_keys(&self) -> NeededKeys {
+        let names: BTreeSet<&KeyName> = self.values().map(|(_, protection)| &protection.key).collect();
+        let needed = self.ciphertexts.iter().filter(|(name, _)| names.contains(name));
+        needed.map(|(name, (_, beginning))| (name.clone(), beginning.clone())).collect()
     }
 
     /// A value with which a KMS plugin can show that it has a key.
@@ -77,5 +93,6 @@ mod tests {
         found.add(&revision(6), "b", b"k8s:enc:aescbc:v1:old:x");
         let values: Vec<String> = found.values().map(|(key, it)| format!("{key} {it}")).collect();
         assert_eq!(values, ["a aescbc:new"]);
+        assert_eq!(found.needed_keys(), [(KeyName::new("aescbc", "v1", "new"), b"x".to_vec())].into());
     }
 }

@@ -1,5 +1,6 @@
 //! Reads an `EncryptionConfiguration` as the API server does.
 
+mod decryption;
 mod provider;
 
 use aws_lc_rs::digest::{SHA256, digest};
