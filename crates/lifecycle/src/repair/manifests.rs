@@ -50,8 +50,9 @@ impl Planner<'_> {
                 if manifest.pod() != base.pod() {
                     origin += " and the Pod that ran last";
                 }
-                doubt = (!is_verbatim)
-                    .then(|| "edits of its probes, and further containers, are not known".into());
+                doubt = (!is_verbatim).then(|| {
+                    "further containers, and edits of fields such as securityContext, are not known".into()
+                });
             }
             None if is_verbatim
                 && copy.as_ref().is_some_and(|(source, _)| self.has_present_configuration(source)) => {}
@@ -299,7 +300,7 @@ fn without_data(error: &MemberDataError) -> Obstacle {
     Obstacle::Refused { reason: error.to_string(), help }
 }
 
-/// Gives a manifest the image, arguments, variables and volumes of a Pod. What is the same keeps its spelling.
+/// Gives a manifest the image, arguments, variables, probes and volumes of a Pod. What is the same keeps its spelling.
 fn as_last_run(base: &Manifest, pod: &Manifest, keeps_resources: bool) -> Manifest {
     let (mut merged, container) = (base.pod().clone(), pod.container());
     merge_list(&mut merged["spec"], &pod.pod()["spec"], "volumes");
@@ -310,6 +311,14 @@ fn as_last_run(base: &Manifest, pod: &Manifest, keeps_resources: bool) -> Manife
     own["image"] = container["image"].clone();
     merge_list(own, container, "env");
     merge_list(own, container, "volumeMounts");
+    // The Pod has defaults for what a manifest leaves out of these.
+    for field in ["livenessProbe", "readinessProbe", "startupProbe", "ports"] {
+        if !container[field].is_null()
+            && (own[field].is_null() || !has_fields_of(&container[field], &own[field]))
+        {
+            own[field] = container[field].clone();
+        }
+    }
     // The API server spells quantities in its own way.
     if !keeps_resources && container["resources"].as_object().is_some_and(|it| !it.is_empty()) {
         own["resources"] = container["resources"].clone();
@@ -338,7 +347,10 @@ fn merge_list(own: &mut Value, pod: &Value, field: &str) {
 fn has_fields_of(whole: &Value, part: &Value) -> bool {
     match part {
         Value::Object(fields) => fields.iter().all(|(name, value)| has_fields_of(&whole[name], value)),
-        _ => whole == part || (whole.is_null() && (*part == "" || *part == false)),
+        Value::Array(items) if items.iter().any(Value::is_object) => whole.as_array().is_some_and(|all| {
+            all.len() == items.len() && all.iter().zip(items).all(|(it, item)| has_fields_of(it, item))
+        }),
+        _ => whole == part || (whole.is_null() && [json!(""), json!(false), json!(0)].contains(part)),
     }
 }
 
@@ -366,6 +378,20 @@ mod tests {
         );
         assert_eq!(as_last_run(&base, &same, true).pod(), base.pod());
         let edited = scheduler("--v=5", json!([{ "name": "a", "hostPath": { "path": "/moved" } }]));
+        assert_eq!(as_last_run(&base, &edited, true).pod(), edited.pod());
+    }
+
+    #[test]
+    fn a_probe_is_replaced_only_if_it_differs_in_more_than_defaults() {
+        let with_probe = |probe: Value| {
+            let mut pod = scheduler("--v=1", json!([])).pod().clone();
+            pod["spec"]["containers"][0]["livenessProbe"] = probe;
+            Manifest::of(pod, Component::KubeScheduler)
+        };
+        let base = with_probe(json!({ "httpGet": { "port": 1 } }));
+        let same = with_probe(json!({ "httpGet": { "port": 1, "scheme": "HTTP" }, "periodSeconds": 10 }));
+        assert_eq!(as_last_run(&base, &same, true).pod(), base.pod());
+        let edited = with_probe(json!({ "tcpSocket": { "port": 1 } }));
         assert_eq!(as_last_run(&base, &edited, true).pod(), edited.pod());
     }
 }

@@ -11,6 +11,7 @@ mod hash;
 mod protections;
 mod source;
 mod stored_pod;
+mod stored_probe;
 
 use std::path::Path;
 

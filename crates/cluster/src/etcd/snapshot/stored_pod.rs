@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use prost::Message;
 use serde_json::{Value, json};
 
+use super::stored_probe::Probe;
+
 #[derive(Clone, PartialEq, Eq, Message)]
 struct Pod {
     #[prost(message, required, tag = "1")]
@@ -69,6 +71,24 @@ struct Container {
     resources: Resources,
     #[prost(message, repeated, tag = "9")]
     mounts: Vec<Mount>,
+    #[prost(message, repeated, tag = "6")]
+    ports: Vec<Port>,
+    #[prost(message, tag = "10")]
+    liveness: Option<Probe>,
+    #[prost(message, tag = "11")]
+    readiness: Option<Probe>,
+    #[prost(message, tag = "22")]
+    startup: Option<Probe>,
+}
+
+#[derive(Clone, PartialEq, Eq, Message)]
+struct Port {
+    #[prost(string, tag = "1")]
+    name: String,
+    #[prost(int32, tag = "3")]
+    container_port: i32,
+    #[prost(string, tag = "4")]
+    protocol: String,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -127,6 +147,8 @@ fn container(container: &Container) -> Value {
         Value::from_iter(all.iter().map(|(name, quantity)| (name.as_str(), quantity.text.as_str())))
     };
     let mount = |it: &Mount| json!({ "name": it.name, "readOnly": it.read_only, "mountPath": it.mount_path, "subPath": it.sub_path });
+    let port =
+        |it: &Port| json!({ "name": it.name, "containerPort": it.container_port, "protocol": it.protocol });
     json!({
         "name": container.name,
         "image": container.image,
@@ -135,12 +157,16 @@ fn container(container: &Container) -> Value {
         "env": Value::from_iter(container.env.iter().map(|it| json!({ "name": it.name, "value": it.value }))),
         "resources": { "limits": quantities(&container.resources.limits), "requests": quantities(&container.resources.requests) },
         "volumeMounts": Value::from_iter(container.mounts.iter().map(mount)),
+        "ports": Value::from_iter(container.ports.iter().map(port)),
+        "livenessProbe": container.liveness.as_ref().and_then(Probe::to_json),
+        "readinessProbe": container.readiness.as_ref().and_then(Probe::to_json),
+        "startupProbe": container.startup.as_ref().and_then(Probe::to_json),
     })
 }
 
 /// Protobuf does not tell a field that is absent from one that has its zero value.
 fn without_empty_fields(value: Value) -> Value {
-    let empty = [Value::Null, json!(false), json!(""), json!([]), json!({})];
+    let empty = [Value::Null, json!(false), json!(0), json!(""), json!([]), json!({})];
     match value {
         Value::Array(items) => items.into_iter().map(without_empty_fields).collect(),
         Value::Object(fields) => {
