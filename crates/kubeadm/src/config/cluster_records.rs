@@ -2,7 +2,7 @@
 //!
 //! The records come from an API server or, if none responds, out of the data of this node's etcd member.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use cluster::api::StoredConfiguration;
 use cluster::api::endpoint::{local_url, parse_host_port};
@@ -27,7 +27,7 @@ use super::stored_config::StoredMaps;
 use crate::Context;
 use crate::observed::certificates::files::load_chain;
 use crate::observed::manifest::Manifest;
-use crate::observed::{control_plane_nodes, this_node};
+use crate::observed::{control_plane_nodes, pod_volumes, this_node};
 use crate::situation::SERVER_TIMEOUT;
 
 /// The kubeconfigs of a node that may read the stored configuration.
@@ -160,7 +160,15 @@ pub fn surviving_authorities(host: &dyn Observe, certificates: &Path) -> Vec<Cer
     texts
         .chain(kubeconfigs.into_iter().filter_map(embedded))
         .find_map(|pem| Certificate::parse_all_pem(&pem).ok())
-        .unwrap_or_default()
+        .unwrap_or_else(|| Vec::from_iter(authority_in_pods(host)))
+}
+
+/// Pods get the cluster's CA beside their token. They can put anything there, so only the issuer of the kubelet's certificate counts.
+fn authority_in_pods(host: &dyn Observe) -> Option<Certificate> {
+    let (client, _) = load_chain(host, &Path::new(KUBELET_DIR).join(KUBELET_CERTIFICATE)).ok()?;
+    let read = |path: PathBuf| Certificate::parse_all_pem(&host.read_small_text(&path).ok()??).ok();
+    let mut all = pod_volumes::files(host, "projected", "ca.crt").into_iter().filter_map(read).flatten();
+    all.find(|authority| client.is_signed_by(authority))
 }
 
 /// The Kubernetes version of this node's control plane, from the first manifest that still has it.
