@@ -23,10 +23,10 @@ END
 remember() { secret kept; k create token default --duration 24h >old.token; picture >picture; files >files; }
 node_files() { find /etc/kubernetes /var/lib/kubelet/{config.yaml,instance-config.yaml,kubeadm-flags.env} -type f -not -path '*/tmp/*' | sort; }
 files() { node_files | xargs sha256sum; }
-# The arguments, names and keys of the node, however its files spell them.
+# The arguments, names and keys of the node, however its files spell them. A member with data ignores its initial cluster.
 picture() {
     local name
-    grep -h -e '^    - --' -e ' path: /[dev]' $MANIFESTS/*.yaml; sha256sum $PKI/{,etcd/,front-proxy-}ca.{crt,key} $PKI/sa.{key,pub}
+    grep -h -e '^    - --' -e ' path: /[dev]' $MANIFESTS/*.yaml | grep -v -e --initial-cluster; sha256sum $PKI/{,etcd/,front-proxy-}ca.{crt,key} $PKI/sa.{key,pub}
     for name in $(find $PKI -name '*.crt' | sort); do openssl x509 -noout -subject -ext subjectAltName -in "$name" 2>/dev/null | tr , '\n' | sort; done
     grep -h server: /etc/kubernetes/{admin,kubelet,scheduler,controller-manager}.conf; cat /var/lib/kubelet/{instance-config.yaml,kubeadm-flags.env}
 }

@@ -1,5 +1,6 @@
 //! `doctor`: causes with their evidence and consequences, as text or JSON.
 
+use std::collections::BTreeSet;
 use std::io::{IsTerminal, stdin};
 use std::path::Path;
 use std::thread::sleep;
@@ -94,11 +95,16 @@ fn repair_request(command: &Command<'_>) -> Result<RepairRequest, Failure> {
             ));
         }
     };
+    // The path goes into a manifest, where it must be absolute and without `..`.
+    let etcd_data = text(names::ETCD_DATA_DIR).map(|given| {
+        let real = command.context.host.canonical(given.as_ref()).map_err(|e| Failure::of(&e))?;
+        Ok(real.unwrap_or_else(|| given.into()))
+    });
     let request = RepairRequest {
         files: flags.list(names::FILES).into_iter().map(Into::into).collect(),
         backup,
         other_node: text(names::FROM_NODE).map(Into::into),
-        etcd_data: text(names::ETCD_DATA_DIR).map(Into::into),
+        etcd_data: etcd_data.transpose()?,
     };
     if request != RepairRequest::default() && !flags.bool(names::FIX) {
         return Err(usage(
@@ -164,11 +170,15 @@ fn show_plan(fixes: &[Fix], files: &RepairPlan) {
             list(files.gaps.iter().map(ToString::to_string).chain(files.remarks.clone()).collect())
         );
     }
-    if files.gaps.iter().any(|gap| !matches!(gap.obstacle, Obstacle::Refused { .. })) {
-        text += &format!(
-            "For the files that stay lost:\n  help:  {}\n",
-            indent(&render_steps(&repair_advice(files)))
-        );
+    // A source that only this run has opened may be the reason for a refusal, so the diagnosis may not have had its help.
+    let help = |gap: &Gap| match &gap.obstacle {
+        Obstacle::Refused { help, .. } => help.clone(),
+        Obstacle::NoSource { .. } | Obstacle::NotNamed => render_steps(&repair_advice(files)),
+    };
+    let helps: BTreeSet<String> = files.gaps.iter().map(help).collect();
+    if !helps.is_empty() {
+        text += "For the files that stay lost:\n";
+        text.extend(helps.iter().map(|help| format!("  help:  {}\n", indent(help))));
     }
     render::print_error(&text);
 }

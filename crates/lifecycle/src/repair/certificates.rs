@@ -104,8 +104,21 @@ impl Planner<'_> {
         let served = if *spec == API_SERVER { self.evidence.served.as_slice() } else { &[] };
         // A certificate that the user names is wrong, and the running API server probably has the same one.
         let is_named = self.named.contains(&certificate_path);
+        // A copy may be from before a name was added.
+        let required = served
+            .first()
+            .filter(|_| !is_named && self.is_usable(served, authority))
+            .map(Certificate::identity);
+        let required = required.or_else(|| self.configured_identity(spec).ok().filter(|_| is_named));
+        let fits = |source: &FileSource, key: &PrivateKey| {
+            let has_names =
+                |leaf: &Certificate| required.as_ref().is_none_or(|it| has_names_of(&leaf.identity(), it));
+            !self.is_rejected(source, &certificate_path)
+                && chain_in(source)
+                    .is_some_and(|chain| belongs(&chain, key) && chain.first().is_some_and(has_names))
+        };
         let whole_pair = |source: &FileSource| {
-            belongs(&chain_in(source)?, &key_in(source)?).then(|| {
+            fits(source, &key_in(source)?).then(|| {
                 [&key_path, &certificate_path].iter().filter_map(|path| copy(source, path)).collect()
             })
         };
@@ -117,9 +130,7 @@ impl Planner<'_> {
                 .and_then(|it| copy(it, &key_path))
                 .map(|half| vec![half]),
             (None, Some(key)) => {
-                let of_source = sources
-                    .find(|it| chain_in(it).is_some_and(|chain| belongs(&chain, key)))
-                    .and_then(|it| copy(it, &certificate_path));
+                let of_source = sources.find(|it| fits(it, key)).and_then(|it| copy(it, &certificate_path));
                 let running = || {
                     Recovered::new(Certificate::bundle_to_pem(served), 0o644, "from the running API server")
                 };
@@ -320,4 +331,9 @@ impl Planner<'_> {
             self.host().read(&original).unwrap_or_default().ok_or_else(|| Obstacle::no_copy(&original))?;
         Ok(Recovered::new(content, 0o600, format!("from {}", original.display())))
     }
+}
+
+fn has_names_of(identity: &Identity, other: &Identity) -> bool {
+    other.dns_names.iter().all(|name| identity.dns_names.contains(name))
+        && other.ip_addresses.iter().all(|address| identity.ip_addresses.contains(address))
 }

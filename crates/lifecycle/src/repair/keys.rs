@@ -151,7 +151,8 @@ impl Planner<'_> {
         };
         match self.matching_copy(path, FileRole::VerifyingKeys, "the private key", fits) {
             Err(_) if is_only_file && self.has_signed_tokens(signing.public_key()) != Some(false) => {
-                Ok(Recovered::new(signing.public_key().to_pem(), 0o600, "from its private key"))
+                Ok(Recovered::new(signing.public_key().to_pem(), 0o600, "from its private key")
+                    .doubting("if it also had former keys, their tokens stop working"))
             }
             copy => copy,
         }

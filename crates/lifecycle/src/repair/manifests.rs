@@ -32,6 +32,7 @@ impl Planner<'_> {
         let copy = self
             .own_sources()
             .filter(|source| is_current(source.version()))
+            .filter(|source| !self.is_rejected(source, component.manifest().as_ref()))
             .find_map(|source| Some((source, source.manifest(component)?)));
         let last_pod =
             self.evidence.records.pod(component, &self.evidence.node).filter(|_| damage != Damage::Named);
@@ -80,7 +81,14 @@ impl Planner<'_> {
             Component::Etcd => {
                 origin += &self.fit_to_member_data(&mut manifest, copy.as_ref().map(|(source, _)| *source))?
             }
-            Component::KubeApiServer => self.fit_to_stored_values(&mut manifest)?,
+            Component::KubeApiServer => {
+                self.fit_to_stored_values(&mut manifest)?;
+                if self.evidence.needed_keys.is_none() && manifest.argument(ENCRYPTION_ARGUMENT).is_none() {
+                    doubt = doubt.map(|doubt| {
+                        format!("{doubt}; etcd cannot be read, and this manifest reads no encrypted Secrets")
+                    });
+                }
+            }
             Component::KubeControllerManager | Component::KubeScheduler => {}
         }
         let unchanged = copy
@@ -281,7 +289,7 @@ impl Planner<'_> {
     }
 }
 
-fn without_data(error: &MemberDataError) -> Obstacle {
+pub(super) fn without_data(error: &MemberDataError) -> Obstacle {
     let help = match error {
         MemberDataError::NotFound => format!(
             "if the data is on a disk that is not mounted, mount it. If it is somewhere else: kubewright doctor --fix --etcd-data-dir DIRECTORY. \

@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 
 use host::{Secret, ShellWord};
-use kubeadm::observed::encryption::hash;
+use kubeadm::observed::encryption::{hash, providers_by_resource};
 use pki::PrivateKey;
 
 use super::needs::{Damage, FileRole, LostFile, Reader};
@@ -116,7 +116,7 @@ impl RepairPlan {
 }
 
 impl FileRole {
-    /// Whether the file is a key or a certificate, or has one in it.
+    /// Whether the file is a key or a certificate, has one in it, or may lead to one.
     pub fn is_key(self) -> bool {
         !matches!(
             self,
@@ -124,17 +124,17 @@ impl FileRole {
                 | Self::KubeletConfig
                 | Self::KubeletFlags
                 | Self::KubeletInstanceConfig
-                | Self::Link
                 | Self::Other
         )
     }
 }
 
 impl RestoredFile {
-    /// The SHA-256 of the content; `None` for a key or a certificate.
+    /// The SHA-256 of the content; `None` for a key, a certificate, or a link, which may lead to them.
     pub fn digest_unless_key(&self) -> Option<String> {
         let content = self.recovered.content.expose();
-        (!self.lost.role.is_key() && !PrivateKey::is_in(content)).then(|| hash(content))
+        let has_key = PrivateKey::is_in(content) || providers_by_resource(content).is_ok();
+        (!self.lost.role.is_key() && !has_key).then(|| hash(content))
     }
 }
 

@@ -21,6 +21,7 @@ use kubeadm::plan::overlay::Overlay;
 use pki::Certificate;
 
 use super::evidence::Evidence;
+use super::manifests::without_data;
 use super::needs::{Damage, FileRole, LostFile, NodeShape, has_other_etcd, url_host};
 use super::plan::{Gap, Obstacle, Recovered, RepairPlan, RestoredFile};
 use super::sources::{FileSource, SourceFile, SourceKind};
@@ -92,6 +93,11 @@ pub(super) async fn decide(
     };
     planner.choose_sources(sources);
     planner.complete_node();
+    if let Some(obstacle) = planner.doubt_about_role() {
+        let lost = lost_or_named(&overlay, &planner.shape, named);
+        planner.plan.gaps.extend(lost.into_iter().map(|lost| Gap { lost, obstacle: obstacle.clone() }));
+        return Ok(planner.plan);
+    }
     loop {
         let mut open = lost_or_named(&overlay, &planner.shape, named);
         open.retain(|file| planner.plan.lost().all(|handled| handled.path != file.path));
@@ -195,6 +201,16 @@ impl<'a> Planner<'a> {
             && !has_other_etcd(host);
     }
 
+    /// A node that has lost everything must not become a worker only because the data of its member was not found.
+    fn doubt_about_role(&self) -> Option<Obstacle> {
+        let had_member = self
+            .own_sources()
+            .any(|source| source.kind == SourceKind::Backup && source.manifest(Component::Etcd).is_some());
+        let missing = self.evidence.data.as_ref()?.as_ref().err()?;
+        (had_member && !self.shape.has_control_plane && self.shape.has_lost_everything(self.host()))
+            .then(|| without_data(missing))
+    }
+
     /// Whether a source has the files of this node, and not of another one.
     pub fn is_own(&self, source: &FileSource) -> bool {
         match (source.kind, source.endpoint(), &self.endpoint) {
@@ -221,7 +237,17 @@ impl<'a> Planner<'a> {
 
     /// The first usable copy that this node had itself.
     pub fn own_copy(&self, lost: &LostFile) -> Option<Recovered> {
-        Self::copies(self.own_sources(), &lost.path, lost.role).map(Recovered::copied).next()
+        let sources = self.own_sources().filter(|source| !self.is_rejected(source, &lost.path));
+        Self::copies(sources, &lost.path, lost.role).map(Recovered::copied).next()
+    }
+
+    /// Whether the copy in a source is the very file that the user wants replaced.
+    pub fn is_rejected(&self, source: &FileSource, path: &Path) -> bool {
+        self.named.iter().any(|named| named == path)
+            && self
+                .real_host
+                .read(path)
+                .is_ok_and(|present| present.is_some() && present.as_deref() == source.content(path))
     }
 
     fn has_address(&self, address: &str) -> bool {
