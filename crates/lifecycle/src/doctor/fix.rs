@@ -1,5 +1,7 @@
 //! `doctor --fix` and `doctor undo`: applies the fixes that need no judgement, and undoes the last run.
 
+mod undo;
+
 use std::path::{Path, PathBuf};
 
 use cluster::api::internal::Timeouts;
@@ -9,7 +11,7 @@ use cluster::artifacts::static_pod::Component;
 use host::action::Action;
 use host::files::{FileSpec, Staging};
 use host::service::ServiceAction;
-use host::{Code, Explain, HostError, ShellWord};
+use host::{Code, Explain, FileKind, HostError, ShellWord};
 use kubeadm::Context;
 use kubeadm::actions::cluster::api::ApiAccess;
 use kubeadm::actions::components::disruption::{Disruption, Outage};
@@ -25,6 +27,7 @@ use kubeadm::situation::{Operation, Permit};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use self::undo::Done;
 use super::events_override;
 use crate::node::drift::own_changes;
 use crate::repair::{RepairPlan, Restart};
@@ -71,37 +74,6 @@ enum Stored {
     Runs(Vec<Run>),
     /// The older format, which did not separate runs.
     Done(Vec<Done>),
-}
-
-/// A change that can be undone.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-enum Done {
-    Started(String),
-    Enabled(String),
-    Moved {
-        from: PathBuf,
-        to: PathBuf,
-    },
-    Wrote(PathBuf),
-    Set {
-        name: String,
-        before: String,
-    },
-    TookOutEventsEtcd,
-    /// A lost file was written, with this SHA-256. `former` is the copy of what was in its place.
-    Restored {
-        path: PathBuf,
-        digest: String,
-        former: Option<PathBuf>,
-    },
-    /// The same for a key or a certificate, which undo never deletes.
-    RestoredKey {
-        path: PathBuf,
-        former: Option<PathBuf>,
-    },
-    /// Not a change, but the rest of an interrupted run.
-    RestartDue(Restart),
 }
 
 /// Why a fix failed.
@@ -393,8 +365,9 @@ impl Notes {
         let drift = own_changes::begin(context).await;
         for file in plan.in_order_of_writing() {
             let path = file.lost.path.clone();
+            let present = context.host.canonical(&path)?.map(|real| context.host.info(&real)).transpose()?;
             let has_content =
-                context.host.read(&path).is_ok_and(|content| content.is_some_and(|it| !it.is_empty()));
+                present.flatten().is_some_and(|info| info.kind == FileKind::File && info.size > 0);
             let former = if has_content {
                 keep(context, &context.state_directory.join("fixes"), &path)?
             } else {
@@ -458,101 +431,6 @@ fn keep(context: Context<'_>, directory: &Path, path: &Path) -> Result<Option<Pa
     let owner = Some((info.uid, info.gid));
     host.write_file(&FileSpec { owner, ..FileSpec::new(&to, info.mode, &content) })?;
     Ok(Some(to))
-}
-
-impl Done {
-    /// Describes how this change would be undone.
-    fn way_back(&self, node: NodeState) -> String {
-        match self {
-            Self::Started(service) if node == NodeState::Working => stays(service),
-            Self::Started(service) => format!("stop {service}"),
-            Self::Enabled(service) => format!("disable {service} at boot"),
-            Self::Moved { from, .. } => format!("restore {}", from.display()),
-            Self::Wrote(path) => format!("remove {}", path.display()),
-            Self::Set { name, before } => format!("set {name} to {before}"),
-            Self::Restored { path, former: None, .. } => format!("remove {}", path.display()),
-            Self::Restored { path, .. } => format!("restore the former {}", path.display()),
-            Self::RestoredKey { path, former } => key_stays(path, former.as_deref()),
-            Self::RestartDue(_) => "give up the restart after the repair".into(),
-            Self::TookOutEventsEtcd => {
-                "put --etcd-servers-overrides back, which restarts kube-apiserver".into()
-            }
-        }
-    }
-
-    /// Undoes this change, and describes what was done.
-    fn roll_back(&self, context: Context<'_>, node: NodeState) -> Result<String, FixError> {
-        let host = context.host;
-        Ok(match self {
-            Self::Started(service) if node == NodeState::Working => stays(service),
-            Self::Started(service) => {
-                host.service(ServiceAction::Stop, service)?;
-                format!("stopped {service}")
-            }
-            Self::Enabled(service) => {
-                host.act(Action::Disable(service))?;
-                format!("disabled {service} at boot")
-            }
-            Self::Moved { from, to } => {
-                let mut told = format!("restored {}", from.display());
-                if let (Some(content), Some(info)) = (host.read(to)?, host.info(to)?) {
-                    // A copy of `admin.conf` can be overwritten. Anything else was written since the fix, so back it up.
-                    let present = host.read(from)?.filter(|present| *present != content);
-                    if present.is_some() && present != host.read(Path::new(ADMIN_KUBECONFIG))? {
-                        let copy = keep(context, &context.state_directory.join("fixes"), from)?;
-                        told.extend(
-                            copy.map(|copy| format!("; the present one is kept in {}", copy.display())),
-                        );
-                    }
-                    let owner = Some((info.uid, info.gid));
-                    host.write_file(&FileSpec { owner, ..FileSpec::new(from, info.mode, &content) })?;
-                    host.remove_file(to)?;
-                }
-                told
-            }
-            Self::Wrote(path) => {
-                host.remove_file(path)?;
-                format!("removed {}", path.display())
-            }
-            Self::Set { name, before } => {
-                host.act(Action::SetParameter { name, value: before })?;
-                format!("set {name} to {before}")
-            }
-            Self::Restored { path, digest, .. }
-                if host.read(path)?.is_some_and(|content| hash(&content) != *digest) =>
-            {
-                format!("{} stays, because it has been changed since", path.display())
-            }
-            Self::Restored { path, former, .. } => {
-                host.remove_file(path)?;
-                match former {
-                    Some(to) => {
-                        Self::Moved { from: path.clone(), to: to.clone() }.roll_back(context, node)?
-                    }
-                    None => format!("removed {}", path.display()),
-                }
-            }
-            Self::RestoredKey { path, former } => key_stays(path, former.as_deref()),
-            Self::RestartDue(_) => "gave up the restart after the repair".into(),
-            Self::TookOutEventsEtcd => match events_override::put_back(&load_manifest(context)?) {
-                Some(text) => {
-                    save_manifest(context, Component::KubeApiServer, &text)?;
-                    "put --etcd-servers-overrides back; the kubelet now restarts kube-apiserver".into()
-                }
-                None => "the manifest of kube-apiserver stays, because it has been rewritten since".into(),
-            },
-        })
-    }
-}
-
-fn key_stays(path: &Path, former: Option<&Path>) -> String {
-    let former =
-        former.map(|former| format!("; the former one is in {}", former.display())).unwrap_or_default();
-    format!("{} stays, because keys and certificates in use are never deleted{former}", path.display())
-}
-
-fn stays(service: &str) -> String {
-    format!("{service} keeps running, because this node works")
 }
 
 #[cfg(test)]
