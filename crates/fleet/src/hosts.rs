@@ -78,7 +78,7 @@ impl<'a> Arrival<'a> {
             return Err(FleetError::Refused {
                 code: Code("host.unfinished-operation"),
                 reason,
-                help: Condition::Halted.advice().into(),
+                help: Condition::Halted.advice(),
             });
         }
         let seen = self.fleet.survey(hosts, silent)?;

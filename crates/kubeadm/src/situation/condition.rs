@@ -69,37 +69,49 @@ impl Condition {
         matches!(self, Self::Rotation | Self::Encryption)
     }
 
-    /// How to finish the operation, and how to give it up.
-    pub fn advice(self) -> &'static str {
+    /// How to finish the operation, and then another way, which mostly gives it up. Each is a phrase with its command.
+    pub fn ways_out(self) -> &'static [(&'static str, Option<&'static str>)] {
+        const RESUME: (&str, Option<&str>) =
+            ("run the same command again: it resumes where it stopped", None);
         match self {
-            Self::Setup => {
-                "run the same command again: it resumes where it stopped. To give it up: kubewright undo"
-            }
-            Self::Upgrade => {
-                "run the same command again, or: kubewright upgrade continue. To roll it back: kubewright upgrade abort"
-            }
-            Self::UpgradeRest => {
-                "run the same command again, if need be without --drain. If kubeadm has finished the \
-                 upgrade: kubewright upgrade node"
-            }
-            Self::Migration => {
-                "run the same command again: it resumes where it stopped. To give it up, run it with the former driver"
-            }
-            Self::Restore => "finish it: kubewright etcd reconcile",
-            Self::Rotation => {
-                "see what is next, on a control-plane node: kubewright certs rotate-ca status. To give it \
-                 up: kubewright certs rotate-ca abort"
-            }
-            Self::Encryption => {
-                "finish it, on each control-plane node: kubewright encryption continue. To give it up and \
-                 keep all keys: kubewright encryption abort"
-            }
-            Self::ClusterRestore | Self::Halted => {
-                "run the same `kubewright cluster restore` again: it resumes where it stopped. To give it up, if \
-                 no data was replaced yet: kubewright cluster restore FILE --abort"
-            }
+            Self::Setup => &[RESUME, ("To give it up", Some("kubewright undo"))],
+            Self::Upgrade => &[
+                ("run the same command again, or", Some("kubewright upgrade continue")),
+                ("To roll it back", Some("kubewright upgrade abort")),
+            ],
+            Self::UpgradeRest => &[
+                ("run the same command again, if need be without --drain", None),
+                ("If kubeadm has finished the upgrade", Some("kubewright upgrade node")),
+            ],
+            Self::Migration => &[RESUME, ("To give it up, run it with the former driver", None)],
+            Self::Restore => &[("finish it", Some("kubewright etcd reconcile"))],
+            Self::Rotation => &[
+                ("see what is next, on a control-plane node", Some("kubewright certs rotate-ca status")),
+                ("To give it up", Some("kubewright certs rotate-ca abort")),
+            ],
+            Self::Encryption => &[
+                ("finish it, on each control-plane node", Some("kubewright encryption continue")),
+                ("To give it up and keep all keys", Some("kubewright encryption abort")),
+            ],
+            Self::ClusterRestore | Self::Halted => &[
+                ("run the same `kubewright cluster restore` again: it resumes where it stopped", None),
+                (
+                    "To give it up, if no data was replaced yet",
+                    Some("kubewright cluster restore FILE --abort"),
+                ),
+            ],
         }
     }
+
+    /// The ways out as sentences.
+    pub fn advice(self) -> String {
+        Vec::from_iter(self.ways_out().iter().map(|(text, command)| with_command(text, *command))).join(". ")
+    }
+}
+
+/// A phrase, and after a colon its command.
+pub(super) fn with_command(text: &str, command: Option<&str>) -> String {
+    command.map_or_else(|| text.to_owned(), |command| format!("{text}: {command}"))
 }
 
 /// An operation that has begun and not ended.
@@ -156,6 +168,15 @@ pub(super) fn on_host(context: Context<'_>) -> Vec<Unfinished> {
         .map(|(_, condition)| Unfinished { condition, name: "cluster restore", began: None });
     let recorded = records::ALL.into_iter().filter_map(recorded);
     noted.chain(recorded).chain(rotates.then_some(Unfinished::ROTATION)).collect()
+}
+
+/// The records of which it is not known whether they are finished, each with the reason.
+pub(super) fn unreadable_records(context: Context<'_>) -> Vec<String> {
+    let failure = |name| {
+        let error = Record::of(context.state_directory, name).load(context.host).err()?;
+        Some(format!("whether '{name}' is unfinished: {error}"))
+    };
+    records::ALL.into_iter().filter_map(failure).collect()
 }
 
 fn can_roll_back(upgrade: &Fold) -> bool {

@@ -14,6 +14,7 @@ use cluster::kube::{ApiError, Client, Deadline, ObjectPath};
 use host::Observe;
 use serde_json::Value;
 
+use super::condition::with_command;
 use super::{SERVER_TIMEOUT, administrator};
 use crate::observed::control_plane_nodes;
 use crate::observed::encryption::providers_of;
@@ -26,11 +27,21 @@ const EDIT: &str = "kubectl -n kube-system edit configmap kubeadm-config";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Disagreement {
     pub message: String,
-    pub help: String,
+    /// What to do about it, as an imperative phrase.
+    pub advice: &'static str,
+    /// The command for that.
+    pub command: Option<&'static str>,
     /// Whether something fails now, and not only after a later command.
     pub is_failure: bool,
     /// The names of the arguments of components that differ.
     pub arguments: Vec<String>,
+}
+
+impl Disagreement {
+    /// The advice with its command.
+    pub fn help(&self) -> String {
+        with_command(self.advice, self.command)
+    }
 }
 
 /// The stored ClusterConfiguration, undecoded. `None` if the cluster has none that is YAML.
@@ -51,16 +62,16 @@ pub(super) async fn with_configuration(
     let manifest = |component| Manifest::read(host, component).ok().flatten();
     let api_server = manifest(Component::KubeApiServer)?;
     let mut found = Vec::new();
-    let mut note = |message, help: &str, names: &[&str]| {
+    let mut note = |message, (advice, command), names: &[&str]| {
         let arguments = names.iter().map(|name| name.replace('_', "-")).collect();
-        found.push(Disagreement { message, help: help.into(), is_failure: false, arguments });
+        found.push(Disagreement { message, advice, command: Some(command), is_failure: false, arguments });
     };
     if let Some(version) = stored["kubernetesVersion"].as_str()
         && is_stored_version_stale(host, client, version).await
     {
         note(
             format!("the cluster configuration names {version}, which no API server runs"),
-            "store the running version: kubewright etcd reconcile",
+            ("store the running version", "kubewright etcd reconcile"),
             &[],
         );
     }
@@ -71,7 +82,7 @@ pub(super) async fn with_configuration(
                 "the API server has --{name}={value}, but the cluster configuration has not, so a \
                  control-plane node that joins or that kubeadm upgrades cannot read the data"
             );
-            note(message, &format!("unless a patch sets it, add it to apiServer.extraArgs: {EDIT}"), &[name]);
+            note(message, ("unless a patch sets it, add it to apiServer.extraArgs", EDIT), &[name]);
         }
     }
     let directory = Path::new(stored["etcd"]["local"]["dataDir"].as_str().unwrap_or(ETCD_DATA_DIR));
@@ -81,7 +92,7 @@ pub(super) async fn with_configuration(
         let (real, directory) = (real.display(), directory.display());
         let message =
             format!("etcd has its data in {real}, but an upgrade by kubeadm would start it on {directory}");
-        note(message, &format!("upgrade with kubewright, or set etcd.local.dataDir: {EDIT}"), &["data-dir"]);
+        note(message, ("upgrade with kubewright, or set etcd.local.dataDir", EDIT), &["data-dir"]);
     }
     for (component, field) in
         Component::CONTROL_PLANE.into_iter().zip(["apiServer", "controllerManager", "scheduler"])
@@ -98,7 +109,7 @@ pub(super) async fn with_configuration(
                     component.name(),
                     missing.join(", ")
                 ),
-                "apply them: kubewright upgrade node",
+                ("apply them", "kubewright upgrade node"),
                 &missing,
             );
         }
@@ -164,10 +175,10 @@ pub(super) async fn with_etcd(host: &dyn Observe) -> Result<Option<Disagreement>
             "the API server of this node cannot read Secrets: it lacks {}",
             Vec::from_iter(lacking).join(", ")
         ),
-        help: "if `kubewright encryption` made the key: kubewright encryption enable. After a restore: \
+        advice: "if `kubewright encryption` made the key: kubewright encryption enable. After a restore: \
              kubewright etcd reconcile --pki FILE --key-file FILE. Otherwise name your own file in \
-             --encryption-provider-config again"
-            .into(),
+             --encryption-provider-config again",
+        command: None,
         is_failure: true,
         arguments: vec![ENCRYPTION_ARGUMENT.into()],
     }))

@@ -81,6 +81,7 @@ impl Situation {
             services: services::observe(context.host),
             unfinished: condition::on_host(context),
             backups: BackupSituation::on_host(context),
+            unseen: condition::unreadable_records(context),
             ..Self::default()
         };
         let (of_cluster, with_etcd) = tokio::join!(
@@ -164,9 +165,9 @@ impl From<&Situation> for Summary {
             unfinished: situation
                 .unfinished
                 .iter()
-                .map(|it| remark(&it.sentence(), it.condition.advice()))
+                .map(|it| remark(&it.sentence(), &it.condition.advice()))
                 .collect(),
-            disagreements: situation.disagreements.iter().map(|it| remark(&it.message, &it.help)).collect(),
+            disagreements: situation.disagreements.iter().map(|it| remark(&it.message, &it.help())).collect(),
         }
     }
 }

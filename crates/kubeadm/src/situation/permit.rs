@@ -134,6 +134,6 @@ impl Operation {
             _ => (Code("host.unfinished-operation"), ExitStatus::Unsafe),
         };
         let reason = format!("`{}` cannot run now: {}", row.command, other.sentence());
-        Err(HostError::Unfinished { reason, help: other.condition.advice().into(), code, status })
+        Err(HostError::Unfinished { reason, help: other.condition.advice(), code, status })
     }
 }

@@ -162,7 +162,7 @@ fn render() -> String {
     }
     page += &head("How to go on", &["unfinished", "what to do"]);
     page.extend(
-        Condition::ALL.iter().zip(titles).map(|(condition, title)| line(&[title, condition.advice()])),
+        Condition::ALL.iter().zip(titles).map(|(condition, title)| line(&[title, &condition.advice()])),
     );
     page += &head("What each feature owns", &["feature", "settings", "`reset` removes", "`reset` keeps"]);
     for owned in Feature::ALL.map(Feature::owns) {

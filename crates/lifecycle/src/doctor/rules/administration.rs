@@ -31,7 +31,11 @@ fn unfinished(look: &Look<'_>) -> Vec<Fault> {
         look.status.situation.unfinished.iter().filter(|it| look.status.under_way.is_none() && !is_told(it));
     let fault = |it: &Unfinished| {
         let fault = if it.condition.is_of_cluster() { Fault::note } else { Fault::cause };
-        fault(Part::Administration, Code("doctor.unfinished"), it.sentence()).decide(it.condition.advice())
+        let ways = it.condition.ways_out().iter().enumerate().map(|(index, (text, command))| {
+            let step = if index == 0 { Step::decision(*text) } else { Step::alternative(*text) };
+            with_command(step, *command)
+        });
+        fault(Part::Administration, Code("doctor.unfinished"), it.sentence()).advise_all(ways)
     };
     all.map(fault).collect()
 }
@@ -39,7 +43,8 @@ fn unfinished(look: &Look<'_>) -> Vec<Fault> {
 fn disagreements(look: &Look<'_>) -> Vec<Fault> {
     let fault = |it: &Disagreement| {
         let fault = if it.is_failure { Fault::cause } else { Fault::note };
-        fault(Part::Administration, Code("doctor.disagreement"), it.message.clone()).decide(&it.help)
+        fault(Part::Administration, Code("doctor.disagreement"), it.message.clone())
+            .advise(with_command(Step::decision(it.advice), it.command))
     };
     look.status
         .situation
@@ -48,6 +53,10 @@ fn disagreements(look: &Look<'_>) -> Vec<Fault> {
         .filter(|_| look.status.under_way.is_none())
         .map(fault)
         .collect()
+}
+
+fn with_command(step: Step, command: Option<&str>) -> Step {
+    command.into_iter().fold(step, Step::running).with_placeholders(&["FILE"])
 }
 
 /// The API server responds, but not to this kubeconfig.
