@@ -19,7 +19,8 @@ pub struct FailedRead {
     /// The user is not root, and lacks the permission. That is ordinary, so it never stops a run.
     pub needs_root: bool,
     kind: ErrorKind,
-    reason: String,
+    /// What the system has said.
+    pub reason: String,
 }
 
 impl FailedRead {

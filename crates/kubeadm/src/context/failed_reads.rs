@@ -22,6 +22,11 @@ impl Context<'_> {
         self.name_reads(self.host.failed_reads().all());
     }
 
+    /// Names the reads that have failed so far. They then stop nothing, so no later change may depend on them.
+    pub fn dismiss_failed_reads(&self) {
+        self.name_reads(self.host.failed_reads().take());
+    }
+
     /// Like [`Self::name_failed_reads`], before an error. It leaves out the files that the error names, and those that only
     /// root can read: they are rarely the cause.
     pub fn name_failed_reads_beside(&self, error: &Diagnostic) {
@@ -40,10 +45,9 @@ impl Context<'_> {
     /// Ends a change of a plan. It is too late to stop for a read that has failed in it, and nothing may stop the rollback
     /// that follows an error.
     pub(crate) fn after_change<E>(&self, outcome: Result<(), E>) -> Result<(), E> {
-        let failed_reads = self.host.failed_reads();
         match &outcome {
-            Ok(()) => self.name_reads(failed_reads.take()),
-            Err(_) => failed_reads.set_rule(AfterFailedRead::Continue),
+            Ok(()) => self.dismiss_failed_reads(),
+            Err(_) => self.host.failed_reads().set_rule(AfterFailedRead::Continue),
         }
         outcome
     }

@@ -121,7 +121,12 @@ fn mend(command: &Command<'_>, found: Diagnosis, request: &RepairRequest) -> Res
     // Progress goes to standard error because a program may be reading the diagnosis from standard output.
     let progress = TextReporter::new(command.context.called_as, verbosity).beside_result();
     let context = Context { reporter: &progress, ..command.context };
+    // The diagnosis has listed what it could not read. Only what the restored files depend on may stop the repair.
+    context.dismiss_failed_reads();
     let files = wait(repair::plan(context, request))?.map_err(|e| Failure::of(&e))?;
+    if files.files.is_empty() {
+        context.dismiss_failed_reads();
+    }
     let mut fixes: Vec<Fix> = found.causes.iter().filter_map(|cause| cause.fault.fix.clone()).collect();
     fixes.retain(|fix| *fix != Fix::RestoreFiles);
     if !files.files.is_empty() || fix::is_restart_due(context) {

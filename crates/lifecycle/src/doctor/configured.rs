@@ -32,9 +32,8 @@ impl ConfiguredManifests {
     /// Renders the manifests for this node's name, address and version. `config_maps` are those of `kube-system`.
     pub fn render(context: Context<'_>, node: &str, config_maps: &[Value]) -> Result<Self, String> {
         let stored = config_maps.iter().find(|map| map["metadata"]["name"] == KUBEADM_CONFIG);
-        let Some(text) = stored.and_then(|map| map["data"][CLUSTER_CONFIGURATION_KEY].as_str()) else {
-            return Ok(Self::default());
-        };
+        let text = stored.and_then(|map| map["data"][CLUSTER_CONFIGURATION_KEY].as_str());
+        let text = text.ok_or("the cluster has no ConfigMap kubeadm-config with a ClusterConfiguration, which joins and upgrades need")?;
         let context = Context { reporter: &Silence, ..context };
         let endpoint = this_node::api_server_endpoint(context.host)
             .ok_or("no manifest says at which address the API server of this node runs")?;

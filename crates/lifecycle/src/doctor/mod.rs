@@ -94,7 +94,8 @@ async fn diagnose_with(table: &Rules, context: Context<'_>, request: &StatusRequ
     let look =
         Look::gather(context, &status, client.as_ref(), repair.unwrap_or_default(), request.patience).await;
     let causes = causes(table, &look);
-    let unseen = unseen::list(&look).into_iter().chain(unread).collect();
+    let mut unseen: Vec<String> = unseen::list(&look).into_iter().chain(unread).collect();
+    unseen::add_failed_reads(context.host, &mut unseen);
     let Look { node, events_etcd, .. } = look;
     Diagnosis { node, events_etcd, causes, unseen, status }
 }

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::io::ErrorKind;
 
 use cri::Failure;
-use host::{Diagnostic, Explain};
+use host::{Diagnostic, Explain, Observe};
 
 use super::kubectl_config::KubectlAnswer;
 use super::look::Look;
@@ -70,6 +70,16 @@ pub(super) fn list(look: &Look<'_>) -> Vec<String> {
         }
     }
     unseen
+}
+
+/// Adds the files whose failed read no rule has mentioned, wherever in the program it was.
+pub(super) fn add_failed_reads(host: &dyn Observe, unseen: &mut Vec<String>) {
+    for read in host.failed_reads().all().into_iter().filter(|read| !read.needs_root) {
+        let path = read.path.display().to_string();
+        if !unseen.iter().any(|line| line.contains(&path)) {
+            unseen.push(format!("{path}: {}", read.reason));
+        }
+    }
 }
 
 /// What a diagnosis without errors amounts to.
