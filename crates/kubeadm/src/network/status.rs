@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::agent::Agent;
 use super::evidence::{add_last_words, warning_about_dns};
+use super::known::{CALICO, CILIUM};
 use super::placement::{Placement, placement};
 use crate::observed::node_object::{condition, is_ready};
 
@@ -37,6 +38,13 @@ pub struct Plugin {
     pub available: u64,
     /// The DaemonSet controller has not observed the latest change yet.
     pub is_new: bool,
+}
+
+impl Plugin {
+    /// Whether it can give Pods their addresses without the ranges of the Nodes.
+    pub fn can_choose_addresses(&self) -> bool {
+        [CALICO.title, CILIUM.title].contains(&self.title.as_str())
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -1,5 +1,6 @@
 //! Nodes and control-plane components, as the API server sees them.
 
+use cluster::api::ip::Subnet;
 use cluster::artifacts::node::UNINITIALIZED_TAINT;
 use cluster::artifacts::node_labels::ZONE;
 use cluster::artifacts::object::KUBE_SYSTEM;
@@ -41,6 +42,8 @@ pub struct Node {
     pub zone: Option<String>,
     /// The `InternalIP` addresses.
     pub addresses: Vec<String>,
+    /// The ranges that the controller manager has given it for Pods.
+    pub pod_ranges: Vec<Subnet>,
     pub kubelet_port: u16,
     /// The node waits for a cloud controller manager.
     pub is_uninitialized: bool,
@@ -100,6 +103,12 @@ impl From<&Value> for Node {
             pressures: PRESSURES.iter().filter(is_short).map(|(_, sentence)| *sentence).collect(),
             zone: object["metadata"]["labels"][ZONE].as_str().map(str::to_owned),
             addresses: internal_addresses(object),
+            pod_ranges: object["spec"]["podCIDRs"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter_map(|it| Subnet::parse(it.as_str()?))
+                .collect(),
             kubelet_port: port.and_then(|port| u16::try_from(port).ok()).unwrap_or(KUBELET_PORT),
             is_uninitialized: taints.any(|taint| taint["key"] == UNINITIALIZED_TAINT),
             processors: thousandths(&object["status"]["capacity"]["cpu"]) / 1000,

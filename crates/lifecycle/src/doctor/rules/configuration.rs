@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use cluster::api::ip::Subnet;
 use cluster::artifacts::static_pod::Component;
 use host::Code;
+use kubeadm::network::Plugin;
 use kubeadm::observed::manifest::Manifest;
 
 use super::Rule;
@@ -31,7 +33,7 @@ const OF_THE_NODE: [&str; 7] = [
 ];
 
 fn arguments(look: &Look<'_>) -> Vec<Fault> {
-    if look.status.under_way.is_some() || !look.status.situation.unfinished.is_empty() {
+    if look.status.under_way.is_some() {
         return Vec::new();
     }
     let mut found = Vec::new();
@@ -41,13 +43,18 @@ fn arguments(look: &Look<'_>) -> Vec<Fault> {
             continue;
         };
         let mut names = differences(look, configured, real);
-        let ranges = lost_ranges(configured, real, &names);
+        let mut ranges = lost_ranges(configured, real, &names);
+        if real.component() == Component::KubeControllerManager && !needs_pod_range(look, configured, real) {
+            ranges.clear();
+        }
         names.retain(|name| ranges.iter().all(|(lost, _)| lost != name));
         // `status` and `cluster plan` report some differences too, with their consequences.
         let disagreements = &look.status.situation.disagreements;
         names.retain(|name| !disagreements.iter().flat_map(|it| &it.arguments).any(|told| told == name));
         found.extend((!ranges.is_empty()).then(|| on(look, without_ranges(real.component(), ranges))));
-        found.extend((!names.is_empty()).then(|| on(look, edited(real.component(), &names))));
+        // An unfinished operation has its own arguments, but never touches a range.
+        let is_edited = !names.is_empty() && look.status.situation.unfinished.is_empty();
+        found.extend(is_edited.then(|| on(look, edited(real.component(), &names))));
     }
     found
 }
@@ -88,6 +95,17 @@ fn lost_ranges(
     let is_harmless = real.component() == Component::KubeControllerManager
         && lost.iter().all(|(name, _)| *name == SERVICE_RANGE);
     if is_harmless { Vec::new() } else { lost }
+}
+
+/// Whether the controller manager is to hand out the stored Pod range. It ends if a node has a range outside of it, and some Pod
+/// networks need none.
+fn needs_pod_range(look: &Look<'_>, configured: &Manifest, real: &Manifest) -> bool {
+    let Ok(view) = &look.status.cluster else { return true };
+    let stored = configured.argument(POD_RANGE).and_then(Subnet::parse_list).unwrap_or_default();
+    let mut of_nodes = view.nodes.iter().flat_map(|node| &node.pod_ranges);
+    let is_dispensable = real.argument(ALLOCATES).is_none()
+        && view.network.plugin.as_ref().is_some_and(Plugin::can_choose_addresses);
+    !is_dispensable && of_nodes.all(|range| stored.iter().any(|whole| whole.contains(range.address)))
 }
 
 fn without_ranges(component: Component, lost: Vec<(&'static str, String)>) -> Fault {
