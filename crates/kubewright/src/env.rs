@@ -42,6 +42,7 @@ impl Surroundings {
                 join_dry_run_directory: path("KUBEADM_JOIN_DRYRUN_DIR"),
                 kubeconfig: variable("KUBECONFIG"),
                 home: path("HOME").or_else(|| path("USERPROFILE").filter(|_| IS_WINDOWS)),
+                sudo_user: variable("SUDO_USER").filter(|user| user != "root"),
             },
             search_path: variable("PATH"),
             kubeadm_version: variable("KUBEWRIGHT_KUBEADM_VERSION"),

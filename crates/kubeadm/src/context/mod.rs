@@ -75,6 +75,8 @@ pub struct Environment {
     pub kubeconfig: Option<String>,
     /// `HOME`.
     pub home: Option<PathBuf>,
+    /// `SUDO_USER`, unless that is root.
+    pub sudo_user: Option<String>,
 }
 
 /// What every operation is given besides its request.

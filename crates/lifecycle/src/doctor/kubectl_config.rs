@@ -6,12 +6,16 @@ use std::time::Duration;
 use cluster::artifacts::kubeconfig::{Cluster, Kubeconfig, User};
 use cluster::artifacts::layout::{ADMIN_KUBECONFIG, CONTROLLER_MANAGER_KUBECONFIG, KUBELET_KUBECONFIG};
 use cluster::kube::{ApiError, Client, Connection, Distrust};
-use host::{Diagnostic, Observe, Secret};
+use host::{Diagnostic, FileKind, Observe, Secret};
 use kubeadm::Environment;
 use kubeadm::config::cluster_records::{kubeconfig, surviving_authorities};
 use kubeadm::observed::manifest::certificates_dir;
 use pki::Certificate;
 use tokio::time::timeout;
+
+const IN_HOME: &str = ".kube/config";
+/// The common name in the certificate of `admin.conf`.
+const ADMINISTRATOR: &str = "kubernetes-admin";
 
 /// The current context of `kubectl`.
 pub(super) struct KubectlConfig {
@@ -21,6 +25,8 @@ pub(super) struct KubectlConfig {
     pub user_file: PathBuf,
     /// Whether one file has both entries, and no other cluster.
     pub is_alone: bool,
+    /// Whether the credentials are those of `admin.conf` by their name, and the file has no others.
+    pub is_of_administrator: bool,
     /// Whether the server is one that this node uses. Otherwise only the CA is this cluster's, which a twin has too.
     pub has_own_server: bool,
     pub authorities: Vec<Certificate>,
@@ -43,17 +49,44 @@ pub(super) enum KubectlAnswer {
     Unknown(String),
 }
 
-/// The files that `kubectl` merges, whether they exist or not.
-pub(super) fn files(environment: &Environment) -> Vec<PathBuf> {
-    match environment.kubeconfig.as_deref().filter(|list| !list.is_empty()) {
-        Some(list) => std::env::split_paths(list).filter(|path| !path.as_os_str().is_empty()).collect(),
-        None => environment.home.iter().map(|home| home.join(".kube/config")).collect(),
+/// Whether the files that a kubeconfig names are read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum FileReferences {
+    Followed,
+    /// The kubeconfig is another user's, who could let root send any file as a token.
+    Refused,
+}
+
+/// The files that `kubectl` merges, whether they exist or not. Under `sudo`, that is the file of the person, if there is one.
+pub(super) fn files(host: &dyn Observe, environment: &Environment) -> (Vec<PathBuf>, FileReferences) {
+    if let Some(list) = environment.kubeconfig.as_deref().filter(|list| !list.is_empty()) {
+        let files = std::env::split_paths(list).filter(|path| !path.as_os_str().is_empty());
+        return (files.collect(), FileReferences::Followed);
     }
+    let of_person =
+        environment.sudo_user.as_deref().and_then(|user| Some(home_of(host, user)?.join(IN_HOME)));
+    let is_file =
+        |path: &PathBuf| host.info(path).is_ok_and(|info| info.is_some_and(|it| it.kind == FileKind::File));
+    match of_person.filter(|path| host.failed_reads().ignore_for_hint(|| is_file(path))) {
+        Some(path) => (vec![path], FileReferences::Refused),
+        None => (environment.home.iter().map(|home| home.join(IN_HOME)).collect(), FileReferences::Followed),
+    }
+}
+
+/// A user of a directory service is in no local table, and usually has a home in `/home`.
+fn home_of(host: &dyn Observe, user: &str) -> Option<PathBuf> {
+    let table = String::from_utf8_lossy(&host.read(Path::new("/etc/passwd")).ok()??).into_owned();
+    let listed = table.lines().find_map(|line| line.strip_prefix(user)?.strip_prefix(':')?.split(':').nth(4));
+    Some(listed.map_or_else(|| Path::new("/home").join(user), PathBuf::from))
 }
 
 impl KubectlConfig {
     /// Merges the files as `kubectl` does: the first one that has an entry wins. Returns `None` for another cluster's context.
-    pub fn load(host: &dyn Observe, files: &[PathBuf]) -> Result<Option<Self>, String> {
+    pub fn load(
+        host: &dyn Observe,
+        files: &[PathBuf],
+        references: FileReferences,
+    ) -> Result<Option<Self>, String> {
         let mut all = Vec::new();
         for path in files {
             let Some(text) = read(host, path)?.filter(|text| !text.expose().is_empty()) else { continue };
@@ -64,13 +97,21 @@ impl KubectlConfig {
         let current = all.iter().map(|(_, it)| &it.current_context).find(|name| !name.is_empty());
         let Some(names) = current.and_then(|name| all.iter().find_map(|(_, it)| it.contexts.get(name)))
         else {
-            return Ok(None);
+            return all
+                .first()
+                .map_or(Ok(None), |(path, _)| Err(format!("{} has no current context", path.display())));
         };
         let found = all.iter().find_map(|(path, it)| Some((*path, it, it.clusters.get(names.cluster())?)));
         let Some((cluster_file, with_cluster, cluster)) = found else { return Ok(None) };
         let user = all.iter().find_map(|(path, it)| Some((*path, it.users.get(names.user())?.clone())));
         let (user_file, mut user) = user.unwrap_or_else(|| (cluster_file, User::default()));
 
+        let named = [cluster.ca_file(), user.certificate_file(), user.key_file(), user.token_file()];
+        if references == FileReferences::Refused && named.iter().any(|name| !name.is_empty()) {
+            let reason =
+                format!("{} names other files, which root does not read for its owner", user_file.display());
+            return if is_own_server(host, cluster) { Err(reason) } else { Ok(None) };
+        }
         let mut cluster = cluster.clone();
         let pem = match cluster.ca_data() {
             embedded if !embedded.is_empty() || cluster.ca_file().is_empty() => embedded,
@@ -99,6 +140,8 @@ impl KubectlConfig {
             cluster_file: cluster_file.into(),
             user_file: user_file.into(),
             is_alone: user_file == cluster_file && with_cluster.clusters.len() == 1,
+            is_of_administrator: with_cluster.users.len() == 1
+                && chain.first().is_some_and(|it| it.common_name() == ADMINISTRATOR),
             has_own_server,
             authorities,
             certificate: chain.into_iter().next(),

@@ -27,7 +27,7 @@ use serde_json::{Value, json};
 
 use super::configured::ConfiguredManifests;
 use super::fault::Fault;
-use super::kubectl_config::KubectlConfig;
+use super::kubectl_config::{FileReferences, KubectlConfig};
 use super::load::Load;
 use super::look::{Complaint, ComponentView, KubeletView, Look, RuntimeView};
 use super::objects::{Objects, OpenRequest, Storage, Webhook};
@@ -169,7 +169,7 @@ fn diagnosis(case: Case) -> (Vec<Fault>, Vec<String>) {
         status: &case.status,
         node: Some("a".into()),
         is_administrator: true,
-        kubectl: KubectlConfig::load(host, &case.kubeconfigs).unwrap(),
+        kubectl: KubectlConfig::load(host, &case.kubeconfigs, FileReferences::Followed).unwrap(),
         kubectl_reaches_cluster: case.kubectl_reaches_cluster,
         configured: case.configured,
         failed: FailedObservations::default(),

@@ -107,6 +107,12 @@ fn advised(look: &Look<'_>, own: &KubectlConfig, path: &Path, fault: Fault) -> F
     let is_of_root = exposed(look.host, path).is_ok_and(|exposed| exposed.is_none());
     // Replacing the file would lose any other clusters in it.
     if own.is_alone && own.has_own_server && is_of_root && !path.starts_with(KUBERNETES_DIR) {
+        // Only a file of another cluster has nothing that could work. Otherwise, its credentials may have been revoked on purpose.
+        if fault.code != FOREIGN && !own.is_of_administrator {
+            let text = "if the file is meant for an administrator, and needs no other user, replace it";
+            let replace = format!("cp --backup=numbered {ADMIN_KUBECONFIG} {}", ShellWord::of(path));
+            return fault.advise(Step::decision(text).running(replace)).advise(for_owner);
+        }
         return fault
             .repair(
                 format!("replace it by a copy of {ADMIN_KUBECONFIG}, and keep the former one"),

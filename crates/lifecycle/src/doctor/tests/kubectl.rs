@@ -29,7 +29,9 @@ fn a_week_later(files: &[(&str, String)]) -> Case {
 
 #[test]
 fn an_expired_copy_is_an_error_only_if_it_names_this_cluster() {
-    let mut own = kubeconfig(&authority(), "admin");
+    let found = faults(a_week_later(&[(OWN, kubeconfig(&authority(), "viewer").render())]));
+    assert_eq!((found[0].code.0, found[0].fix.is_some()), ("doctor.kubeconfig-expired", false));
+    let mut own = kubeconfig(&authority(), "kubernetes-admin");
     let found = faults(a_week_later(&[(OWN, own.render())]));
     assert_eq!((found[0].code.0, found[0].fix.is_some()), ("doctor.kubeconfig-expired", true));
     own.clusters.values_mut().for_each(|cluster| cluster.set_server("https://elsewhere:6443"));
@@ -67,7 +69,8 @@ fn credentials_that_the_server_refuses_are_found() {
     let mut machine = FakeHost::ready();
     machine.file(ADMIN_KUBECONFIG, api.kubeconfig("")).file(OWN, api.kubeconfig(""));
     let (answer, _) = Testbed::new(machine).run(async |context| {
-        let mut own = KubectlConfig::load(context.host, &[OWN.into()]).unwrap().unwrap();
+        let mut own =
+            KubectlConfig::load(context.host, &[OWN.into()], FileReferences::Followed).unwrap().unwrap();
         own.ask(Duration::from_secs(600)).await;
         own.answer
     });
