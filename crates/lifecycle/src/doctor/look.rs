@@ -101,6 +101,21 @@ pub(super) struct KubeletView {
     pub complaint: Option<Complaint>,
 }
 
+/// A field of the kubelet's configuration, and the flag that overrides it.
+pub(super) type KubeletSetting = (&'static str, &'static str);
+
+impl KubeletView {
+    /// The value of a flag in the kubelet's command line.
+    pub fn flag(&self, name: &str) -> Option<&str> {
+        self.service.0.as_ref()?.flag(&[&format!("--{name}")])
+    }
+
+    /// The text that the kubelet has for a setting.
+    pub fn setting(&self, (field, flag): KubeletSetting) -> Option<&str> {
+        self.flag(flag).or_else(|| self.config[field].as_str())
+    }
+}
+
 /// The container runtime of this machine.
 pub(super) struct RuntimeView {
     /// The runtime's conditions that are false.

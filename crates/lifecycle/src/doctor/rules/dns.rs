@@ -7,13 +7,16 @@ use kubeadm::observed::evidence;
 use serde_json::Value;
 
 use super::Rule;
-use super::kubelet::{RESTART, set_field};
+use super::kubelet::{RESTART, set_field, set_flag};
 use super::network::recreate_addon;
 use crate::doctor::advice::Step;
 use crate::doctor::fault::Fault;
-use crate::doctor::look::Look;
+use crate::doctor::look::{KubeletSetting, Look};
 use crate::doctor::objects::Objects;
 use crate::doctor::part::Part;
+
+const SERVER_SETTING: KubeletSetting = ("clusterDNS", "cluster-dns");
+const RESOLVER_SETTING: KubeletSetting = ("resolvConf", "resolv-conf");
 
 pub(super) const RULES: &[Rule] = &[switched_off, without_configuration, elsewhere, resolver, failing];
 
@@ -76,8 +79,10 @@ fn elsewhere(look: &Look<'_>) -> Vec<Fault> {
         let all = value.as_array().into_iter().flatten().filter_map(Value::as_str);
         all.filter_map(parse_ip).collect()
     };
-    let (asked, there) =
-        (addresses(&look.kubelet.config["clusterDNS"]), addresses(&service["spec"]["clusterIPs"]));
+    let flag = look.kubelet.flag(SERVER_SETTING.1);
+    let of_flag = flag.map(|list| list.split(',').filter_map(parse_ip).collect());
+    let asked = of_flag.unwrap_or_else(|| addresses(&look.kubelet.config[SERVER_SETTING.0]));
+    let there = addresses(&service["spec"]["clusterIPs"]);
     // A node-local DNS cache has its own link-local address.
     let is_link_local = |ip: &std::net::IpAddr| matches!(ip, std::net::IpAddr::V4(ip) if ip.is_link_local());
     if asked.is_empty() || there.is_empty() || asked.iter().any(|ip| there.contains(ip) || is_link_local(ip))
@@ -91,8 +96,9 @@ fn elsewhere(look: &Look<'_>) -> Vec<Fault> {
     let is_listed = |wrong: &std::net::IpAddr| {
         look.text(&path).is_some_and(|content| content.contains(&format!("clusterDNS:\n- {wrong}\n")))
     };
-    let correct = match (asked.as_slice(), there.as_slice()) {
-        ([wrong], [right, ..]) if is_listed(wrong) => Step::repair(
+    let correct = match (flag, asked.as_slice(), there.as_slice()) {
+        (Some(present), _, [right, ..]) => set_flag(look, SERVER_SETTING.1, present, &right.to_string()),
+        (None, [wrong], [right, ..]) if is_listed(wrong) => Step::repair(
             text,
             format!("sed -i '/^clusterDNS:/{{n;s/.*/- {right}/}}' {}", ShellWord::of(&path)),
         ),
@@ -115,7 +121,7 @@ fn use_other_resolver(look: &Look<'_>, present: &str) -> Vec<Step> {
     let has_servers =
         |path: &&str| name_servers(&look.text(path).unwrap_or_default()).iter().any(|it| !it.is_loopback());
     match ["/run/systemd/resolve/resolv.conf", RESOLVER].into_iter().find(has_servers) {
-        Some(path) => set_field(look, "resolvConf", path),
+        Some(path) => set_field(look, RESOLVER_SETTING, path),
         None => vec![
             Step::decision(format!(
                 "put name servers outside this machine into {present}, or into another file that you name as resolvConf in {}",
@@ -139,7 +145,7 @@ fn resolver(look: &Look<'_>) -> Vec<Fault> {
     if look.node.is_none() || look.kubelet.config.is_null() {
         return Vec::new();
     }
-    let path = look.kubelet.config["resolvConf"].as_str().unwrap_or(RESOLVER);
+    let path = look.kubelet.setting(RESOLVER_SETTING).unwrap_or(RESOLVER);
     if path.is_empty() {
         return Vec::new();
     }

@@ -16,7 +16,7 @@ use super::static_pods::stop_listener;
 use crate::doctor::advice::Step;
 use crate::doctor::fault::Fault;
 use crate::doctor::fix::Fix;
-use crate::doctor::look::Look;
+use crate::doctor::look::{KubeletSetting, Look};
 use crate::doctor::part::Part;
 
 pub(super) const RULES: &[Rule] =
@@ -25,8 +25,14 @@ pub(super) const RULES: &[Rule] =
 pub(super) const SERVICE: &str = "kubelet";
 pub(super) const RESTART: &str = "systemctl restart kubelet";
 
+const STATIC_PODS: KubeletSetting = ("staticPodPath", "pod-manifest-path");
+
 /// Sets a field of the kubelet's configuration, and restarts the kubelet. Upgrades copy `instance-config.yaml` into that file.
-pub(super) fn set_field(look: &Look<'_>, field: &str, value: &str) -> Vec<Step> {
+pub(super) fn set_field(look: &Look<'_>, (field, flag): KubeletSetting, value: &str) -> Vec<Step> {
+    let restart = Step::repair("then restart the kubelet", RESTART);
+    if let Some(present) = look.kubelet.flag(flag) {
+        return vec![set_flag(look, flag, present, value), restart];
+    }
     let (config, key) = (look.kubelet.service.config(), format!("{field}:"));
     let has_line = |path: &&Path| {
         let is_whole = |rest: &str| !rest.trim().is_empty() && !rest.trim().starts_with(['|', '>']);
@@ -43,7 +49,21 @@ pub(super) fn set_field(look: &Look<'_>, field: &str, value: &str) -> Vec<Step> 
     } else {
         Step::decision(format!("{text} in {}", config.display()))
     };
-    vec![set, Step::repair("then restart the kubelet", RESTART)]
+    vec![set, restart]
+}
+
+/// Changes a flag in the environment file that has it. A unit or a drop-in takes a person.
+pub(super) fn set_flag(look: &Look<'_>, flag: &str, present: &str, value: &str) -> Step {
+    let (old, text) = (format!("--{flag}={present}"), format!("set the kubelet's flag --{flag} to {value}"));
+    let files = look.kubelet.service.0.iter().flat_map(|service| &service.environment_files);
+    let is_plain = !format!("{present}{value}").contains([',', '&', '\\', '[', '*', '$']);
+    match files.rev().find(|path| is_plain && look.text(path).is_some_and(|content| content.contains(&old))) {
+        Some(path) => {
+            let script = ShellWord::new(&format!("s,{old},--{flag}={value},"));
+            Step::repair(text, format!("sed -i {script} {}", ShellWord::of(path)))
+        }
+        None => Step::decision(format!("{text}, where its service sets it")).running("systemctl cat kubelet"),
+    }
 }
 
 fn stopped(look: &Look<'_>) -> Vec<Fault> {
@@ -116,7 +136,7 @@ fn without_program(look: &Look<'_>) -> Vec<Fault> {
 
 /// The kubelet's `staticPodPath` is not the manifest directory.
 fn other_manifests(look: &Look<'_>) -> Vec<Fault> {
-    let path = look.kubelet.config["staticPodPath"].as_str().unwrap_or_default();
+    let path = look.kubelet.setting(STATIC_PODS).unwrap_or_default();
     let is_wrong = look.status.has_control_plane
         && look.kubelet.config.is_object()
         && Path::new(path) != Path::new(MANIFESTS_DIR);
@@ -125,7 +145,7 @@ fn other_manifests(look: &Look<'_>) -> Vec<Fault> {
         let message =
             format!("the kubelet looks for static Pods in {told}, but the manifests are in {MANIFESTS_DIR}");
         on(look, Fault::cause(Part::Kubelet, Code("doctor.kubelet-unconfigured"), message))
-            .advise_all(set_field(look, "staticPodPath", MANIFESTS_DIR))
+            .advise_all(set_field(look, STATIC_PODS, MANIFESTS_DIR))
     };
     is_wrong.then(fault).into_iter().collect()
 }

@@ -106,7 +106,11 @@ fn absent(look: &Look<'_>, reason: &str) -> Fault {
             Code("doctor.runtime-elsewhere"),
             format!("the kubelet looks for the container runtime at {endpoint}, but it listens at {other}"),
         )
-        .advise_all(set_field(look, "containerRuntimeEndpoint", other)),
+        .advise_all(set_field(
+            look,
+            ("containerRuntimeEndpoint", "container-runtime-endpoint"),
+            other,
+        )),
         None => {
             Fault::effect(Part::Runtime, Code("doctor.runtime-failing"), "the container runtime does not run")
                 .seen(format!("{endpoint}: {reason}"))
