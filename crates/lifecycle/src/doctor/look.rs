@@ -16,6 +16,7 @@ use host::{Diagnostic, HostError, Observe};
 use jiff::Timestamp;
 use kubeadm::Context;
 use kubeadm::actions::components::health::{self, HealthTarget};
+use kubeadm::observed::anonymous_access::{AnonymousRefusal, observe_discovery};
 use kubeadm::observed::etcd::events::{self, EventsEtcdHealth};
 use kubeadm::observed::evidence::{self, LastWords};
 use kubeadm::observed::kubelet_service::KubeletService;
@@ -67,6 +68,8 @@ pub(super) struct Look<'a> {
     pub etcd_hosts: Vec<(String, Validity)>,
     /// The kubelet's API server URL and the error, if that server does not respond.
     pub endpoint_complaint: Option<(String, Complaint)>,
+    /// Why the API server refuses the first request of a node that joins with a token.
+    pub discovery_refusal: Option<AnonymousRefusal>,
     /// `None` if the API server does not respond in time.
     pub objects: Option<Objects>,
     /// The lost files, and how they would come back without fetching anything.
@@ -229,7 +232,14 @@ impl<'a> Look<'a> {
             let found = complaints.iter().find(|(component, _)| *component == view.component);
             view.complaint = found.map(|(_, complaint)| complaint.clone());
         }
-        let (events_etcd, etcd_hosts) = tokio::join!(events::observe(host), etcd_hosts(host, &failed));
+        let (events_etcd, etcd_hosts, discovery_refusal) =
+            tokio::join!(events::observe(host), etcd_hosts(host, &failed), async {
+                objects.as_ref().filter(|_| status.has_control_plane)?;
+                let refusal = discovery_refusal(host, &status.kubeconfig, patience).await;
+                refusal
+                    .inspect_err(|reason| failed.add("whether nodes can join with a token", reason))
+                    .ok()?
+            });
         let service = KubeletService::observe(host);
         let config_maps = objects.as_ref().and_then(|objects| objects.config_maps.as_ref());
         let configured = match (&node, config_maps) {
@@ -263,6 +273,7 @@ impl<'a> Look<'a> {
             events_etcd,
             etcd_hosts,
             endpoint_complaint,
+            discovery_refusal,
             objects,
             repair,
             is_restart_due: fix::is_restart_due(context),
@@ -331,6 +342,18 @@ async fn endpoint_complaint(host: &dyn Observe) -> Option<(String, Complaint)> {
     let target = HealthTarget { name: Component::KubeApiServer.name(), server, path: LIVEZ.into() };
     let complaint = Complaint::of(health::complaint(&target)).await?;
     Some((target.server, complaint))
+}
+
+async fn discovery_refusal(
+    host: &dyn Observe,
+    kubeconfig: &Path,
+    patience: Duration,
+) -> Result<Option<AnonymousRefusal>, String> {
+    let text =
+        host.read(kubeconfig).map_err(|e| Diagnostic::of(&e).one_line())?.ok_or("the kubeconfig is gone")?;
+    timeout(patience, observe_discovery(&String::from_utf8_lossy(&text)))
+        .await
+        .map_err(|_| "the API server is slow")?
 }
 
 async fn etcd_hosts(host: &dyn Observe, failed: &FailedObservations) -> Vec<(String, Validity)> {

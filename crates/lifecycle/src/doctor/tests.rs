@@ -184,6 +184,7 @@ fn diagnosis(case: Case) -> (Vec<Fault>, Vec<String>) {
         events_etcd: case.events_etcd,
         etcd_hosts: case.etcd_hosts,
         endpoint_complaint: None,
+        discovery_refusal: None,
         objects: Some(case.objects),
         repair: case.repair,
         is_restart_due: false,

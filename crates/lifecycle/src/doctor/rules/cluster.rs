@@ -4,6 +4,7 @@ use cluster::artifacts::addons::windows::KUBE_PROXY_WINDOWS;
 use cluster::artifacts::rbac::BOOTSTRAP_TOKEN_GROUP;
 use host::{Code, ShellWord};
 use jiff::{SignedDuration, Timestamp};
+use kubeadm::observed::anonymous_access::AnonymousRefusal;
 use kubeadm::observed::node_object::condition;
 use serde_json::Value;
 
@@ -15,8 +16,9 @@ use crate::doctor::objects::Webhook;
 use crate::doctor::part::Part;
 use crate::doctor::system_pod::SystemPod;
 
-pub(super) const RULES: &[Rule] = &[endpoint, webhooks, api_services, join_rights, requests, pods];
+pub(super) const RULES: &[Rule] = &[endpoint, webhooks, api_services, join_rights, discovery, requests, pods];
 
+const JOIN_RIGHTS: Code = Code("doctor.join-rights");
 /// A Pod may take this long to start, and a CSR this long to be approved, before it is reported.
 const PENDING_GRACE_PERIOD: SignedDuration = SignedDuration::from_mins(2);
 
@@ -136,10 +138,15 @@ fn join_rights(look: &Look<'_>) -> Vec<Fault> {
         )
     };
     let message = "no node can join: ClusterRole or ClusterRoleBinding kubeadm:get-nodes is missing";
-    vec![
-        Fault::cause(Part::Administration, Code("doctor.join-rights"), message)
-            .advise_all(missing.iter().map(create)),
-    ]
+    vec![Fault::cause(Part::Administration, JOIN_RIGHTS, message).advise_all(missing.iter().map(create))]
+}
+
+/// Some clusters refuse anonymous requests on purpose, so this is no error.
+fn discovery(look: &Look<'_>) -> Vec<Fault> {
+    let fault = |refusal: &AnonymousRefusal| {
+        Fault::note(Part::Administration, JOIN_RIGHTS, &refusal.message).decide(&refusal.remedy)
+    };
+    look.discovery_refusal.iter().map(fault).collect()
 }
 
 fn age(created: Option<Timestamp>, now: Timestamp) -> SignedDuration {
