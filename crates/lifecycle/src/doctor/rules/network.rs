@@ -38,8 +38,9 @@ fn configuration(look: &Look<'_>) -> Vec<Fault> {
     let Some(first) = look.observed("the network configuration", network::configuration(look.host)) else {
         return Vec::new();
     };
+    let not_ready = runtime.missing.iter().find(|condition| condition.name == NETWORK_READY);
     let Some(path) = first else {
-        if !runtime.missing.iter().any(|condition| condition.name == NETWORK_READY) {
+        if not_ready.is_none() {
             return Vec::new();
         }
         let plugin = cluster_network(look).and_then(|network| network.plugin.as_ref());
@@ -90,7 +91,9 @@ fn configuration(look: &Look<'_>) -> Vec<Fault> {
     let missing = programs.filter_map(Value::as_str).filter(|program| !has(program));
     let missing: Vec<&str> = missing.collect();
     if missing.is_empty() {
-        return Vec::new();
+        return Vec::from_iter(
+            not_ready.map(|condition| not_loaded(look, &path).on(node).seen(&condition.message)),
+        );
     }
     let message =
         format!("the network program {} is missing, so new Pods get no addresses", missing.join(", "));
@@ -101,6 +104,19 @@ fn configuration(look: &Look<'_>) -> Vec<Fault> {
             .decide("install the package kubernetes-cni, or restart the Pod of the network that brings the program")
        .advise(Step::alternative("or install the plugins of the project").running("kubewright node prepare")),
     ]
+}
+
+/// containerd does not notice a file that was moved into its directory.
+fn not_loaded(look: &Look<'_>, path: &Path) -> Fault {
+    let message =
+        format!("the container runtime has not loaded the network configuration {}", path.display());
+    let text = "restart the runtime; containers keep running";
+    Fault::effect(Part::PodNetwork, Code("doctor.network-configuration"), message).advise(
+        match super::runtime::service(look) {
+            Some(service) => Step::repair(text, format!("systemctl restart {service}")),
+            None => Step::decision(text),
+        },
+    )
 }
 
 fn plugin(look: &Look<'_>) -> Vec<Fault> {

@@ -19,7 +19,7 @@ use crate::doctor::part::Part;
 pub(super) const RULES: &[Rule] = &[unreachable, not_ready];
 
 /// The service behind the socket that the kubelet calls, if this machine has it.
-fn service(look: &Look<'_>) -> Option<&'static str> {
+pub(super) fn service(look: &Look<'_>) -> Option<&'static str> {
     let service = cri::endpoint::service(&cri::endpoint::parse(&look.endpoint).ok()?)?;
     exists(look.host, service).unwrap_or(false).then_some(service)
 }

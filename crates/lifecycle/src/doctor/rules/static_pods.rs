@@ -245,7 +245,16 @@ fn failing(look: &Look<'_>) -> Vec<Fault> {
             _ => Step::inspection("read the kubelet's log", "journalctl -u kubelet -n 50 --no-pager"),
         };
         let fault = fault.seen_if(said).slowness_if(view.is_slow());
-        Some(fault.advise(read_log).decide(format!("correct what the log shows, for example in {path}")))
+        let restore = (view.component == Component::Etcd && !view.is_running()).then(|| {
+            Step::alternative("or, if its data is damaged and no other member works, restore a backup")
+                .running("kubewright etcd restore --help")
+        });
+        Some(
+            fault
+                .advise(read_log)
+                .decide(format!("correct what the log shows, for example in {path}"))
+                .advise_all(restore),
+        )
     };
     look.components.iter().filter_map(fault).collect()
 }
