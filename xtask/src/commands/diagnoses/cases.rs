@@ -36,6 +36,8 @@ pub struct Fault {
     pub after: Option<String>,
     #[serde(default)]
     pub changes_cluster: bool,
+    #[serde(default)]
+    pub needs_flannel: bool,
 }
 
 #[derive(Deserialize)]

@@ -4,11 +4,14 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
+use dev::components::{default_cache_dir, ensure_flannel};
 use serde::Deserialize;
 
 use super::cases::{self, CONTROL_PLANE};
+use crate::commands::DEFAULT_VERSION;
 use crate::commands::packages::answer;
 use crate::error::Error;
+use crate::progress::Progress;
 
 /// Where the program under test is put. Nodes that kubeadm has set up do not have it, and those of an earlier run have an older one.
 const PROGRAM: &str = "/usr/local/bin/kubewright";
@@ -97,6 +100,14 @@ impl Cluster<'_> {
         let place = format!("{}/{machine}:{PROGRAM}", self.name);
         answer(Command::new(self.program).args(["dev", "cp"]).arg(self.program).arg(place))?;
         self.shell(machine, &format!("chmod 755 {PROGRAM}"), &[]).map(drop)
+    }
+
+    /// Gives all machines the images of Flannel, which they cannot pull.
+    pub fn load_flannel(&self, mut progress: &Progress) -> Result<(), Error> {
+        let images = ensure_flannel(&default_cache_dir(), DEFAULT_VERSION, &mut progress)?;
+        let archives = images.iter().map(|image| &image.archive);
+        answer(Command::new(self.program).args(["dev", "load", "--cluster", &self.name]).args(archives))
+            .map(drop)
     }
 
     pub fn down(&self) {

@@ -15,7 +15,7 @@ advised() { as_printed "$ADVISED" "$@"; }
 alternative() { as_printed "$ALTERNATIVE" "$@"; }
 
 # keep PATH..., put_back PATH...: the copies stand for what a person remembers, or installs again.
-keep() { mkdir -p /root/kept; cp -a --parents --remove-destination "$@" /root/kept; }
+keep() { mkdir -p /root/kept; (cd /; cp -a --parents --remove-destination "$@" /root/kept); }
 put_back() { for path; do cp -a "/root/kept$path" /root/kept/new; mv /root/kept/new "$path"; done; }
 
 # add_argument COMPONENT ARGUMENT: the kubelet would also read the temporary file of `sed -i`.

@@ -158,6 +158,9 @@ fn try_faults(
     faults: &[Fault],
     progress: &Progress,
 ) -> Result<CaseOutcome, Error> {
+    if faults.iter().any(|fault| fault.needs_flannel) {
+        cluster.load_flannel(progress)?;
+    }
     let mut trial = Trial::new(cluster, faults);
     let verdict = match trial.make()? {
         Ok(()) => trial.repair()?,
