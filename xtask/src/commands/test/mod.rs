@@ -51,13 +51,15 @@ pub const FLAGS: &[Flag] = &[
 /// releases` compares the rest.
 const OLDER_RELEASES: &str = "files/config/,files/v1beta3/";
 
+const LOWEST_PRIORITY: i32 = 19;
+
 const PARTS: [&str; 4] = ["lints", "unit", "differential", "end-to-end"];
 
 /// The file of `tests/together` that shows what the README promises.
 const LIFE: &str = "life";
 
 /// Runs the tests, writes `target/test-report.json`, and fails if any of them failed. What fails fastest comes first,
-/// and after a failed lint or unit test nothing more is built.
+/// and after a failed lint or unit test no cluster is made.
 pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let only = arguments.text("--only");
     if let Some(part) = only.filter(|part| !PARTS.contains(part)) {
@@ -67,14 +69,20 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     let progress = Progress::begin();
     let tell = |line: &str| progress.tell(line);
     let mut report = Report::default();
-    if wanted("lints") {
-        tell("rustfmt and clippy");
-        lints::run(&mut report)?;
-    }
-    if wanted("unit") && report.failed() == 0 {
-        tell("unit and golden tests");
-        unit::run(&mut report)?;
-    }
+    thread::scope(|scope| {
+        if only.is_none() {
+            scope.spawn(|| build_components_meanwhile(&progress));
+        }
+        if wanted("lints") {
+            tell("rustfmt and clippy");
+            lints::run(&mut report)?;
+        }
+        if wanted("unit") && report.failed() == 0 {
+            tell("unit and golden tests");
+            unit::run(&mut report)?;
+        }
+        Ok::<_, Error>(())
+    })?;
     if (wanted("differential") || wanted("end-to-end")) && report.failed() == 0 {
         let (program, comparer) = (build::chosen_for_tests(&arguments)?, build::tool("acceptance")?);
         components::ensure_host_packages(&mut &progress)?;
@@ -106,6 +114,17 @@ pub fn run(arguments: Arguments) -> Result<ExitCode, Error> {
     report.failures().for_each(|name| println!("failed: {name}"));
     println!("\n{} passed, {} failed", report.passed(), report.failed());
     Ok(if report.failed() == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Fills the cache while the compiler leaves a processor idle, and the compiler works while this waits for downloads. A failure is
+/// left to the step that needs the components, which tries again.
+fn build_components_meanwhile(mut progress: &Progress) {
+    // On Linux, this concerns only this thread and what it starts.
+    let _ = rustix::process::nice(LOWEST_PRIORITY);
+    let cache = components::default_cache_dir();
+    if components::ensure(&cache, DEFAULT_VERSION, &mut progress).is_ok() {
+        let _ = components::ensure_oldest_upgrade(&cache, &mut progress);
+    }
 }
 
 /// Gives the program and the kubeadm of each release the same input.
