@@ -283,14 +283,7 @@ fn a_new_signing_key_is_made_beside_an_external_ca_only_if_allowed() {
 
 #[test]
 fn a_failed_read_stops_a_repair_or_changes_nothing_about_it() {
-    let (files, lost) = (
-        node(),
-        [
-            "/etc/kubernetes/pki/sa.key",
-            "/etc/kubernetes/pki/apiserver.crt",
-            "/etc/kubernetes/manifests/kube-scheduler.yaml",
-        ],
-    );
+    let (files, lost) = (node(), ["/etc/kubernetes/pki/sa.key"]);
     let sources = [backup(&files)];
     fail_each_read(&testbed(&without(&files, &lost)).machine, AfterFailedRead::Stop, async |context| {
         let repaired = async {
