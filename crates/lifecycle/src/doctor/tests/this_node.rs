@@ -221,3 +221,30 @@ fn the_only_manifest_of_a_component_is_never_moved_away() {
     assert!(!moves(&[("scheduler.yaml", POD)]));
     assert!(!moves(&[("kube-scheduler.yaml", POD), ("scheduler.yaml", &POD.replace("kube-system", "own"))]));
 }
+
+#[test]
+fn the_machine() {
+    check(|case| case.machine.free_space = 1 << 20, &["disk-full"]);
+    let swap = "Filename Type Size Used Priority\n/dev/sda2 partition 1 0 -2\n";
+    check(|case| _ = case.machine.file("/proc/swaps", swap), &["-swap"]);
+    let mut case = healthy();
+    case.machine.file("/proc/swaps", swap);
+    // Without an fstab entry, systemd would activate the swap partitions that it finds.
+    assert!(faults(case)[0].help().unwrap().contains("add the option noauto to the swap entries"));
+    check(
+        |case| {
+            case.machine.file("/proc/swaps", swap);
+            case.kubelet.complaint = Some("refused".into());
+        },
+        &["swap"],
+    );
+    check(|case| _ = case.machine.file("/proc/sys/net/ipv4/ip_forward", "0\n"), &["forwarding"]);
+    // Pods of an IPv6 cluster have no IPv4 addresses.
+    check(
+        |case| {
+            case.machine.file("/proc/sys/net/ipv4/ip_forward", "0\n");
+            case.kubelet.config["clusterDNS"] = json!(["fd00::a"]);
+        },
+        &[],
+    );
+}
