@@ -13,6 +13,8 @@ use kubeadm::observed::manifest::certificates_dir;
 use pki::Certificate;
 use tokio::time::timeout;
 
+use super::unseen::FailedObservations;
+
 const IN_HOME: &str = ".kube/config";
 /// The common name in the certificate of `admin.conf`.
 const ADMINISTRATOR: &str = "kubernetes-admin";
@@ -57,20 +59,38 @@ pub(super) enum FileReferences {
     Refused,
 }
 
-/// The files that `kubectl` merges, whether they exist or not. Under `sudo`, that is the file of the person, if there is one.
-pub(super) fn files(host: &dyn Observe, environment: &Environment) -> (Vec<PathBuf>, FileReferences) {
+/// The files that `kubectl` merges, whether they exist or not. Under `sudo`, that is the file of the person, unless root has one.
+pub(super) fn files(
+    host: &dyn Observe,
+    environment: &Environment,
+    failed: &FailedObservations,
+) -> (Vec<PathBuf>, FileReferences) {
     if let Some(list) = environment.kubeconfig.as_deref().filter(|list| !list.is_empty()) {
         let files = std::env::split_paths(list).filter(|path| !path.as_os_str().is_empty());
         return (files.collect(), FileReferences::Followed);
     }
+    let own = environment.home.as_ref().map(|home| home.join(IN_HOME));
+    // A pipe would block the read, and root may be denied in a home on NFS.
+    let content = |path: &PathBuf| {
+        host.failed_reads().ignore_for_hint(|| {
+            host.info(path).ok()?.filter(|info| matches!(info.kind, FileKind::File | FileKind::Link))?;
+            host.read_small_text(path).ok()?.map(Secret::new)
+        })
+    };
     let of_person =
         environment.sudo_user.as_deref().and_then(|user| Some(home_of(host, user)?.join(IN_HOME)));
-    let is_file =
-        |path: &PathBuf| host.info(path).is_ok_and(|info| info.is_some_and(|it| it.kind == FileKind::File));
-    match of_person.filter(|path| host.failed_reads().ignore_for_hint(|| is_file(path))) {
-        Some(path) => (vec![path], FileReferences::Refused),
-        None => (environment.home.iter().map(|home| home.join(IN_HOME)).collect(), FileReferences::Followed),
+    let of_person = of_person.and_then(|path| Some((content(&path)?, path)));
+    match (of_person, own.as_ref().and_then(content)) {
+        (Some((_, path)), None) => return (vec![path], FileReferences::Refused),
+        (Some((theirs, path)), Some(of_root)) if theirs != of_root => {
+            failed.add(
+                format_args!("whether kubectl works with {}", path.display()),
+                "run `doctor` without sudo too",
+            );
+        }
+        _ => {}
     }
+    (Vec::from_iter(own), FileReferences::Followed)
 }
 
 /// A user of a directory service is in no local table, and usually has a home in `/home`.

@@ -177,7 +177,7 @@ impl<'a> Look<'a> {
             || repair.lost().any(|lost| lost.readers.contains(&Reader::Kubelet));
         let node = is_node.then(|| this_node::name_on_disk(host).unwrap_or_else(|| host_name(host)));
         let failed = FailedObservations::default();
-        let (kubectl_files, references) = kubectl_config::files(host, context.environment);
+        let (kubectl_files, references) = kubectl_config::files(host, context.environment, &failed);
         let kubectl = KubectlConfig::load(host, &kubectl_files, references);
         let mut kubectl =
             kubectl.inspect_err(|reason| failed.add("whether kubectl works", reason)).unwrap_or_default();
