@@ -319,12 +319,12 @@ fn as_last_run(base: &Manifest, pod: &Manifest, keeps_resources: bool) -> Manife
     own["image"] = container["image"].clone();
     merge_list(own, container, "env");
     merge_list(own, container, "volumeMounts");
-    // The Pod has defaults for what a manifest leaves out of these.
     for field in ["livenessProbe", "readinessProbe", "startupProbe", "ports"] {
-        if !container[field].is_null()
-            && (own[field].is_null() || !has_fields_of(&container[field], &own[field]))
+        if without_defaults(&container[field]) != without_defaults(&own[field])
+            && let Some(fields) = own.as_object_mut()
         {
-            own[field] = container[field].clone();
+            fields.insert(field.into(), container[field].clone());
+            fields.retain(|_, value| !value.is_null());
         }
     }
     // The API server spells quantities in its own way.
@@ -336,6 +336,22 @@ fn as_last_run(base: &Manifest, pod: &Manifest, keeps_resources: bool) -> Manife
         merge_list(own, container, "args");
     }
     Manifest::of(merged, base.component())
+}
+
+/// A probe or a list of ports without what the API server adds, so that those of a Pod and of its manifest are equal.
+fn without_defaults(value: &Value) -> Value {
+    let defaults = json!({
+        "initialDelaySeconds": 0, "timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3,
+        "scheme": "HTTP", "protocol": "TCP", "hostPort": value["containerPort"],
+    });
+    match value {
+        Value::Array(items) => items.iter().map(without_defaults).collect(),
+        Value::Object(fields) => {
+            let own = fields.iter().filter(|(name, value)| defaults[name.as_str()] != **value);
+            own.map(|(name, value)| (name.clone(), without_defaults(value))).collect()
+        }
+        other => other.clone(),
+    }
 }
 
 /// Replaces a list with that of the Pod. The Pod may lack fields of an item, and has defaults that a manifest leaves out.
@@ -355,10 +371,7 @@ fn merge_list(own: &mut Value, pod: &Value, field: &str) {
 fn has_fields_of(whole: &Value, part: &Value) -> bool {
     match part {
         Value::Object(fields) => fields.iter().all(|(name, value)| has_fields_of(&whole[name], value)),
-        Value::Array(items) if items.iter().any(Value::is_object) => whole.as_array().is_some_and(|all| {
-            all.len() == items.len() && all.iter().zip(items).all(|(it, item)| has_fields_of(it, item))
-        }),
-        _ => whole == part || (whole.is_null() && [json!(""), json!(false), json!(0)].contains(part)),
+        _ => whole == part || (whole.is_null() && (*part == "" || *part == false)),
     }
 }
 
@@ -399,7 +412,11 @@ mod tests {
         let base = with_probe(json!({ "httpGet": { "port": 1 } }));
         let same = with_probe(json!({ "httpGet": { "port": 1, "scheme": "HTTP" }, "periodSeconds": 10 }));
         assert_eq!(as_last_run(&base, &same, true).pod(), base.pod());
-        let edited = with_probe(json!({ "tcpSocket": { "port": 1 } }));
-        assert_eq!(as_last_run(&base, &edited, true).pod(), edited.pod());
+        let longer = with_probe(json!({ "httpGet": { "port": 1, "httpHeaders": [{ "name": "a" }] } }));
+        for edited in
+            [longer, with_probe(json!({ "tcpSocket": { "port": 1 } })), scheduler("--v=1", json!([]))]
+        {
+            assert_eq!(as_last_run(&base, &edited, true).pod(), edited.pod());
+        }
     }
 }
