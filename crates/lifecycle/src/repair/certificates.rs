@@ -217,7 +217,8 @@ impl Planner<'_> {
                 servers.is_empty() || servers.iter().any(|(_, server)| server == cluster.server());
             Some(is_current && embedded.is_none_or(|chain| self.is_usable(&chain, &CA)))
         };
-        let mut copies = Self::copies(self.own_sources(), &path, role);
+        let mut copies =
+            Self::copies(self.own_sources().filter(|source| !self.is_rejected(source, &path)), &path, role);
         if let Some(copy) = copies.find(|(source, _)| source.kubeconfig(&path).and_then(fits) == Some(true)) {
             return Ok(Recovered::copied(copy));
         }

@@ -27,6 +27,19 @@ impl Planner<'_> {
     /// The base is this node's latest copy, or else what the configuration gives. The Pod that ran last is newer than both,
     /// but of a manifest that the user wants replaced, it has the same mistake.
     pub(super) fn manifest(&self, component: Component, damage: Damage) -> Result<Recovered, Obstacle> {
+        // A backup that the user has chosen may well be right, and what the configuration gives would lack its edits.
+        let is_chosen = |source: &&FileSource| source.kind == SourceKind::Backup && source.time.is_none();
+        if let Some(same) = self
+            .own_sources()
+            .filter(is_chosen)
+            .find(|it| self.is_rejected(it, component.manifest().as_ref()))
+        {
+            let help = "name an older backup. Without --from-backup, the manifest is made again, and may lose edits by hand";
+            return Err(Obstacle::Refused {
+                reason: format!("{} has the same file", same.name),
+                help: help.into(),
+            });
+        }
         let is_current =
             |version: Option<String>| version.is_none() || self.version.is_none() || version == self.version;
         let copy = self

@@ -354,7 +354,8 @@ impl<'a> Planner<'a> {
     /// A file that only its reader knows, such as an audit policy. Other nodes usually have the same.
     fn other_file(&self, lost: &LostFile) -> Result<Recovered, Obstacle> {
         let of_other_node = || {
-            let (source, file) = Self::copies(self.sources.iter().copied(), &lost.path, lost.role).next()?;
+            let sources = self.sources.iter().copied().filter(|source| !self.is_rejected(source, &lost.path));
+            let (source, file) = Self::copies(sources, &lost.path, lost.role).next()?;
             Some(Recovered::copied((source, file)).doubting("that is the file of another node"))
         };
         self.own_copy(lost).or_else(of_other_node).ok_or_else(|| Obstacle::no_copy(&lost.path))
