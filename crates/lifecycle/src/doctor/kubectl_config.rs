@@ -6,7 +6,7 @@ use std::time::Duration;
 use cluster::artifacts::kubeconfig::{Cluster, Kubeconfig, User};
 use cluster::artifacts::layout::{ADMIN_KUBECONFIG, CONTROLLER_MANAGER_KUBECONFIG, KUBELET_KUBECONFIG};
 use cluster::kube::{ApiError, Client, Connection, Distrust};
-use host::{Diagnostic, FileKind, Observe, Secret};
+use host::{Diagnostic, Observe, Secret};
 use kubeadm::Environment;
 use kubeadm::config::cluster_records::{kubeconfig, surviving_authorities};
 use kubeadm::observed::manifest::certificates_dir;
@@ -70,19 +70,17 @@ pub(super) fn files(
         return (files.collect(), FileReferences::Followed);
     }
     let own = environment.home.as_ref().map(|home| home.join(IN_HOME));
-    // A pipe would block the read, and root may be denied in a home on NFS.
+    // Root may be denied in a home on NFS.
     let content = |path: &PathBuf| {
-        host.failed_reads().ignore_for_hint(|| {
-            host.info(path).ok()?.filter(|info| matches!(info.kind, FileKind::File | FileKind::Link))?;
-            host.read_small_text(path).ok()?.map(Secret::new)
-        })
+        let subject = format_args!("whether kubectl works with {}", path.display());
+        read(host, path).inspect_err(|reason| failed.add(subject, reason)).ok().flatten()
     };
     let of_person =
         environment.sudo_user.as_deref().and_then(|user| Some(home_of(host, user)?.join(IN_HOME)));
-    let of_person = of_person.and_then(|path| Some((content(&path)?, path)));
-    match (of_person, own.as_ref().and_then(content)) {
-        (Some((_, path)), None) => return (vec![path], FileReferences::Refused),
-        (Some((theirs, path)), Some(of_root)) if theirs != of_root => {
+    let of_person = of_person.and_then(|path| Some((content(&path)?, path, own.as_ref().and_then(content))));
+    match of_person {
+        Some((_, path, None)) => return (vec![path], FileReferences::Refused),
+        Some((theirs, path, Some(of_root))) if theirs != of_root => {
             failed.add(
                 format_args!("whether kubectl works with {}", path.display()),
                 "run `doctor` without sudo too",

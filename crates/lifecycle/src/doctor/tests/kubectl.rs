@@ -76,3 +76,14 @@ fn credentials_that_the_server_refuses_are_found() {
     });
     assert!(matches!(answer, KubectlAnswer::Refused(_)), "{answer:?}");
 }
+
+#[test]
+fn under_sudo_a_kubeconfig_of_the_person_that_cannot_be_read_is_not_seen() {
+    let mut machine = FakeHost::ready();
+    machine.file("/etc/passwd", "person:x:1000:1000::/srv/person:/bin/sh\n");
+    machine.unreadable("/srv/person/.kube/config", std::io::ErrorKind::PermissionDenied);
+    let environment = kubeadm::Environment { sudo_user: Some("person".into()), ..Default::default() };
+    let failed = FailedObservations::default();
+    crate::doctor::kubectl_config::files(&machine, &environment, &failed);
+    assert!(matches!(&failed.lines()[..], [line] if line.contains("works with /srv/person/.kube/config")));
+}
