@@ -32,6 +32,7 @@ fn on_host(config: &InitConfiguration) -> Result<(), Box<dyn Error>> {
     let (cluster, local) = (&config.cluster, &config.local_api_endpoint);
     let health_check_timeout = Duration::from_secs(240);
     let host = HostFacts {
+        lacks_flex_volumes: false,
         ca_directories: EXTRA_CA_DIRECTORIES.to_vec(),
         proxy_environment: Vec::new(),
         ca_key: CaKey::Local,

@@ -148,7 +148,12 @@ fn named_files(
     node_name: &str,
     local: &ApiEndpoint,
 ) -> Result<Vec<(String, Reader)>, StaticPodError> {
-    let host = HostFacts { ca_directories: Vec::new(), proxy_environment: Vec::new(), ca_key: CaKey::Local };
+    let host = HostFacts {
+        ca_directories: Vec::new(),
+        proxy_environment: Vec::new(),
+        ca_key: CaKey::Local,
+        lacks_flex_volumes: false,
+    };
     // Any value will do, because no argument depends on it.
     let health_check_timeout = Duration::from_secs(240);
     let input = ControlPlaneInput { cluster, local, host: &host, health_check_timeout };

@@ -263,6 +263,7 @@ fn host_facts(case: &Case, setup: &Setup) -> HostFacts {
     let present = case.facts.get("ca-directories").map_or(DEFAULT_CA_DIRECTORIES, String::as_str);
     let environment = case.fact("environment").split_whitespace().filter_map(|pair| pair.split_once('='));
     HostFacts {
+        lacks_flex_volumes: false,
         ca_directories: EXTRA_CA_DIRECTORIES
             .into_iter()
             .filter(|dir| present.split(' ').any(|p| p == *dir))

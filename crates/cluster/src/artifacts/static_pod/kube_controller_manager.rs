@@ -5,7 +5,7 @@ use serde_json::json;
 use super::mounts::{Access, Mounts};
 use super::pod::{self, PodSpec};
 use super::probes::{Probes, Scheme, bind_address};
-use super::{CaKey, Component, ControlPlaneInput, StaticPod, StaticPodError};
+use super::{CaKey, Component, ControlPlaneInput, FLEX_VOLUMES, StaticPod, StaticPodError};
 use crate::artifacts::arguments::{self, DefaultArguments};
 use crate::artifacts::ca_rotation::SIGNER_FILE;
 use crate::artifacts::environment::merge_variables;
@@ -15,7 +15,6 @@ use crate::ports;
 use crate::release::Practice;
 
 const PORT: i32 = ports::CONTROLLER_MANAGER_PORT as i32;
-const FLEX_VOLUMES: &str = "/usr/libexec/kubernetes/kubelet-plugins/volume/exec";
 
 /// The static Pod of kube-controller-manager.
 pub fn kube_controller_manager(input: &ControlPlaneInput<'_>) -> Result<StaticPod, StaticPodError> {
@@ -24,8 +23,11 @@ pub fn kube_controller_manager(input: &ControlPlaneInput<'_>) -> Result<StaticPo
     let mut mounts = Mounts::default();
     mounts.certificates(&cluster.certificates_dir, &input.host.ca_directories);
     mounts.file("kubeconfig", CONTROLLER_MANAGER_KUBECONFIG);
-    if cluster.release.does(Practice::MountsFlexVolumes) {
-        let given = arguments::last(&component.extra_args, "flex-volume-plugin-dir");
+    let given = arguments::last(&component.extra_args, "flex-volume-plugin-dir");
+    // DIFFERS: kubeadm mounts a directory that the kubelet cannot create, and the controller manager never starts.
+    if cluster.release.does(Practice::MountsFlexVolumes)
+        && (given.is_some() || !input.host.lacks_flex_volumes)
+    {
         // The mount is writable, because drivers reach their storage through sockets in this directory.
         let directory = given.map_or(FLEX_VOLUMES, |argument| argument.value.as_str());
         mounts.directory("flexvolume-dir", directory, Access::ReadWrite);

@@ -57,6 +57,9 @@ pub struct ControlPlaneInput<'a> {
     pub health_check_timeout: Duration,
 }
 
+/// The default directory of FlexVolume drivers.
+pub const FLEX_VOLUMES: &str = "/usr/libexec/kubernetes/kubelet-plugins/volume/exec";
+
 /// The facts about the host that the manifests depend on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostFacts {
@@ -65,6 +68,8 @@ pub struct HostFacts {
     /// Proxy variables of the caller, see [`super::environment::proxy_variables`].
     pub proxy_environment: Vec<(String, String)>,
     pub ca_key: CaKey,
+    /// [`FLEX_VOLUMES`] does not exist, and cannot be created because its file system is read-only.
+    pub lacks_flex_volumes: bool,
 }
 
 /// Where the key of the cluster's CA is.

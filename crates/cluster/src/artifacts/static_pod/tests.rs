@@ -90,7 +90,12 @@ fn check_merged(method: ArgMergeMethod, client_urls: &str, modes: &str, servers:
         arg("unknown", "lost", Some(method)),
         arg("v", "1", None),
     ];
-    let host = HostFacts { ca_directories: Vec::new(), proxy_environment: Vec::new(), ca_key: CaKey::Local };
+    let host = HostFacts {
+        ca_directories: Vec::new(),
+        proxy_environment: Vec::new(),
+        ca_key: CaKey::Local,
+        lacks_flex_volumes: false,
+    };
     let input =
         ControlPlaneInput { cluster: &cluster, local: &local(), host: &host, health_check_timeout: TIMEOUT };
     let (pod, warnings) = kube_apiserver(&input).unwrap();
@@ -184,7 +189,12 @@ fn what_a_rootless_component_needs_becomes_its_own() {
 fn a_value_that_fits_no_pod_is_named() {
     let mut cluster = cluster();
     cluster.scheduler.extra_envs = vec![serde_json::json!({ "name": "A", "value": 1 })];
-    let host = HostFacts { ca_directories: Vec::new(), proxy_environment: Vec::new(), ca_key: CaKey::Local };
+    let host = HostFacts {
+        ca_directories: Vec::new(),
+        proxy_environment: Vec::new(),
+        ca_key: CaKey::Local,
+        lacks_flex_volumes: false,
+    };
     let input =
         ControlPlaneInput { cluster: &cluster, local: &local(), host: &host, health_check_timeout: TIMEOUT };
     assert_eq!(
@@ -245,7 +255,12 @@ fn with_overrides(value: Option<&str>) -> StaticPod {
     let argument =
         |value: &str| Arg { name: "etcd-servers-overrides".into(), value: value.into(), merge_method: None };
     cluster.api_server.component.extra_args = value.map(argument).into_iter().collect();
-    let host = HostFacts { ca_directories: Vec::new(), proxy_environment: Vec::new(), ca_key: CaKey::Local };
+    let host = HostFacts {
+        ca_directories: Vec::new(),
+        proxy_environment: Vec::new(),
+        ca_key: CaKey::Local,
+        lacks_flex_volumes: false,
+    };
     let input =
         ControlPlaneInput { cluster: &cluster, local: &local(), host: &host, health_check_timeout: TIMEOUT };
     kube_apiserver(&input).unwrap().0

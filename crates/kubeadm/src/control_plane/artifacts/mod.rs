@@ -375,8 +375,15 @@ fn host_facts(
             ca_directories.push(directory);
         }
     }
+    let flex_volumes = Path::new(static_pod::FLEX_VOLUMES);
+    let existing = flex_volumes.ancestors().find(|path| !matches!(context.host.info(path), Ok(None)));
+    let lacks_flex_volumes = match existing {
+        Some(parent) if parent != flex_volumes => context.host.is_read_only(parent)?,
+        _ => false,
+    };
     Ok(HostFacts {
         ca_directories,
+        lacks_flex_volumes,
         proxy_environment: proxy_variables(context.environment.proxies.iter().cloned()),
         ca_key: match authority_keys {
             // DIFFERS: kubeadm names `ca.crt`, with which the controller manager does not start during a rotation.
