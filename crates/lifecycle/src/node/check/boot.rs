@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use host::Observe;
+use host::service::ServiceManager;
 
 /// A file hides those of the same name in the directories before it.
 const DIRECTORIES: [&str; 5] =
     ["/lib/sysctl.d", "/usr/lib/sysctl.d", "/usr/local/lib/sysctl.d", "/run/sysctl.d", "/etc/sysctl.d"];
-/// `sysctl --system` reads it last, and most distributions link it as `99-sysctl.conf`.
+/// `sysctl --system` reads it last. systemd reads it only if it is linked, as `99-sysctl.conf` on most distributions.
 const LAST: &str = "/etc/sysctl.conf";
 pub(super) const FORWARDING: &str = "net.ipv4.ip_forward";
 /// Another name of the same parameter.
@@ -22,11 +23,12 @@ pub(super) fn parameters(host: &dyn Observe) -> BTreeMap<String, (String, PathBu
         files.extend(names.iter().map(|name| (name.clone(), directory.join(name))));
     }
     let is_linked = files.values().any(|path| host.canonical(path).is_ok_and(|it| it == Some(LAST.into())));
+    let is_read_last = !is_linked && host.service_manager() != Some(ServiceManager::Systemd);
     let mut found = BTreeMap::new();
     for path in files
         .into_values()
         .filter(|it| it.extension() == Some("conf".as_ref()))
-        .chain((!is_linked).then(|| LAST.into()))
+        .chain(is_read_last.then(|| LAST.into()))
     {
         let text = host.read(&path).ok().flatten().unwrap_or_default();
         for (name, value) in String::from_utf8_lossy(&text).lines().filter_map(|line| line.split_once('=')) {
@@ -50,9 +52,10 @@ mod tests {
             host.file("/etc/sysctl.d/90-kubernetes.conf", "-net.ipv4.ip_forward = 1\n").file(path, text);
             parameters(&host)[FORWARDING].0.clone()
         };
-        assert_eq!(value(LAST, "net.ipv4.ip_forward=0\r\n"), "0");
+        assert_eq!(value("/etc/sysctl.d/99-a.conf", "net.ipv4.ip_forward=0\r\n"), "0");
+        assert_eq!(value(LAST, "net.ipv4.ip_forward=0"), "1");
         assert_eq!(value("/usr/lib/sysctl.d/99-a.conf", " net/ipv4/conf/all/forwarding = 0"), "0");
-        assert_eq!(value(LAST, "#net.ipv4.ip_forward=0"), "1");
+        assert_eq!(value("/etc/sysctl.d/99-a.conf", "#net.ipv4.ip_forward=0"), "1");
         for path in
             ["/etc/sysctl.d/60-a.conf", "/etc/sysctl.d/99-a.conf.bak", "/usr/lib/sysctl.d/90-kubernetes.conf"]
         {
