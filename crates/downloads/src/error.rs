@@ -9,6 +9,7 @@ use host::diagnostic::ExitStatus;
 use host::{Code, Explain};
 use http::{HeaderMap, header};
 use jiff::fmt::rfc2822;
+use upstream::containerd::ContainerdVersion;
 
 use crate::Refusal;
 
@@ -47,6 +48,9 @@ pub enum DownloadError {
     /// The signature is missing or invalid.
     #[error("{what} was refused")]
     Unproven { what: String, source: Refusal },
+    /// The provenance of a containerd release cannot be downloaded, so the release cannot be verified.
+    #[error("the provenance of containerd {version} cannot be downloaded")]
+    NoProvenance { version: ContainerdVersion, source: Box<DownloadError> },
     /// The project publishes nothing for this architecture.
     #[error("there is no {what} for {architecture}")]
     NotPublished { what: &'static str, architecture: String },
@@ -106,6 +110,7 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
 impl Explain for DownloadError {
     fn code(&self) -> Code {
         Code(match self {
+            Self::NoProvenance { source, .. } => source.code().0,
             Self::Status { .. } if self.is_passing() => "download.interrupted",
             Self::Unreachable(_) | Self::Broken { .. } | Self::Slow { .. } => "download.interrupted",
             Self::Status { .. } | Self::NotPublished { .. } => "download.missing",
@@ -120,6 +125,10 @@ impl Explain for DownloadError {
 
     fn help(&self) -> Option<String> {
         Some(match self {
+            Self::NoProvenance { source, .. } if source.is_passing() => source.help()?,
+            Self::NoProvenance { .. } => {
+                "check that containerd has released this version, and that your mirror has its file ending in -attestation.intoto.jsonl".into()
+            }
             Self::Unreachable(e) => e.help().unwrap_or_else(|| {
                 "check the network and HTTPS_PROXY, or name a server that this machine reaches: --mirror https://MIRROR".into()
             }),

@@ -20,7 +20,7 @@ use crate::version_text::says;
 use crate::{DownloadError, Evidence, KnownFile, Refusal, Signed, Source, Trust};
 
 /// The identity that signs published images.
-const SIGNER: Signer = Signer {
+const SIGNER: Signer<'static> = Signer {
     identity: "krel-trust@k8s-releng-prod.iam.gserviceaccount.com",
     issuer: "https://accounts.google.com",
 };

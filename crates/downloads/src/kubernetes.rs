@@ -18,7 +18,7 @@ use crate::{DownloadError, Evidence, FileRequest, KnownFile, Refusal, Signed, So
 
 const SERVER: &str = "https://dl.k8s.io/release";
 /// The identity that signs the files of a release.
-const SIGNER: Signer = Signer {
+const SIGNER: Signer<'static> = Signer {
     identity: "krel-staging@k8s-releng-prod.iam.gserviceaccount.com",
     issuer: "https://accounts.google.com",
 };

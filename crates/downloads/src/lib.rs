@@ -2,7 +2,8 @@
 //!
 //! Kubernetes programs and images are signed, and each signature is recorded in a public transparency log.
 //! Both are stored as [`Evidence`], which can be verified again later, without a network and whatever the
-//! clock says. The archives of other projects are [pinned](pinned): their digests are known in advance.
+//! clock says. containerd signs the provenance of its archives. Those of other projects are [pinned](pinned):
+//! their digests are known in advance.
 //!
 //! Files are cached in a directory of the user, by the address that they come from.
 
@@ -13,6 +14,7 @@
 )]
 
 mod archive;
+mod containerd;
 mod error;
 mod evidence;
 mod image;
@@ -28,6 +30,7 @@ mod trust;
 mod version_text;
 
 pub use archive::{KnownFile, unpack};
+pub use containerd::{ContainerdChoice, VerifiedContainerd, fetch_containerd};
 pub use error::DownloadError;
 pub use evidence::{Evidence, Signed};
 pub use image::{Image, fetch_image, proven_image};

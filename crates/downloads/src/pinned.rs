@@ -17,6 +17,32 @@ pub struct Project {
     programs: &'static [&'static str],
 }
 
+impl Project {
+    /// Where the project publishes a version.
+    pub(crate) fn url(&self, version: &str, architecture: &str) -> Result<String, DownloadError> {
+        pins::url(self.name, version, architecture).ok_or_else(|| self.not_published(architecture))
+    }
+
+    fn not_published(&self, architecture: &str) -> DownloadError {
+        DownloadError::NotPublished { what: self.name, architecture: architecture.to_owned() }
+    }
+}
+
+/// The CNI plugins that Pod networks and Multus can name, besides those that every node needs. An archive may lack them.
+const FURTHER_CNI_PLUGINS: [&str; 11] = [
+    "bandwidth",
+    "dhcp",
+    "firewall",
+    "host-device",
+    "ipvlan",
+    "macvlan",
+    "sbr",
+    "static",
+    "tuning",
+    "vlan",
+    "vrf",
+];
+
 /// The container runtime, as a static build: it starts on any distribution.
 pub const CONTAINERD: Project =
     Project { name: "containerd", programs: &["bin/containerd", "bin/containerd-shim-runc-v2", "bin/ctr"] };
@@ -60,6 +86,8 @@ struct Pin {
     version: String,
     architecture: String,
     sha256: String,
+    /// Whether the user has given the pin.
+    is_given: bool,
 }
 
 /// An invalid line in a list of pins.
@@ -90,12 +118,18 @@ impl Pins {
     /// Adds the pins in a text. They take precedence over the existing ones.
     pub fn with(self, text: &str) -> Result<Self, BadPin> {
         let mut pins = Self::parse(text)?;
+        pins.0.iter_mut().for_each(|pin| pin.is_given = true);
         pins.0.extend(self.0);
         Ok(pins)
     }
 
     fn find(&self, project: &Project, architecture: &str) -> Option<&Pin> {
         self.0.iter().find(|pin| pin.project == project.name && pin.architecture == architecture)
+    }
+
+    /// The pinned version of a project, and whether the user has given the pin.
+    pub fn version(&self, project: &Project, architecture: &str) -> Option<(&str, bool)> {
+        self.find(project, architecture).map(|pin| (pin.version.as_str(), pin.is_given))
     }
 
     /// The pinned SHA-256 of the image with this tag, if there is one.
@@ -123,6 +157,7 @@ impl Pin {
             version: version.to_owned(),
             architecture: architecture.to_owned(),
             sha256,
+            is_given: false,
         })
     }
 }
@@ -135,15 +170,20 @@ pub async fn fetch(
     pins: &Pins,
     architecture: &str,
 ) -> Result<Vec<KnownFile>, DownloadError> {
-    let pinned = pins
-        .find(project, architecture)
-        .and_then(|pin| Some((pin, pins::url(project.name, &pin.version, architecture)?)));
-    let (pin, url) = pinned.ok_or_else(|| DownloadError::NotPublished {
-        what: project.name,
-        architecture: architecture.to_owned(),
-    })?;
-    let url = source.mirrors.place(&url);
-    let directory = store.join(project.name).join(&pin.version).join(architecture);
+    let pin = pins.find(project, architecture).ok_or_else(|| project.not_published(architecture))?;
+    fetch_known(source, store, project, (&pin.version, &pin.sha256), architecture).await
+}
+
+/// Fetches the programs of a version whose download has this SHA-256.
+pub(crate) async fn fetch_known(
+    source: &Source<'_>,
+    store: &Path,
+    project: &Project,
+    (version, sha256): (&str, &str),
+    architecture: &str,
+) -> Result<Vec<KnownFile>, DownloadError> {
+    let url = source.mirrors.place(&project.url(version, architecture)?);
+    let directory = store.join(project.name).join(version).join(architecture);
     let programs = directory.join("programs");
     let file = match project.programs {
         [] => programs.join(project.name),
@@ -152,16 +192,18 @@ pub async fn fetch(
     let wanted = FileRequest {
         what: project.name,
         url: &url,
-        sha256: Some(&pin.sha256),
+        sha256: Some(sha256),
         largest: LARGEST,
         authorization: None,
     };
     source.save(&wanted, &file).await?;
     if project.programs.is_empty() {
         make_executable(&file)?;
-        return Ok(vec![KnownFile { path: file, sha256: pin.sha256.clone() }]);
+        return Ok(vec![KnownFile { path: file, sha256: sha256.to_owned() }]);
     }
-    let found = unpack(&file, project.programs, &programs)?;
+    let further = FURTHER_CNI_PLUGINS.into_iter().filter(|_| project.name == CNI_PLUGINS.name);
+    let names: Vec<&str> = project.programs.iter().copied().chain(further).collect();
+    let found = unpack(&file, &names, &programs)?;
     match project.programs.iter().find(|wanted| found.iter().all(|(found, _)| found != *wanted)) {
         Some(missing) => Err(DownloadError::Form { url, reason: format!("it has no {missing}") }),
         None => Ok(found.into_iter().map(|(_, file)| file).collect()),

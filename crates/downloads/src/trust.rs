@@ -12,8 +12,8 @@ use crate::evidence::form;
 
 /// The expected identity of a signer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Signer {
-    pub identity: &'static str,
+pub(crate) struct Signer<'a> {
+    pub identity: &'a str,
     /// The OIDC issuer that vouches for the identity.
     pub issuer: &'static str,
 }
@@ -39,7 +39,7 @@ pub enum Refusal {
     Release { wanted: String },
     /// The signer is not the expected one.
     #[error("it was signed by {found}, not by {expected}")]
-    Signer { expected: &'static str, found: String },
+    Signer { expected: String, found: String },
     /// The signature is for other content.
     #[error("its content is not what was signed")]
     Content,
@@ -79,24 +79,31 @@ impl Trust {
     }
 
     /// Verifies that `signer` signed content with this SHA-256, and returns the time of the log entry.
-    pub(crate) fn check(&self, bundle: &Bundle, sha256: &str, signer: Signer) -> Result<Timestamp, Refusal> {
+    pub(crate) fn check(
+        &self,
+        bundle: &Bundle,
+        sha256: &str,
+        signer: Signer<'_>,
+    ) -> Result<Timestamp, Refusal> {
         let digest = Sha256Hash::from_hex(sha256).map_err(|e| Refusal::Form(e.to_string()))?;
         let policy = VerificationPolicy::new(signer.identity, signer.issuer);
         let verified = self.verifier.verify(digest, bundle, &policy).map_err(|e| refusal(e, signer))?;
-        verified.integrated_time().ok_or_else(|| Refusal::Log("it does not tell when".into()))
+        // The second version of the log leaves the time to a timestamp authority.
+        let time = verified.integrated_time().or_else(|| verified.verified_timestamps().first().copied());
+        time.ok_or_else(|| Refusal::Log("it does not tell when".into()))
     }
 }
 
-fn refusal(error: Error, signer: Signer) -> Refusal {
+fn refusal(error: Error, signer: Signer<'_>) -> Refusal {
     match error {
         Error::IdentityMismatch { actual, .. } => {
             let found = actual.map_or_else(|| "nobody in particular".into(), |actual| actual.to_string());
-            Refusal::Signer { expected: signer.identity, found }
+            Refusal::Signer { expected: signer.identity.into(), found }
         }
         Error::IssuerMismatch { actual, .. } => {
             let found = actual.unwrap_or_else(|| "nobody".into());
             Refusal::Signer {
-                expected: signer.identity,
+                expected: signer.identity.into(),
                 found: format!("the same name, as {found} knows it"),
             }
         }

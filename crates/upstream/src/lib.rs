@@ -2,6 +2,8 @@
 //!
 //! `cargo xtask upstream` writes the folder `data`. The program, the test machines and the tests all read it here.
 
+pub mod containerd;
+pub mod node_files;
 pub mod pins;
 
 /// The folder of the data, for tests and for the command that writes it.

@@ -35,7 +35,7 @@ pub fn rows() -> impl Iterator<Item = (&'static str, &'static str, &'static str)
     })
 }
 
-/// The version of a project that nodes with Linux get; empty for an unknown project.
+/// The pinned version of a project for nodes with Linux; empty for an unknown project.
 pub fn version(project: &str) -> &'static str {
     let row = rows().find(|(name, _, architecture)| *name == project && *architecture != WINDOWS);
     row.map_or("", |(_, version, _)| version)

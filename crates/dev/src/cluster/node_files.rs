@@ -47,14 +47,16 @@ pub fn node_files(
         },
     ]);
     files.extend(kernel_config());
-    if oddities.no_sys_resource.is_odd() {
-        let settings = ContainerdSettings {
-            sandbox_image: sandbox_image(set),
-            cgroup_driver: CgroupDriver::Systemd,
-            oom_scores: OomScores::Restricted,
-        };
-        files.push(text(CONTAINERD_CONFIG, &set.containerd_config(&settings)?));
-    }
+    let settings = ContainerdSettings {
+        sandbox_image: sandbox_image(set),
+        cgroup_driver: CgroupDriver::Systemd,
+        oom_scores: if oddities.no_sys_resource.is_odd() {
+            OomScores::Restricted
+        } else {
+            OomScores::AsRequested
+        },
+    };
+    files.push(text(CONTAINERD_CONFIG, &set.containerd_config(&settings)?));
     Ok(files)
 }
 

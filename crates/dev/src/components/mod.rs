@@ -35,7 +35,8 @@ mod workspace;
 
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf, absolute};
-use std::{env, fs, thread};
+use std::process::Command;
+use std::{env, thread};
 
 use cache::Cache;
 pub use disk::{DiskImage, VIRTUAL, VIRTUAL_ARM64};
@@ -50,8 +51,7 @@ pub use image::conformance::TestImages;
 use image::conformance::{self, Compiled};
 pub use image::{Image, OtherImages};
 pub use node_layer::{
-    CgroupDriver, ContainerdConfigError, ContainerdSettings, NodeContent, NodeFile, NodePrograms, OomScores,
-    published_files, render_containerd_config,
+    CgroupDriver, ContainerdConfigError, ContainerdSettings, OomScores, render_containerd_config,
 };
 pub use processor::Processor;
 use program::{AGNHOST, Build, CONFORMANCE, FLANNEL, KUBEADM, KUBERNETES, TEST_PROGRAMS};
@@ -61,6 +61,7 @@ pub use release::UnknownRelease;
 pub use rootfs::{Debian, Init};
 pub use tree_archive::{pack_tree, tree_archive_name};
 pub use unlisted::{Compiled as CompiledModule, Project};
+use upstream::node_files::NodePrograms;
 pub use windows::{WindowsBuild, ensure_for_windows};
 pub use workspace::CommandError;
 
@@ -403,10 +404,9 @@ impl ComponentSet {
         }
     }
 
-    /// Renders containerd's configuration for a machine that needs other settings than the node layer has.
+    /// Renders containerd's whole configuration for a test machine.
     pub fn containerd_config(&self, settings: &ContainerdSettings) -> Result<String, ComponentsError> {
-        let defaults = self.node_layer.join(node_layer::CONTAINERD_DEFAULTS);
-        let defaults = fs::read_to_string(&defaults).map_err(files::at("read", &defaults))?;
+        let defaults = workspace::answer(Command::new(&self.containerd).args(["config", "default"]))?;
         Ok(render_containerd_config(&defaults, settings)?)
     }
 }

@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
+use upstream::node_files::NodePrograms;
+
 use super::ComponentsError;
 use super::cache::Cache;
 use super::estimate::Estimate;
 use super::go::Go;
-use super::node_layer::NodePrograms;
 use super::program::{
     AGNHOST, Build, CNI_PLUGINS, CONTAINERD, COREDNS, ETCD, FLANNEL, FLANNEL_PLUGIN, KUBERNETES, RUNC,
 };

@@ -24,6 +24,8 @@ use site::{IMAGES, PROGRAMS};
 
 /// The site whose programs are signed.
 const KUBERNETES: &str = "dl.k8s.io/";
+/// The folder whose archives get a provenance.
+const CONTAINERD: &str = "github.com/containerd/containerd/releases/download/";
 
 fn main() -> Result<(), Box<dyn Error>> {
     let directory = PathBuf::from(std::env::args().nth(1).ok_or("usage: publisher DIRECTORY")?);
@@ -36,6 +38,9 @@ fn main() -> Result<(), Box<dyn Error>> {
             let signed = sigstore.sign(&content, Occasion::of(PROGRAMS))?;
             site.add_program(path.trim_start_matches(KUBERNETES), &content, &signed);
         } else {
+            if let Some((tag, _)) = path.strip_prefix(CONTAINERD).and_then(|rest| rest.split_once('/')) {
+                site.add_provenance(&path, &fs::read(&file)?, &sigstore, tag)?;
+            }
             site.files.insert(path, Reply { body: Body::File(file), ..Reply::of("") });
         }
     }

@@ -102,9 +102,50 @@ impl Sigstore {
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
         let certificate = self.certify(&key, occasion)?;
         let signature = STANDARD.encode(key.sign(content)?);
-        let entry =
-            self.list(&hexadecimal(&Sha256::digest(content)), &signature, &certificate, occasion.logged)?;
+        let spec = json!({
+            "data": { "hash": digest(content) },
+            "signature": { "content": signature, "publicKey": { "content": STANDARD.encode(&certificate) } },
+        });
+        let entry = self.list("hashedrekord", &spec, occasion.logged)?;
         Ok(Signature { signature, certificate, entry })
+    }
+
+    /// Signs an in-toto statement, and returns a Sigstore bundle as GitHub's attestations are.
+    pub fn attest(&self, statement: &Value, occasion: Occasion<'_>) -> Result<Value> {
+        const PAYLOAD_TYPE: &str = "application/vnd.in-toto+json";
+        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
+        let (certificate, payload) = (self.certify(&key, occasion)?, statement.to_string());
+        let signed = format!("DSSEv1 {} {PAYLOAD_TYPE} {} {payload}", PAYLOAD_TYPE.len(), payload.len());
+        let signature = STANDARD.encode(key.sign(signed.as_bytes())?);
+        let envelope = json!({
+            "payload": STANDARD.encode(&payload), "payloadType": PAYLOAD_TYPE, "signatures": [{ "sig": signature }],
+        });
+        let spec = json!({
+            "envelopeHash": digest(envelope.to_string().as_bytes()),
+            "payloadHash": digest(payload.as_bytes()),
+            "signatures": [{ "signature": signature, "verifier": STANDARD.encode(&certificate) }],
+        });
+        let entry = self.list("dsse", &spec, occasion.logged)?;
+        let body = STANDARD.decode(entry["body"].as_str().unwrap_or_default()).unwrap_or_default();
+        let logged = json!({
+            "logIndex": "0",
+            "logId": { "keyId": STANDARD.encode(id(&self.log)) },
+            "kindVersion": { "kind": "dsse", "version": "0.0.1" },
+            "integratedTime": entry["integratedTime"].to_string(),
+            "inclusionPromise": { "signedEntryTimestamp": entry["verification"]["signedEntryTimestamp"] },
+            "inclusionProof": {
+                "logIndex": "0", "treeSize": "1", "hashes": [],
+                "rootHash": STANDARD.encode(Sha256::digest([&[0], &body[..]].concat())),
+                "checkpoint": { "envelope": entry["verification"]["inclusionProof"]["checkpoint"] },
+            },
+            "canonicalizedBody": entry["body"],
+        });
+        let encoded: String = certificate.lines().filter(|line| !line.starts_with("-----")).collect();
+        Ok(json!({
+            "mediaType": "application/vnd.dev.sigstore.bundle.v0.3+json",
+            "verificationMaterial": { "certificate": { "rawBytes": encoded }, "tlogEntries": [logged] },
+            "dsseEnvelope": envelope,
+        }))
     }
 
     /// Issues a certificate that is valid for ten minutes and embeds its proof of inclusion in the certificate log.
@@ -113,7 +154,8 @@ impl Sigstore {
         params.not_before = time(occasion.at);
         params.not_after = time(occasion.at + SignedDuration::from_mins(10));
         params.serial_number = Some(SerialNumber::from_slice(&[7; 16]));
-        params.subject_alt_names = vec![SanType::Rfc822Name(occasion.identity.try_into()?)];
+        let name = if occasion.identity.starts_with("https://") { SanType::URI } else { SanType::Rfc822Name };
+        params.subject_alt_names = vec![name(occasion.identity.try_into()?)];
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::CodeSigning];
         let issuer = tagged(0x0c, occasion.issuer.as_bytes());
@@ -148,16 +190,8 @@ impl Sigstore {
     }
 
     /// The log entry of a signature, as the log returns it.
-    fn list(&self, sha256: &str, signature: &str, certificate: &str, at: Timestamp) -> Result<Value> {
-        let body = json!({
-            "apiVersion": "0.0.1",
-            "kind": "hashedrekord",
-            "spec": {
-                "data": { "hash": { "algorithm": "sha256", "value": sha256 } },
-                "signature": { "content": signature, "publicKey": { "content": STANDARD.encode(certificate) } },
-            },
-        })
-        .to_string();
+    fn list(&self, kind: &str, spec: &Value, at: Timestamp) -> Result<Value> {
+        let body = json!({ "apiVersion": "0.0.1", "kind": kind, "spec": spec }).to_string();
         let root = Sha256::digest([&[0], body.as_bytes()].concat());
         let checkpoint = format!("rekor.example - 1\n1\n{}\n", STANDARD.encode(root));
         let signed = [&id(&self.log)[..4], &self.log.sign(checkpoint.as_bytes())?].concat();
@@ -182,6 +216,10 @@ impl Sigstore {
 
 fn id(key: &KeyPair) -> [u8; 32] {
     Sha256::digest(key.subject_public_key_info()).into()
+}
+
+fn digest(content: &[u8]) -> Value {
+    json!({ "algorithm": "sha256", "value": hexadecimal(&Sha256::digest(content)) })
 }
 
 pub fn hexadecimal(bytes: &[u8]) -> String {

@@ -31,6 +31,34 @@ impl Site {
         self.files.insert(url, Reply::of(content));
     }
 
+    /// Publishes the provenance of containerd's archive at `path`, signed by the release workflow of a tag such as `v2.3.9`.
+    pub fn add_provenance(
+        &mut self,
+        path: &str,
+        archive: &[u8],
+        sigstore: &Sigstore,
+        tag: &str,
+    ) -> Result<(), rcgen::Error> {
+        let (folder, name) = path.rsplit_once('/').unwrap_or_default();
+        let (_, version) = folder.rsplit_once("/v").unwrap_or_default();
+        let workflow =
+            format!("https://github.com/containerd/containerd/.github/workflows/release.yml@refs/tags/{tag}");
+        let occasion =
+            Occasion { issuer: "https://token.actions.githubusercontent.com", ..Occasion::of(&workflow) };
+        let statement = json!({
+            "_type": "https://in-toto.io/Statement/v1",
+            "subject": [
+                { "name": "another.tar.gz", "digest": { "sha256": digest(b"another") } },
+                { "name": name, "digest": { "sha256": digest(archive) } },
+            ],
+            "predicateType": "https://slsa.dev/provenance/v1",
+            "predicate": {},
+        });
+        let line = format!("{}\n", sigstore.attest(&statement, occasion)?);
+        self.files.insert(format!("{folder}/containerd-{version}-attestation.intoto.jsonl"), Reply::of(line));
+        Ok(())
+    }
+
     /// Publishes an image of one layer for amd64 and arm64, as a registry has it. Returns its SHA-256.
     pub fn add_image(
         &mut self,

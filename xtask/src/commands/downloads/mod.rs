@@ -25,8 +25,7 @@ pub const FLAGS: &[Flag] = &[BUILD];
 
 const CLUSTER: &str = "downloads";
 
-/// The download paths of the other projects' programs, with made-up versions.
-const CONTAINERD: &str = "github.com/containerd/containerd/releases/download/v9.9.9/containerd-static-9.9.9-linux-{architecture}.tar.gz";
+/// The download paths of the pinned programs, with made-up versions.
 const RUNC: &str = "github.com/opencontainers/runc/releases/download/v9.9.9/runc.{architecture}";
 const CNI_PLUGINS: &str = "github.com/containernetworking/plugins/releases/download/v9.9.9/cni-plugins-linux-{architecture}-v9.9.9.tgz";
 
@@ -97,15 +96,17 @@ pub fn publish(set: &ComponentSet, place: &Path) -> Result<(), Error> {
     let at = |path: &str| place.join("files").join(path.replace("{architecture}", architecture));
     copy(&set.runc, &at(RUNC))?;
     let containerd = set.containerd.parent().unwrap_or(&set.containerd);
+    let archive =
+        upstream::pins::url("containerd", &upstream::containerd::LONG_TERM.to_string(), architecture);
     let plugins = set.node_layer.join("opt/cni/bin");
     pack(
-        &at(CONTAINERD),
+        &at(&archive.unwrap_or_default().replace("https://", "")),
         containerd,
         &["--transform", "s,^,bin/,", "containerd", "containerd-shim-runc-v2", "ctr"],
     )?;
     pack(&at(CNI_PLUGINS), &plugins, &["./bridge", "./host-local", "./loopback", "./portmap", "./ptp"])?;
     let mut pins = String::new();
-    for (project, path) in [("containerd", CONTAINERD), ("runc", RUNC), ("cni-plugins", CNI_PLUGINS)] {
+    for (project, path) in [("runc", RUNC), ("cni-plugins", CNI_PLUGINS)] {
         let digest = answer(Command::new("sha256sum").arg(at(path)))?;
         let digest = digest.split_whitespace().next().unwrap_or_default();
         pins.push_str(&format!("{project} 9.9.9 {architecture} {digest}\n"));

@@ -20,7 +20,7 @@ const COPIED: [&str; 6] = [
     DROP_IN,
 ];
 /// The systemd drop-in for the kubelet. Both package formats ship it, each with its own directory for the user's settings.
-const DROP_IN: &str = "crates/dev/src/components/node_layer/10-kubeadm.conf";
+const DROP_IN: &str = "crates/upstream/node/10-kubeadm.conf";
 const SETTINGS: [(&str, &str); 2] = [("deb", "/etc/default/"), ("rpm", "/etc/sysconfig/")];
 
 pub struct Stage(pub PathBuf);

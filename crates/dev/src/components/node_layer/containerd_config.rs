@@ -1,4 +1,4 @@
-//! Renders containerd's configuration: its own defaults, with the few settings that a node needs.
+//! Renders containerd's configuration for a test machine: its own defaults, with the few settings that a node needs.
 
 /// The containerd settings that can differ between machines.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,12 +7,14 @@ use super::*;
 #[test]
 fn a_tree_that_has_changed_since_it_was_made_is_not_used() {
     let directory = TestDirectory::new();
-    for program in FOLDERS.iter().flat_map(|folder| folder.programs) {
-        fs::write(directory.0.join(program), program).expect("a program");
-    }
     let of = || directory.0.clone();
     let programs =
         NodePrograms { kubernetes: of(), containerd: of(), runc: of(), etcd: of(), cni_plugins: of() };
+    for NodeFile { path, content } in node_files(&programs, "pause") {
+        if let NodeContent::Program(program) = content {
+            fs::write(program, path).expect("a program");
+        }
+    }
     let ensure = || {
         follow(&mut |_: &str| (), |reporter| {
             ensure_published(&Cache::new(&directory.0.join("cache"), reporter), "v1.37.0", &programs, "pause")

@@ -1,6 +1,8 @@
 //! `bundle`: everything that a node needs, in one file.
 
 mod at_hand;
+mod containerd;
+mod downloader;
 mod network;
 pub(super) mod published;
 mod signatures;
@@ -27,11 +29,13 @@ use kubeadm::actions::bundled::{BundleRelease, ITSELF, Package, Pin, import_imag
 use serde_json::json;
 
 pub use at_hand::version_at_hand;
-use published::{News, Published};
+pub use containerd::fetch_runtime;
+use published::{News, Published, Wanted};
 use wanted_release::WantedRelease;
 
 use super::components::{named_version, unavailable};
 use super::private_cache::private_cache;
+use super::system::IS_MAC;
 use super::{Command, Failure, wait};
 use crate::cli::task::Bundle;
 use crate::cli::{Flags, names};
@@ -91,7 +95,7 @@ fn verify_all(command: &Command<'_>) -> Result<(), Failure> {
     let flags = &command.invocation.flags;
     let verified = look(command, &pin(flags)?)?;
     let root = flags.string(names::TRUSTED_ROOT);
-    let trust = published::trust(command.context, root)?;
+    let trust = downloader::trust(command.context, root)?;
     // With a custom trust root, the user signs their own images, so the built-in digests do not apply.
     let pins = root.is_empty().then(Pins::default);
     let signed = signatures::check(command.context.host, file(command)?, &verified, &trust, pins.as_ref())?;
@@ -135,14 +139,16 @@ fn create(command: &Command<'_>) -> Result<(), Failure> {
     }
     let (named, of_network) = (flags.string(names::KUBERNETES_VERSION), network::images(command)?);
     let (version, contents, published) = match flags.string(names::SOURCE) {
-        source @ ("" | RELEASE) => match download(command, of_network)? {
-            Ok(contents) => contents,
-            Err(e) if source == RELEASE => return Err(Failure::of(&e)),
-            Err(e) => {
-                source_choice::agree_to_compile(command, &e, named)?;
-                compile(command, named, of_network)?
+        source @ ("" | RELEASE) => {
+            match download(command, Wanted { unsigned: of_network, ..Wanted::here(named, &PROGRAMS) })? {
+                Ok(contents) => contents,
+                Err(e) if source == RELEASE => return Err(Failure::of(&e)),
+                Err(e) => {
+                    source_choice::agree_to_compile(command, &e, named)?;
+                    compile(command, named, of_network)?
+                }
             }
-        },
+        }
         MODULES => compile(command, named, of_network)?,
         source => match source.strip_prefix(DIRECTORY) {
             Some(directory) if !of_network.is_empty() => {
@@ -186,10 +192,11 @@ pub(super) fn unreached(error: &DownloadError, progress: &mut dyn Progress) {
 }
 
 /// Downloads a release into a bundle in this machine's cache, and returns its path and digest.
-pub(super) fn fetch(command: &Command<'_>) -> Result<(PathBuf, Pin), Failure> {
-    let (version, contents, _published) = download(command, &[])?.map_err(|e| Failure::of(&e))?;
-    let path = private_cache(command.context)?.join(published::DOWNLOADS).join(file_name(&version));
-    let digest = write(&path, &version, architecture(), contents)?;
+pub(super) fn fetch(command: &Command<'_>, wanted: Wanted<'_>) -> Result<(PathBuf, Pin), Failure> {
+    let (version, contents, _published) = download(command, wanted)?.map_err(|e| Failure::of(&e))?;
+    let name = file_name_for(&version, wanted.architecture);
+    let path = private_cache(command.context)?.join(downloader::DOWNLOADS).join(name);
+    let digest = write(&path, &version, wanted.architecture, contents)?;
     Ok((path, Pin::Digest(digest)))
 }
 
@@ -213,15 +220,14 @@ fn write(
     digest.map_err(|source| Failure::of(&PrepareError::Bundle { path: path.to_owned(), source }))
 }
 
-/// Downloads what the projects publish, with these images of a Pod network. The inner `Err` means that no server was
-/// reached.
-fn download(command: &Command<'_>, of_network: &[&str]) -> Result<Result<Contents, DownloadError>, Failure> {
-    let named = command.invocation.flags.string(names::KUBERNETES_VERSION);
-    let published = published::fetch(command, named, &PROGRAMS, of_network)?;
+/// Downloads what the projects publish. The inner `Err` means that no server was reached.
+fn download(command: &Command<'_>, wanted: Wanted<'_>) -> Result<Result<Contents, DownloadError>, Failure> {
+    let published = published::fetch(command, wanted)?;
+    let runs_there = !IS_MAC && wanted.architecture == architecture();
     Ok(match published {
         Err(e) => Err(e),
         Ok(published) => {
-            let contents = published.contents()?.into_iter().chain(itself()).collect();
+            let contents = published.contents()?.into_iter().chain(itself().filter(|_| runs_there)).collect();
             Ok((published.version.clone(), Ok(contents), Some(published)))
         }
     })

@@ -1,6 +1,5 @@
 //! Downloads and verifies the contents of a bundle as the projects publish them.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -8,39 +7,31 @@ use std::time::Duration;
 use bundle::{Content, ROOT, windows};
 use cluster::api::v1beta4::ClusterConfiguration;
 use cluster::api::version::KubernetesVersion;
-use dev::components::{NodeContent, NodeFile, NodePrograms, published_files};
-use downloads::pinned::{self, CNI_PLUGINS, CONTAINERD, OF_WINDOWS, Pins, RUNC};
+use downloads::pinned::{self, CNI_PLUGINS, OF_WINDOWS, RUNC};
 use downloads::{
-    DownloadError, Evidence, Image, KnownFile, Mirrors, Patience, Signed, Source, Store, Trust, fetch_image,
-    fetch_program, newest_patch, unpack,
+    DownloadError, Evidence, Image, KnownFile, Patience, Signed, Source, Store, fetch_image, fetch_program,
+    newest_patch, unpack,
 };
-use host::Diagnostic;
 use host::facts::architecture;
 use jiff::Timestamp;
 use kubeadm::Context;
 use kubeadm::config::settings::Flags as Settings;
 use kubeadm::images::{ImagesRequest, list};
+use upstream::containerd::ContainerdVersion;
+use upstream::node_files::{CNI_DIRECTORY, NodeContent, NodeFile, NodePrograms, node_files};
 
-use super::super::components::unavailable;
-use super::super::private_cache::private_cache;
-use super::super::{Command, Failure, wait};
-use super::speed::Speed;
+use super::super::{Command, Failure};
+use super::downloader::Downloader;
 use super::unproven::Advice;
 use super::wanted_release::WantedRelease;
-use super::{image_archive, usage};
-use crate::cli::Flags;
-use crate::cli::names;
+use super::{containerd, image_archive, usage};
 
 /// The directory for the signatures of the files, which is installed on every node.
 pub(super) const SIGNED: &str = "usr/share/kubewright/signed";
-/// The directory of the cache that holds all downloads.
-pub(super) const DOWNLOADS: &str = "downloads";
 /// The etcd tools that are extracted from the etcd image.
 const ETCD_PROGRAMS: [&str; 2] = ["usr/local/bin/etcdctl", "usr/local/bin/etcdutl"];
 /// The limits for the first request, which quickly shows whether any server is reachable.
 const FIRST_ANSWER: Patience = Patience { answer: Duration::from_secs(5), attempts: 2, ..Patience::USUAL };
-/// A retry delay longer than this is reported with its reason.
-const LONGEST_UNREPORTED_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// The server that names the newest release.
 const KUBERNETES: &str = "dl.k8s.io";
 
@@ -71,8 +62,16 @@ pub struct News {
 impl Published {
     /// Returns the files for a bundle, each with its verified digest, so that a file changed since then is rejected.
     pub(super) fn contents(&self) -> Result<Vec<Content>, Failure> {
-        let files = published_files(&self.programs, self.sandbox_image());
-        let files = files.map_err(unavailable)?;
+        let mut files = node_files(&self.programs, self.sandbox_image());
+        let further = self.digests.keys().filter_map(|program| {
+            let name = program.strip_prefix(&self.programs.cni_plugins).ok()?;
+            let path = format!("{CNI_DIRECTORY}/{}", name.display());
+            files
+                .iter()
+                .all(|file| file.path != path)
+                .then(|| NodeFile { path, content: NodeContent::Program(program.clone()) })
+        });
+        files.extend(further.collect::<Vec<_>>());
         let mut contents: Vec<_> = files.into_iter().map(|file| self.content(file)).collect();
         contents.extend(self.images.iter().map(|image| {
             let KnownFile { path, sha256 } = image.archive.clone();
@@ -111,40 +110,31 @@ impl Published {
     }
 }
 
-/// The download options from the command line.
-struct Wishes {
-    mirrors: Mirrors,
-    trust: Option<Trust>,
-    pins: Pins,
+/// What to download.
+#[derive(Clone, Copy)]
+pub struct Wanted<'a> {
+    /// A value of `--kubernetes-version`.
+    pub version: &'a str,
+    pub architecture: &'a str,
+    /// The programs of Kubernetes.
+    pub programs: &'a [&'a str],
+    /// Images of other projects, which the Kubernetes release team does not sign.
+    pub unsigned: &'a [&'a str],
+    /// The default is the newest patch release of the line with long-term support.
+    pub containerd: Option<ContainerdVersion>,
 }
 
-impl Wishes {
-    /// Reads the flags, and the files that they name.
-    pub fn read(context: Context<'_>, flags: &Flags) -> Result<Self, Failure> {
-        let mirrors = flags.list(names::MIRROR);
-        let mirrors = Mirrors::parse(mirrors.iter().map(String::as_str)).map_err(|e| usage(e.to_string()))?;
-        let trust = match flags.string(names::SIGNATURES) {
-            "off" => None,
-            _ => Some(trust(context, flags.string(names::TRUSTED_ROOT))?),
-        };
-        let pins = match flags.string(names::PINS) {
-            "" => Pins::default(),
-            path => Pins::default().with(&text(context, path)?).map_err(|e| usage(format!("{path}: {e}")))?,
-        };
-        Ok(Self { mirrors, trust, pins })
+impl<'a> Wanted<'a> {
+    /// A version with these programs, for this machine.
+    pub fn here(version: &'a str, programs: &'a [&'a str]) -> Self {
+        Self { version, architecture: architecture(), programs, unsigned: &[], containerd: None }
     }
 }
 
-/// Downloads a version for this machine, with these Kubernetes programs, and with `unsigned` images of other projects, which
-/// the Kubernetes release team does not sign. Cached files are reused. The inner `Err` means that no server was reached.
-pub fn fetch(
-    command: &Command<'_>,
-    named: &str,
-    programs: &[&str],
-    unsigned: &[&str],
-) -> Result<Result<Published, DownloadError>, Failure> {
-    let wishes = Wishes::read(command.context, &command.invocation.flags)?;
-    wait(fetch_by(command, &wishes, (named, architecture()), programs, unsigned))?
+/// Downloads a release. Cached files are reused. The inner `Err` means that no server was reached.
+pub fn fetch(command: &Command<'_>, wanted: Wanted<'_>) -> Result<Result<Published, DownloadError>, Failure> {
+    let release = WantedRelease::parse(wanted.version)?;
+    Downloader::run(command, async |downloader| fetch_by(downloader, release, wanted).await)
 }
 
 /// Downloads these Kubernetes programs for Windows, and what Windows nodes need of other projects. There are no images.
@@ -153,81 +143,38 @@ pub(super) fn fetch_for_windows(
     named: &str,
     programs: &[&str],
 ) -> Result<Published, Failure> {
-    let wishes = Wishes::read(command.context, &command.invocation.flags)?;
-    let fetched = wait(fetch_by(command, &wishes, (named, windows::ARCHITECTURE), programs, &[]))??;
-    fetched.map_err(|e| Failure::of(&e))
-}
-
-/// Returns the trust root for signatures: the one in the file at `path`, or else that of the public Sigstore instance.
-pub(super) fn trust(context: Context<'_>, path: &str) -> Result<Trust, Failure> {
-    let trust = if path.is_empty() { Trust::public() } else { Trust::from_json(&text(context, path)?) };
-    trust.map_err(|e| Failure::of(&e))
-}
-
-fn text(context: Context<'_>, path: &str) -> Result<String, Failure> {
-    let read = context.host.read_text(Path::new(path)).map_err(|e| Failure::of(&e))?;
-    let read = read.ok_or_else(|| usage(format!("{path} does not exist")))?;
-    Ok(String::from_utf8_lossy(&read).into_owned())
+    let wanted = Wanted { architecture: windows::ARCHITECTURE, ..Wanted::here(named, programs) };
+    fetch(command, wanted)?.map_err(|e| Failure::of(&e))
 }
 
 async fn fetch_by(
-    command: &Command<'_>,
-    wishes: &Wishes,
-    (named, architecture): (&str, &str),
-    programs: &[&str],
-    unsigned: &[&str],
+    downloader: &Downloader<'_>,
+    release: WantedRelease,
+    wanted: Wanted<'_>,
 ) -> Result<Result<Published, DownloadError>, Failure> {
-    let context = command.context;
-    let wanted = WantedRelease::parse(named)?;
-    let progress = RefCell::new(command.progress());
-    let speed = RefCell::new(Speed::default());
-    let follower = |course: downloads::Course<'_>| {
-        if let Some(line) = speed.borrow_mut().line(course) {
-            progress.borrow_mut().advance(&line);
-        }
-    };
-    let proxies = |host: &str, port: u16| context.proxy_for(host, port);
-    let tell = |line: &str| progress.borrow_mut().tell(line);
-    let pauses = |error: &DownloadError, pause: Duration| {
-        if pause > LONGEST_UNREPORTED_RETRY_DELAY {
-            let reason = Diagnostic::of(error).one_line();
-            tell(&format!("{reason}; trying again in {} s", pause.as_secs()));
-        }
-    };
-    let mut source = Source {
-        proxies: &proxies,
-        mirrors: &wishes.mirrors,
-        patience: FIRST_ANSWER,
-        follower: &follower,
-        pauses: &pauses,
-    };
-    let mut newest = newest_patch(&source, &wanted.minor).await;
-    source.patience = Patience::USUAL;
+    let source = &downloader.source;
+    let mut newest = newest_patch(&Source { patience: FIRST_ANSWER, ..*source }, &release.minor).await;
     if newest.as_ref().is_err_and(|e| e.is_passing() && !e.is_offline()) {
-        newest = newest_patch(&source, &wanted.minor).await;
+        newest = newest_patch(source, &release.minor).await;
     }
     let newest = match newest {
         Ok(newest) => Some(newest),
         Err(e) if e.is_offline() => return Ok(Err(e)),
         // A mirror may have only the wanted version, and no list of releases.
-        Err(DownloadError::Status { .. } | DownloadError::Outdated { .. }) if wanted.patch.is_some() => None,
+        Err(DownloadError::Status { .. } | DownloadError::Outdated { .. }) if release.patch.is_some() => None,
         Err(e) => return Err(Failure::of(&e)),
     };
-    let version = wanted.patch.or_else(|| newest.clone()).unwrap_or_default();
+    let version = release.patch.or_else(|| newest.clone()).unwrap_or_default();
     if version.parse::<KubernetesVersion>().is_err() {
         return Err(usage(format!("{version:?} is not a Kubernetes version")));
     }
-    tell(&format!("downloading Kubernetes {version} for {architecture}"));
-    let store = Store::open(private_cache(context)?.join(DOWNLOADS), || {
-        tell("waiting for another run that is downloading");
-    });
-    let store = store.map_err(|e| Failure::of(&e))?;
-    let advice = Advice { version: &version, newest: newest.as_deref(), mirrors: &wishes.mirrors };
-    let all = All { context, source: &source, wishes, store: store.root().to_owned(), tell: &tell, advice };
-    let fetched = all.fetch(&version, architecture, programs, unsigned).await;
-    progress.borrow_mut().advance("");
-    let Fetched { programs, digests, images, evidence, signed } = fetched?;
-    let mirror = wishes.mirrors.instead_of(KUBERNETES).map(str::to_owned);
+    (downloader.tell)(&format!("downloading Kubernetes {version} for {}", wanted.architecture));
+    let store = downloader.open_store()?;
+    let advice = Advice { version: &version, newest: newest.as_deref(), mirrors: source.mirrors };
+    let all = All { downloader, store: store.root(), advice };
+    let Fetched { programs, digests, images, evidence, signed } =
+        all.fetch(Wanted { version: &version, ..wanted }).await?;
+    let mirror = source.mirrors.instead_of(KUBERNETES).map(str::to_owned);
     let news = signed.map(|signed| News { signed: signed.at, newest, mirror });
     Ok(Ok(Published { version, programs, images, digests, evidence, news, _store: store }))
 }
@@ -242,32 +189,25 @@ struct Fetched {
 }
 
 struct All<'a> {
-    context: Context<'a>,
-    source: &'a Source<'a>,
-    wishes: &'a Wishes,
-    store: PathBuf,
-    tell: &'a dyn Fn(&str),
+    downloader: &'a Downloader<'a>,
+    store: &'a Path,
     advice: Advice<'a>,
 }
 
 impl All<'_> {
-    async fn fetch(
-        &self,
-        version: &str,
-        architecture: &str,
-        programs: &[&str],
-        unsigned: &[&str],
-    ) -> Result<Fetched, Failure> {
+    async fn fetch(&self, wanted: Wanted<'_>) -> Result<Fetched, Failure> {
+        let Wanted { version, architecture, programs, unsigned, containerd } = wanted;
+        let Downloader { source, pins, tell, .. } = self.downloader;
         let failed = |e: DownloadError| self.advice.explain(&e);
-        let trust = self.wishes.trust.as_ref();
+        let trust = self.downloader.requires_signatures.then_some(&self.downloader.trust);
         let mut evidence = Vec::new();
         let mut signed = None;
         let mut kubernetes = Vec::new();
         for name in programs {
-            let program = fetch_program(self.source, trust, &self.store, name, (version, architecture))
+            let program = fetch_program(source, trust, self.store, name, (version, architecture))
                 .await
                 .map_err(failed)?;
-            (self.tell)(&format!("{name} {}", proof(program.proof.as_ref())));
+            tell(&format!("{name} {}", proof(program.proof.as_ref())));
             if let Some((proof, when)) = program.proof {
                 evidence.push(((*name).to_owned(), proof));
                 signed = Some(when);
@@ -278,11 +218,11 @@ impl All<'_> {
         let (projects, references) = if architecture == windows::ARCHITECTURE {
             (OF_WINDOWS.to_vec(), Vec::new())
         } else {
-            (vec![&CONTAINERD, &RUNC, &CNI_PLUGINS], self.references(version).await?)
+            others.push(containerd::for_bundle(self.downloader, self.store, containerd, architecture).await?);
+            (vec![&RUNC, &CNI_PLUGINS], self.references(version).await?)
         };
         for project in projects {
-            let fetched =
-                pinned::fetch(self.source, &self.store, project, &self.wishes.pins, architecture).await;
+            let fetched = pinned::fetch(source, self.store, project, pins, architecture).await;
             others.push(fetched.map_err(failed)?);
         }
         let mut images = Vec::new();
@@ -290,11 +230,10 @@ impl All<'_> {
         for (reference, trust) in
             of_kubernetes.chain(unsigned.iter().map(|reference| ((*reference).to_owned(), None)))
         {
-            let (pins, store) = (&self.wishes.pins, &self.store);
-            let image = fetch_image(self.source, trust, pins, store, &reference, architecture)
+            let image = fetch_image(source, trust, pins, self.store, &reference, architecture)
                 .await
                 .map_err(failed)?;
-            (self.tell)(&format!("{reference} {}", proof(image.proof.as_ref())));
+            tell(&format!("{reference} {}", proof(image.proof.as_ref())));
             images.push(image);
         }
         let etcd = self.etcd_programs(&images)?;
@@ -321,7 +260,8 @@ impl All<'_> {
     async fn references(&self, version: &str) -> Result<Vec<String>, Failure> {
         let cluster = ClusterConfiguration { kubernetes_version: version.to_owned(), ..Default::default() };
         let flags = Settings { cluster, ..Settings::default() };
-        let context = Context { release: self.context.release_for(version), ..self.context };
+        let context = self.downloader.context;
+        let context = Context { release: context.release_for(version), ..context };
         list(context, ImagesRequest { config: None, flags }).await.map_err(|e| Failure::of(&e))
     }
 

@@ -10,7 +10,7 @@ use dev::components::are_there;
 use downloads::DownloadError;
 use host::{Diagnostic, Explain as _};
 
-use super::published::DOWNLOADS;
+use super::downloader::DOWNLOADS;
 use super::{compiled_release, unreached};
 use crate::cli::names;
 use crate::commands::private_cache::private_cache;

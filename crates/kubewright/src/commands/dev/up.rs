@@ -93,7 +93,7 @@ fn parts(command: &Command<'_>, cache: &Path, named: &str) -> Result<(ComponentS
     if source == RELEASE || (source.is_empty() && !components::are_there(cache, &named_version(named))) {
         let upstream = (flags.string(names::KUBEADM) == UPSTREAM).then_some("kubeadm");
         let programs: Vec<_> = PROGRAMS.into_iter().chain(upstream).collect();
-        match published::fetch(command, named, &programs, &[])? {
+        match published::fetch(command, published::Wanted::here(named, &programs))? {
             Ok(found) => {
                 let name = format!("{}-{}", found.version, architecture());
                 let node_layer = components::ensure_node_layer(

@@ -10,6 +10,8 @@ use lifecycle::node::prepare::{
 use serde_json::{Value, json};
 
 use crate::cli::names::{self, Name};
+use crate::commands::bundle::PROGRAMS;
+use crate::commands::bundle::published::Wanted;
 use crate::commands::{Command, Failure, bundle, wait};
 
 /// The flags that require `--packages`.
@@ -132,7 +134,7 @@ fn source(command: &Command<'_>) -> Result<Source, Failure> {
         ));
     }
     let (path, pin) = match path {
-        "" => bundle::fetch(command)?,
+        "" => bundle::fetch(command, Wanted::here(flags.string(names::KUBERNETES_VERSION), &PROGRAMS))?,
         path => (path.into(), bundle::pin(flags)?),
     };
     Ok(Source::Bundle { path, pin })

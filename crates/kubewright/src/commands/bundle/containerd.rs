@@ -1,0 +1,94 @@
+//! Chooses and downloads containerd: for a bundle of Kubernetes, or into a bundle of its own for `node runtime upgrade`.
+
+use std::path::{Path, PathBuf};
+
+use bundle::{Content, ROOT, Source};
+use downloads::pinned::{self, CONTAINERD, RUNC};
+use downloads::{ContainerdChoice, DownloadError, KnownFile, VerifiedContainerd, fetch_containerd};
+use host::Diagnostic;
+use kubeadm::Event;
+use kubeadm::actions::bundled::Pin;
+use upstream::containerd::{ContainerdVersion, LONG_TERM, VULNERABILITIES};
+use upstream::node_files::RUNTIME_DIRECTORY;
+
+use super::downloader::Downloader;
+use super::write;
+use crate::commands::{Command, Failure};
+
+/// Downloads containerd and runc into a bundle in this machine's cache, and returns its path and digest.
+pub fn fetch_runtime(
+    command: &Command<'_>,
+    choice: ContainerdChoice,
+    architecture: &str,
+) -> Result<(PathBuf, Pin), Failure> {
+    Downloader::run(command, async |downloader| {
+        let (store, failed) = (downloader.open_store()?, |e: DownloadError| Failure::of(&e));
+        let VerifiedContainerd { version, programs } =
+            fetch(downloader, store.root(), choice, architecture).await.map_err(failed)?;
+        let runc =
+            pinned::fetch(&downloader.source, store.root(), &RUNC, &downloader.pins, architecture).await;
+        let content = |KnownFile { path, sha256 }: KnownFile| Content {
+            path: format!("{ROOT}{RUNTIME_DIRECTORY}/{}", path.file_name().unwrap_or_default().display()),
+            mode: 0o755,
+            source: Source::Verified { path, sha256 },
+        };
+        let contents = programs.into_iter().chain(runc.map_err(failed)?).map(content).collect();
+        let path = store.root().join(format!("containerd-{version}-{architecture}.bundle"));
+        let digest = write(&path, "", architecture, Ok(contents))?;
+        Ok((path, Pin::Digest(digest)))
+    })
+}
+
+/// Downloads the containerd of a bundle of Kubernetes. If no version is `named` and no provenance can be reached, that is the
+/// pinned release, which replaces no containerd that a host has.
+pub(super) async fn for_bundle(
+    downloader: &Downloader<'_>,
+    store: &Path,
+    named: Option<ContainerdVersion>,
+    architecture: &str,
+) -> Result<Vec<KnownFile>, Failure> {
+    let Downloader { source, pins, .. } = downloader;
+    let pinned = async || pinned::fetch(source, store, &CONTAINERD, pins, architecture).await;
+    let (pinned_version, is_given) = pins.version(&CONTAINERD, architecture).unwrap_or_default();
+    if is_given && named.is_none() {
+        return pinned().await.map_err(|e| Failure::of(&e));
+    }
+    let choice = named.map_or(ContainerdChoice::AtLeast(LONG_TERM), ContainerdChoice::Exactly);
+    let fetched = match fetch(downloader, store, choice, architecture).await {
+        Err(error @ DownloadError::NoProvenance { .. }) if named.is_none() && !pinned_version.is_empty() => {
+            let has_holes =
+                ContainerdVersion::parse(pinned_version).is_some_and(ContainerdVersion::lacks_fixes);
+            let holes = if has_holes {
+                format!(", which lacks the fixes for {VULNERABILITIES}")
+            } else {
+                String::new()
+            };
+            downloader.context.tell(Event::warning(format!(
+                "{}. New hosts get the pinned containerd {pinned_version}{holes}. To replace it later: kubewright node runtime upgrade",
+                Diagnostic::of(&error).one_line()
+            )));
+            pinned().await
+        }
+        fetched => fetched.map(|verified| verified.programs),
+    };
+    fetched.map_err(|e| Failure::of(&e))
+}
+
+/// Downloads a release that its provenance verifies, or the user's pin of exactly that release.
+async fn fetch(
+    downloader: &Downloader<'_>,
+    store: &Path,
+    choice: ContainerdChoice,
+    architecture: &str,
+) -> Result<VerifiedContainerd, DownloadError> {
+    let Downloader { source, pins, trust, tell, .. } = downloader;
+    if let ContainerdChoice::Exactly(version) = choice
+        && pins.version(&CONTAINERD, architecture) == Some((&version.to_string(), true))
+    {
+        let programs = pinned::fetch(source, store, &CONTAINERD, pins, architecture).await?;
+        return Ok(VerifiedContainerd { version, programs });
+    }
+    let verified = fetch_containerd(source, trust, store, choice, architecture).await?;
+    tell(&format!("containerd {} is there, built by the project's release workflow", verified.version));
+    Ok(verified)
+}
